@@ -9,11 +9,14 @@
 #include "common/base/text_file.h"
 #include "common/base/variables.h"
 #include "common/db/db_row.h"
+#include "common/rules/names.h"
 #include "common/webhook/reseal.h"
+#include "common/webhook/webhook_signature.h"
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/rand.h>
+#include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -124,12 +127,78 @@ void new_secret_print(const struct new_secret *secret, const char *from_database
     }
 }
 
-// ---- sealed for a subscription
+// ---- checks
 
-static enum kind_secret secret_of(const char *kind_name) {
-    const struct kind *kind = kind_find(kind_name);
-    return kind ? kind->secret : KIND_SECRET_NONE;
+static bool matches(const char *pattern, const char *text) {
+    regex_t compiled;
+    int failure = regcomp(&compiled, pattern, REG_EXTENDED | REG_NOSUB);
+    assert(failure == 0);
+    bool found = regexec(&compiled, text, 0, NULL, 0) == 0;
+    regfree(&compiled);
+    return found;
 }
+
+// The signer is the dispatcher's own, so it decides.
+static bool can_sign(const char *signature, const char *text, struct error *ret_error) {
+    struct webhook_signer *signer = webhook_signer_new(signature ? signature : "standard", &text, 1, ret_error);
+    bool ok = signer != NULL;
+    webhook_signer_free(signer);
+    return ok;
+}
+
+bool secret_check(const char *kind, const char *signature, const char *text, struct error *ret_error) {
+    if (*text == '\0' || !utf8_is_valid(text, strlen(text))) {
+        return error_set(ret_error, ERROR_USAGE, "the secret must be a text in UTF-8, and not be empty");
+    }
+    if (matches("^(until=[0-9]+;)?sealed:[12]:[0-9a-f]{16}:", text)) {
+        return error_set(ret_error, ERROR_USAGE,
+                         "the secret is sealed, and opens only for its own subscription: give the secret itself");
+    }
+    if (kind && strcmp(kind, "index") == 0 && !matches(AUTHORIZATION_PATTERN, text)) {
+        return error_set(ret_error, ERROR_USAGE,
+                         "authorization must be a header's value, such as \"ApiKey ...\" or \"Bearer ...\"");
+    }
+    return !kind || strcmp(kind, "webhook") != 0 || can_sign(signature, text, ret_error);
+}
+
+bool secrets_check_stored(struct cli *cli, const struct seal_keys *keys, const char *name, json_object *changes,
+                          struct error *ret_error) {
+    json_object *signature = NULL; // null restores the default
+    if (keys->count == 0 || !json_object_object_get_ex(changes, "signature", &signature) ||
+        (signature && strcmp(json_object_get_string(signature), "standard") != 0)) {
+        return true;
+    }
+    struct secret_place place;
+    if (!secret_place_read(cli, name, &place, ret_error)) {
+        return false;
+    }
+    if (place.secret != KIND_SECRET_SIGNING) {
+        return true;
+    }
+    PGresult *forms = NULL;
+    struct error unread = {0};
+    if (!cli_query(cli, &sql_subscription_sealed_secrets, DB_VALUES(name), &forms, &unread)) {
+        bool is_denied = strcmp(unread.sqlstate, "42501") == 0;
+        if (!is_denied) {
+            *ret_error = unread;
+        }
+        return is_denied;
+    }
+    bool ok = true;
+    for (int row = 0; ok && row < PQntuples(forms); row++) {
+        struct buffer text = {0};
+        ok = !seal_open(keys, secret_place_main(&place), db_text(forms, row, 0), &text, &unread) ||
+             can_sign(NULL, buffer_cstr(&text), NULL);
+        seal_wipe(&text);
+    }
+    PQclear(forms);
+    return ok || error_set(ret_error, ERROR_USAGE,
+                           "a stored secret cannot make the standard signature: first replace it with "
+                           "rowbell subscription rotate-secret %s --grace 0s",
+                           name);
+}
+
+// ---- sealed for a subscription
 
 bool secret_place_read(struct cli *cli, const char *name, struct secret_place *ret_place, struct error *ret_error) {
     PGresult *row;
@@ -139,7 +208,9 @@ bool secret_place_read(struct cli *cli, const char *name, struct secret_place *r
     bool found = PQntuples(row) > 0;
     if (found) {
         snprintf(ret_place->seal_id, sizeof ret_place->seal_id, "%s", PQgetvalue(row, 0, 0));
-        ret_place->secret = secret_of(PQgetvalue(row, 0, 1));
+        const struct kind *kind = kind_find(PQgetvalue(row, 0, 1));
+        ret_place->kind = kind ? kind->name : NULL;
+        ret_place->secret = kind ? kind->secret : KIND_SECRET_NONE;
     }
     PQclear(row);
     if (!found) {

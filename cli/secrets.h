@@ -23,9 +23,19 @@ void new_secret_print(const struct new_secret *secret, const char *from_database
 
 bool secrets_keys(struct seal_keys *keys, struct error *ret_error); // of ROWBELL_SECRET_KEY
 
+// The database cannot check what is sealed, so every secret from a user passes here first. `kind` is that of its
+// subscription, or NULL for a secret setting. `signature` is a webhook's style, or NULL for the default. ERROR_USAGE,
+// never with the secret.
+bool secret_check(const char *kind, const char *signature, const char *text, struct error *ret_error);
+// If `changes` give an existing webhook the standard signature, checks that its sealed secrets can make it. Skips those
+// that this login may not read or the keys do not open; the database warns of them. Call it outside a transaction.
+bool secrets_check_stored(struct cli *cli, const struct seal_keys *keys, const char *name, json_object *changes,
+                          struct error *ret_error);
+
 // The place that a subscription's secrets are sealed for. An unknown subscription is ERROR_SQL.
 struct secret_place {
     char seal_id[40];
+    const char *kind; // static; NULL if it is unknown
     enum kind_secret secret;
 };
 bool secret_place_read(struct cli *cli, const char *name, struct secret_place *ret_place, struct error *ret_error);

@@ -99,6 +99,24 @@ static bool locate(const struct applying *applying, json_object *step, struct er
     return line > 0 ? error_wrap(error, "%s:%d", applying->file.path, line) : false;
 }
 
+// Adds a problem to each step whose secrets cannot be used. Fails only if it cannot check them.
+static bool check_secrets(struct applying *applying, json_object *steps, struct error *ret_error) {
+    for (size_t i = 0; i < json_object_array_length(steps); i++) {
+        json_object *step = json_object_array_get_idx(steps, i);
+        struct error problem = {0};
+        if (!is_marked(step, "seals") ||
+            sealing_check(&applying->sealing, applying->cli, step, entry_of(applying->file.document, step), &problem)) {
+            continue;
+        }
+        if (problem.code != ERROR_USAGE) {
+            *ret_error = problem;
+            return locate(applying, step, ret_error);
+        }
+        json_object_object_add(step, "problem", json_object_new_string(problem.text));
+    }
+    return true;
+}
+
 // Names every problem, and leaves the last one to the caller.
 static bool check_steps(const struct applying *applying, json_object *steps, struct error *ret_error) {
     bool ok = true;
@@ -270,7 +288,7 @@ static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
     bool ok = cli_read_urls(cli, ret_error) && (!applies || !option_given(cli, "migrate") || migrate(cli, ret_error)) &&
               cli_connect(cli, CONNECT_FOR_APPLY, ret_error) && (!applies || take_turn(cli, ret_error)) &&
               ask(cli, &sql_plan, applying->file.document, option_given(cli, "prune"), messages, &steps, ret_error) &&
-              check_steps(applying, steps, ret_error);
+              check_secrets(applying, steps, ret_error) && check_steps(applying, steps, ret_error);
     bool planned = ok;
     for (size_t i = 0, end; ok && i < json_object_array_length(steps); i = end) {
         json_object *step = json_object_array_get_idx(steps, i);

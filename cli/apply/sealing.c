@@ -1,5 +1,6 @@
 #include "cli/apply/sealing.h"
 #include "cli/secrets.h"
+#include "common/base/typed.h"
 #include "common/rules/options.h"
 #include <openssl/hmac.h>
 #include <string.h>
@@ -25,6 +26,16 @@ static json_object *fingerprints_of(const struct seal_keys *keys, const char *na
     return list;
 }
 
+static const char stand_in[] = "sealed:"; // see rowbell.subscription_secrets_problem
+
+// Returns the secret that a text stands for (owned). As in SQL, it may have the prefix of its stored form.
+static json_object *without_prefix(const char *text) {
+    text += strncmp(text, "plain:", strlen("plain:")) == 0 ? strlen("plain:") : 0;
+    size_t length = strlen(text);
+    text = typed_trim(text, &length);
+    return json_object_new_string_len(text, (int)length);
+}
+
 static void take_secrets(struct sealing *sealing, const char *name, json_object *options) {
     json_object *texts = json_object_new_object(), *fingerprints = json_object_new_object();
     json_object_object_add(sealing->secrets, name, texts);
@@ -33,11 +44,10 @@ static void take_secrets(struct sealing *sealing, const char *name, json_object 
         const char *key = rule->key;
         json_object *text = json_object_object_get(options, key);
         if (text && (rule->traits & TRAIT_SECRET)) {
-            json_object_object_add(texts, key, json_object_get(text));
+            json_object_object_add(texts, key, without_prefix(json_object_get_string(text)));
             json_object_object_add(fingerprints, key,
                                    fingerprints_of(&sealing->keys, key, json_object_get_string(text)));
-            json_object_object_add(options, key,
-                                   json_object_new_string("sealed:")); // see rowbell.subscription_secrets_problem
+            json_object_object_add(options, key, json_object_new_string(stand_in));
         }
     }
 }
@@ -74,6 +84,26 @@ bool sealing_init(struct sealing *sealing, json_object *subscriptions, struct er
 void sealing_close(struct sealing *sealing) {
     seal_keys_close(&sealing->keys);
     json_object_put(sealing->secrets);
+}
+
+static const char *text_at(json_object *object, const char *key) {
+    return json_object_get_string(json_object_object_get(object, key));
+}
+
+bool sealing_check(struct sealing *sealing, struct cli *cli, json_object *step, json_object *entry,
+                   struct error *ret_error) {
+    json_object *texts = json_object_object_get(sealing->secrets, text_at(step, "entry"));
+    json_object *changes = json_object_object_get(step, "options");
+    json_object_object_foreach(texts, key, text) {
+        bool is_main = strcmp(key, "secret") == 0;
+        bool is_passed = text_at(changes, key) || (is_main && text_at(step, "rotation"));
+        if (is_passed && !secret_check(is_main ? text_at(step, "kind") : NULL, text_at(entry, "signature"),
+                                       json_object_get_string(text), ret_error)) {
+            return is_main ? false : error_wrap(ret_error, "%s", key);
+        }
+    }
+    return strcmp(text_at(step, "action"), "change") != 0 ||
+           secrets_check_stored(cli, &sealing->keys, text_at(step, "stored_name"), changes, ret_error);
 }
 
 bool sealing_fill(struct sealing *sealing, struct cli *cli, const char *name, const char *stored_name,

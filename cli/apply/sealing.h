@@ -15,6 +15,9 @@ struct sealing {
 // Close it also after a failure.
 bool sealing_init(struct sealing *sealing, json_object *subscriptions, struct error *ret_error);
 void sealing_close(struct sealing *sealing);
+// Makes the checks that the plan could not make with stand-ins, for a step that is marked `seals` and its entry.
+bool sealing_check(struct sealing *sealing, struct cli *cli, json_object *step, json_object *entry,
+                   struct error *ret_error);
 // Puts the sealed secrets into the options of a subscription that exists.
 bool sealing_fill(struct sealing *sealing, struct cli *cli, const char *name, const char *stored_name,
                   json_object *options, struct error *ret_error);

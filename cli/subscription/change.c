@@ -203,7 +203,9 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     if (ok && json_object_object_length(changes) == 0 && !option_given(cli, "type")) {
         ok = error_set(ret_error, ERROR_USAGE, "nothing to set: see rowbell subscription set --help");
     }
-    ok = ok && connect_with_types(cli, changes, ret_error) && store_changes(cli, &credentials, changes, ret_error);
+    ok = ok && connect_with_types(cli, changes, ret_error) &&
+         secrets_check_stored(cli, &credentials.keys, cli->arguments[0], changes, ret_error) &&
+         store_changes(cli, &credentials, changes, ret_error);
     if (ok) {
         output_done(cli->json, FIELDS("name", cli->arguments[0]), "subscription %s was changed", cli->arguments[0]);
         managed_note_change(cli, "subscription", cli->arguments[0], cli->arguments[0]);
@@ -214,6 +216,27 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
 }
 
 // ---- subscription rotate-secret
+
+// A login may rotate a secret without the right to read its style. So if the secret does not suit the standard
+// style, the database is asked to take a harmless text with the same fault, and that rotation is rolled back.
+static bool check_rotated(struct cli *cli, const struct secret_place *place, const char *text,
+                          struct error *ret_error) {
+    struct error unsuited = {0};
+    if (secret_check(place->kind, NULL, text, &unsuited)) {
+        return true;
+    }
+    if (!secret_check(place->kind, "body", text, ret_error)) {
+        return false;
+    }
+    bool ok = cli_script(cli, "begin", ret_error) &&
+              cli_query(cli, &sql_subscription_rotate_secret, DB_VALUES(cli->arguments[0], "0", "plain:trial"), NULL,
+                        ret_error) &&
+              cli_script(cli, "rollback", ret_error);
+    if (!ok && strcmp(ret_error->sqlstate, "22023") == 0) {
+        *ret_error = unsuited;
+    }
+    return ok;
+}
 
 bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
     long grace_ms = 24L * 60 * 60 * 1000;
@@ -236,6 +259,7 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
                        "%s is an index or a broker: give its new authorization or password with --secret-file",
                        cli->arguments[0]);
     }
+    ok = ok && (secret.text.length == 0 || check_rotated(cli, &place, secret.text.bytes, ret_error));
     if (ok && keys.count > 0) {
         seal_text(&keys, secret_place_main(&place), secret.text.bytes, &form);
     } else {

@@ -110,6 +110,9 @@ static bool read_settings(struct credentials *credentials, const struct cli *cli
         bool ok = rule->type == VALUE_SEALED
                       ? read_private_key(credentials, cli, options, &setting, ret_error)
                       : read_line(cli, rule->flag, "the secret", SEAL_TEXT_MAX_BYTES, &setting.text, ret_error);
+        if (ok && setting.text.length > 0 && !secret_check(NULL, NULL, setting.text.bytes, ret_error)) {
+            ok = error_wrap(ret_error, "--%s", rule->flag);
+        }
         if (!ok) {
             seal_wipe(&setting.text);
             return false;
@@ -133,11 +136,14 @@ bool credentials_read(struct credentials *credentials, struct cli *cli, json_obj
     if (!ok || credentials->secret.text.length == 0) {
         return ok;
     }
-    if (credentials->keys.count == 0 && path_of(cli, "authorization-file")) { // it may be longer than a secret
-        json_object_object_add(options, "authorization", json_object_new_string(credentials->secret.text.bytes));
-    } else {
-        add_form(credentials, options, "secret", credentials->secret.text.bytes);
+    const char *kind = option_find(cli, "secret-file")      ? "webhook"
+                       : path_of(cli, "authorization-file") ? "index"
+                                                            : "broker";
+    const char *signature = json_object_get_string(json_object_object_get(options, "signature"));
+    if (!secret_check(kind, signature, credentials->secret.text.bytes, ret_error)) {
+        return false;
     }
+    add_form(credentials, options, "secret", credentials->secret.text.bytes);
     return true;
 }
 

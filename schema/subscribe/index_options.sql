@@ -26,8 +26,6 @@ begin
     when settings ->> 'index' !~ '^[a-z0-9._-]*\{table\}[a-z0-9._-]*$' then
       format('%L is not the name of an index: give lowercase letters, digits, . _ - and {table}, '
              'because each table has an index of its own', settings ->> 'index')
-    when changes ->> 'authorization' !~ '^[\x21-\x7e]+( [\x21-\x7e]+)*$' then
-      'authorization must be a header''s value, such as "ApiKey ..." or "Bearer ..."'
     when settings ? 'join' and changes -> 'coalesce' = 'true' then
       'an index with joins does not coalesce, because each change of a row can name another parent'
     else (select format('join %L is not a path of one to five tables and then a column: for example actors.name, '

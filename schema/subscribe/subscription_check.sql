@@ -183,7 +183,8 @@ returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   stand_in constant text := case when wanted.id is null or planning then 'sealed:' end;
-  secret   constant text := nullif(coalesce('plain:' || (changes ->> 'password'), changes ->> 'secret'), stand_in);
+  secret   constant text := nullif(coalesce('plain:' || (changes ->> 'password'), changes ->> 'secret',
+                                            'plain:' || (changes ->> 'authorization')), stand_in);
 begin
   if wanted.id is null and secret like 'sealed:%' then
     return 'a sealed secret is given to rotate_secret, sealed for the subscription (rowbell.seal_place)';

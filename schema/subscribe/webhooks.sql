@@ -54,6 +54,12 @@ begin
   perform rowbell.refuse(called, rowbell.secret_problem(p.form, 'standard'))
      from unnest(was.secrets) stored cross join rowbell.secret_parts(stored) p
     where coalesce(wanted.settings ->> 'signature', 'standard') = 'standard';
+  if was.settings ->> 'signature' <> 'standard' and coalesce(wanted.settings ->> 'signature', 'standard') = 'standard'
+     and exists (select from unnest(was.secrets) stored cross join rowbell.secret_parts(stored) p
+                  where p.key_id is not null) then
+    raise warning '%: the database cannot check that the sealed secrets suit the standard signature: '
+                  'run rowbell subscription test %', called, was.name;
+  end if;
 
   select string_agg(status, ', ' order by status) into dropped from jsonb_object_keys(was.settings -> 'statuses') status
    where not wanted.settings -> 'statuses' ? status;

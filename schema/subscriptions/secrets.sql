@@ -9,8 +9,8 @@ return case
   when signature = 'authorization' and secret ~ '^plain:.' then
     case when octet_length(convert_to(secret, 'UTF8')) > 8198
          then 'a password or an authorization has at most 8192 bytes' end
-  when secret !~ '^plain:.' or length(secret) > 518 then
-    'a secret is given as whsec_..., or stored as plain:... (at most 512 characters) or sealed:2:...'
+  when secret !~ '^plain:.' or octet_length(convert_to(secret, 'UTF8')) > 518 then
+    'a secret is given as whsec_..., or stored as plain:... (at most 512 bytes) or sealed:2:...'
   when signature <> 'standard' then null
   -- Only the canonical form, as in common/webhook/webhook_signature.c: padded, and with no bits left over.
   when not exists (
@@ -23,10 +23,14 @@ return case
 end;
 
 -- Checks a secret that a caller gives for this subscription. Returns NULL if it is valid, or if there is none.
+-- The database cannot read a sealed secret, so the CLI checks one before it seals it (secret_check in cli/secrets.h).
 create or replace function rowbell.given_secret_problem(subscription rowbell.subscriptions, secret text) returns text
 language sql immutable
 return case when secret is not null then coalesce(
   rowbell.given_form_problem(secret),
+  case when (subscription).kind = 'index' and starts_with(secret, 'plain:')
+        and substr(secret, 7) collate "C" !~ :AUTHORIZATION_PATTERN
+       then 'authorization must be a header''s value, such as "ApiKey ..." or "Bearer ..."' end,
   rowbell.secret_problem(secret, case rowbell.kind_secret((subscription).kind)
                                    when 'signing' then coalesce((subscription).settings ->> 'signature', 'standard')
                                    else 'authorization' end)) end;
