@@ -155,10 +155,13 @@ begin
     perform rowbell.unpublish_dropped_as((step ->> 'published')::int, rowbell.ticket_of(caller));
   elsif step ->> 'action' = 'remove' then
     perform rowbell.unpublish((step ->> 'relation')::oid);
-  elsif step ->> 'action' <> 'none' then
+  elsif step ->> 'action' <> 'none' or step -> 'locks' = 'true' then
     perform set_config('rowbell.followers', step ->> 'followers', true);
     perform rowbell.publish_table((step ->> 'relation')::oid, step -> 'options');
     perform set_config('rowbell.followers', '', true);
+    if step ->> 'action' = 'none' then
+      raise warning 'rowbell.apply: table % lacked auxiliary triggers, and has them now', step ->> 'name';
+    end if;
   end if;
 end $$;
 

@@ -135,6 +135,10 @@ declare
   reason  text;
 begin
   perform rowbell.plan_warn_former(caller, coalesce(document ->> 'name', 'default'), steps);
+  for step in select jsonb_path_query(steps, '$[*] ? (@.action == "none" && @.locks == true)') loop
+    raise warning 'rowbell.plan: table % lacks auxiliary triggers, as after an upgrade: '
+                  'writes wait while apply creates them', step ->> 'name';
+  end loop;
   if steps @? '$[*].problem' or not steps @? '$[*] ? (@.action != "keep" && @.action != "none")' then
     return steps;
   elsif current_setting('transaction_read_only')::boolean then

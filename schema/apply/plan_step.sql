@@ -1,5 +1,6 @@
 -- A plan is a JSON array of steps. A step has:
---   action   add, change, replace, remove; keep: it would be removed with prune; none: only rowbell.managed changes
+--   action   add, change, replace, remove; keep: it would be removed with prune; none: it is not shown, because only
+--            rowbell.managed changes, or a table gets the triggers that an upgrade could not create
 --   object   table, type, subscription or schedule
 --   name     its name; entry: the key of the document that asks for it
 --   changes  one line for each option; effects: what else happens

@@ -118,6 +118,26 @@ begin
               else '{}' end;
 end $$;
 
+-- Returns the step for a table that matches its entry, or NULL. `noted` is true if the file manages it already.
+-- An upgrade cannot create the auxiliary triggers, and a deploy may expect an empty plan after it. So they are no
+-- change, and apply creates them if the caller may.
+create or replace function rowbell.plan_table_unchanged(caller name, relation oid, options jsonb, noted boolean)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  was constant rowbell.published := rowbell.published_of(relation);
+begin
+  return case
+    when (select bool_and(rowbell.owns(caller, relation) and rowbell.owns(caller, t.target)
+                          and has_schema_privilege(caller, c.relnamespace, 'usage'))
+            from rowbell.publish_triggers(was.id, relation, rowbell.capture_mode(was.capture, was.include),
+                                          was.lastval) t
+            join pg_class c on c.oid = t.target
+           where not t.is_there)
+      then jsonb_build_object('action', 'none', 'locks', true, 'options', options)
+    when not noted then jsonb_build_object('action', 'none') end;
+end $$;
+
 -- Returns the step for a table, or NULL if there is nothing to do. `given` has the table's options from the document.
 create or replace function rowbell.plan_table(
   caller name, file text, relation oid, given jsonb, prune boolean, adopt boolean)
@@ -169,7 +189,7 @@ begin
   end if;
   locks := exists (select from rowbell.publish_triggers(
                             was.id, relation, rowbell.capture_mode(wanted.capture, wanted.include), wanted.lastval) t
-                    where not t.is_there   -- an upgrade cannot add these triggers, and must leave the plan empty
+                    where not t.is_there   -- rowbell.plan_table_unchanged has the auxiliary triggers
                       and (t.name !~ '^~rowbell_(begin|moves)' or was.id is null or changes <> '{}'));
   if was.id is not null and changes = '{}' then
     changes := array(select case when locks then 'its triggers are missing or disabled'
@@ -180,7 +200,7 @@ begin
                          or not rowbell.capture_is_current(was)   -- unless migrate has yet to renew it
                             and exists (select from rowbell.capture_made m where m.published_id = was.id));
     if changes = '{}' then
-      return case when manager is distinct from file then jsonb_build_object('action', 'none') end;
+      return rowbell.plan_table_unchanged(caller, relation, options, manager is not distinct from file);
     end if;
   end if;
 
