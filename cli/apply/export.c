@@ -40,7 +40,8 @@ static json_object *written(json_object *value, bool in_ms) {
     return copy;
 }
 
-// In the order of the keys' table. A value that came from a variable or a file is written as its reference.
+// In the order of the keys' table. A value that came from a variable or a file is written as its reference,
+// or as null if the database withholds that.
 static json_object *export_entry(const char *section, json_object *options) {
     const char *kind = json_object_get_string(json_object_object_get(options, "kind"));
     json_object *entry = json_object_new_object(), *references = json_object_object_get(options, "references");
@@ -58,8 +59,15 @@ static json_object *export_entry(const char *section, json_object *options) {
     for (const struct file_key *key = keys.keys; key < keys.keys + keys.count; key++) {
         bool in_ms = key->rule.type == VALUE_DURATION || key->rule.type == VALUE_DELAYS;
         json_object *stored = json_object_object_get(options, key->rule.key);
+        json_object *spellings = NULL;
+        if (json_object_object_get_ex(references, key->rule.key, &spellings) && !spellings) {
+            if (stored) {
+                json_object_object_add(entry, key->name, NULL);
+            }
+            continue;
+        }
         json_object *value = stored ? written(stored, in_ms) : NULL;
-        json_object *reference = json_object_object_get(json_object_object_get(references, key->rule.key), key->name);
+        json_object *reference = json_object_object_get(spellings, key->name);
         if (json_object_is_type(value, json_type_object) && json_object_is_type(reference, json_type_object)) {
             json_object_object_foreach(reference, name, text) {
                 if (json_object_object_get_ex(value, name, NULL)) {

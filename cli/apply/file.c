@@ -120,13 +120,18 @@ static bool read_section(struct reading *reading, const char *section, json_obje
     return ok;
 }
 
-// Keeps a value as it was written, for the export and so that a plan does not show what it stands for.
-static void note_reference(json_object *options, const struct file_key *key, json_object *node) {
-    json_object *references = json_object_object_get(options, "references"), *written = json_object_new_object();
+static json_object *references_of(json_object *options) {
+    json_object *references = json_object_object_get(options, "references");
     if (!references) {
         json_object_object_add(options, "references", references = json_object_new_object());
     }
-    json_object_object_add(references, key->rule.key, written);
+    return references;
+}
+
+// Keeps a value as it was written, for the export and so that a plan does not show what it stands for.
+static void note_reference(json_object *options, const struct file_key *key, json_object *node) {
+    json_object *written = json_object_new_object();
+    json_object_object_add(references_of(options), key->rule.key, written);
     if (!json_object_is_type(node, json_type_object) || key->rule.type != VALUE_HEADERS) {
         json_object_object_add(written, key->name, json_object_get(node));
         return;
@@ -142,13 +147,20 @@ static void note_reference(json_object *options, const struct file_key *key, jso
 
 static bool read_key(struct reading *reading, const struct file_key *key, bool negated, json_object *node,
                      json_object *json) {
-    if (json_object_object_get_ex(json, key->rule.key, NULL)) {
+    if (json_object_object_get_ex(json, key->rule.key, NULL) ||
+        json_object_object_get_ex(json_object_object_get(json, "references"), key->rule.key, NULL)) {
         return error_set(reading->error, ERROR_USAGE, "%s is given twice, in two ways", key->name);
     }
     if (key->is_section) {
         json_object *entries = json_object_new_object();
         json_object_object_add(json, key->rule.key, entries);
         return read_section(reading, key->rule.key, node, entries);
+    }
+    // An export writes null for a value that it withholds. The stored one stays (schema/apply/references.sql).
+    if (reading->keeps_references && yaml_tree_is_null(node) && key->rule.type != VALUE_SECRET &&
+        key->rule.type != VALUE_SEALED && key->rule.type != VALUE_HEADERS) {
+        json_object_object_add(references_of(json), key->rule.key, NULL);
+        return true;
     }
     int uses = reading->expansion->uses;
     reading->used_file = false;

@@ -25,9 +25,10 @@ struct reader {
     yaml_parser_t parser;
     yaml_event_t event; // the current one
     const char *bytes;
-    size_t length;
+    size_t length, given; // of the bytes; libyaml has got the first `given`
     json_object *anchors; // owned; by name
     struct size total;
+    size_t merged; // members that << has copied
     struct error *error;
 };
 
@@ -39,9 +40,13 @@ int yaml_tree_line(json_object *node) {
     return facts_of(node)->line;
 }
 
-// json-c has no object for null, so a boolean carries its line.
+// json-c has no object for null, so a boolean carries its line. It is true if the file has ~ or null.
 bool yaml_tree_is_empty(json_object *node) {
     return json_object_is_type(node, json_type_boolean);
+}
+
+bool yaml_tree_is_null(json_object *node) {
+    return yaml_tree_is_empty(node) && json_object_get_boolean(node);
 }
 
 bool yaml_tree_is_plain(json_object *node) {
@@ -81,12 +86,33 @@ static const char *likely_cause(const struct reader *reader) {
                                        : "check the indentation, and put values with : # [ { ! & or , in quotes";
 }
 
+// libyaml adds the two directives for ! and !! when a document begins.
+static bool has_too_many_directives(const yaml_parser_t *parser) {
+    return parser->tag_directives.top - parser->tag_directives.start > YAML_DIRECTIVES_MOST + 2;
+}
+
+// libyaml compares each %TAG with all earlier ones, and returns no event before the last. It asks for its input in
+// pieces of 16 KiB, so this is where it can be stopped.
+static int give_input(void *arg, unsigned char *piece, size_t size, size_t *ret_size) {
+    struct reader *reader = arg;
+    *ret_size = size < reader->length - reader->given ? size : reader->length - reader->given;
+    memcpy(piece, reader->bytes + reader->given, *ret_size);
+    reader->given += *ret_size;
+    return !has_too_many_directives(&reader->parser);
+}
+
 static bool advance(struct reader *reader) {
+    const yaml_parser_t *parser = &reader->parser;
+    size_t line_before = reader->event.end_mark.line + 1;
     yaml_event_delete(&reader->event);
-    if (yaml_parser_parse(&reader->parser, &reader->event)) {
+    bool parsed = yaml_parser_parse(&reader->parser, &reader->event);
+    if (has_too_many_directives(parser)) {
+        return error_set(reader->error, ERROR_USAGE, "%zu: more than %d %%TAG directives: remove them", line_before,
+                         YAML_DIRECTIVES_MOST);
+    }
+    if (parsed) {
         return true;
     }
-    const yaml_parser_t *parser = &reader->parser;
     const char *problem = parser->problem ? parser->problem : "out of memory";
     if (parser->error == YAML_READER_ERROR) {
         int line = 1;
@@ -162,12 +188,18 @@ static bool read_items(struct reader *reader, json_object *list, int depth) {
 }
 
 // `<<: *defaults`. The mapping's own keys win, and then those that come first.
-static bool merge(const struct reader *reader, json_object *map, json_object *from) {
+static bool merge(struct reader *reader, json_object *map, json_object *from) {
     bool is_list = json_object_is_type(from, json_type_array);
     for (size_t i = 0; i < (is_list ? json_object_array_length(from) : 1); i++) {
         json_object *source = is_list ? json_object_array_get_idx(from, i) : from;
         if (!json_object_is_type(source, json_type_object)) {
             return error_set(reader->error, ERROR_USAGE, "%d: << takes the alias of a mapping", yaml_tree_line(from));
+        }
+        // Within <<: {<<: {...}}, each level copies the same members again.
+        reader->merged += (size_t)json_object_object_length(source);
+        if (reader->merged > YAML_NODES_MOST) {
+            return error_set(reader->error, ERROR_USAGE, "%d: << merges more than %d keys in all: split the file",
+                             yaml_tree_line(from), YAML_NODES_MOST);
         }
         json_object_object_foreach(source, key, value) {
             if (!json_object_object_get(map, key)) {
@@ -182,7 +214,10 @@ static bool read_member(struct reader *reader, json_object *map, int depth) {
     if (reader->event.type != YAML_SCALAR_EVENT) {
         return refuse(reader, "a key must be a text: put one that starts with * [ or { in quotes");
     }
-    if (!check_scalar(reader) || !count(reader, (struct size){0, reader->event.data.scalar.length}, depth)) {
+    // The tag of a key is ignored, but libyaml has copied its prefix, which a directive can make long.
+    const char *tag = (const char *)reader->event.data.scalar.tag;
+    struct size size = {0, reader->event.data.scalar.length + (tag ? strlen(tag) : 0)};
+    if (!check_scalar(reader) || !count(reader, size, depth)) {
         return false;
     }
     int line = event_line(reader);
@@ -257,7 +292,7 @@ static json_object *read_node(struct reader *reader, int depth) {
     }
     json_object *node = is_list                  ? json_object_new_array_ext(4)
                         : !is_scalar             ? json_object_new_object()
-                        : scalar_is_empty(event) ? json_object_new_boolean(false)
+                        : scalar_is_empty(event) ? json_object_new_boolean(event->data.scalar.length > 0)
                                                  : json_object_new_string((const char *)event->data.scalar.value);
     struct facts *facts = memory_alloc(sizeof *facts);
     *facts = (struct facts){.line = event_line(reader), .is_plain = is_scalar && event->data.scalar.plain_implicit};
@@ -314,7 +349,7 @@ json_object *yaml_tree_read(const char *bytes, size_t length, struct error *ret_
         .bytes = buffer_cstr(&text), .length = text.length, .anchors = json_object_new_object(), .error = ret_error};
     int made = yaml_parser_initialize(&reader.parser);
     assert(made);
-    yaml_parser_set_input_string(&reader.parser, (const unsigned char *)reader.bytes, reader.length);
+    yaml_parser_set_input(&reader.parser, give_input, &reader);
     json_object *tree = NULL;
     if (advance_twice(&reader) &&
         (reader.event.type == YAML_DOCUMENT_START_EVENT || refuse(&reader, "the file is empty")) && advance(&reader)) {

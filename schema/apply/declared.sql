@@ -36,15 +36,15 @@ begin
                  and rowbell.may_manage(caller, t.owner)),
     'schedules', rowbell.export_schedules(caller, wanted),
     'subscriptions', (
-      select coalesce(jsonb_object_agg(s.name, rowbell.subscription_declared(s) || jsonb_strip_nulls(jsonb_build_object(
-               'references', case when rowbell.references_doubt(caller, s, m) is null then m.sources end,
+      select coalesce(jsonb_object_agg(s.name, rowbell.references_exported(caller, s, m,
+             rowbell.subscription_declared(s) || jsonb_strip_nulls(jsonb_build_object(
                'kind', case when s.kind = 'broker' then rowbell.broker_of(s.settings ->> 'url') end,
                'owner', (select r.rolname from pg_roles r
                           where r.rolname = s.owner and s.owner <> caller and not rowbell.is_operator(r.rolname))))
                || case when s.settings -> 'headers' <> '{}'
                        then jsonb_build_object('headers', (select jsonb_object_agg(h, null::text)
                                                              from jsonb_object_keys(s.settings -> 'headers') h))
-                       else '{}' end), '{}')
+                       else '{}' end)), '{}')
         from rowbell.subscriptions s left join rowbell.managed m on m.subscription_id = s.id
        where s.kind <> 'sse' and rowbell.may_manage(caller, s.owner) and coalesce(m.file, wanted) = wanted
          and s.name <> :DEV_INBOX and not rowbell.subscription_is_customers(caller, s)));

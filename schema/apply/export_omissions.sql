@@ -25,6 +25,8 @@ begin
        when not entries ? s.name then array['endpoints of customers']
        else array[
          'references to variables and files, because ' || rowbell.references_doubt(caller, s, m),
+         case when jsonb_path_exists(entries #> array[s.name, 'references'], 'strict $.* ? (@ == null)', silent => true)
+              then 'the values that came from variables and files, which are written as null' end,
          case when s.secrets[1] is not null and entries #> array[s.name, 'references', 'secret'] is null
                 or exists (select from unnest(rowbell.secret_settings()) key
                             where s.settings ? key and entries #> array[s.name, 'references', key] is null)

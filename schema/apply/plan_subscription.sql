@@ -37,8 +37,8 @@ begin
     options := options - 'password' || '{"kind": "broker"}';
   end if;
   secret := coalesce(secret, options ->> 'secret', options ->> 'authorization');
-  options := options - 'authorization' - 'references' || jsonb_strip_nulls(jsonb_build_object(
-    'references', rowbell.references_to_store(options -> 'references'),
+  options := rowbell.references_set(options - 'authorization', rowbell.references_to_store(options -> 'references'));
+  options := options || jsonb_strip_nulls(jsonb_build_object(
     'condition', rowbell.condition_check(options ->> 'condition')::text,
     'secret', case when secret ~ '^(plain|sealed):' then secret else 'plain:' || secret end));
   return options || jsonb_build_object('fingerprints',
@@ -256,7 +256,7 @@ begin
                                        stored.owner, stored.scope));
   end if;
 
-  options := rowbell.plan_read_subscription(given);
+  options := rowbell.plan_read_subscription(rowbell.references_filled(stored, given));
   step := rowbell.plan_subscription_step(caller, name, stored, managed, options);
   -- The CLI applies one entry at a time, without prune, and sets `replace` instead.
   if step ->> 'action' = 'replace' and not prune and given -> 'replace' is distinct from 'true' then

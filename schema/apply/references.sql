@@ -1,6 +1,9 @@
 -- A reference is an option as a file has written it, with ${NAME} or a path: {"secret": {"secret_file": "a.txt"}}.
 -- rowbell.managed keeps them for `export`. Whoever applies the export reads those variables and files, and sends them
 -- to the subscription's URL. So it matters who has stored a reference, and for which URL.
+--
+-- The reference null, as in {"url": null}, withholds an option: its value may be a credential, so the CLI exports null
+-- in its place. An entry with such a reference and without that option keeps the stored value.
 
 -- Returns the text of a credential without the defaults of its variables. Returns NULL if the rest could be the whole
 -- credential: it has no variable, or only ones that may be empty.
@@ -30,12 +33,21 @@ end $$;
 create or replace function rowbell.references_to_store(given jsonb) returns jsonb
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 begin
-  return (select jsonb_object_agg(o.key, jsonb_build_object(w.key, kept))
+  return (select jsonb_object_agg(o.key, r.reference)
             from jsonb_each(case jsonb_typeof(given) when 'object' then given end) o
-           cross join jsonb_each(case jsonb_typeof(o.value) when 'object' then o.value end) w
-           cross join rowbell.reference_to_store(o.key, w.key, w.value) as kept
-           where kept is not null);
+           cross join lateral (
+             select jsonb_build_object(w.key, kept)
+               from jsonb_each(case jsonb_typeof(o.value) when 'object' then o.value end) w
+              cross join rowbell.reference_to_store(o.key, w.key, w.value) as kept
+              where kept is not null
+             union all
+             select o.value where o.value = 'null') as r (reference));
 end $$;
+
+-- Returns an entry with these references, or with none for NULL.
+create or replace function rowbell.references_set(entry jsonb, given jsonb) returns jsonb
+language sql immutable
+return case when given is null then entry - 'references' else entry || jsonb_build_object('references', given) end;
 
 -- Returns managed.origin, which tells who has stored the references, and for which URLs.
 create or replace function rowbell.references_origin(author name, target rowbell.subscriptions) returns jsonb
@@ -60,6 +72,41 @@ begin
     when exists (select from jsonb_each_text(rowbell.references_origin(author, target)) o
                   where not managed.sources ? o.key and o.value is distinct from managed.origin ->> o.key)
       then 'they were applied for another URL' end;
+end $$;
+
+-- Returns the entry of a subscription in the caller's export, with its references. If they are in doubt, their options
+-- are withheld. No export has the values of headers or secrets.
+create or replace function rowbell.references_exported(
+  caller name, target rowbell.subscriptions, managed rowbell.managed, entry jsonb)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.references_set(entry, case
+    when rowbell.references_doubt(caller, target, managed) is null then managed.sources
+    else (select jsonb_object_agg(key, null::text) from jsonb_object_keys(managed.sources - 'headers') key
+           where entry ? key) end);
+end $$;
+
+-- Returns an entry with the stored values of the options that it withholds.
+create or replace function rowbell.references_filled(stored rowbell.subscriptions, entry jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  given constant jsonb := case jsonb_typeof(entry -> 'references') when 'object' then entry -> 'references' end;
+  known jsonb;
+  key   text;
+begin
+  for key in select r.key from jsonb_each(given) r where r.value = 'null' loop
+    -- Another role may change the URL, and would then be sent what the variables hold.
+    perform rowbell.plan_refuse(format('%s is null, but other keys have variables or files: give its value too', key))
+      where key in ('url', 'oauth_token_url') and jsonb_strip_nulls(given) <> '{}';
+    continue when entry ? key;
+    known := case when stored.id is not null then
+      rowbell.subscription_declared(stored) - 'headers' || jsonb_build_object('owner', stored.owner) end;
+    perform rowbell.plan_refuse(format('%s has no value, and none is stored: give one, or leave the key out', key))
+      where known -> key is null;
+    entry := entry || jsonb_build_object(key, known -> key);
+  end loop;
+  return entry;
 end $$;
 
 -- Brings the references of an earlier release into today's form. Any operator may have stored them.

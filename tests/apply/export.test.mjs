@@ -64,6 +64,36 @@ test('export: the default of a credential is not stored, and a migration removes
   assert.deepEqual(JSON.parse(p.sql(`select rowbell.export() #> '{subscriptions,hook,references}'`)), kept);
 });
 
+test('export: a value that came from a variable is withheld while its reference is in doubt', HANG, async t => {
+  const p = await project(t);
+  Object.assign(p.env, { URL: 'https://a.example/private', SCOPE: 'private', TYPE: 'private.*', RATE: '7', NO: 'no',
+    SECRET: secret('A'), BUS: 'kafka://private.example:9092' });
+  const original = JSON.stringify({ subscriptions: {
+    hook: { ...HOOK, url: '${URL}', scope: '${SCOPE}', types: ['a.*', '${TYPE}'], rate: '${RATE}', ordered: '${NO}',
+      secret: '${SECRET}', headers: { a: '${SCOPE}' } },
+    bus: { kind: 'kafka', url: '${BUS}', types: '*', properties: { 'client.id': '${SCOPE}' } } } });
+  await p.apply(original);
+  const stored = () =>
+    psql(p.superuserUrl, 'select (types, scope, settings, secrets) from rowbell.subscriptions order by id');
+  const before = stored();
+  psql(p.superuserUrl, `update rowbell.managed set origin = origin || '{"author": null}'`);   // as an upgrade leaves it
+  assert.doesNotMatch((await p.exits(0, 'export', '--json')).out, /private/);
+  assert.equal(p.sql('select count(*) from rowbell.plan(rowbell.export())'), '0');
+  let exported = '';
+  for (const when of ['in doubt', 'after the export was applied']) {
+    const { out, error } = await p.exits(0, 'export');
+    assert.doesNotMatch(out, /private|\$/, when);
+    assert.deepEqual(out.match(/\w+(?=: null)/g)?.sort(), ['a', 'properties', 'rate', 'scope', 'types', 'url', 'url']);
+    assert.match(error, /written as null: "bus", "hook"/);
+    assert.match((await p.apply(exported = out)).out, /^nothing to change/);
+  }
+  assert.equal(stored(), before);
+  await p.refuses(exported.replace('a: null', 'a: ${SECRET}'), /url is null, but other keys have variables/);
+  await p.refuses(exported.replace('  hook:', '  other:'), /has no value, and none is stored/);
+  await p.apply(original);
+  assert.match((await p.exits(0, 'export')).out, /url: \${URL}/);
+});
+
 test('export: deep data comes back, and each omission is named', HANG, async t => {
   const p = await project(t);
   psql(`${server}/postgres`, 'create role shopper in role rowbell_app; grant shopper to you');

@@ -21,6 +21,7 @@ subscriptions:
     signature: body
 `;
 const utf16 = text => Buffer.from(`\ufeff${text}`, 'utf16le');
+const directives = count => Array.from({ length: count }, (_, i) => `%TAG !a${i}! x\n`).join('');
 
 test('file: other spellings give the same plan', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
@@ -40,6 +41,7 @@ test('file: other spellings give the same plan', { ...HANG, ...LONG }, async t =
     'a list in one text': FILE.replace(/\[(.*)\]/, '$1'),
     'JSON with tabs': JSON.stringify(yaml.load(FILE), null, '\t'),
     'anchors': `x-hook: &hook {kind: webhook, ordered: false}\n${FILE.replace('kind: webhook', '<<: *hook')}`,
+    'directives': `%YAML 1.1\n${directives(100)}---\n${FILE}`,
     'defaults': FILE.replace('tenant', '${NOT_SET:-tenant}').replace('ordered', 'allow_http: off\n    ordered'),
   })) {
     p.write(text);
@@ -81,6 +83,16 @@ test('file: a mistake is named with its line and its cause', HANG, async t => {
     [`${FILE}---\ntables:`, /:13: a second document/],
     [`x-0: &a0 [a]\n${bomb}`, /:7: more than 200000 values/],
     [`x-0: &a0 [a]\n${chain}`, /nested more than 100 levels/],
+    [`${directives(101)}---\n${FILE}`, /:1: more than 100 %TAG directives/],
+    ...['\n', '\r', '\u0085', '\u2028'].map(end =>
+      [`${directives(5000).replaceAll('\n', end)}---`, /:1: more than 100 %TAG/]),
+    [utf16(`${directives(5000)}---`), /:1: more than 100 %TAG/],
+    [`${FILE}...\n${directives(5000)}---`, /:13: more than 100 %TAG/],
+    [`%TAG !a! ${'x'.repeat(1 << 20)}\n---\n${'abcde'.replace(/./g, '!a!x x-$&: 1\n')}`, /:6: more than .* 4 MiB/],
+    [`x-a: ${'{<<: '.repeat(90)}{${Array.from({ length: 3000 }, (_, i) => `k${i}`)}}${'}'.repeat(90)}`,
+      /<< merges more than 200000/],
+    [`${FILE}    scope:`, /:13: hook: scope: the value is missing/],
+    [`${FILE}    scope: null`, /:6: subscription hook: scope has no value, and none is stored/],
     ['['.repeat(1_000_000), /:1: nested more than 100 levels/],
     [`#${' '.repeat(5_000_000)}`, /more than 4 MiB/],
   ]) await p.refuses(text, message);

@@ -5,17 +5,17 @@ import { psql, server } from '../docs/world.mjs';
 import { HANG, project, secret } from './project.mjs';
 
 const KEY = Buffer.alloc(32, 'k').toString('base64');
-const URL = 'https://a.example/';
-const WEBHOOK = ['webhook', 'new', URL, '--type', '*'];
-const ENGINE = ['index', 'new', '--target', 'meilisearch', '--url', URL, '--type', 'posts.*'];
-const OAUTH = ['--oauth-token-url', URL, '--oauth-client-id', 'a', '--oauth-client-secret-file'];
+const SITE = 'https://a.example/';
+const WEBHOOK = ['webhook', 'new', SITE, '--type', '*'];
+const ENGINE = ['index', 'new', '--target', 'meilisearch', '--url', SITE, '--type', 'posts.*'];
+const OAUTH = ['--oauth-token-url', SITE, '--oauth-client-id', 'a', '--oauth-client-secret-file'];
 const SEALED = 'sealed:2:0123456789abcdef:hunter2A';
 const NOT_UTF8 = Buffer.from('hunter2\xe4', 'latin1');
 
 const file = (changes = {}) => JSON.stringify({ tables: { posts: {} }, subscriptions: {
-  standard: { kind: 'webhook', url: URL, types: '*', secret: '${GOOD}', ...changes.standard },
-  body: { kind: 'webhook', url: URL, types: '*', signature: 'body', secret: '${WORDS}', ...changes.body },
-  engine: { kind: 'index', target: 'meilisearch', url: URL, types: 'posts.*', authorization: '${WORDS}',
+  standard: { kind: 'webhook', url: SITE, types: '*', secret: '${GOOD}', ...changes.standard },
+  body: { kind: 'webhook', url: SITE, types: '*', signature: 'body', secret: '${WORDS}', ...changes.body },
+  engine: { kind: 'index', target: 'meilisearch', url: SITE, types: 'posts.*', authorization: '${WORDS}',
     ...changes.engine },
   bus: { kind: 'redis', url: 'redis://a.example', types: '*', password: '${WORDS}' },
   ...changes.added && { new: changes.added } } });
@@ -66,7 +66,8 @@ for (const [way, key] of [['with a key', KEY], ['without a key', '']]) {
   test(`unusable secrets: plan and apply refuse them ${way}`, HANG, async t => {
     const p = await setUp(t, key), before = stored(p);
     for (const [text, message, changes] of [
-      ['hunter2', /subscription new: .*whsec_/, { added: { kind: 'webhook', url: URL, types: '*', secret: '${BAD}' } }],
+      ['hunter2', /subscription new: .*whsec_/,
+        { added: { kind: 'webhook', url: SITE, types: '*', secret: '${BAD}' } }],
       ['hunter2', /subscription standard: .*whsec_/, { standard: { secret: '${BAD}' } }],
       ['ä'.repeat(300), /subscription body: .*512 bytes/, { body: { secret: '${BAD}' } }],
       ['plain:', /subscription body: /, { body: { secret: '${BAD}' } }],
@@ -94,7 +95,7 @@ test('unusable secrets: an owner who is no operator is refused too, or warned', 
   psql(`${server}/postgres`, 'create role hook_owner login password \'test\' in role rowbell_app');
   psql(p.superuserUrl, `update rowbell.subscriptions set owner = 'hook_owner' where kind = 'webhook';
                         grant select on rowbell.migrations to hook_owner`);
-  const url = Object.assign(new globalThis.URL(p.url), { username: 'hook_owner', password: 'test' });
+  const url = Object.assign(new URL(p.url), { username: 'hook_owner', password: 'test' });
   const asOwner = (status, ...words) => p.exits(status, 'subscription', ...words, '--database-url', url.href);
   p.write('other words', 'secret.txt');
   assert.match((await asOwner(2, 'rotate-secret', 'standard', '--secret-file', 'secret.txt')).error, /whsec_/);
