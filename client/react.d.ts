@@ -11,5 +11,8 @@ export function useRowbell(
   options?: Options,
 ): { readonly state: State; readonly error?: RowbellError };
 
-/** Watches a row while the component is mounted and `subject` is not null. `refetch` can change on every render. */
+/**
+ * Watches a row while the component is mounted and `subject` is not null. `refetch` can change on every render. If it
+ * returns a promise, the next call waits for it, even if `subject` has changed.
+ */
 export function useRow(rows: Rows, subject: string | null | undefined, refetch: (reason: RefetchReason) => void): void;

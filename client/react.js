@@ -1,7 +1,7 @@
 // Hooks for React: they follow a stream or a row while a component is mounted. See react.d.ts.
 "use client";
 import { useEffect, useRef, useState } from "react";
-import { connect } from "./rowbell.js";
+import { connect, refresher } from "./rowbell.js";
 
 const CONNECTING = { state: "connecting" };
 
@@ -44,9 +44,12 @@ export function useRowbell(url, options = {}) {
 export function useRow(rows, subject, refetch) {
   const latest = useRef();
   useEffect(() => {
-    latest.current = refetch;
+    latest.current = subject ? refetch : undefined;
+    return () => (latest.current = undefined);
   });
+  // One refresher serves all subjects, so that a slow answer for the previous row cannot replace the present row.
+  const [refresh] = useState(() => refresher((reason) => latest.current?.(reason)));
   useEffect(() => {
-    if (subject) return rows.watch(subject, (reason) => latest.current(reason));
+    if (subject) return rows.watch(subject, refresh);
   }, [rows, subject]);
 }

@@ -98,5 +98,17 @@ export interface Connection {
  */
 export function connect(url: StreamUrl, options?: Options, host?: typeof globalThis): Connection;
 
+/**
+ * Returns a function to call whenever data may have changed. `load` fetches and shows the data, and returns a promise.
+ * One load runs at a time. If calls come meanwhile, one more load follows, with the arguments of the last call.
+ *
+ * If `load` fails, the error goes to `reportError`. The load is repeated at the next call, or after a delay that grows
+ * to 30 s. A load is never cancelled, so give its request a timeout.
+ */
+export function refresher<Args extends unknown[]>(
+  load: (...args: Args) => unknown,
+  host?: typeof globalThis,
+): (...args: Args) => void;
+
 /** The key of a row as the stream writes it: each part percent-encoded (RFC 3986), joined by "/". */
 export function rowKey(...parts: (string | number | bigint | boolean)[]): string;

@@ -33,6 +33,42 @@ export const rowKey = (...parts) =>
     )
     .join("/");
 
+/** @param {typeof globalThis} host @param {number} tries */
+const backoffMs = (host, tries) => FLOOR_MS + host.Math.random() * Math.min(BACKOFF_MAX_MS, BACKOFF_MS * 2 ** tries);
+
+/**
+ * Runs one load at a time, and one more after it if a call came meanwhile. Parallel loads could answer out of order,
+ * and if each call cancelled the load before it, a busy table would let none finish.
+ * @template {unknown[]} Args
+ * @param {(...args: Args) => unknown} load
+ * @returns {(...args: Args) => void}
+ */
+export function refresher(load, host = globalThis) {
+  let wanted; // the arguments of the latest call that no load has begun for
+  let loading = false;
+  let failures = 0;
+  let retryTimer;
+
+  const refresh = async (...args) => {
+    wanted = args;
+    if (loading) return;
+    host.clearTimeout(retryTimer);
+    wanted = undefined;
+    loading = true;
+    try {
+      await load(...args);
+      failures = 0;
+    } catch (error) {
+      retryTimer = host.setTimeout(() => refresh(...args), backoffMs(host, failures++));
+      if (host.reportError) host.reportError(error);
+      else console.error(error);
+    }
+    loading = false;
+    if (wanted) refresh(...wanted);
+  };
+  return (...args) => void refresh(...args);
+}
+
 // The options are described in rowbell.d.ts. `host` has the browser's globals; tests pass their own.
 export function connect(url, options = {}, host = globalThis.location && globalThis) {
   // On a server, do nothing. The state is the browser's first state, so that hydration matches.
@@ -83,7 +119,9 @@ export function connect(url, options = {}, host = globalThis.location && globalT
   const flush = () => {
     const { keysByTable = {} } = options;
     const found = new Map(); // keyed by JSON text, to remove duplicates
-    for (const [table, keys] of pending) {
+    const changed = [...pending];
+    pending.clear(); // first, or an exception in keysByTable would prevent all later flushes
+    for (const [table, keys] of changed) {
       const queries = Object.hasOwn(keysByTable, table) ? keysByTable[table] : [];
       // "" is the whole collection, which covers each row.
       for (const key of keys.has("") || keys.size > KEYS_MAX ? [""] : keys) {
@@ -92,7 +130,6 @@ export function connect(url, options = {}, host = globalThis.location && globalT
         }
       }
     }
-    pending.clear();
     if (found.size) options.invalidate?.([...found.values()]);
   };
 
@@ -155,7 +192,7 @@ export function connect(url, options = {}, host = globalThis.location && globalT
   const reopen = () => {
     disconnect();
     uncovered ||= !id;
-    retryTimer = setTimeout(open, FLOOR_MS + Math.random() * Math.min(BACKOFF_MAX_MS, BACKOFF_MS * 2 ** tries++));
+    retryTimer = setTimeout(open, backoffMs(host, tries++));
     if (!refusal) setState("connecting");
   };
 

@@ -12,6 +12,8 @@ export interface Rows {
    * Follows a row, such as `posts/${rowKey(id)}`, until the returned function is called. `refetch` is first called with
    * "subject_added", when the stream covers all later changes. Then it is called after changes and resets. Throws if
    * the subject is invalid.
+   *
+   * `refetch` runs in a refresher(): if it returns a promise, the next call waits for it. A failed call is repeated.
    */
   watch(subject: string, refetch: (reason: RefetchReason) => void): () => void;
   /** Ends all current watches and the connection. */

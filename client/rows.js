@@ -2,7 +2,7 @@
 //
 // A filter is part of the URL, so a new subject needs a new connection. It resumes from the old one's position, so the
 // other subjects miss nothing. The new subject is covered only from that position, so it begins with a reset.
-import { connect, rowKey } from "./rowbell.js";
+import { connect, refresher, rowKey } from "./rowbell.js";
 
 const RECONNECT_MS = 500; // the minimum time between two changes of the filter
 const SUBJECTS_MAX = 64; // the gateway's limit
@@ -42,7 +42,7 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
     watcher.delayMs = delayMs;
     watcher.timer = setTimeout(() => {
       watcher.delayMs = Infinity;
-      watcher.refetch(reason);
+      watcher.refresh(reason);
     }, delayMs);
   };
 
@@ -93,7 +93,8 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
   return {
     watch(subject, refetch) {
       checkSubject(subject);
-      const watcher = { subject, refetch, started: false, delayMs: Infinity };
+      const refresh = refresher((reason) => watchers.has(watcher) && refetch(reason), host);
+      const watcher = { subject, refresh, started: false, delayMs: Infinity };
       watchers.add(watcher);
       updateTimer ??= setTimeout(update);
       return () => remove(watcher);

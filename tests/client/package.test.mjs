@@ -61,7 +61,7 @@ test('the types are what the code is', async () => {
         return '';
     };
     const begin = `
-        import { connect, rowKey, type Change, type KeysByTable } from '${client}rowbell.js';
+        import { connect, refresher, rowKey, type Change, type KeysByTable } from '${client}rowbell.js';
         import { useRow, useRowbell } from '${client}react.js';
         import { connectRows } from '${client}rows.js';
         import { connectQueryClient, queryClientOptions } from '${client}tanstack.js';
@@ -72,6 +72,8 @@ test('the types are what the code is', async () => {
         compile(`${begin}
             const bell = connect('/events', { keysByTable, invalidate: (keys) => console.log(keys.length), share: false });
             await bell.ready;
+            const refresh = refresher(async () => {});
+            connect('/events', { onReady: refresh, onChange: refresh, invalidateAll: refresh });
             useRow(connectRows((subjects) => '/events?' + subjects.length), 'posts/p1', (reason) => reason === 'changed');
             const op: Change['op'] = 'update';
             connect(async () => '/events', { onReset: (reason) => console.log(reason, op, bell.state, rowKey('a', 1)) });

@@ -1,0 +1,158 @@
+// Each adapter keeps a page live, whatever the timing (story.mjs). The hooks are in tests/browser/live.test.mjs.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import * as tanstack5 from '@tanstack/query-core';
+import * as tanstack4 from 'query-core-4';
+import { connect, refresher } from '../../client/rowbell.js';
+import { connectRows } from '../../client/rows.js';
+import { connectQueryClient, queryClientOptions } from '../../client/tanstack.js';
+import { forEachSeed, Story } from './story.mjs';
+import { World } from './world.mjs';
+
+const SEEDS = process.env.ROWBELL_TEST_LONG ? 40 : 3;
+const keysByTable = { posts: [['posts'], ['posts', 'list']] }; // both match the query
+const queryKey = ['posts', 'list'];
+
+function testLive(name, open) {
+  const title = `a live page advances and ends with the newest state: ${name}`;
+  test(title, () => forEachSeed('client', SEEDS, async seed => {
+    const story = new Story(seed);
+    const restore = story.replaceGlobals();
+    try {
+      await story.play(open(story));
+    } finally {
+      restore();
+    }
+  }));
+}
+
+testLive('refresher', story => {
+  let shown;
+  const refresh = refresher(async () => (shown = await story.read(AbortSignal.timeout(30_000))), story.host);
+  refresh();
+  connect('/events', { keysByTable, onReady: refresh, invalidate: refresh, invalidateAll: refresh }, story.host);
+  return { shown: () => shown, hasTimeout: true };
+});
+
+testLive('rows', story => {
+  let shown, stopOther;
+  const rows = connectRows('/events', {}, story.host);
+  rows.watch('posts/p1', async () => (shown = await story.read()));
+  const watchAnother = () => {
+    stopOther?.();
+    stopOther = rows.watch(`tags/${story.dice.number()}`, () => {});
+  };
+  return { shown: () => shown, steps: { watchAnother } };
+});
+
+// Without a staleTime, each mount would fetch and so hide a lost change.
+const clientOf = ({ QueryClient }) => new QueryClient({
+  defaultOptions: { queries: { staleTime: Infinity, retry: true, retryDelay: 1000 } },
+  logger: { error() {} },
+});
+
+// A component that comes and goes. It may be preceded by a prefetch, and may let TanStack Query abort its request.
+function component(story, tanstack, client) {
+  const usesSignal = story.dice.chance(0.5);
+  const query = { queryKey, queryFn: context => story.read(usesSignal ? context.signal : undefined) };
+  let unsubscribe;
+  const mount = () => void (unsubscribe ??= new tanstack.QueryObserver(client, query).subscribe(() => {}));
+  const unmount = () => (unsubscribe = void unsubscribe?.());
+  if (story.dice.chance(0.7)) mount();
+  else client.prefetchQuery(query);
+  return { shown: () => client.getQueryData(queryKey), steps: { mount, unmount }, calm: mount };
+}
+
+for (const [version, tanstack] of [[4, tanstack4], [5, tanstack5]]) {
+  testLive(`TanStack Query ${version}`, story => {
+    const client = clientOf(tanstack);
+    connectQueryClient(client, '/events', { keysByTable }, story.host);
+    return component(story, tanstack, client);
+  });
+
+  testLive(`TanStack Query ${version} with rows`, story => {
+    const client = clientOf(tanstack);
+    connectRows('/events', {}, story.host).watch('posts/p1', () => queryClientOptions(client).invalidate([queryKey]));
+    return component(story, tanstack, client);
+  });
+
+  testLive(`TanStack Query ${version} with an infinite query`, story => {
+    const client = clientOf(tanstack);
+    connectQueryClient(client, '/events', { keysByTable }, story.host);
+    const observer = new tanstack.InfiniteQueryObserver(client, {
+      queryKey,
+      queryFn: ({ pageParam }) => (pageParam ? 'a later page' : story.read()),
+      initialPageParam: 0,
+      getNextPageParam: (_, pages) => pages.length,
+    });
+    observer.subscribe(() => {});
+    const scroll = () => void observer.fetchNextPage();
+    return { shown: () => observer.getCurrentResult().data?.pages[0], steps: { scroll }, overlaps: true };
+  });
+
+  test(`TanStack Query ${version}: one fetch follows all changes during the first fetch`, async t => {
+    const story = new Story(1);
+    t.after(story.replaceGlobals());
+    const client = clientOf(tanstack);
+    new tanstack.QueryObserver(client, { queryKey, queryFn: () => story.read() }).subscribe(() => {});
+    for (let i = 0; i < 3; i++) {
+      story.write();
+      queryClientOptions(client).invalidate(keysByTable.posts);
+    }
+    for (const version of [1, 4]) {
+      story.requests[0].answer();
+      await story.world.pass(0);
+      assert.equal(client.getQueryData(queryKey), version);
+    }
+    assert.equal(story.requestCount, 2);
+  });
+}
+
+test('the TanStack adapter accepts an object that has only invalidateQueries', () => {
+  const calls = [];
+  const options = queryClientOptions({ invalidateQueries: async filters => void calls.push(filters?.queryKey) });
+  options.invalidate([['posts'], ['tags']]);
+  options.invalidateAll();
+  assert.deepEqual(calls, [['posts'], ['tags'], undefined]);
+});
+
+test('a refresher reports a failed load, and repeats it after a growing delay or at the next call', async () => {
+  const world = new World(), start = world.now, loads = [], errors = [];
+  const host = { ...world.tab().host, reportError: error => errors.push(error.message) };
+  const refresh = refresher(name => {
+    loads.push(`${name} at ${world.now - start}`);
+    if (name === 'bad') throw new Error('down');
+  }, host);
+  for (const [name, ms] of [['bad', 3000], ['good', 60_000], ['bad', 1000]]) {
+    refresh(name);
+    await world.pass(ms);
+  }
+  assert.deepEqual(loads, ['bad at 0', 'bad at 1000', 'bad at 2500', 'good at 3000', 'bad at 63000', 'bad at 64000']);
+  assert.deepEqual(errors, Array(5).fill('down'));
+});
+
+test('a row that is no longer watched is not fetched again', async () => {
+  for (const outcome of ['answer', 'fail']) {
+    const story = Object.assign(new Story(1), { isStreamUp: true });
+    const stop = connectRows('/events', {}, { ...story.host, reportError() {} }).watch('posts/p1', () => story.read());
+    await story.world.pass(0);
+    story.world.open[0].change('2');
+    await story.world.pass(250);
+    stop();
+    story.requests[0][outcome]();
+    await story.world.pass(60_000);
+    assert.deepEqual([story.requestCount, story.world.timers.size], [1, 0]);
+  }
+});
+
+test('an exception in keysByTable does not stop later invalidations', async () => {
+  const world = Object.assign(new World(), { position: '1' }), invalidated = [];
+  const posts = key => [['posts', BigInt(key).toString()]];
+  connect('/events', { keysByTable: { posts }, invalidate: keys => invalidated.push(...keys) }, world.tab().host);
+  await world.pass(0);
+  world.open[0].change('2', 'no number');
+  await assert.rejects(world.pass(250), SyntaxError);
+  world.open[0].change('3', '7');
+  await world.pass(250);
+  assert.deepEqual(invalidated, [['posts', '7']]);
+});
