@@ -1,8 +1,9 @@
 // The blog's page: a section for each tenant, which fetches its posts through the blog's API and follows the stream to
 // know when to fetch again.
-import { connect } from "./rowbell.js";
+import { connect, refresher } from "./rowbell.js";
 
 const HEARD_MOST = 8;
+const TIMEOUT_MS = 30000;
 const tenants = new URLSearchParams(location.search).getAll("tenant");
 
 // dev/up puts the console's token into the fragment, which no server sees. The redirect of /console keeps it.
@@ -32,30 +33,32 @@ function section(tenant) {
       const title = document.createElement("input");
       title.maxLength = 200;
       title.setAttribute("aria-label", "Title");
-      title.addEventListener("change", () => save(`/${key}`, "PUT", title.value));
+      title.addEventListener("change", () => {
+        title.defaultValue = title.value;
+        save(`/${key}`, "PUT", title.value);
+      });
       const remove = document.createElement("button");
       remove.textContent = "Delete";
       remove.addEventListener("click", () => fetch(`${api}/${key}`, { method: "DELETE" }));
       item.append(title, remove);
     }
     const title = item.querySelector("input");
-    if (title.value !== post.title && document.activeElement !== title) {
-      title.value = post.title;
+    const isBeingEdited = document.activeElement === title && title.value !== title.defaultValue;
+    if (title.value !== post.title && !isBeingEdited) {
+      title.value = title.defaultValue = post.title;
       item.classList.remove("changed");
       if (shown) requestAnimationFrame(() => item.classList.add("changed"));
     }
     return item;
   };
 
-  let wanted = 0;
-  const refresh = async () => {
-    const mine = ++wanted; // of two answers the one that was asked for last counts
-    const response = await fetch(api);
-    const posts = response.ok && (await response.json());
-    if (!posts || mine !== wanted) return;
+  const refresh = refresher(async () => {
+    const response = await fetch(api, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    if (!response.ok) throw new Error(`GET ${api}: ${response.status}`);
+    const posts = await response.json();
     part(".posts").replaceChildren(...posts.map(row));
     shown = true;
-  };
+  });
 
   const hear = (text) => {
     const item = document.createElement("li");
@@ -104,5 +107,8 @@ function section(tenant) {
   });
   addEventListener("pagehide", () => bell.close());
 }
+
+// The Back button can restore this page from the browser's cache, with its streams closed.
+addEventListener("pageshow", (event) => event.persisted && location.reload());
 
 for (const tenant of tenants.length > 0 ? tenants : ["acme", "globex"]) section(tenant);

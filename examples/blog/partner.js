@@ -1,5 +1,6 @@
 // The partner's inbox. The partner has no access to the stream, so this part of the page polls.
 const POLL_MS = 500;
+const TIMEOUT_MS = 30000;
 const down = document.getElementById("down");
 down.addEventListener("change", () => fetch("/partner/down", { method: down.checked ? "PUT" : "DELETE" }));
 
@@ -13,7 +14,7 @@ function line({ at, status, event }) {
 
 let shown;
 async function refresh() {
-  const text = await (await fetch("/partner/inbox")).text();
+  const text = await (await fetch("/partner/inbox", { signal: AbortSignal.timeout(TIMEOUT_MS) })).text();
   if (text === shown) return;
   shown = text;
   const inbox = JSON.parse(text);

@@ -1,5 +1,5 @@
 // The live page. The stream only says that a row has changed; the rows come from the API, under row security.
-import { connect } from 'rowbell';
+import { connect, refresher } from 'rowbell';
 
 const token = new URLSearchParams(location.search).get('token') ?? '';
 document.cookie = `token=${encodeURIComponent(token)}; SameSite=Strict`;
@@ -11,14 +11,13 @@ function taskItem({ title, done, comments }) {
   return item;
 }
 
-let latestRequest = 0;
-
-/** Shows the present tasks. An answer that a later request has overtaken is dropped. */
-async function refresh() {
-  const request = ++latestRequest;
-  const tasks = await (await fetch('/tasks')).json();
-  if (request === latestRequest) document.querySelector('ul')?.replaceChildren(...tasks.map(taskItem));
-}
+// The refresher runs one request at a time, and repeats a failed one.
+const refresh = refresher(async () => {
+  const response = await fetch('/tasks', { signal: AbortSignal.timeout(30_000) });
+  if (!response.ok) throw new Error(`GET /tasks: ${response.status}`);
+  const tasks = await response.json();
+  document.querySelector('ul')?.replaceChildren(...tasks.map(taskItem));
+});
 
 // A link expires, so each click asks for a new one.
 document.querySelector('button')?.addEventListener('click', async () => {

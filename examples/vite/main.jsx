@@ -7,7 +7,7 @@ function Changes({ url }) {
   const [prefix, setPrefix] = useState("");
   const show = (line) => setLines((earlier) => [line, ...earlier].slice(0, 50));
 
-  // A real application refetches its data in these callbacks.
+  // A real application calls a refresher() in these callbacks and in onReady, or uses rowbell/tanstack.
   const { state, error } = useRowbell(url, {
     onChange: ({ op, table, key }) => key.startsWith(prefix) && show(`${op} ${table}/${key}`),
     onReset: (reason) => show(`reset: ${reason}`),

@@ -16,3 +16,9 @@ test_scripts += {'console-browser': {
   'needs': ['browser', 'fonts', 'npm'],
   'suites': ['long'],
 }}
+
+test_scripts += {'live-browser': {
+  'sources': files('live.test.mjs'),
+  'needs': ['browser', 'npm'],
+  'suites': ['long'],
+}}
