@@ -8,10 +8,13 @@ language sql immutable set search_path = pg_catalog, pg_temp return null;
 create or replace function rowbell.all_scopes() returns void
 language sql immutable set search_path = pg_catalog, pg_temp return null;
 
+-- True if the role is an operator. False for a dropped role.
+-- A role's name that was stored or read can be gone at any time, and the has_*_privilege functions then raise an error.
+-- So ask them by OID. They return NULL for what is gone, which must mean no.
 create or replace function rowbell.is_operator(caller name) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return has_function_privilege(caller, 'rowbell.administer()', 'execute');
+  return has_function_privilege(to_regrole(quote_ident(caller))::oid, 'rowbell.administer()', 'execute') is true;
 end $$;
 
 -- True if the caller has the rights of the owner. Nobody has those of a dropped role.

@@ -7,7 +7,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (target).customer is not null
       or (target).scope is not null and (target).owner <> caller
-         and not exists (select from pg_roles r where r.rolname = (target).owner and rowbell.is_operator(r.rolname))
+         and not rowbell.is_operator((target).owner)
          and not exists (select from rowbell.managed m where m.subscription_id = (target).id);
 end $$;
 

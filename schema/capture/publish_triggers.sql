@@ -99,9 +99,11 @@ end $$;
 -- owner.
 create or replace function rowbell.owns(caller name, relation oid) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  role constant oid := to_regrole(quote_ident(caller));
 begin
-  return coalesce((select pg_has_role(caller, c.relowner, 'usage')
-                          and has_table_privilege(caller, c.oid, 'trigger with grant option')
+  return coalesce((select pg_has_role(role, c.relowner, 'usage')
+                          and has_table_privilege(role, c.oid, 'trigger with grant option')
                      from pg_class c where c.oid = relation), false);
 end $$;
 

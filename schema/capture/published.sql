@@ -28,6 +28,7 @@ begin atomic
            or (p).function_oid is not distinct from 0   -- only in a plan's rehearsal, which makes no triggers
     from found v join pg_class c on c.oid = v.oid
    where c.relkind in ('r', 'p') and c.relpersistence <> 't'
+     and has_table_privilege(c.oid, 'select') is not null   -- not dropped since the snapshot
    order by v.oid, v.known desc;
 end;
 

@@ -94,8 +94,7 @@ begin
             hint = format('Leave the option out, or first change it for all of them, on table %s.', other.relation);
   end if;
   -- One tenant's role must not keep the name once another tenant's table has it.
-  if joins and not exists (select from pg_roles r
-                            where r.rolname = holder and rowbell.owns(r.rolname, publication.relation)) then
+  if joins and not rowbell.owns(holder, publication.relation) then
     return caller;
   end if;
   return holder;

@@ -76,7 +76,7 @@ begin
       from jsonb_each(source -> 'columns') c);
   return rowbell.columns_denied(reader, relation, columns) is null
      and (array_position(columns, null) is null or rowbell.acts_as(reader, note.reader)
-          or has_table_privilege(reader, relation, 'select'));
+          or has_table_privilege(to_regrole(quote_ident(reader))::oid, relation, 'select') is true);
 end $$;
 
 -- Returns why a role may not read the documents that an index has of a table, or NULL if it may.
@@ -90,7 +90,7 @@ declare
 begin
   if denied is not null then
     return denied;
-  elsif has_column_privilege(reader, 'rowbell.search'::regclass, 'document', 'select') then
+  elsif has_column_privilege(to_regrole(quote_ident(reader))::oid, 'rowbell.search'::regclass, 'document', 'select') then
     return null;
   end if;
   return (

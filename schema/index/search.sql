@@ -55,7 +55,7 @@ begin
             from rowbell.subscriptions s cross join rowbell.published_tables() p
            where s.kind = 'index' and s.settings ->> 'target' = 'postgres' and p.relation is not null
              and (s.name = index_name) is not false and (p.name = table_name) is not false
-             and exists (select from pg_roles o where o.rolname = s.owner and pg_has_role(caller, o.oid, 'member'))
+             and pg_has_role(caller, to_regrole(quote_ident(s.owner))::oid, 'member')
              and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
                           where t.published_id = p.id and r.subscription_id = s.id and not r.joined) offset 0) i;
   if ids is null and denied is null and coalesce(index_name, table_name) is not null then
@@ -69,7 +69,7 @@ begin
     select min(format('index %s belongs to %I, and %I is not a member of that role', s.name, s.owner, caller)) into denied
       from rowbell.subscriptions s
      where s.kind = 'index' and s.settings ->> 'target' = 'postgres' and rowbell.is_operator(caller)
-       and not exists (select from pg_roles o where o.rolname = s.owner and pg_has_role(caller, o.oid, 'member'));
+       and pg_has_role(caller, to_regrole(quote_ident(s.owner))::oid, 'member') is not true;
   end if;
   if denied is not null and (ids is null or hides) then
     raise exception 'rowbell.%: %', called, denied using errcode = 'insufficient_privilege';

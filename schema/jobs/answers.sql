@@ -74,7 +74,8 @@ begin
                          else rowbell.values_refusal(reader, s.relation, s.columns) end
             from rowbell.answer_sources(kept) s
            where rowbell.columns_denied(reader, s.relation, s.columns) is not null
-              or array_position(s.columns, null) is not null and not has_table_privilege(reader, s.relation, 'select')
+              or array_position(s.columns, null) is not null
+                 and has_table_privilege(to_regrole(quote_ident(reader))::oid, s.relation, 'select') is not true
            limit 1);
 end $$;
 

@@ -2,6 +2,7 @@
 -- values share these rules. table_open.sql gives the reasons.
 
 -- Returns why a role may not read these columns of a table, or NULL if it may. columns NULL means all columns.
+-- The snapshot may show what has been dropped since. Its privileges are NULL, which grants nothing.
 create or replace function rowbell.columns_denied(reader name, relation oid, columns text[]) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -9,7 +10,8 @@ begin
   select case
     when r.oid is null
       then format('the role that owns the subscription, %s, is gone', coalesce(quote_ident(reader), 'NULL'))
-    when not has_schema_privilege(r.oid, c.relnamespace, 'usage')
+    when has_table_privilege(r.oid, c.oid, 'select') is null then 'the table is gone'
+    when has_schema_privilege(r.oid, c.relnamespace, 'usage') is not true
       then format('role %I, who owns the subscription, has no right to schema %s', reader, c.relnamespace::regnamespace)
     when x.attname is not null
       then format('role %I, who owns the subscription, may not read column %I of table %s: grant select on %s to %I',
@@ -19,12 +21,14 @@ begin
       then format('row level security restricts what role %I, who owns the subscription, reads of table %s: give the '
                   'subscription to a role that is exempt; see docs/saas.md, "Values under row security"',
                   reader, c.oid::regclass) end
-    from pg_class c left join pg_roles r on r.rolname = reader
+    from pg_class c left join pg_roles r on r.oid = to_regrole(quote_ident(reader))
     left join lateral (
       select a.attname from pg_attribute a
        where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped
          and (columns is null or a.attname = any (columns))
-         and not has_column_privilege(r.oid, c.oid, a.attnum, 'select') order by a.attnum limit 1) x on true
+         and coalesce(has_column_privilege(r.oid, c.oid, a.attnum, 'select'),
+                      has_table_privilege(r.oid, c.oid, 'select')) is not true
+       order by a.attnum limit 1) x on true
    where c.oid = relation
   union all
   select 'the table is gone' where not exists (select from pg_class c where c.oid = relation)

@@ -5,6 +5,12 @@ test_programs += {'status-integration': {
   'links': [dispatcher_dependency],
 }}
 
+test_programs += {'dropped-integration': {
+  'sources': files('test_dropped.c'),
+  'suites': ['status'],
+  'sql_only': true,
+}}
+
 test_scripts += {'night-e2e': {
   'sources': files('night/night.test.mjs', 'night/rules.test.mjs'),
   'needs': ['node', 'promtool'],
