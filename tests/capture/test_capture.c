@@ -500,9 +500,10 @@ START_TEST(writers_do_not_wait_for_each_other) { // G8
     PGconn *first = fresh("create table p (id int primary key); select rowbell.publish('p');"
                           "select rowbell.declare_type('d.one')");
     PGconn *second = fixture_connect();
-    sql_run(second, "set lock_timeout = '1s'; set statement_timeout = '60s'");
     sql_run(first, "begin; insert into p values (1); select rowbell.record('d.one', 's')");
-    sql_run(second, "insert into p values (2); select rowbell.record('d.one', 's'); delete from p where id = 2");
+    // The commit may wait for other tests: its NOTIFY takes a lock that all databases share.
+    sql_run(second, "set lock_timeout = '1s'; insert into p values (2); select rowbell.record('d.one', 's');"
+                    "delete from p where id = 2; set lock_timeout = '60s'");
     sql_run(first, "commit");
     ck_assert_int_eq(sql_int(first, "select count(*) from rowbell.events"), 5);
 }

@@ -100,8 +100,9 @@ START_TEST(publish_gives_up_waiting_for_a_writer) {
     ck_assert_str_eq(sql_error(conn, "select rowbell.publish('posts')"), "55P03");
     ck_assert_str_eq(sql_text(conn, "show lock_timeout"), "150ms");
     sql_run(writer, "commit");
-    sql_run(conn, "select rowbell.publish('posts'); insert into posts values (2)");
+    sql_run(conn, "begin; select rowbell.publish('posts'); insert into posts values (2)");
     ck_assert_str_eq(sql_text(conn, "show lock_timeout"), "150ms");
+    sql_run(conn, "reset lock_timeout; commit"); // its NOTIFY takes a lock that all databases share
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events"), 1);
 }
 END_TEST

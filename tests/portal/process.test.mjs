@@ -32,7 +32,6 @@ function assertEnds({ status, stderr }, expected, pattern) {
 for (const [attributes, grant, power] of [
   ['superuser', '', 'is a superuser'],
   ['noinherit in role postgres', '', 'is a superuser as a member of postgres'],
-  ['in role rowbell_owner', '', 'owns the schema rowbell'],
   ['in role pg_read_all_data', '', 'can read rowbell.events'],
   ['noinherit in role rowbell_relay', '', 'can read rowbell.events as a member of rowbell_relay'],
   ['in role rowbell_gateway', '', 'can read rowbell'],
@@ -49,6 +48,14 @@ for (const [attributes, grant, power] of [
     assertEnds(await check(role.url), 2, new RegExp(`the login ${role.name} ${power}.*create role`));
   });
 }
+
+// Not a member of rowbell_owner: while that has one, the first migration of any other test is refused.
+test('a login is refused: a member of the owner of the schema', async context => {
+  const owner = await login(), member = await login(`in role ${owner.name}`);
+  await sql(`alter schema rowbell owner to ${owner.name}`);
+  context.after(() => sql('alter schema rowbell owner to rowbell_owner'));
+  assertEnds(await check(member.url), 2, new RegExp(`the login ${member.name} owns the schema rowbell as a member.*create role`));
+});
 
 test('a login that gains a right is refused when it connects again', async () => {
   const role = await login(), replica = await portalStart('--database-url', role.url);

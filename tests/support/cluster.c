@@ -141,7 +141,8 @@ static char *data_path(const struct cluster *cluster) {
 
 static char *url_of(const struct cluster *cluster) {
     char *url = NULL;
-    ck_assert_int_gt(asprintf(&url, "postgresql://postgres@127.0.0.1:%d/postgres?connect_timeout=5", cluster->port), 0);
+    ck_assert_int_gt(asprintf(&url, "postgresql://postgres@127.0.0.1:%d/postgres?connect_timeout=60", cluster->port),
+                     0);
     return support_keep(url);
 }
 

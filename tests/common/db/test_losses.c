@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-static const struct db_statement sleep_long = {"test_sleep", "select pg_sleep(20)"};
+static const struct db_statement sleep_long = {"test_sleep", "select pg_sleep(600)"};
 
 START_TEST(terminated_backend_is_replaced) {
     PGconn *pg = open_database();
@@ -28,10 +28,10 @@ START_TEST(terminated_backend_is_replaced) {
     ck_assert(!probe.first);
     ask(&probe, &sleep_long, NULL);
     ask(&probe, &add_one, "1");
-    snprintf(sql, sizeof sql, "select pg_terminate_backend(%d)", db_conn_backend_pid(probe.conn));
-    sql_wait(pg, HANG_MS,
-             "select count(*) from pg_stat_activity where query like 'select pg_sleep%' and state = 'active'");
-    sql_run(pg, sql); // at work
+    snprintf(sql, sizeof sql,
+             "select pg_terminate_backend(pid) from pg_stat_activity where pid = %d and wait_event = 'PgSleep'",
+             db_conn_backend_pid(probe.conn));
+    sql_wait(pg, HANG_MS, sql); // at work
     turn_until(&probe.ups, 3, HANG_MS, "on_up");
     ck_assert_int_eq(probe.answers, 2);
     ck_assert_int_eq(probe.each[0].error.code, ERROR_CONNECT);
