@@ -53,19 +53,19 @@ START_TEST(input_times_are_shown_or_refused) {
         int status;
         const char *said;
     } rows[] = {
-        {"2026-12-01", 0, "--since is read as 1 December 2026, 00:00:00 UTC"},
-        {"2026-12-01T01:00+02:00", 0, "30 November 2026, 23:00:00 UTC"},
-        {"2026-07-01 12:00 Europe/Berlin", 0, "1 July 2026, 10:00:00 UTC"},
-        {"2026-10-25 03:30 Europe/Berlin", 0, "25 October 2026, 02:30:00 UTC"},
-        {"2026-10-25 02:30 CEST", 0, "25 October 2026, 00:30:00 UTC"},
+        {"2020-12-01", 0, "--since is read as 1 December 2020, 00:00:00 UTC"},
+        {"2020-12-01T01:00+02:00", 0, "30 November 2020, 23:00:00 UTC"},
+        {"2020-07-01 12:00 Europe/Berlin", 0, "1 July 2020, 10:00:00 UTC"},
+        {"2020-10-25 03:30 Europe/Berlin", 0, "25 October 2020, 02:30:00 UTC"},
+        {"2020-10-25 02:30 CEST", 0, "25 October 2020, 00:30:00 UTC"},
         {"1h30m", 0, "--since is read as "},
         {"yesterday", 0, ", 00:00:00 UTC"},
         {"-infinity", 0, "--since is read as -infinity"},
-        {"01.12.2026", 2, "order of day, month and year"},
-        {"2026-10-25 02:30 Europe/Berlin", 2, "comes twice"},
-        {"2026-03-29 02:30 Europe/Berlin", 2, "is left out"},
-        {"2026-07-01 12:00 CET", 2, "other half of the year"},
-        {"2026-07-01 12:00 Europe/Atlantis", 2, "not recognized"},
+        {"01.12.2020", 2, "order of day, month and year"},
+        {"2020-10-25 02:30 Europe/Berlin", 2, "comes twice"},
+        {"2020-03-29 02:30 Europe/Berlin", 2, "is left out"},
+        {"2020-07-01 12:00 CET", 2, "other half of the year"},
+        {"2020-07-01 12:00 Europe/Atlantis", 2, "not recognized"},
     };
     set_up();
     add_endpoint("w", "https://a.example/");

@@ -1,5 +1,6 @@
 // A release of the application: its columns, its rowbell.yaml, and the migrations that lead to the next release.
 // Receivers know each column by its first name, and `columns` gives its present one.
+import { YEARLY } from '../support/calendar.mjs';
 
 const PARTITIONS = `partition by range (id);
   create table orders_low partition of orders for values from (0) to (100);
@@ -32,7 +33,7 @@ export function fileOf({ columns, name: published, hook, formerHook, keepsNames,
   return {
     tables: { orders: { name: published, scope: columns.tenant, include: [...values.map(entry), 'card'] }, customers: {} },
     types: { due: { description: 'A reminder', webhook: true } },
-    schedules: { leap: { cron: '0 0 29 2 *', type: 'due', scope: 'a', subject: hook, latest_only: true } },
+    schedules: { yearly: { cron: YEARLY, type: 'due', scope: 'a', subject: hook, latest_only: true } },
     subscriptions: {
       [hook]: { ...webhook('/copy'), types: [...types, 'due'], renamed_from: formerHook },
       batched: { ...webhook('/batched'), batch_size: 3, ordered: true },

@@ -75,7 +75,7 @@ export class Story {
     if (release.isPartitioned && await this.#moveRow()) poisons = true;
     await this.#besideWriters(this.#apply());
     await this.#besideWriters();
-    const [{ run }] = await site.deploy("select rowbell.run_timer(key => 'leap', scope => 'a') as run");
+    const [{ run }] = await site.deploy("select rowbell.run_timer(key => 'yearly', scope => 'a') as run");
     this.#timers.push(release.hook);
     if (gainsNote) await this.#backfill('bus');
     await this.#check(poisons);

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { world } from '../docs/world.mjs';
 import { summary } from '../apply/project.mjs';
+import { YEARLY, yearlyRun } from '../support/calendar.mjs';
 import { LONG } from '../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
@@ -35,16 +36,16 @@ test('timer: list, show, run and cancel, as an operator', HANG, async t => {
 
 test('schedule add: prints three times, and explains wrong input', { ...HANG, ...LONG }, async t => {
   const { exits } = await shop(t);
-  const add = ['schedule', 'add', 'n', '0 0 1 1 *', '--type', 'due'];
-  const year = Number(new Date().toLocaleString('en', { timeZone: 'Asia/Tokyo', year: 'numeric' }));
-  const { next } = JSON.parse((await exits(0, ...add, '--zone', 'Asia/Tokyo', '--json')).out);
-  assert.deepEqual(next.map((/** @type {{at: string}} */ row) => Date.parse(row.at)), [0, 1, 2].map(i => Date.UTC(year + i, 11, 31, 15)));
+  const add = ['schedule', 'add', 'n', YEARLY, '--type', 'due'];
+  // No government changes this zone, which is nine hours ahead of UTC.
+  const { next } = JSON.parse((await exits(0, ...add, '--zone', 'Etc/GMT-9', '--json')).out);
+  assert.deepEqual(next.map((/** @type {{at: string}} */ row) => Date.parse(row.at)), [1, 2, 3].map(i => yearlyRun(i) - 9 * 3_600_000));
   assert.match((await exits(2, ...add.slice(0, 4))).error, /--type is missing/);
   assert.match((await exits(2, ...add, '--zone', 'CET')).error, /there is no time zone 'CET'.*Europe\/Berlin/);
   assert.match((await exits(2, ...add, '--data', '{a: 1}')).error, /--data: .*json/);
   assert.match((await exits(2, ...add, '--catch-up', '0')).error, /--catch-up/);
   assert.match((await exits(2, 'schedule', 'add', 'n', '0 0 30 2 *', '--type', 'due')).error, /would never fire/);
-  assert.match((await exits(0, 'schedule', 'list')).out, /^n +0 0 1 1 \* +Asia\/Tokyo /m);
+  assert.match((await exits(0, 'schedule', 'list')).out, new RegExp(`^n +${YEARLY.replace('*', '\\*')} +Etc/GMT-9 `, 'm'));
 });
 
 test('apply: schedules are added, changed, exported and pruned', { ...HANG, ...LONG }, async t => {

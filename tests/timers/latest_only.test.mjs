@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { summary } from '../apply/project.mjs';
+import { YEARLY } from '../support/calendar.mjs';
 import { LONG } from '../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
@@ -11,7 +12,7 @@ const ON = `'{"latest_only": true}'`;
 /** The schedule `sync` and these workers. @param {import('node:test').TestContext} t @param {string[]} workers */
 async function scheduled(t, workers) {
   const p = await shop(t);
-  await p.app(`select rowbell.add_schedule('sync', '0 0 29 2 *', 'due'); select rowbell.set_schedule('sync', ${ON})`);
+  await p.app(`select rowbell.add_schedule('sync', '${YEARLY}', 'due'); select rowbell.set_schedule('sync', ${ON})`);
   await p.admin(`select rowbell.add_worker(name, '{due}') from unnest($1::text[]) name`, [workers]);
   const env = { ...p.env, DATABASE_URL: p.urlOf('relay') };
   const fanOut = () => execFileSync('rowbell-relay', ['--once'], { env, stdio: 'pipe' });
@@ -52,7 +53,7 @@ test('latest_only: each subscription keeps its latest run, and what it is workin
 test('latest_only: it spares other schedules, requeued and locked jobs, and the last run that a subscription got',
   { ...HANG, ...LONG }, async t => {
     const { admin, app, session, runs, jobs, age, fanOut } = await scheduled(t, ['down', 'choosy']);
-    await app(`select rowbell.add_schedule('sync', '0 0 29 2 *', 'due', scope => 'b');
+    await app(`select rowbell.add_schedule('sync', '${YEARLY}', 'due', scope => 'b');
       select rowbell.set_schedule('sync', ${ON}, 'b'); select rowbell.run_timer(key => 'sync', scope => 'b')`);
     await runs(2);
     await admin(`select rowbell.set_worker('choosy', '{"condition": "$.n == 1"}');

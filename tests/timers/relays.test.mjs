@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { freePort, until } from '../docs/world.mjs';
+import { YEARLY } from '../support/calendar.mjs';
 import { LONG } from '../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
@@ -28,7 +29,7 @@ async function fleet(t) {
 test('relays: 200 kills lose no timer and double none (G9, G10)', { ...HANG, ...LONG }, async t => {
   const { app, admin, session, start } = await fleet(t);
   await app(`select rowbell.add_worker('all', '{due}', 'a')`);
-  await app(`select rowbell.add_schedule('s' || i, '@yearly', 'due', scope => 'a', catch_up => 20) from generate_series(1, 10) i`);
+  await app(`select rowbell.add_schedule('s' || i, '${YEARLY}', 'due', scope => 'a', catch_up => 20) from generate_series(1, 10) i`);
   await admin(`update rowbell.timers set planned_at = planned_at - interval '20 years', due_at = due_at - interval '20 years'`);
   /** @type {string[]} */
   const cancelled = [];

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { until } from '../docs/world.mjs';
+import { YEARLY, yearlyRun } from '../support/calendar.mjs';
 import { LONG } from '../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
@@ -192,9 +193,8 @@ test('timers: a backlog of one owner or scope does not stand in front of another
 
 test('schedules: after an outage the latest runs fire, each once, and say what was skipped', HANG, async t => {
   const { app, admin, step } = await shop(t);
-  const year = new Date().getUTCFullYear();
-  const at = (/** @type {number} */ ago) => `${year - ago}-01-01T00:00:00Z`;
-  const add = (/** @type {string} */ name, /** @type {number} */ most, cron = '@yearly') =>
+  const at = (/** @type {number} */ ago) => new Date(yearlyRun(-ago)).toISOString().replace('.000', '');
+  const add = (/** @type {string} */ name, /** @type {number} */ most, cron = YEARLY) =>
     app.one(`select rowbell.add_schedule($1, $2, 'due', data => '{"a": null}', catch_up => $3)`, [name, cron, most]);
   const runs = async (/** @type {string} */ name) => (await admin('select data from rowbell.recorded_events() where subject = $1', [name])).map(row => row.data);
   assert.deepEqual((await add('latest', 1)).map(Number), [-1, -2, -3].map(ago => Date.parse(at(ago))));
@@ -204,7 +204,7 @@ test('schedules: after an outage the latest runs fire, each once, and say what w
   assert.equal((await step()).fired, 0, 'a new schedule has missed nothing');
   await admin('update rowbell.timers set planned_at = $1, due_at = $1', [at(5)]);
   await add('three', 3);   // as an application does when it starts
-  await add('changed', 1, '0 0 1 2 *');
+  await add('changed', 1, YEARLY.replace('0 0 1', '0 0 2'));
   while ((await step()).fired > 0);
   assert.deepEqual(await runs('latest'), [{ a: null, planned_at: at(0), skipped_since: at(5) }]);
   assert.deepEqual(await runs('three'), [{ a: null, planned_at: at(2), skipped_since: at(5) }, { a: null, planned_at: at(1) }, { a: null, planned_at: at(0) }]);
