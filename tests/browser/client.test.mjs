@@ -178,20 +178,30 @@ test('a gateway that stops without a word is noticed by its missing pings', { ti
     await context.close();
 });
 
+// The processor time of a process, or 0 if it has ended, as the renderer of a closed page may at any time.
+function ticksOf(id) {
+    try {
+        return Number(readFileSync(`/proc/${id}/stat`, 'utf8').split(') ')[1].split(' ')[11]);
+    } catch (error) {
+        if (error.code === 'ENOENT' || error.code === 'ESRCH') return 0;
+        throw error;
+    }
+}
+
 // The process that runs a page. Which one it is, its use of the processor tells.
 async function rendererOf(page) {
     const session = await browser.newBrowserCDPSession();
     const { processInfo } = await session.send('SystemInfo.getProcessInfo');
     await session.detach();
     const renderers = processInfo.filter(({ type }) => type === 'renderer').map(({ id }) => id);
-    const ticks = () => renderers.map((id) => Number(readFileSync(`/proc/${id}/stat`, 'utf8').split(') ')[1].split(' ')[11]));
+    const ticks = () => renderers.map(ticksOf);
     const earlier = ticks();
     for (;;) {
         await page.evaluate(() => {
             for (const end = performance.now() + 200; performance.now() < end; );
         });
-        const used = ticks().map((now, i) => now - earlier[i]);
-        const [most, second] = used.toSorted((a, b) => b - a);
+        const used = ticks().map((now, i) => Math.max(now - earlier[i], 0));
+        const [most, second = 0] = used.toSorted((a, b) => b - a);
         if (most > 10 + 3 * second) return renderers[used.indexOf(most)];
     }
 }

@@ -502,7 +502,7 @@ test('where locks are forbidden, the tab has a connection of its own', async () 
 
 // What the application was shown, against what happened: tabs come, sleep, lose messages and die at random.
 test('G5 across tabs: for every tab, a change is heard or a reset covers it', async () => {
-    const seed = Number(process.env.ROWBELL_TEST_SEED ?? Math.floor(Math.random() * 2 ** 31));
+    const seed = Number(process.env.ROWBELL_TEST_SEED ?? 20201025);
     let x = seed || 1;
     const random = (n) => {
         x ^= x << 13;

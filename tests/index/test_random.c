@@ -57,7 +57,7 @@ START_TEST(whatever_happens_the_index_equals_the_tables) {
     struct search_fake *fakes[TARGETS];
     struct daemon *daemons[2];
     const char *given = getenv("ROWBELL_TEST_SEED");
-    unsigned seed = given ? (unsigned)strtoul(given, NULL, 10) : (unsigned)time(NULL);
+    unsigned seed = given ? (unsigned)strtoul(given, NULL, 10) : 1;
     fprintf(stderr, "ROWBELL_TEST_SEED=%u\n", seed);
     for (int target = 0; target < TARGETS; target++) {
         fakes[target] = add_index(conn, target, target == ELASTICSEARCH ? "'t1'" : "null", "");

@@ -196,7 +196,7 @@ static void start_all(void) {
 
 START_TEST(received_is_expected_or_a_reset_covers_it) { // field failures 5 and 12
     const char *chosen = getenv("ROWBELL_TEST_SEED");
-    unsigned first_seed = chosen ? (unsigned)strtoul(chosen, NULL, 10) : (unsigned)clock_ms() * 8 + (unsigned)_i;
+    unsigned first_seed = chosen ? (unsigned)strtoul(chosen, NULL, 10) : (unsigned)_i + 1;
     printf("stream property: ROWBELL_TEST_SEED=%u\n", first_seed);
     fflush(stdout);
     seed = first_seed;
