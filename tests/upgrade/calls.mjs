@@ -64,6 +64,25 @@ const CALLS = [
   ['operator', 'rowbell subscription show bus --json', SINCE.features],
   ['operator', 'rowbell subscription show paid --json', SINCE.features],
 
+  ['app', `select * from rowbell.list_types(types => '{invoice.*,invoices.*}') order by type`, SINCE.customers],
+  ['app', `select type, schema, example from rowbell.describe_types(types => '{invoice.*,invoices.create}') order by type`,
+    SINCE.customers],
+  ['app', `select rowbell.set_type_schema('invoice.sent', '{"type": "object"}')`, SINCE.customers],
+  ['app', `select rowbell.set_schedule('dunning', '{"latest_only": false}')`, SINCE.customers],
+  ['app', `select name, key, subscription from rowbell.search_page('bells', table_name => 'books')`, SINCE.customers],
+  ['app', `select left(link, 22) from rowbell.portal_link('https://hooks.example', 'hooli', '{invoices.*}')`,
+    SINCE.customers],
+  ['app', `select rowbell.set_subscription_customer('second', 'acme')`, SINCE.customers],
+  ['app', `select rowbell.revoke_portal_links('hooli')`, SINCE.customers],
+  ['admin', `select body::jsonb, hidden from rowbell.job_body('batched', ` +
+    `(select min(seq) from rowbell.events where subject = 'invoices/1'))`, SINCE.customers],
+  ['operator', `select class, status, answer from rowbell.job_answers('refusing', ` +
+    `(select min(seq) from rowbell.events where key = 'p1'))`, SINCE.customers],
+  ['operator', 'rowbell subscription list --customer hooli --json', SINCE.customers],
+  ['operator', 'rowbell subscription show authorized --json', SINCE.customers],
+  ['admin', 'rowbell subscription set batched --batch-size 20 --json', SINCE.customers],
+  ['operator', 'rowbell type show invoice.sent --json', SINCE.customers],
+
   // The operator repairs.
   ['operator', `select rowbell.cancel_job('failing', min(event_seq)) from rowbell.jobs_waiting where state = 'waiting'`],
   ['operator', `select rowbell.requeue_jobs('refusing', states => '{poisoned}')`],

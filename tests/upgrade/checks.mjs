@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { makeCalls, narrowedTo } from './calls.mjs';
+import { assertCustomersDelivered, continueCustomers } from './customers.mjs';
 import { assertFeaturesDelivered, continueFeatures, FEATURE_EVENT } from './features.mjs';
 import { loadFixture, readKnown } from './fixture.mjs';
 import { eventually, Installation, PROCESSES, readStream, SECRET_KEY } from './installation.mjs';
@@ -152,6 +153,7 @@ export async function stopWithoutComplaints(shop) {
 
 // Runs the processes until all old and new work is done, and checks every lane.
 export async function assertAllDelivered(shop) {
+  if (shop.release.schema >= SINCE.customers) await continueCustomers(shop);
   await repair(shop);
   await commit(shop, WRITES.upgraded, shop.release);
   if (shop.release.schema >= SINCE.features) await continueFeatures(shop);
@@ -165,11 +167,14 @@ export async function assertAllDelivered(shop) {
   await assertReceiptsAnswer(shop, gateway);
   if (shop.release.schema >= SINCE.workers) await assertWorkerFinishes(shop);
   if (shop.release.schema >= SINCE.features) await assertFeaturesDelivered(shop);
+  if (shop.release.schema >= SINCE.customers) await assertCustomersDelivered(shop);
   await stopWithoutComplaints(shop);
 }
 
 export async function assertRekeys(shop) {
-  const forms = () => shop.values('postgres', `select unnest(secrets || (settings ->> 'client_key')) from rowbell.subscriptions`);
+  const forms = () => shop.values('postgres', `
+    select unnest(secrets || array[settings ->> 'client_key', settings ->> 'oauth_client_secret'])
+      from rowbell.subscriptions`);
   const before = (await forms()).filter(Boolean);
   await shop.rowbell('admin', 'secrets rekey', { variables: { ROWBELL_SECRET_KEY: `${randomBytes(32).toString('base64')},${SECRET_KEY}` } });
   const after = (await forms()).filter(Boolean);

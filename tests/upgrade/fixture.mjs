@@ -67,6 +67,20 @@ const adoptBackfills = ({ tables }, { schema }) => (schema < SINCE.features ? ''
      set shape = jsonb_set(shape::jsonb, '{0}', to_jsonb(('${JSON.stringify(tables)}'::jsonb ->> (shape::jsonb ->> 0))::regclass::oid))
    where shape is not null;`);
 
+// Stored values and documents name the catalog in which their column numbers are valid. In another one, only
+// names would be checked.
+const adoptNumbering = ({ tables }, { schema }) => (schema < SINCE.customers ? '' : `
+  update rowbell.event_values v
+     set columns[cardinality(v.columns)] =
+           regexp_replace(v.columns[cardinality(v.columns)], '-?[0-9]+',
+                          rowbell.table_numbering(p.relation_oid)::text)
+    from rowbell.published p where p.id = v.published_id and v.columns[cardinality(v.columns)] like '{%';
+  update rowbell.document_sources
+     set catalog = rowbell.catalog_id(),
+         tables = (select jsonb_agg(t || jsonb_build_object(
+                            'relation', ('${JSON.stringify(tables)}'::jsonb ->> (t ->> 'relation'))::regclass::oid))
+                     from jsonb_array_elements(tables) t);`);
+
 // `origins` are the addresses of today's receiver.
 export async function loadFixture(installation, release, origins) {
   const known = readKnown(release, installation);
@@ -77,6 +91,7 @@ export async function loadFixture(installation, release, origins) {
   const [version] = await installation.values('postgres', 'show server_version_num');
   if (version < 150000) dump = dump.replaceAll('CREATE UNLOGGED SEQUENCE', 'CREATE SEQUENCE');
   await installation.psql('postgres', `${passTransactions(known.saved)}${passObjectIds(known.saved)}\n${dump}\nalter database ${installation.database} owner to app;`);
-  const repairs = [shiftTimes, adoptCluster, adoptTables, adoptBackfills].map(step => step(known.saved, release));
+  const repairs = [shiftTimes, adoptCluster, adoptTables, adoptBackfills, adoptNumbering]
+    .map(step => step(known.saved, release));
   await installation.psql('postgres', `set session_replication_role = replica; ${repairs.join('\n')}`);
 }

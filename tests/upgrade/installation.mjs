@@ -33,7 +33,7 @@ export class Installation {
   #keeper;
   #removed;
 
-  // `build` holds the programs. Without roles, the login `app` does everything.
+  // `build` holds the programs. Without roles, the login `app` does everything but run the portal.
   constructor(build, { roles }) {
     this.build = build;
     this.roles = roles;
@@ -59,7 +59,7 @@ export class Installation {
 
   // `who` is app, operator, admin (who migrates), postgres or a process.
   url(who, database = this.database) {
-    const login = who === 'postgres' ? who : this.roles ? who.replace('admin', 'postgres') : 'app';
+    const login = ['postgres', 'portal'].includes(who) ? who : this.roles ? who.replace('admin', 'postgres') : 'app';
     return `postgres:///${database}?host=${this.socket}&port=${this.port}&user=${login}`;
   }
 
@@ -80,7 +80,7 @@ export class Installation {
       ...Object.fromEntries(inherited),
       DATABASE_URL: this.url(who),
       REDIS_URL: process.env.ROWBELL_TEST_REDIS ?? '',
-      ROWBELL_SECRET_KEY: SECRET_KEY,
+      ...(who !== 'portal' && { ROWBELL_SECRET_KEY: SECRET_KEY }),
       ROWBELL_ALLOW_EGRESS: '127.0.0.1/32',
     };
   }
@@ -111,9 +111,10 @@ export class Installation {
     return this.output(who, ['psql', '-qX', '-v', 'ON_ERROR_STOP=1', this.url(who, database)], { input: script });
   }
 
-  // Returns the address of the gateway's listener, or of another process's admin listener.
+  // Returns the address of the gateway's or the portal's listener, or of another process's admin listener.
   async start(name, ...flags) {
     if (name === 'gateway') flags.push('--auth', 'none', '--listen', '127.0.0.1:0', '--drain', '0s');
+    if (name === 'portal') flags.push('--listen', '127.0.0.1:0', '--customer-rate', '0', '--drain', '0s');
     const child = spawn(`${this.build}/${name}/rowbell-${name}`, flags, { env: this.#environment(name), stdio: ['ignore', 'ignore', 'pipe'] });
     this.#children.set(child, once(child, 'close'));
     let log = '';
@@ -121,7 +122,7 @@ export class Installation {
       log += text;
       this.log += text;
     });
-    const address = name === 'gateway' ? /\blisten=(\S+)\s/ : /\badmin=(\S+)\s/;
+    const address = ['gateway', 'portal'].includes(name) ? /\blisten=(\S+)\s/ : /\badmin=(\S+)\s/;
     await eventually(() => assert.ok(address.test(log) || child.exitCode !== null, log));
     assert.equal(child.exitCode, null, log);
     return address.exec(log)[1];

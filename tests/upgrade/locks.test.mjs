@@ -5,11 +5,9 @@ import { test } from 'node:test';
 import pg from 'pg';
 import { LONG } from '../support/long.mjs';
 import { assertAllDelivered, migrateLine, MODES, openShop } from './checks.mjs';
+import { askPortal } from './customers.mjs';
 import { eventually } from './installation.mjs';
-import { buildRelease, isInHistory, RELEASES } from './releases.mjs';
-
-const LAST = RELEASES.at(-1);
-const PREVIOUS = RELEASES.at(-2);
+import { buildRelease, isInHistory, LAST, releaseOf, RELEASES } from './releases.mjs';
 
 // The script of `migrate --print` up to the end of one step, and the rest.
 async function scriptAround(shop, text) {
@@ -30,9 +28,9 @@ async function connect(t, shop, who) {
   return client;
 }
 
-test('an upgrade takes every lock that stops a reader or writer before it changes a table', async t => {
+test('an upgrade takes every lock that stops a reader or writer before it changes a table', LONG, async t => {
   for (const release of RELEASES) {
-    await t.test(release.commit, release.schema < PREVIOUS.schema ? LONG : {}, async t => {
+    await t.test(release.commit, async t => {
       const shop = await openShop(t, release, MODES['with follow_ddl']);
       const [before, after] = await scriptAround(shop, `values ('functions/upgrade_locks'`);
       const strongest = `
@@ -51,8 +49,8 @@ test('an upgrade takes every lock that stops a reader or writer before it change
   }
 });
 
-test('a call that begins in a function of the last release, and waits for the upgrade, returns its result', async t => {
-  const shop = await openShop(t, LAST, MODES['with follow_ddl']);
+async function assertWaitingCallsReturn(t, release) {
+  const shop = await openShop(t, release, MODES['with follow_ddl']);
   await shop.sql('postgres', `
     create table late (id int primary key); create table gone (id int primary key); create table altered (id int primary key);
     select rowbell.publish('gone'), rowbell.publish('altered'), rowbell.add_index('i', '{altered.*}', null, '{"target": "postgres"}');
@@ -89,9 +87,14 @@ test('a call that begins in a function of the last release, and waits for the up
     await shop.values('postgres', 'select count(*)::int from pg_locks where not granted'), [calls.length]));
   await upgrade.query('commit');
   assert.deepEqual((await Promise.all(answers)).filter(([, answer]) => answer !== 'true'), []);
+}
+
+// The functions of schema 35 go on through rowbell.calls.
+test('a call that begins in an old function, and waits for the upgrade, returns its result', LONG, async t => {
+  for (const release of [releaseOf(35), LAST]) await t.test(release.commit, t => assertWaitingCallsReturn(t, release));
 });
 
-test('no function of ours stops a new column, in our tables or in those of the application', async t => {
+test('no function of ours stops a new column, in our tables or in those of the application', LONG, async t => {
   const shop = await openShop(t, LAST, MODES['with roles']);
   await shop.rowbell('admin', migrateLine(shop));
   const alterAll = schema => `
@@ -105,14 +108,14 @@ test('no function of ours stops a new column, in our tables or in those of the a
     select rowbell.declare_type('triggers.work'); rollback`);
 });
 
-test('an upgrade with follow_ddl warns of nothing', async t => {
-  const shop = await openShop(t, PREVIOUS, MODES['with follow_ddl']);
+test('an upgrade with follow_ddl warns of nothing', LONG, async t => {
+  const shop = await openShop(t, releaseOf(24), MODES['with follow_ddl']);
   const { status, errors } = await shop.run('admin', ['rowbell', 'migrate']);
   assert.deepEqual({ status, errors }, { status: 0, errors: '' });
 });
 
 test('an upgrade follows the columns that were renamed before it, and after it', LONG, async t => {
-  const shop = await openShop(t, LAST, MODES['with roles']);
+  const shop = await openShop(t, releaseOf(35), MODES['with roles']);
   await shop.sql('app', 'alter table posts rename tenant to org');
   await shop.rowbell('admin', migrateLine(shop));
   await shop.sql('app', `alter table posts rename id to slug; insert into posts values ('moved', 'acme')`);
@@ -120,16 +123,16 @@ test('an upgrade follows the columns that were renamed before it, and after it',
 });
 
 test('an upgrade takes note of the sources of existing documents', LONG, async t => {
-  const shop = await openShop(t, LAST, MODES['with roles']);
+  const shop = await openShop(t, releaseOf(35), MODES['with roles']);
   await shop.rowbell('admin', migrateLine(shop));
   assert.deepEqual(await shop.values('postgres', `select distinct n.tables <> '[]' and n.reader is not null
     from rowbell.search d left join rowbell.document_sources n using (subscription_id, name)`), [true]);
   assert.notDeepEqual(await shop.values('app', `select key from rowbell.search_documents('-nothing')`), []);
 });
 
-test('old capture functions work until their table has its turn, and the next migrate continues', async t => {
+test('old capture functions work until their table has its turn, and the next migrate continues', LONG, async t => {
   for (const release of RELEASES.slice(1)) {
-    await t.test(release.commit, release.schema < PREVIOUS.schema ? LONG : {}, async t => {
+    await t.test(release.commit, async t => {
       const shop = await openShop(t, release, MODES['with roles']);
       const sources = () => shop.values('postgres', `select cmin || ' ' || prosrc from pg_proc where proname ~ '^capture_[0-9]' order by oid`);
       const renewed = async () => (await shop.values('postgres', 'select count(*)::int from rowbell.capture_made'))[0];
@@ -156,7 +159,7 @@ test('old capture functions work until their table has its turn, and the next mi
 
 test('the scripts renew the capture functions too', LONG, async t => {
   for (const flag of ['--print', '--sql']) {
-    const shop = await openShop(t, PREVIOUS, MODES['with roles']);
+    const shop = await openShop(t, releaseOf(24), MODES['with roles']);
     await shop.psql('admin', await shop.rowbell('admin', `migrate ${flag}`));
     const [{ tables, transactions }] = await shop.sql('postgres',
       'select count(*)::int as tables, count(distinct xmin::text)::int as transactions from rowbell.capture_made');
@@ -166,8 +169,8 @@ test('the scripts renew the capture functions too', LONG, async t => {
 });
 
 // Each session holds one table for a while, and then wants the other. Neither fixed order of locking gets past both.
-test('an upgrade gets its locks beside transactions that take them in opposite orders', async t => {
-  const shop = await openShop(t, PREVIOUS, MODES['without roles']);
+test('an upgrade gets its locks beside transactions that take them in opposite orders', LONG, async t => {
+  const shop = await openShop(t, releaseOf(24), MODES['without roles']);
   let migrated = false;
   const sessions = [['subscriptions', 'installation'], ['installation', 'subscriptions']].map(async ([first, second]) => {
     const client = await connect(t, shop, 'app');
@@ -184,7 +187,7 @@ test('an upgrade gets its locks beside transactions that take them in opposite o
 });
 
 test('autovacuum gives way to an upgrade', LONG, async t => {
-  const shop = await openShop(t, PREVIOUS, MODES['without roles'], ['autovacuum=on', 'autovacuum_naptime=1']);
+  const shop = await openShop(t, releaseOf(24), MODES['without roles'], ['autovacuum=on', 'autovacuum_naptime=1']);
   await shop.sql('postgres', `
     alter table rowbell.attempts set (autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1);
     insert into rowbell.attempts select a.* from (table rowbell.attempts limit 1) a, generate_series(1, 100000)`);
@@ -193,40 +196,70 @@ test('autovacuum gives way to an upgrade', LONG, async t => {
   await shop.rowbell('admin', migrateLine(shop));
 });
 
-const skip = LONG.skip || !isInHistory(PREVIOUS) && `the commit ${PREVIOUS.commit} is not in the history of this copy`;
+// Repeats each of `actions` on a connection of its own. Migrates once `isBusy` holds.
+async function migrateBeside(t, shop, actions, isBusy) {
+  let migrated = false;
+  const repeated = Promise.all(actions.map(async action => {
+    const client = await connect(t, shop, 'app');
+    while (!migrated) await action(client).then(() => client.query('select pg_sleep(0.003)'));
+  }));
+  const migration = eventually(isBusy).then(() => shop.rowbell('admin', migrateLine(shop)))
+    .finally(() => { migrated = true; });
+  await Promise.all([repeated, migration]);
+}
 
-test('an upgrade succeeds at once while the old processes and a worker deliver', { skip }, async t => {
-  for (const release of [PREVIOUS, LAST]) {
-    const build = await buildRelease(release);
+const statement = text => client => client.query(text);
+const WRITES = ['insert into busy default values', `select choose_plan('busy', 'free'), rowbell.receipt()`]
+  .map(statement);
+const BUSY = `create table busy (id bigserial primary key); select rowbell.publish('busy')`;
+const count = async (shop, rows) => (await shop.values('postgres', `select count(*)::int from ${rows}`))[0];
+
+test('the application of each release goes on writing during an upgrade, and loses no event', LONG, async t => {
+  for (const release of RELEASES) {
     await t.test(release.commit, async t => {
       const shop = await openShop(t, release, MODES['with roles']);
-      await shop.sql('app', `create table busy (id bigserial primary key); select rowbell.publish('busy');
-        grant select on busy to rowbell_dispatcher;
-        select rowbell.add_index('busy', '{busy.*}', null, '{"target": "postgres"}', true), rowbell.add_worker('busy_work', '{busy.*}', null, '{}', true)`);
-      const today = shop.build;
-      shop.build = build;
-      await Promise.all([shop.start('relay'), shop.start('dispatcher')]);
-      shop.build = today;
-
-      let migrated = false;
-      const repeat = async statement => {
-        const client = await connect(t, shop, 'app');
-        while (!migrated) await client.query(statement).then(() => client.query('select pg_sleep(0.003)'));
-      };
-      const work = `select rowbell.worker_complete(array(select token from rowbell.worker_fetch('busy_work', 50)))`;
-      const sessions = ['insert into busy default values', `select choose_plan('busy', 'free'), rowbell.receipt()`, work].map(repeat);
-      const arrived = () => new Set(shop.receiver.accepted('everything').filter(event => event.startsWith('busy.'))).size;
-      await eventually(() => assert.ok(arrived() > 200));
-      const { status, errors } = await shop.run('admin', ['rowbell', 'migrate']);
-      migrated = true;
-      await Promise.all(sessions);
-      assert.equal(status, 0, errors);
-      // The processes of the last release go on, and lose nothing.
-      if (release !== LAST) return;
-      const [written] = await shop.values('app', 'select count(*)::int from busy');
-      await eventually(() => assert.equal(arrived(), written));
-      await eventually(async () => assert.deepEqual(await shop.values('postgres', `select count(*)::int from rowbell.search where name = 'busy'`), [written]));
-      assert.doesNotMatch(shop.log, /level=error/);
+      await shop.sql('app', BUSY);
+      await migrateBeside(t, shop, WRITES, async () => assert.ok(await count(shop, 'busy') > 0));
+      assert.equal(await count(shop, `rowbell.events where subject like 'busy/%'`), await count(shop, 'busy'));
     });
   }
+});
+
+const skip = LONG.skip || !isInHistory(LAST) && `the commit ${LAST.commit} is not in the history of this copy`;
+
+test('the processes of the last release and a worker go on during an upgrade, and lose nothing', { skip }, async t => {
+  const build = await buildRelease(LAST);
+  const shop = await openShop(t, LAST, MODES['with roles']);
+  await shop.sql('app', `${BUSY}; grant select on busy to rowbell_dispatcher;
+    select rowbell.add_index('busy', '{busy.*}', null, '{"target": "postgres"}', true),
+           rowbell.add_worker('busy_work', '{busy.*}', null, '{}', true)`);
+  await shop.sql('admin', `
+    select rowbell.set_webhook('batched', '{"types": ["busy.*"], "include": null, "shapes": null}'),
+           rowbell.set_webhook('authorized', '{"types": ["busy.*"]}')`);
+  const today = shop.build;
+  shop.build = build;
+  const [portal] = await Promise.all(['portal', 'relay', 'dispatcher', 'gateway'].map(name => shop.start(name)));
+  shop.build = today;
+
+  const work = statement(`
+    select rowbell.worker_complete(array(select token from rowbell.worker_fetch('busy_work', 50)))`);
+  const { token, endpoint } = shop.known.customer;
+  const look = async () =>
+    assert.equal((await askPortal(portal, token, `GET /endpoints/${endpoint}/attempts`)).status, 200);
+  const arrived = () => ['everything', 'batched', 'authorized']
+    .map(name => new Set(shop.receiver.accepted(name).filter(event => event.startsWith('busy.'))).size);
+  await migrateBeside(t, shop, [...WRITES, work, look], () => assert.ok(Math.min(...arrived()) > 200));
+
+  await look();
+  await shop.sql('app', 'insert into busy default values');
+  const written = await count(shop, 'busy');
+  await eventually(() => assert.deepEqual(arrived(), [written, written, written]));
+  await eventually(async () => assert.equal(await count(shop, `rowbell.search where name = 'busy'`), written));
+  assert.doesNotMatch(shop.log, /level=error/);
+
+  // These processes know every option that is in use, although the schema is now newer than they are.
+  await eventually(async () => assert.equal(await count(shop, 'rowbell.processes'), 3));
+  assert.deepEqual(await shop.sql('postgres', `
+    select detail from rowbell.doctor() where problem in ('option is ignored', 'process is too old')`), []);
+  await shop.sql('admin', `select rowbell.set_webhook('everything', '{"batch_size": 5}')`);
 });

@@ -1,12 +1,15 @@
-// node make-fixtures.mjs COMMIT...: uses these releases as the shop does, and saves their fixtures.
+// node make-fixtures.mjs COMMIT...: uses these releases as the shop does, and saves their fixtures. For the last
+// release, it also writes schema/previous_release.txt.
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { makeCalls } from './calls.mjs';
+import { installCustomers, useCustomers } from './customers.mjs';
 import { installFeatures, useFeatures } from './features.mjs';
 import { saveFixture } from './fixture.mjs';
 import { eventually, Installation, PROCESSES, readStream } from './installation.mjs';
+import { writeCalledFunctions } from './previous-release.mjs';
 import { ENGINE_AUTHORIZATION, Receiver } from './receiver.mjs';
-import { buildRelease, RELEASES, SINCE } from './releases.mjs';
+import { buildRelease, LAST, RELEASES, SINCE } from './releases.mjs';
 import { available, commit, DEPENDENTS, OPERATOR_DEPENDENTS, PUBLICATIONS, TABLES, WEBHOOKS, WRITES } from './shop.mjs';
 
 const OWN_SECRET = 'a secret that the partner chose';
@@ -96,6 +99,7 @@ async function work(shop, release) {
   receipts.queued = await commit(shop, WRITES.queued, release);
   await shop.output('relay', ['rowbell-relay', '--once']);
   if (release.schema >= SINCE.features) await useFeatures(shop);
+  if (release.schema >= SINCE.customers) await useCustomers(shop);
   receipts.pending = await commit(shop, WRITES.pending, release);
   const leases = release.schema < SINCE.workers ? [] : await shop.values('app', `select token from rowbell.worker_fetch('mailer', 1, '1 hour')`);
 
@@ -114,15 +118,17 @@ async function makeFixture(release, build, mode) {
     await install(shop, release);
     await subscribe(shop, release, receiver);
     if (release.schema >= SINCE.features) await installFeatures(shop, receiver);
+    const customer = release.schema >= SINCE.customers ? await installCustomers(shop, receiver) : undefined;
     const kept = await work(shop, release);
     assert.deepEqual(receiver.faults, []);
     const { origins, secrets, documents, requests } = receiver;
     await saveFixture(shop, release, {
-      ...kept, origins, tls, secrets, documents,
+      ...kept, ...(customer && { customer }), origins, tls, secrets, documents,
       accepted: Object.fromEntries(Object.keys(WEBHOOKS).map(name => [name, receiver.accepted(name)])),
       refused: requests.filter(({ webhook }) => webhook === 'refusing').map(({ event }) => event),
       calls: await makeCalls(shop, release),
     });
+    if (release === LAST && mode.roles) await writeCalledFunctions(shop, release);
   } finally {
     receiver.close();
     await shop.close();

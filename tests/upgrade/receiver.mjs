@@ -1,4 +1,5 @@
-// The other side of all subscriptions: webhook endpoints at /NAME that verify signatures, and a search engine at /engine.
+// The other side of all subscriptions: webhook endpoints at /NAME that verify signatures, a search engine at
+// /engine, and an OAuth2 token server at /token, whose token the endpoint /authorized needs.
 import { createHmac, createPublicKey, verify } from 'node:crypto';
 import { once } from 'node:events';
 import http from 'node:http';
@@ -6,6 +7,8 @@ import https from 'node:https';
 import { text } from 'node:stream/consumers';
 
 export const ENGINE_AUTHORIZATION = 'ApiKey c2hvcA==';
+export const OAUTH_CLIENT = { id: 'shop', secret: 'client-secret' };
+const OAUTH_TOKEN = 'granted';
 
 // Not the library standardwebhooks: it has neither Ed25519 nor the style `body`.
 function isSigned(secret, headers, body) {
@@ -19,9 +22,14 @@ function isSigned(secret, headers, body) {
   return signatures.some(signature => verify(null, Buffer.from(content), key, Buffer.from(signature.replace('v1a,', ''), 'base64')));
 }
 
+function grant({ authorization }) {
+  if (authorization !== `Basic ${btoa(`${OAUTH_CLIENT.id}:${OAUTH_CLIENT.secret}`)}`) throw new Error('wrong client');
+  return { access_token: OAUTH_TOKEN, token_type: 'Bearer', expires_in: 3600 };
+}
+
 export class Receiver {
   statuses = {}; // of the webhooks that do not answer 200
-  requests = []; // { webhook, status, headers, event }
+  requests = []; // { webhook, status, headers, event, isBatch }, one for each event
   documents = {}; // in the search engine, by key
   faults = []; // requests that were forged or malformed
 
@@ -58,9 +66,16 @@ export class Receiver {
     const [, webhook] = url.split('/');
     const body = await text(request);
     if (webhook === 'engine') return response.end(JSON.stringify(this.#index(url, headers, body)));
+    if (webhook === 'token') {
+      return response.setHeader('content-type', 'application/json').end(JSON.stringify(grant(headers)));
+    }
+    if (webhook === 'authorized' && headers.authorization !== `Bearer ${OAUTH_TOKEN}`) throw new Error('wrong token');
     if (!this.secrets[webhook].every(secret => isSigned(secret, headers, body))) throw new Error('wrong signature');
     const status = this.statuses[webhook] ?? 200;
-    this.requests.push({ webhook, status, headers, event: JSON.parse(body) });
+    const sent = JSON.parse(body);
+    for (const event of [sent].flat()) {
+      this.requests.push({ webhook, status, headers, event, isBatch: Array.isArray(sent) });
+    }
     return response.writeHead(status).end(`answer ${status}`);
   }
 

@@ -9,10 +9,15 @@ export const RELEASES = [
   { commit: '3e8b5c1', schema: 16 },
   { commit: '49b9a90', schema: 24 },
   { commit: '3819ed8c', schema: 35 },
+  { commit: '6380e52d', schema: 41 },
 ];
+export const LAST = RELEASES.at(-1);
+export const releaseOf = schema => RELEASES.find(release => release.schema === schema);
 
 // The schema versions that introduced something that these tests use.
-export const SINCE = { owners: 11, capture: 16, workers: 17, subscopes: 19, mappings: 26, batches: 28, features: 35 };
+export const SINCE = {
+  owners: 11, capture: 16, workers: 17, subscopes: 19, mappings: 26, batches: 28, features: 35, customers: 41,
+};
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 

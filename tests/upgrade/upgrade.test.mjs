@@ -8,9 +8,9 @@ import {
   stopWithoutComplaints,
 } from './checks.mjs';
 import { eventually } from './installation.mjs';
-import { buildRelease, isInHistory, RELEASES, SINCE } from './releases.mjs';
+import { buildRelease, isInHistory, LAST, releaseOf, RELEASES, SINCE } from './releases.mjs';
 
-const [FIRST, LAST] = [RELEASES[0], RELEASES.at(-1)];
+const [FIRST] = RELEASES;
 
 test('each release upgrades with its data and its programs', async t => {
   for (const release of RELEASES) {
@@ -31,6 +31,15 @@ test('each release upgrades with its data and its programs', async t => {
       });
     }
   }
+});
+
+test('an option says that the last release knows it only if that release has it', LONG, async t => {
+  const shop = await openShop(t, LAST, MODES['with roles']);
+  const options = where =>
+    shop.values('postgres', `select distinct key from rowbell.option_table() where ${where} order by 1`);
+  const released = await options('true');
+  await shop.rowbell('admin', migrateLine(shop));
+  assert.deepEqual(await options(`(rule -> 'since')::int <= ${LAST.schema}`), released);
 });
 
 test('views and grants on attempts keep working', LONG, async t => {
@@ -61,7 +70,7 @@ async function assertOnlySays(shop, line, expectedStatus, names) {
   assert.deepEqual(await readEverything(shop), before);
 }
 
-test('migrate lists what needs an owner, and changes nothing until it is given one', async t => {
+test('migrate lists what needs an owner, and changes nothing until it is given one', LONG, async t => {
   const shop = await openShop(t, FIRST, MODES['with roles']);
   const subscriptions = await shop.values('postgres', `select name from rowbell.subscriptions where kind <> 'sse'`);
   await assertOnlySays(shop, 'migrate --dry-run', 0, ['--owner']);
@@ -84,7 +93,7 @@ test('another owner of an indexed table is trusted only on request', LONG, async
 });
 
 test('without roles, a login that read the values of one job may read those of a batch', LONG, async t => {
-  const shop = await openShop(t, LAST, MODES['without roles']);
+  const shop = await openShop(t, releaseOf(35), MODES['without roles']);
   await shop.sql('postgres', `create role fleet; grant usage on schema rowbell to fleet;
     grant execute on function rowbell.values_to_send, rowbell.values_bytes, rowbell.condition_on_values to fleet`);
   await shop.rowbell('admin', migrateLine(shop));
@@ -93,7 +102,7 @@ test('without roles, a login that read the values of one job may read those of a
 });
 
 test('without roles, the login of a dispatcher may seal secrets', LONG, async t => {
-  const shop = await openShop(t, LAST, MODES['without roles']);
+  const shop = await openShop(t, releaseOf(35), MODES['without roles']);
   await shop.sql('postgres', `create role sealer; grant usage on schema rowbell to sealer;
     grant execute on function rowbell.housekeeping_result to sealer`);
   await shop.rowbell('admin', migrateLine(shop));
