@@ -20,7 +20,8 @@ const URL_PASSWORD = /^[^/]*\/\/[^/:]*:[^/]+@|[?&]password=/;
 const AS_TEXT = { getTypeParser: () => (/** @type {string} */ text) => text }; // the application may have replaced the parsers
 
 // The server gives up before we do. Otherwise a fetch that waited for a lock would lease jobs to nobody.
-const SET_UP = `set statement_timeout = ${ANSWER_MS - 5000}; set default_transaction_isolation = 'read committed'; listen rowbell_jobs`;
+const SET_UP = `set statement_timeout = ${ANSWER_MS - 5000}; set default_transaction_isolation = 'read committed'`;
+const LISTEN = "listen rowbell_jobs";
 const NEXT = `select token, id, type, subject, scope, data, attempt, case when attempt > 3 then rowbell.worker_alone(token) end
   from rowbell.worker_next($1, $2, $3, $4)`;
 const FAIL = `select rowbell.worker_fail(f.token, f.error, f.delay_ms * interval '1 millisecond', f.final)
@@ -207,9 +208,11 @@ export class OwnConnection {
     this.pool.emit("connect", client);
     client.once("end", () => this.pool.emit("remove", client));
 
-    // A pooler announces a process id of its own. There, SET and LISTEN would stay on a session that others use.
+    // A pooler announces a process id of its own. There, SET and LISTEN would stay on a session that others may use.
+    // directUrl is trusted only for LISTEN, which changes no query of the application.
     const [[pid]] = await query(client, "select pg_backend_pid()");
-    if (this.directUrl || Number(pid) === client.processID) await query(client, SET_UP);
+    if (Number(pid) === client.processID) await query(client, `${SET_UP}; ${LISTEN}`);
+    else if (this.directUrl) await query(client, LISTEN);
     return client;
   }
 

@@ -102,6 +102,7 @@ struct housekeeper {
         bool success_recorded; // in rowbell.housekeeping
     } states[CHORES];
     bool locked, busy;
+    uint64_t end_stalled_at_ms;
     uint64_t lock_at_ms, step_began_ms;
     enum chore_id running;
     struct closing *closing; // NULL until it closes
@@ -231,6 +232,11 @@ static void on_timer(uv_timer_t *timer) {
     uint64_t now = clock_ms();
     if (housekeeper->busy || !db_conn_is_up(housekeeper->conn)) {
         return;
+    }
+    // Every dispatcher does this, because the stalled one may hold the lock.
+    if (db_conn_is_pooled(housekeeper->conn) && now >= housekeeper->end_stalled_at_ms) {
+        housekeeper->end_stalled_at_ms = now + KEEPALIVE_MS;
+        db_query(housekeeper->conn, &sql_end_stalled, DB_VALUES(DB_INT(IDLE_SESSION_MS)), STEP_DEADLINE_MS, NULL, NULL);
     }
     if (!housekeeper->locked) {
         if (now < housekeeper->lock_at_ms) {

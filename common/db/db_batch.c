@@ -104,19 +104,16 @@ static bool step_write(const struct db_batch *batch, const struct db_batch_step 
     return written;
 }
 
-bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *prepared, const char *settings_sql) {
+bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *prepared, const char *const *prelude) {
     batch->results = memory_alloc((size_t)(batch->step_count ? batch->step_count : 1) * sizeof *batch->results);
     batch->prepared_epoch = prepared->epoch;
-    if (!settings_sql && !prepares_write(batch, pg, prepared)) {
-        return false;
+    bool pooled = *prelude, written = pooled || prepares_write(batch, pg, prepared);
+    for (; written && *prelude; prelude++) {
+        written = PQsendQueryParams(pg, *prelude, 0, NULL, NULL, NULL, NULL, 0);
+        batch->prelude_awaited++;
     }
-    batch->settings_awaited = settings_sql && !batch->internal;
-    if (batch->settings_awaited && !PQsendQueryParams(pg, settings_sql, 0, NULL, NULL, NULL, NULL, 0)) {
-        return false;
-    }
-    bool written = true;
     for (int i = 0; written && i < batch->step_count; i++) {
-        written = step_write(batch, &batch->steps[i], pg, !settings_sql);
+        written = step_write(batch, &batch->steps[i], pg, !pooled);
     }
     return written && PQpipelineSync(pg);
 }

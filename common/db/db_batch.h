@@ -1,7 +1,7 @@
 // db_batch: a batch's statements and expected results. Private to db_conn.
 //
 // A batch is built, written in one go, and then in flight until its Sync is answered:
-//   [a prepare for each statement that is new to the connection, Sync]   [settings, behind a pooler]   statements, Sync
+//   [a prepare for each statement that is new to the connection, Sync]   [prelude, behind a pooler]   statements, Sync
 // The prepares run in a separate transaction, so an error in this or an earlier batch cannot undo them, and their
 // errors can be distinguished.
 #pragma once
@@ -38,7 +38,7 @@ struct db_batch {
     struct db_conn *conn;
     db_done *done; // NULL allowed
     void *arg;
-    bool internal; // db_conn's own batch: no settings, and no callback if the connection drops
+    bool internal; // db_conn's own batch: no callback if the connection drops
     // The statements to send; the values are freed once written.
     struct db_batch_step *steps;
     int step_count;
@@ -50,8 +50,8 @@ struct db_batch {
     int prepare_count;
     int prepares_answered;
     bool preparing;
-    bool settings_awaited;
-    PGresult **results; // room for step_count
+    int prelude_awaited; // results
+    PGresult **results;  // room for step_count
     int result_count;
     struct error error; // the first one
     unsigned deadline_ms;
@@ -64,9 +64,9 @@ struct db_batch_list {
     struct db_batch *last;
 };
 
-// Hands the messages to libpq. settings_sql: behind a pooler, where nothing is prepared; else NULL. False: libpq
-// refused, and the connection is unusable.
-bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *prepared, const char *settings_sql);
+// Hands the messages to libpq. prelude: that of db_setup. With one, there is a pooler, and nothing is prepared. False:
+// libpq refused, and the connection is unusable.
+bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *prepared, const char *const *prelude);
 void db_batch_finish(struct db_batch *batch); // calls done, frees
 void db_batch_free(struct db_batch *batch);
 void db_batch_free_values(struct db_batch *batch);

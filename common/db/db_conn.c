@@ -44,7 +44,8 @@ struct db_conn {
     struct db_conn_options options; // url is not kept; direct_url is only tested for NULL
     struct db_dial *dial;
     struct db_setup setup;
-    struct witness *witness; // only while the set-up needs one
+    struct db_conn *witness;    // only while the set-up waits for one
+    struct db_conn *witness_of; // set in a witness, which is closed instead of coming up
     enum conn_state state;
     PGconn *pg;
     struct db_socket socket;
@@ -80,17 +81,11 @@ static const unsigned allowed_from[] = {
     [STATE_CLOSING] = FROM(STATE_WAITING) | FROM(STATE_CONNECTING) | FROM(STATE_SETTING_UP) | FROM(STATE_UP),
 };
 
-// A second connection for the set-up. It lives until it is closed, so it may outlive the connection under test.
-struct witness {
-    struct db_conn *of; // NULL: the answer is no longer needed
-    struct db_conn *conn;
-    bool was_up;
-};
-
 static void conn_drop(struct db_conn *conn, const struct error *why); // goes to `waiting`; copies why first
 static void conn_start(struct db_conn *conn);
 static void conn_disconnect(struct db_conn *conn, const struct error *error);
 static void session_event(void *arg);
+static void witness_end(struct db_conn *conn, int pid);
 static void on_soon(uv_idle_t *soon);
 
 static void conn_move(struct db_conn *conn, enum conn_state state) {
@@ -106,6 +101,11 @@ static void on_timer(uv_timer_t *timer) {
     struct db_conn *conn = timer->data;
     if (conn->state == STATE_WAITING) {
         conn_start(conn);
+        return;
+    }
+    if (conn->witness) { // the witnesses have used up the time, and the rest of the set-up gets its own
+        uv_timer_start(timer, on_timer, SETUP_TIMEOUT_MS, 0);
+        witness_end(conn, 0);
         return;
     }
     struct error error;
@@ -210,8 +210,7 @@ void db_batch_send(struct db_batch *batch, unsigned deadline_ms, db_done *done, 
     conn->sent_ms = clock_ms();
     batch->due_ms = conn->sent_ms + batch->deadline_ms;
     db_batch_list_append(&conn->in_flight, batch);
-    bool written =
-        db_batch_write(batch, conn->pg, &conn->prepared, conn->setup.pooled ? conn->setup.settings_sql : NULL);
+    bool written = db_batch_write(batch, conn->pg, &conn->prepared, conn->setup.prelude);
     db_batch_free_values(batch);
     if (!written || !conn_flush(conn)) {
         conn_drop_broken(conn);
@@ -338,9 +337,15 @@ static void result_arrived(struct db_conn *conn, struct db_batch *batch, PGresul
         PQclear(result);
         return;
     }
+    struct error shared;
+    if (batch->prelude_awaited && db_setup_guard_failed(result, &shared)) {
+        PQclear(result);
+        conn_drop(conn, &shared);
+        return;
+    }
     bool good = result_is_good(result);
-    // An error can also come from the batch's settings, or from its commit.
-    int index = batch->settings_awaited || batch->result_count == batch->step_count ? -1 : batch->result_count;
+    // An error can also come from the batch's prelude, or from its commit.
+    int index = batch->prelude_awaited || batch->result_count == batch->step_count ? -1 : batch->result_count;
     if (!good && status != PGRES_FATAL_ERROR && status != PGRES_PIPELINE_ABORTED && status != PGRES_BAD_RESPONSE) {
         PQclear(result);
         conn_out_of_step(conn, PQresStatus(status));
@@ -349,8 +354,8 @@ static void result_arrived(struct db_conn *conn, struct db_batch *batch, PGresul
     if (!good && batch->error.code == ERROR_NONE) {
         step_failed(conn, batch, result, index);
     }
-    if (batch->settings_awaited) {
-        batch->settings_awaited = false;
+    if (batch->prelude_awaited) {
+        batch->prelude_awaited--;
         PQclear(result);
     } else if (batch->result_count < batch->step_count) {
         batch->results[batch->result_count++] = result;
@@ -475,76 +480,54 @@ static db_done on_setup_answer;
 static void setup_ask(struct db_conn *conn) {
     struct db_batch *batch = db_batch_begin(conn);
     batch->internal = true;
-    db_batch_send(batch, db_setup_ask(&conn->setup, batch), on_setup_answer, conn);
-}
-
-static void on_witness_answer(void *arg, const struct db_reply *reply, const struct error *error) {
-    const struct witness *witness = arg;
-    if (witness->of) {
-        on_setup_answer(witness->of, reply, error);
-    }
-}
-
-static void witness_ask(struct witness *witness) {
-    struct db_batch *batch = db_batch_begin(witness->conn);
-    db_batch_send(batch, db_setup_ask(&witness->of->setup, batch), on_witness_answer, witness);
-}
-
-static void on_witness_up(void *arg, struct db_conn *conn) {
-    struct witness *witness = arg;
-    if (!witness->was_up) {
-        witness->was_up = true;
-        witness_ask(witness);
-    }
+    db_setup_ask(&conn->setup, batch);
+    db_batch_send(batch, SETUP_TIMEOUT_MS, on_setup_answer, conn);
 }
 
 static void on_witness_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
-    if (first) {
-        on_witness_answer(arg, NULL, error);
-    }
+    witness_end(conn->witness_of, 0);
 }
 
 static void witness_open(struct db_conn *conn) {
-    conn->witness = memory_alloc(sizeof *conn->witness);
-    conn->witness->of = conn;
-    conn->witness->conn = db_conn_new(conn->loop, &(struct db_conn_options){
-                                                      .url = db_dial_place(conn->dial),
-                                                      .application_name = conn->options.application_name,
-                                                      .pooled = true,
-                                                      .skip_schema_check = true,
-                                                      .arg = conn->witness,
-                                                      .on_up = on_witness_up,
-                                                      .on_down = on_witness_down,
-                                                  });
+    conn->witness = db_conn_new(conn->loop, &(struct db_conn_options){
+                                                .url = db_dial_place(conn->dial),
+                                                .application_name = conn->options.application_name,
+                                                .pooled = true,
+                                                .skip_schema_check = true,
+                                                .on_down = on_witness_down,
+                                            });
+    conn->witness->witness_of = conn;
 }
 
 static void witness_close(struct db_conn *conn) {
-    struct witness *witness = conn->witness;
-    if (witness) {
-        conn->witness = NULL;
-        witness->of = NULL;
-        db_conn_close(witness->conn, free, witness);
+    db_conn_close(conn->witness, NULL, NULL);
+    conn->witness = NULL;
+}
+
+static void setup_go_on(struct db_conn *conn, enum db_setup_next next, const struct error *failure) {
+    if (next == DB_SETUP_FAILED) {
+        conn_drop(conn, failure);
+    } else if (next == DB_SETUP_ASK) {
+        setup_ask(conn);
+    } else if (next == DB_SETUP_OPEN_WITNESS) {
+        witness_open(conn);
+    } else if (conn->witness_of) {
+        witness_end(conn->witness_of, conn->setup.server_pid);
+    } else {
+        conn_up(conn);
     }
+}
+
+static void witness_end(struct db_conn *conn, int pid) {
+    struct error failure;
+    witness_close(conn);
+    setup_go_on(conn, db_setup_witnessed(&conn->setup, pid, &failure), &failure);
 }
 
 static void on_setup_answer(void *arg, const struct db_reply *reply, const struct error *error) {
     struct db_conn *conn = arg;
     struct error failure;
-    enum db_setup_next next = db_setup_answer(&conn->setup, reply, error, &failure);
-    if (!db_setup_needs_witness(&conn->setup)) {
-        witness_close(conn);
-    }
-    if (next == DB_SETUP_FAILED) {
-        conn_drop(conn, &failure);
-    } else if (next == DB_SETUP_DONE) {
-        conn_up(conn);
-    } else if (next == DB_SETUP_ASK) {
-        setup_ask(conn);
-    } else if (conn->witness) {
-        witness_ask(conn->witness);
-    } else {
-        witness_open(conn);
-    }
+    setup_go_on(conn, db_setup_answer(&conn->setup, reply, error, &failure), &failure);
 }
 
 static void session_set_up(struct db_conn *conn) {
@@ -755,6 +738,10 @@ struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *optio
 
 bool db_conn_is_up(const struct db_conn *conn) {
     return conn->state == STATE_UP;
+}
+
+bool db_conn_is_pooled(const struct db_conn *conn) {
+    return conn->state == STATE_UP && conn->setup.pooled;
 }
 
 bool db_conn_is_starting(const struct db_conn *conn) {

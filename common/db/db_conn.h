@@ -12,9 +12,9 @@
 // statement sees what those before it did; READ COMMITTED gives each a new snapshot.
 //
 // Every session sets: isolation, synchronous_commit, statement_timeout, lock_timeout, idle and TCP timeouts, jit,
-// search_path = pg_catalog, pg_temp, time zone, client_min_messages. Behind a transaction pooler the session is shared,
-// so these are sent with every batch as transaction-local settings, nothing is prepared, and nothing stays behind.
-// db_setup detects a pooler at each connect. If direct_url is given, url is assumed to be a pooler.
+// search_path = pg_catalog, pg_temp, time zone, client_min_messages. Behind any pooler the session may be shared, so
+// these are sent with every batch as transaction-local settings, and nothing is prepared. db_setup detects a pooler at
+// each connect. If direct_url is given, url is assumed to be a pooler.
 #pragma once
 #include "common/base/error.h"
 #include "common/db/db_conn_options.h"
@@ -25,6 +25,7 @@
 // Runs no callback before it returns.
 struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *options);
 bool db_conn_is_up(const struct db_conn *conn);
+bool db_conn_is_pooled(const struct db_conn *conn);       // up, and without settings for the session
 bool db_conn_is_starting(const struct db_conn *conn);     // its first try to connect has not ended
 uint64_t db_conn_answered_ms(const struct db_conn *conn); // clock_ms of the last answer; 0 before the first
 int db_conn_backend_pid(const struct db_conn *conn);      // 0 when down

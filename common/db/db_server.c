@@ -45,11 +45,6 @@ bool db_server_gives(const PGresult *result, enum db_need need, struct error *re
     return true;
 }
 
-bool db_server_reads_committed(const PGresult *result, struct error *ret_error) {
-    const char *isolation = PQgetvalue(result, 0, ISOLATION);
-    return strcmp(isolation, "read committed") == 0 ||
-           error_set(ret_error, ERROR_USAGE,
-                     "transactions of this login begin as %s, which behind a transaction pooler cannot be changed: "
-                     "alter role ... set default_transaction_isolation = 'read committed'",
-                     isolation);
+bool db_server_reads_committed(const PGresult *result) {
+    return strcmp(PQgetvalue(result, 0, ISOLATION), "read committed") == 0;
 }

@@ -15,5 +15,5 @@ int db_server_pid(const PGresult *result);
 // Fails with ERROR_READ_ONLY, a cause and a remedy. A hot standby allows neither LISTEN nor writes. A read-only login
 // allows no writes.
 bool db_server_gives(const PGresult *result, enum db_need need, struct error *ret_error);
-// Fails with ERROR_USAGE unless transactions begin as READ COMMITTED. Required behind a transaction pooler.
-bool db_server_reads_committed(const PGresult *result, struct error *ret_error);
+// True if transactions begin as READ COMMITTED.
+bool db_server_reads_committed(const PGresult *result);

@@ -2,9 +2,13 @@
 #include "common/base/buffer.h"
 #include <string.h>
 
-// Inside a transaction, the isolation setting has a different name, and PostgreSQL refuses to change it after the first
-// query. So behind a pooler it must already be the default, which the set-up checks. An error is better than a wrong
-// isolation level. default_transaction_read_only is left alone: administrators and providers set it on purpose.
+// This is no query, so it can still change the level. PostgreSQL takes the level from the default at the start of each
+// transaction, so it does not last. SET LOCAL would log a warning, because a batch has no BEGIN.
+const char db_session_isolation_sql[] = "set transaction_isolation = 'read committed'";
+
+// Inside a transaction, the isolation setting has a different name, and PostgreSQL refuses to change it in a query. So
+// behind a pooler it only checks the level: an error is better than a wrong one. default_transaction_read_only is left
+// alone: administrators and providers set it on purpose.
 static const struct {
     const char *name;
     const char *pooled_name; // NULL: has no meaning inside a transaction

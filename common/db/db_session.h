@@ -9,3 +9,5 @@
 
 // Returns an owned SELECT that applies the settings to the session or, if pooled, to the transaction.
 char *db_session_settings_sql(const struct db_conn_options *options, bool pooled);
+// If pooled, and the login's default is not READ COMMITTED, this must precede that SELECT.
+extern const char db_session_isolation_sql[];

@@ -1,22 +1,26 @@
 // The happy path: one batch without side effects reads the backend's pid, whether the server allows writes, and the
-// schema's owner and version. Then the session is set up (settings, LISTEN). Behind a transaction pooler, each batch
-// carries its settings instead.
+// schema's owner and version. A second one sets the session up (settings, LISTEN).
 //
-// A pooler reports an invented pid in the handshake. If that pid differs from the backend's, we assume a transaction
-// pooler, where session state would leak to other clients. A pooler in session mode is safe, so a connection that needs
-// a session and uses --direct-database-url tests further. It and a second connection (the witness) take turns reading
-// their backend's pid. If the pids are ever equal, or one changes, transactions share backends.
+// A pooler announces an invented pid in the handshake. If that pid differs from the backend's, other clients may share
+// the backend, and no test can rule that out. So nothing is set for the session or prepared: each batch carries its
+// settings.
+//
+// LISTEN and session locks cannot be limited to a transaction. They are safe behind a pooler in session mode, so a
+// connection that needs them and uses --direct-database-url looks for signs of a shared backend:
+// - Another connection (a witness) gets our backend. One address may lead to several poolers, and a witness at another
+//   pooler sees nothing. So several witnesses connect, one after the other.
+// - One of our own batches gets another backend. Every batch tests that first, for as long as the connection lasts.
 #include "common/db/db_setup.h"
-#include "common/db/db_row.h"
 #include "common/db/db_server.h"
 #include "common/db/db_session.h"
 #include "common/db/db_url.h"
 #include "common/db/schema_version.h"
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { SETUP_DEADLINE_MS = 10000, WITNESS_DEADLINE_MS = 2000, WITNESS_ROUNDS = 5 };
+enum { WITNESSES = 10 };
 enum { LOOK_SETTINGS, LOOK_SERVER, LOOK_OWNER, LOOK_VERSION };
 
 static const char past_it[] = "LISTEN and session locks need a session of their own";
@@ -37,68 +41,83 @@ static void look_ask(struct db_setup *setup, struct db_batch *batch) {
     }
 }
 
-static void listen_ask(struct db_setup *setup, struct db_batch *batch) {
+static void session_ask(struct db_setup *setup, struct db_batch *batch) {
     const char *const *channels = setup->options->channels;
-    for (int i = 0; channels[i]; i++) {
+    if (!setup->pooled) {
+        statement_add(setup, batch, 0, setup->settings_sql);
+    }
+    for (int i = 0; channels && channels[i]; i++) {
         assert(i < DB_SETUP_MAX_CHANNELS);
         char *quoted = PQescapeIdentifier(setup->pg, channels[i], strlen(channels[i]));
         buffer_format(&setup->listens[i], "listen %s", quoted ? quoted : "");
         PQfreemem(quoted);
-        statement_add(setup, batch, i, setup->listens[i].bytes);
+        statement_add(setup, batch, 1 + i, setup->listens[i].bytes);
     }
 }
 
-unsigned db_setup_ask(struct db_setup *setup, struct db_batch *batch) {
-    static const struct db_statement ask_pid = {NULL, "select pg_catalog.pg_backend_pid()"};
-    switch (setup->stage) {
-    case SETUP_LOOK:
+void db_setup_ask(struct db_setup *setup, struct db_batch *batch) {
+    if (setup->stage == SETUP_LOOK) {
         look_ask(setup, batch);
-        break;
-    case SETUP_WITNESS_PID:
-    case SETUP_OWN_PID:
-        db_batch_add(batch, &ask_pid, 0, NULL);
-        break;
-    case SETUP_SETTINGS:
-        statement_add(setup, batch, 0, setup->settings_sql);
-        break;
-    case SETUP_LISTEN:
-        listen_ask(setup, batch);
-        break;
+    } else {
+        session_ask(setup, batch);
     }
-    return setup->stage == SETUP_WITNESS_PID ? WITNESS_DEADLINE_MS : SETUP_DEADLINE_MS;
 }
 
 // ---- answers
 
-static void settings_make(struct db_setup *setup) {
+static enum db_setup_next backend_is_shared(struct error *ret_error) {
+    error_set(ret_error, ERROR_USAGE,
+              "--direct-database-url leads to a transaction pooler: give an address that bypasses it, since %s",
+              past_it);
+    return DB_SETUP_FAILED;
+}
+
+static void settings_make(struct db_setup *setup, const PGresult *server) {
     struct db_conn_options options = *setup->options;
     if (db_url_named(setup->pg)) {
         options.application_name = NULL;
     }
     setup->settings_sql = db_session_settings_sql(&options, setup->pooled);
+    if (!setup->pooled) {
+        return;
+    }
+    const char **next = setup->prelude;
+    if (!db_server_reads_committed(server)) {
+        *next++ = db_session_isolation_sql;
+    }
+    *next++ = setup->settings_sql;
+    if (options.session) {
+        // SQL cannot raise an error, but a failing cast does, and the server's log shows its text.
+        snprintf(setup->guard_sql, sizeof setup->guard_sql,
+                 "select (case when pg_backend_pid() <> %d then 'Rowbell needs a session of its own' end)::int",
+                 setup->server_pid);
+        *next = setup->guard_sql;
+    }
 }
 
-static enum db_setup_next session_begin(struct db_setup *setup) {
-    settings_make(setup);
-    setup->stage = SETUP_SETTINGS;
-    return DB_SETUP_ASK;
+bool db_setup_guard_failed(const PGresult *result, struct error *ret_error) {
+    const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+    if (!sqlstate || strcmp(sqlstate, "22P02") != 0) {
+        return false;
+    }
+    backend_is_shared(ret_error);
+    return true;
 }
 
 static enum db_setup_next session_choose(struct db_setup *setup, const PGresult *server, struct error *ret_error) {
     const struct db_conn_options *options = setup->options;
     setup->server_pid = db_server_pid(server);
-    bool direct = setup->server_pid == PQbackendPID(setup->pg);
-    setup->pooled = options->pooled || (!direct && !options->session);
-    if (setup->pooled) {
-        settings_make(setup);
-        return db_server_reads_committed(server, ret_error) ? DB_SETUP_DONE : DB_SETUP_FAILED;
+    setup->pooled = options->pooled || setup->server_pid != PQbackendPID(setup->pg);
+    setup->stage = SETUP_SESSION;
+    settings_make(setup, server);
+    if (!setup->pooled) {
+        return DB_SETUP_ASK;
     }
-    if (direct) {
-        return session_begin(setup);
+    if (!options->session) {
+        return DB_SETUP_DONE;
     }
     if (options->direct_url) {
-        setup->stage = SETUP_WITNESS_PID;
-        return DB_SETUP_ASK_WITNESS;
+        return DB_SETUP_OPEN_WITNESS;
     }
     error_set(ret_error, ERROR_USAGE,
               "a connection pooler answers at --database-url, and %s: give --direct-database-url, an address that "
@@ -127,49 +146,25 @@ static enum db_setup_next look_answered(struct db_setup *setup, const struct db_
     return session_choose(setup, reply->results[LOOK_SERVER], ret_error);
 }
 
-static enum db_setup_next pid_answered(struct db_setup *setup, int pid, struct error *ret_error) {
-    bool own = setup->stage == SETUP_OWN_PID;
-    if (own ? pid != setup->server_pid : pid == setup->server_pid) {
-        error_set(ret_error, ERROR_USAGE,
-                  "--direct-database-url leads to a transaction pooler: give an address that bypasses it, since %s",
-                  past_it);
-        return DB_SETUP_FAILED;
-    }
-    if (own && ++setup->witness_rounds == WITNESS_ROUNDS) {
-        return session_begin(setup);
-    }
-    setup->stage = own ? SETUP_WITNESS_PID : SETUP_OWN_PID;
-    return own ? DB_SETUP_ASK_WITNESS : DB_SETUP_ASK;
-}
-
 enum db_setup_next db_setup_answer(struct db_setup *setup, const struct db_reply *reply, const struct error *error,
                                    struct error *ret_error) {
     if (setup->stage == SETUP_LOOK) {
         return look_answered(setup, reply, error, ret_error);
     }
-    if (error && setup->stage == SETUP_WITNESS_PID) {
-        // A missing answer proves nothing: a session pooler with one backend has none left for the witness.
-        return session_begin(setup);
-    }
     if (error) {
         *ret_error = *error;
-        if (setup->stage != SETUP_OWN_PID) {
-            error_wrap(ret_error, "%s", setup->stage == SETUP_LISTEN ? "LISTEN" : "set the session up");
-        }
+        error_wrap(ret_error, "set the session up");
         return DB_SETUP_FAILED;
-    }
-    if (db_setup_needs_witness(setup)) {
-        return pid_answered(setup, db_int(reply->results[0], 0, 0), ret_error);
-    }
-    if (setup->stage == SETUP_SETTINGS && setup->options->channels) {
-        setup->stage = SETUP_LISTEN;
-        return DB_SETUP_ASK;
     }
     return DB_SETUP_DONE;
 }
 
-bool db_setup_needs_witness(const struct db_setup *setup) {
-    return setup->stage == SETUP_WITNESS_PID || setup->stage == SETUP_OWN_PID;
+enum db_setup_next db_setup_witnessed(struct db_setup *setup, int pid, struct error *ret_error) {
+    if (pid == setup->server_pid) {
+        return backend_is_shared(ret_error);
+    }
+    // A missing answer proves nothing: a session pooler may have no backend left for a witness.
+    return pid && ++setup->witnesses < WITNESSES ? DB_SETUP_OPEN_WITNESS : DB_SETUP_ASK;
 }
 
 // ---- life cycle

@@ -297,8 +297,12 @@ static void work(struct receiver *receiver, const struct gateway *gateway) {
     expect_nothing_left("a process");
 }
 
+// _i: the direct address is a pooler that keeps a session for each client. Hosted databases often have no other.
 START_TEST(no_process_leaves_anything_on_a_pooled_connection) {
     pooled_world();
+    if (_i) {
+        direct = pgbouncer_start("session", 30);
+    }
     struct receiver *receiver = receiver_start();
     expect_status(RUN("subscription", "remove", "a"), 0);
     expect_status(RUN("subscription", "remove", "b"), 0);
@@ -418,45 +422,71 @@ START_TEST(a_pool_with_several_server_connections_is_found_out_too) {
 }
 END_TEST
 
-// Hosted databases often have no other address.
-START_TEST(a_pooler_that_keeps_a_session_for_each_client_serves_as_the_direct_way) {
+// _i: how many connections the other pooler gets, before ours has its turn again.
+START_TEST(poolers_behind_one_address_are_found_out) {
     pooled_world();
-    const char *sessions = pgbouncer_start("session", 30);
-    struct daemon *relay =
-        daemon_start("rowbell-relay", WITH("--database-url", pooled, "--direct-database-url", sessions));
-    daemon_wait_log(relay, "listen_working", SOON_MS);
-    struct daemon *dispatcher =
-        daemon_start("rowbell-dispatcher", WITH("--database-url", pooled, "--direct-database-url", sessions));
-    daemon_wait_log(dispatcher, "lane=webhook owned=64", SOON_MS);
-    expect_nothing_left("a process");
+    const char *balanced = pgbouncer_balance(pooled, pgbouncer_start("transaction", 1), _i);
+    const char *const *arguments = WITH("--check", "--database-url", pooled, "--direct-database-url", balanced);
+    ck_assert_int_eq(program_run("rowbell-dispatcher", arguments, &out, &err), 2);
+    expect_text(err, "--direct-database-url leads to a transaction pooler");
+    expect_nothing_left("the check");
 }
 END_TEST
 
-START_TEST(an_isolation_that_a_pooler_cannot_change_is_named) {
+// The first connection gets the application's server connection, and all that test it get another.
+static const char *fooling_address(void) {
+    return pgbouncer_balance(pooled, pgbouncer_start("transaction", 1), 100);
+}
+
+START_TEST(no_setting_is_left_if_a_transaction_pooler_passes_the_test) {
     pooled_world();
-    char sql[200];
-    PQfinish(application); // its server connection is as it was
-    snprintf(sql, sizeof sql, "alter database %s set default_transaction_isolation = serializable", PQdb(conn));
-    sql_run(conn, sql);
-    const char *url = pgbouncer_start("transaction", 1);
-    ck_assert_int_eq(program_run("rowbell-relay", WITH("--once", "--database-url", url), &out, &err), 2);
-    expect_text(err, "begin as serializable, which behind a transaction pooler cannot be changed");
+    const char *const *arguments =
+        WITH("--check", "--database-url", pooled, "--direct-database-url", fooling_address());
+    ck_assert_int_eq(program_run("rowbell-dispatcher", arguments, &out, &err), 0);
+    expect_nothing_left("the check");
+
+    struct daemon *relay =
+        daemon_start("rowbell-relay", WITH("--database-url", pooled, "--direct-database-url", fooling_address()));
+    sql_wait(application, SOON_MS,
+             "select count(*) from pg_locks where pid = pg_backend_pid() and locktype = 'advisory'");
+    // These two cannot be limited to a transaction.
+    ck_assert_int_eq(sql_int(application, "select count(*) from pg_listening_channels()"), 1);
+    end(relay);
+    sql_run(application, "unlisten *; select pg_advisory_unlock_all()");
+    expect_nothing_left("a relay");
+}
+END_TEST
+
+START_TEST(a_frozen_dispatcher_behind_a_session_pooler_loses_its_shards) {
+    pooled_world();
+    const char *const *arguments =
+        WITH("--database-url", pooled, "--direct-database-url", pgbouncer_start("session", 30));
+    struct daemon *frozen = daemon_start("rowbell-dispatcher", arguments);
+    daemon_wait_log(frozen, "lane=webhook owned=64", SOON_MS);
+    // The application has been idle for longer, with the same login and a lock of its own.
+    PGconn *idle = fixture_connect();
+    sql_run(idle, "select pg_advisory_lock(1, 1)");
+    daemon_signal(frozen, SIGSTOP);
+    daemon_wait_log(daemon_start("rowbell-dispatcher", arguments), "lane=webhook owned=64", SOON_MS);
+    daemon_signal(frozen, SIGKILL);
+    ck_assert_int_eq(sql_int(idle, "select 1"), 1);
 }
 END_TEST
 
 static void add_tests(Suite *suite) {
     const TTest *const tests[] = {
         every_command_is_among_them,
-        no_process_leaves_anything_on_a_pooled_connection,
         deliver_leaves_nothing,
         a_pool_with_several_server_connections_is_found_out_too,
-        a_pooler_that_keeps_a_session_for_each_client_serves_as_the_direct_way,
-        an_isolation_that_a_pooler_cannot_change_is_named,
+        no_setting_is_left_if_a_transaction_pooler_passes_the_test,
     };
     TCase *tcase = suite_case(suite, "pooler", 120);
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         tcase_add_test(tcase, tests[i]);
     }
+    add_sampled_loop_test(tcase, no_process_leaves_anything_on_a_pooled_connection, 0, 2);
+    add_long_loop_test(tcase, poolers_behind_one_address_are_found_out, 1, 4);
+    add_long_test(tcase, a_frozen_dispatcher_behind_a_session_pooler_loses_its_shards);
     add_long_test(tcase, no_command_leaves_anything_on_a_pooled_connection);
     add_long_test(tcase, the_first_migration_goes_through_a_pooler_too);
     add_long_test(tcase, the_console_leaves_nothing);

@@ -1,10 +1,12 @@
 #include "tests/support/pgbouncer.h"
 #include "tests/support/fixture.h"
 #include "tests/support/support.h"
+#include "tests/support/tcp_proxy.h"
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -53,5 +55,21 @@ const char *pgbouncer_start(const char *pool_mode, int pool_size) {
     support_keep(url);
     wait_for(answers, url, 10000, "the pooler answers");
     unlink(path);
+    return url;
+}
+
+const char *pgbouncer_balance(const char *first, const char *second, int count) {
+    const char *first_port = strrchr(first, ':') + 1;
+    int *ports = calloc((size_t)count + 1, sizeof *ports);
+    ck_assert_ptr_nonnull(ports);
+    for (int i = 0; i <= count; i++) {
+        ports[i] = atoi(i == 0 ? first_port : strrchr(second, ':') + 1);
+    }
+    struct tcp_proxy *balancer = tcp_proxy_start("127.0.0.1", ports[0]);
+    tcp_proxy_spread(balancer, ports, count + 1);
+    char *url = NULL;
+    ck_assert_int_gt(
+        asprintf(&url, "%.*s%d%s", (int)(first_port - first), first, tcp_proxy_port(balancer), strrchr(first, '/')), 0);
+    support_keep(url);
     return url;
 }

@@ -32,6 +32,8 @@ struct tcp_proxy {
     enum mode mode;
     bool stopping;
     struct sockaddr_in own, target;
+    const int *ports;
+    int port_count;
     int listener;
     struct pair pairs[MAX_PAIRS];
     int pair_count;
@@ -85,6 +87,9 @@ static void pair_accept(struct tcp_proxy *proxy) {
     int client = accept4(proxy->listener, NULL, NULL, SOCK_CLOEXEC);
     if (client < 0) {
         return;
+    }
+    if (proxy->ports) {
+        proxy->target.sin_port = htons((uint16_t)proxy->ports[proxy->accepted % proxy->port_count]);
     }
     proxy->accepted++;
     if (proxy->pair_count == MAX_PAIRS) {
@@ -224,6 +229,13 @@ struct tcp_proxy *tcp_proxy_start_at(const char *own_host, const char *host, int
     listener_open(proxy);
     ck_assert_int_eq(pthread_create(&proxy->thread, NULL, run, proxy), 0);
     return proxy;
+}
+
+void tcp_proxy_spread(struct tcp_proxy *proxy, const int *ports, int count) {
+    pthread_mutex_lock(&proxy->lock);
+    proxy->ports = ports;
+    proxy->port_count = count;
+    pthread_mutex_unlock(&proxy->lock);
 }
 
 int tcp_proxy_port(const struct tcp_proxy *proxy) {

@@ -7,6 +7,8 @@ struct tcp_proxy;
 struct tcp_proxy *tcp_proxy_start(const char *host,
                                   int port); // forwards to host:port (an IP address) until told otherwise
 struct tcp_proxy *tcp_proxy_start_at(const char *own_host, const char *host, int port); // another address of loopback
+// Makes it a load balancer: its connections go to these ports of the host, in turn. Keeps ports.
+void tcp_proxy_spread(struct tcp_proxy *proxy, const int *ports, int count);
 int tcp_proxy_port(const struct tcp_proxy *proxy);
 // Each has effect when it returns.
 void tcp_proxy_pass(struct tcp_proxy *proxy);   // listens and forwards; what was held back goes out

@@ -260,6 +260,23 @@ test('library: behind a transaction pooler it polls and leaves the sessions as t
   assert.deepEqual([...polling.errors, ...listening.errors], []);
 });
 
+test('library: a directUrl to a transaction pooler leaves no setting there', { ...HANG, ...LONG }, async t => {
+  const q = await queue(t);
+  const directUrl = await poolerStart(q);
+  await q.add(['1']);
+  const worker = work(q, { mail() {} }, { directUrl }, { connectionString: directUrl, max: 2 });
+  await q.untilIs(ATTEMPTS, 'delivered');
+  await worker.stop();
+  const sessions = [await worker.pool.connect(), await worker.pool.connect()];
+  const left = [];
+  for (const session of sessions) {
+    await session.query('begin');
+    left.push(...(await session.query(`select name from pg_settings where source = 'session'`)).rows);
+  }
+  for (const session of sessions) await session.query('commit').then(() => session.release());
+  assert.deepEqual(left, []);
+});
+
 test('library: its own connection gets the password and the hooks of the pool', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   await q.add(['1']);

@@ -1,7 +1,9 @@
 // What a session is like, whatever the database says, and what it hears.
 #include "common/base/clock.h"
 #include "tests/common/db/world.h"
+#include "tests/support/pgbouncer.h"
 #include <stdio.h>
+#include <string.h>
 
 static const struct db_statement settings = {
     "test_settings",
@@ -59,6 +61,51 @@ START_TEST(pooled_batches_bring_their_settings_and_leave_none) {
     ck_assert_str_eq(probe.each[2].error.sqlstate, "22P02");
     ck_assert_str_eq(probe.each[3].text, "2");
     probe_close(&probe);
+}
+END_TEST
+
+static void session_up(struct probe *probe, const char *url) {
+    struct db_conn_options options = options_for(probe, url);
+    options.direct_url = url;
+    options.session = true;
+    probe->conn = db_conn_new(&loop, &options);
+    turn_until(&probe->ups, 1, HANG_MS, "on_up");
+}
+
+// _i: in session mode. The pooler has one server connection, so it cannot serve a witness.
+START_TEST(behind_a_pooler_only_our_transactions_are_read_committed) {
+    PGconn *pg = open_database();
+    char sql[200];
+    snprintf(sql, sizeof sql, "alter database %s set default_transaction_isolation = serializable", PQdb(pg));
+    sql_run(pg, sql);
+    const char *url = pgbouncer_start(_i ? "session" : "transaction", 1);
+    struct probe probe = {0};
+    (_i ? session_up : probe_up)(&probe, url);
+    ck_assert_str_eq(ask_text(&probe, &settings, NULL), settings_expected);
+    probe_close(&probe);
+    PGconn *application = PQconnectdb(url);
+    ck_assert_str_eq(sql_text(application, "show transaction_isolation"), "serializable");
+    PQfinish(application);
+}
+END_TEST
+
+START_TEST(a_batch_does_not_run_in_another_session_than_ours) {
+    static const struct db_statement lock = {"test_lock", "select pg_try_advisory_lock(1)"};
+    PGconn *pg = open_database();
+    const char *pooler = pgbouncer_start("transaction", 2);
+    struct probe probe = {0};
+    session_up(&probe, pgbouncer_balance(pooler, pgbouncer_start("transaction", 1), 100)); // no witness sees a thing
+    PGconn *application = PQconnectdb(pooler);
+    sql_run(application, "begin"); // takes the server connection that we had
+    ask(&probe, &lock, NULL);
+    turn_until(&probe.answers, 1, HANG_MS, "the answer");
+    ck_assert(!probe.last.good);
+    ck_assert_int_eq(probe.downs, 1);
+    ck_assert_int_eq(probe.down.code, ERROR_USAGE);
+    ck_assert_ptr_nonnull(strstr(probe.down.text, "leads to a transaction pooler"));
+    ck_assert_str_eq(sql_text(pg, lock.sql), "t");
+    probe_close(&probe);
+    PQfinish(application);
 }
 END_TEST
 
@@ -139,6 +186,8 @@ void sessions_tests(Suite *suite) {
     TCase *sessions = loop_case(suite, "sessions", 20);
     tcase_add_test(sessions, session_does_not_depend_on_the_database);
     tcase_add_test(sessions, pooled_batches_bring_their_settings_and_leave_none);
+    add_long_loop_test(sessions, behind_a_pooler_only_our_transactions_are_read_committed, 0, 2);
+    add_long_test(sessions, a_batch_does_not_run_in_another_session_than_ours);
     tcase_add_loop_test(sessions, a_stricter_commit_is_kept_and_an_error_ends_no_session, 0, 2);
     tcase_add_test(sessions, notifications_arrive_also_after_a_reconnect);
     tcase_add_test(sessions, keepalive_holds_off_the_idle_session_timeout);
