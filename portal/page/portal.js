@@ -149,6 +149,20 @@ async function renew(token) {
   }
 }
 
+/**
+ * A click anywhere in a row opens it, unless it selects text. The link cannot be stretched over the row with CSS: in
+ * Safari a row contains no positioned child, so the link would cover the page (WebKit bug 240961).
+ * @param {MouseEvent} event
+ */
+function openRow({ target }) {
+  if (!(target instanceof Element) || target.closest("a, button") || getSelection()?.type === "Range") return;
+  const opener = target.closest("tr")?.querySelector(".opener");
+  if (!(opener instanceof HTMLElement)) return;
+  opener.focus({ preventScroll: true }); // a dialog returns the focus there
+  opener.click();
+}
+
+element("view").addEventListener("click", openRow);
 addEventListener("hashchange", () => (hasNewLink() ? openLink() : load()));
 addEventListener("pageshow", (event) => event.persisted && openLink()); // the tab may have opened another link meanwhile
 addEventListener("action-done", () => load());
