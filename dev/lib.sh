@@ -44,6 +44,7 @@ packages_for() {
     run) printf '%s\n' postgresql redis-server curl util-linux ;;
     test) printf '%s\n' pgbouncer kcat nats-server openssl tinyproxy-bin faketime php-cli php-pgsql jq python3-psycopg ;;
     browser) printf '%s\n' nodejs npm chromium nginx-light ;;
+    browsers) printf '%s\n' webkit2gtk-driver xvfb firefox-esr ;;
     fonts) printf '%s\n' fonts-inter ;; # the console's own: sizes in pixels depend on it
     screenshots) printf '%s\n' fonts-inter pngquant ;;
     brokers) printf '%s\n' nats-server ;;

@@ -14,7 +14,8 @@
 #   arguments  of a program
 test_programs = {}
 test_scripts = {}
-foreach folder : ['apply', 'backfill', 'batches', 'broker', 'browser', 'capture', 'cli', 'client', 'common', 'console', 'contract',
+foreach folder : ['apply', 'backfill', 'batches', 'broker', 'browser', 'browsers',
+                  'capture', 'cli', 'client', 'common', 'console', 'contract',
                   'deliveries', 'deploys', 'dispatcher', 'docs', 'examples', 'frameworks', 'fuzz', 'gateway', 'guest',
                   'hostile', 'index', 'markers', 'migrate', 'oauth', 'package', 'portal', 'reconcile', 'relay', 'restore', 'sim',
                   'status', 'support', 'surface', 'timers', 'unit', 'upgrade', 'values', 'webhook', 'work', 'worker']
