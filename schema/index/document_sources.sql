@@ -90,7 +90,8 @@ declare
 begin
   if denied is not null then
     return denied;
-  elsif has_column_privilege(to_regrole(quote_ident(reader))::oid, 'rowbell.search'::regclass, 'document', 'select') then
+  elsif has_column_privilege(to_regrole(quote_ident(reader))::oid,
+                             'rowbell.search'::regclass, 'document', 'select') then
     return null;
   end if;
   return (
