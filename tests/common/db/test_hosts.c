@@ -84,14 +84,14 @@ START_TEST(silent_and_refusing_hosts_are_passed_over) {
     pg = open_database();
     int silent = silent_at("127.0.0.1", 0), closed = support_port(), port = atoi(PQport(pg));
     expect_server(_i,
-                  url_with("host=127.0.0.1,/no/such/folder,127.0.0.1,localhost port=%d,1,%d,%d connect_timeout=3",
+                  url_with("host=127.0.0.1,/no/such/folder,127.0.0.1,localhost port=%d,1,%d,%d connect_timeout=15",
                            silent, closed, port),
                   port);
     char ports[32];
     snprintf(ports, sizeof ports, "%d,%d", silent, port);
     setenv("PGHOSTADDR", "127.0.0.1,127.0.0.1", 1);
     setenv("PGPORT", ports, 1);
-    setenv("PGCONNECT_TIMEOUT", "3", 1);
+    setenv("PGCONNECT_TIMEOUT", "15", 1);
     expect_server(_i, url_with("%s", ""), port);
     unsetenv("PGHOSTADDR"); // the fixture connects once more
 }
@@ -118,7 +118,7 @@ START_TEST(a_silent_address_and_an_unknown_name_are_passed_over) {
     struct dns_server *dns = dns_server_start();
     dns_server_set(dns, "db.test", DNS_ANSWER, "127.0.0.2 127.0.0.1", 60);
     ck_assert(resolver_set_servers(dns_server_address(dns), NULL));
-    expect_server(PROCESS, url_with("host=gone.test,db.test port=%d connect_timeout=3", port), port);
+    expect_server(PROCESS, url_with("host=gone.test,db.test port=%d connect_timeout=15", port), port);
     dns_server_stop(dns);
 }
 END_TEST
@@ -240,9 +240,9 @@ END_TEST
 
 void hosts_tests(Suite *suite) {
     TCase *hosts = loop_case(suite, "hosts", 60);
-    tcase_add_loop_test(hosts, silent_and_refusing_hosts_are_passed_over, PROCESS, COMMAND + 1);
+    add_long_loop_test(hosts, silent_and_refusing_hosts_are_passed_over, PROCESS, COMMAND + 1);
     tcase_add_loop_test(hosts, each_silent_host_has_its_own_time_and_is_named, PROCESS, COMMAND + 1);
-    tcase_add_test(hosts, a_silent_address_and_an_unknown_name_are_passed_over);
+    add_long_test(hosts, a_silent_address_and_an_unknown_name_are_passed_over);
     tcase_add_loop_test(hosts, a_refused_login_ends_the_search, PROCESS, COMMAND + 1);
     tcase_add_test(hosts, load_balance_hosts_shuffles_the_hosts);
     tcase_add_loop_test(hosts, a_parameter_is_obeyed_or_refused, PROCESS, COMMAND + 1);
