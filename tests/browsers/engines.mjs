@@ -90,8 +90,8 @@ async function webkitConnect(home) {
   await ready(driver, () => fetch(`${origin}/status`).catch(() => null));
 
   async function request(method, path, body) {
-    const signal = AbortSignal.timeout(HANG_MS);
-    const response = await fetch(origin + path, { method, body: JSON.stringify(body), signal });
+    const headers = { 'content-type': 'application/json' }, signal = AbortSignal.timeout(HANG_MS);
+    const response = await fetch(origin + path, { method, headers, body: JSON.stringify(body), signal });
     const { value } = await response.json();
     assert.ok(response.ok, `${method} ${path}: ${JSON.stringify(value)}\n${driver.log}`);
     return value;
