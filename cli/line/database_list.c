@@ -61,7 +61,7 @@ static bool was_read_otherwise(const char *text, const struct listed_database *d
     const char *equals = text + length + strspn(text + length, " \t");
     char *url = NULL;
     struct error invalid = {0};
-    bool differs = *equals == '=' && read_url(equals + 1, &url, &invalid) && strcmp(url, database->url) != 0;
+    bool differs = *equals == '=' && read_url(equals + 1, &url, &invalid) && url && strcmp(url, database->url) != 0;
     free(url);
     return differs;
 }
