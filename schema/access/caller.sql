@@ -47,6 +47,8 @@ end $$;
 
 -- Returns a new ticket of the current role. Rowbell's owner may name any role, as the portal does for a link's owner.
 -- Make a ticket only in the call that uses it: until then, its cursor stays open in the application's transaction.
+-- The result has the collation of a name, and would impose it on all texts in that call, which then use no index. So
+-- add `collate "default"`, or use a function that takes no name, such as link_ticket.
 create or replace function rowbell.ticket_of(role name) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare

@@ -23,7 +23,7 @@ begin
 end $$;
 -- A role can make only its own tickets.
 grant execute on function rowbell.ticket_of, rowbell.ticket_query, rowbell.ticket_check,
-  rowbell.caller_first_ticket to public;
+  rowbell.caller_first_ticket, rowbell.step_ticket to public;
 -- These, and the view, only pass arguments on with the caller's rights.
 grant execute on function rowbell.subscription_arguments, rowbell.refuse, rowbell.apply_note, rowbell.calls_by_name to public;
 grant insert (name, arguments), select (result) on rowbell.calls to public;

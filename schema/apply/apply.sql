@@ -108,7 +108,6 @@ declare
   stored_name constant text := coalesce(step ->> 'stored_name', name);
   action      constant text := step ->> 'action';
   options     constant jsonb := step -> 'options';
-  caller      constant name := coalesce(step ->> 'caller', current_user);
 begin
   if step -> 'seals' = 'false' and (step ->> 'rotation' = 'sealed:' or exists (
        select from unnest(rowbell.secret_settings() || '{secret}') key where options ->> key = 'sealed:')) then
@@ -116,43 +115,41 @@ begin
                   'Give the secret itself, or one that is sealed for the subscription (rowbell.seal_place)', name;
   end if;
   if action in ('remove', 'replace') then
-    perform rowbell.apply_successor_as(stored_name, rowbell.ticket_of(caller)) where action = 'remove';
-    perform rowbell.remove_subscription_as(stored_name, rowbell.ticket_of(caller));
+    perform rowbell.apply_successor_as(stored_name, rowbell.step_ticket(step)) where action = 'remove';
+    perform rowbell.remove_subscription_as(stored_name, rowbell.step_ticket(step));
   end if;
   if action in ('add', 'replace') then
-    perform rowbell.subscription_add_as(step ->> 'kind', name, options, rowbell.ticket_of(caller));
+    perform rowbell.subscription_add_as(step ->> 'kind', name, options, rowbell.step_ticket(step));
   elsif action = 'change' then
-    perform rowbell.apply_rename_as(stored_name, name, rowbell.ticket_of(caller)) where stored_name <> name;
-    perform rowbell.subscription_set_as(step ->> 'kind', name, options, rowbell.ticket_of(caller))
+    perform rowbell.apply_rename_as(stored_name, name, rowbell.step_ticket(step)) where stored_name <> name;
+    perform rowbell.subscription_set_as(step ->> 'kind', name, options, rowbell.step_ticket(step))
       where options <> '{}';
   end if;
   if step ->> 'rotation' <> 'sealed:' then
-    perform rowbell.rotate_secret_as(name, rowbell.apply_grace_as(name, rowbell.ticket_of(caller)), step ->> 'rotation',
-                                     rowbell.ticket_of(caller));
+    perform rowbell.rotate_secret_as(name, rowbell.apply_grace_as(name, rowbell.step_ticket(step)),
+                                     step ->> 'rotation', rowbell.step_ticket(step));
   end if;
   if step ->> 'owner' is not null then
-    perform rowbell.set_subscription_owner_as(name, step ->> 'owner', rowbell.ticket_of(caller));
+    perform rowbell.set_subscription_owner_as(name, step ->> 'owner', rowbell.step_ticket(step));
   end if;
 end $$;
 
 -- Carries out a step.
 create or replace function rowbell.apply_step(step jsonb) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  caller constant name := coalesce(step ->> 'caller', current_user);
 begin
   if step ->> 'object' = 'type' then
     perform rowbell.declare_type_as(step ->> 'name', step #>> '{options,description}',
-                                    step #> '{options,webhook}' = 'true', rowbell.ticket_of(caller));
+                                    step #> '{options,webhook}' = 'true', rowbell.step_ticket(step));
     perform rowbell.set_type_schema_as(step ->> 'name', step #> '{options,schema}', step #> '{options,example}',
-                                       rowbell.ticket_of(caller))
+                                       rowbell.step_ticket(step))
       where step -> 'sets_schema' = 'true';
   elsif step ->> 'object' = 'subscription' then
     perform rowbell.apply_subscription(step);
   elsif step ->> 'object' = 'schedule' then
     perform rowbell.apply_schedule(step);
   elsif step ? 'published' then
-    perform rowbell.unpublish_dropped_as((step ->> 'published')::int, rowbell.ticket_of(caller));
+    perform rowbell.unpublish_dropped_as((step ->> 'published')::int, rowbell.step_ticket(step));
   elsif step ->> 'action' = 'remove' then
     perform rowbell.unpublish((step ->> 'relation')::oid);
   elsif step ->> 'action' <> 'none' or step -> 'locks' = 'true' then

@@ -127,17 +127,16 @@ create or replace function rowbell.apply_schedule(step jsonb) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   options constant jsonb := step -> 'options';
-  caller  constant name := coalesce(step ->> 'caller', current_user);
 begin
   if step ->> 'timer' is not null then
-    perform rowbell.cancel_timer((step ->> 'timer')::uuid, ticket => rowbell.ticket_of(caller));
+    perform rowbell.cancel_timer((step ->> 'timer')::uuid, ticket => rowbell.step_ticket(step));
   end if;
   if step ->> 'action' in ('add', 'change') then
     perform rowbell.add_schedule(
       step ->> 'name', options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
       options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int, (options ->> 'owner')::name,
-      ticket => rowbell.ticket_of(caller));
+      ticket => rowbell.step_ticket(step));
     perform rowbell.set_schedule(step ->> 'name', jsonb_build_object('latest_only', options -> 'latest_only'),
-                                 options ->> 'scope', (options ->> 'owner')::name, ticket => rowbell.ticket_of(caller));
+                                 options ->> 'scope', (options ->> 'owner')::name, ticket => rowbell.step_ticket(step));
   end if;
 end $$;

@@ -101,3 +101,8 @@ begin
     'effects', array(select 'wider access: its events may be sent to webhooks'
                       where not stored.webhook and after -> 'webhook' = 'true')) end;
 end $$;
+
+-- Returns a new ticket of the role for which a step is carried out.
+create or replace function rowbell.step_ticket(step jsonb) returns text
+language sql
+return rowbell.ticket_of(coalesce(step ->> 'caller', current_user)::name);

@@ -153,8 +153,8 @@ begin
     return summary || jsonb_build_object('body', null, 'body_note', note, 'answer', null, 'answer_note', note);
   end if;
   select * into sent from rowbell.job_body(endpoint.name, entry.event_seq, greatest(entry.attempt, 1),
-                                           rowbell.ticket_of(link.owner));
-  select * into got from rowbell.job_answers(endpoint.name, entry.event_seq, rowbell.ticket_of(link.owner)) a
+                                           rowbell.link_ticket(link));
+  select * into got from rowbell.job_answers(endpoint.name, entry.event_seq, rowbell.link_ticket(link)) a
    where (a.started_at, a.attempt) = (entry.started_at, entry.attempt);
   note := case when got.is_private and link.options -> 'private_answers' <> 'true'
                  then 'Answers from this address are not shown.'

@@ -112,7 +112,7 @@ begin
     perform rowbell.portal_refuse('too_many_endpoints',
                                   format('The limit of endpoints is %s. Remove one first.', most));
   end if;
-  added := rowbell.subscription_add_as('webhook', name, options, ticket => rowbell.ticket_of(link.owner));
+  added := rowbell.subscription_add_as('webhook', name, options, ticket => rowbell.link_ticket(link));
   -- The link has the stored form of its scope. If that is a digest, it has just been digested again.
   update rowbell.subscriptions s
      set customer = link.customer, scope = link.scope, description = nullif(given ->> 'description', '')
@@ -131,9 +131,9 @@ begin
   if endpoint.condition_aside and new_state = 'active' and (changes ? 'condition') is not true then
     perform rowbell.portal_refuse('conflict', 'The condition was too slow. Change it first.', 'condition');
   end if;
-  perform rowbell.subscription_set_as('webhook', endpoint.name, changes, rowbell.ticket_of(link.owner))
+  perform rowbell.subscription_set_as('webhook', endpoint.name, changes, rowbell.link_ticket(link))
     where changes is not null;
-  perform rowbell.set_subscription_state_as(endpoint.name, new_state, rowbell.ticket_of(link.owner))
+  perform rowbell.set_subscription_state_as(endpoint.name, new_state, rowbell.link_ticket(link))
     where new_state <> endpoint.state;
   update rowbell.subscriptions s set description = nullif(given ->> 'description', '')
    where s.id = endpoint.id and given ? 'description';
@@ -148,7 +148,7 @@ declare
   grace constant int := coalesce(rowbell.input_number(given, 'grace_seconds', 0, 604800), 86400);
 begin
   return jsonb_build_object('secret', rowbell.rotate_secret_as(
-    endpoint.name, make_interval(secs => grace), null, rowbell.ticket_of(link.owner)));
+    endpoint.name, make_interval(secs => grace), null, rowbell.link_ticket(link)));
 exception when object_not_in_prerequisite_state then
   perform rowbell.portal_refuse('conflict', 'Too many old secrets are still valid. Rotate without a grace period.');
   return null;

@@ -12,6 +12,11 @@ language sql stable
 return left(encode(sha256(convert_to(array[(link).owner::text, (link).customer, (link).scope]::text, 'UTF8')), 'hex'),
             32);
 
+-- Returns a new ticket of the link's owner.
+create or replace function rowbell.link_ticket(link rowbell.portal_links) returns text
+language sql
+return rowbell.ticket_of((link).owner);
+
 -- Answers get_session.
 create or replace function rowbell.portal_session(link rowbell.portal_links) returns jsonb
 language sql stable

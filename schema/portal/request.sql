@@ -72,7 +72,7 @@ begin
   when 'get_attempt' then return rowbell.portal_attempt(link, endpoint, parameters ->> 'attempt');
   when 'add_endpoint' then return rowbell.portal_add(link, given);
   when 'change_endpoint' then return rowbell.portal_change(link, endpoint, given);
-  when 'remove_endpoint' then perform rowbell.remove_subscription_as(endpoint.name, rowbell.ticket_of(link.owner));
+  when 'remove_endpoint' then perform rowbell.remove_subscription_as(endpoint.name, rowbell.link_ticket(link));
   when 'rotate_secret' then return rowbell.portal_rotate(link, endpoint, given);
   when 'send_test' then return rowbell.portal_test(endpoint);
   when 'retry_attempt' then return rowbell.portal_retry(link, endpoint, parameters ->> 'attempt');

@@ -35,7 +35,7 @@ begin
             when w.blocked then 'The event waits for an earlier one of its subject. Retry that one.'
             when w.state = 'cancelled' and w.last_class is distinct from 'aborted' then 'The event was cancelled.' end)
      from rowbell.jobs_waiting w where w.subscription_id = endpoint.id and w.event_seq = seq;
-  if rowbell.retry_job_as(endpoint.name, seq, rowbell.ticket_of(link.owner)) is null then
+  if rowbell.retry_job_as(endpoint.name, seq, rowbell.link_ticket(link)) is null then
     perform rowbell.portal_refuse('conflict', gone);
   end if;
   return jsonb_build_object('event_id', event);
@@ -63,13 +63,13 @@ begin
   loop
     select * into step from rowbell.replay_as(
       endpoint.name, since, until, reached, size, dry_run => false, again => given @> '{"again": true}',
-      types => null, rate => null, start_at => null, ticket => rowbell.ticket_of(link.owner));
+      types => null, rate => null, start_at => null, ticket => rowbell.link_ticket(link));
     queued := queued + step.queued + rowbell.requeue_jobs_as(
       endpoint.name,
       array(select w.event_seq from rowbell.jobs_waiting w cross join lateral rowbell.offer_event(link, w.event_seq) e
              where w.subscription_id = endpoint.id and w.event_seq > reached and w.event_seq <= step.last_seq),
       since, until, dry_run => false, states => '{poisoned,waiting}', most => null, matching => true,
-      ticket => rowbell.ticket_of(link.owner));
+      ticket => rowbell.link_ticket(link));
     reached := case when step.looked_at = size then step.last_seq end;
     exit when reached is null or queued >= size or clock_timestamp() > stop_at;
   end loop;
