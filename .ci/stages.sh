@@ -29,7 +29,7 @@ skip() {
 
 # The stages use the newest PostgreSQL that Debian offers, because that is what a new user gets. If an older one is installed, the
 # newest is unpacked beside it, so that no running server is upgraded.
-use_newest_postgresql() {
+use_debians_newest_postgresql() {
     local major newest place
     [ -z "${ROWBELL_PG_BIN:-}" ] && [[ $(pg_bin_find) =~ ^/usr/lib/postgresql/([0-9]+)/ ]] || return 0
     major=${BASH_REMATCH[1]}
@@ -181,7 +181,7 @@ stages_run() {
     flock -n 5 || die "$0 runs already in this checkout" 2
     rm -f "$logs"/*
     packages_need stages "${needs[@]}"
-    use_newest_postgresql
+    use_debians_newest_postgresql
     at_exit groups_stop
     for ((phase = 0; phase <= last_phase; phase++)); do phase_run $phase "${chosen[@]}" 5>&-; done
     stages_report "${chosen[@]}"
