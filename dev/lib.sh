@@ -175,11 +175,15 @@ packages_switches_back() {
 
 # conda_need NAME PACKAGE: installs a server from conda-forge at .rowbell/NAME, once. Fails if micromamba is missing.
 conda_need() {
-    local link=$state/$1 place=$state directory
-    [ ! -d "$link/bin" ] || return 0
+    [ ! -d "$state/$1/bin" ] || return 0
     command -v micromamba >/dev/null || return 1
-    say "installing $2 from conda-forge"
     mkdir -p "$state"
+    (flock 8 && conda_install "$@") 8>"$state/conda.lock" || exit
+}
+conda_install() {
+    local link=$state/$1 place=$state directory
+    [ ! -d "$link/bin" ] || return 0 # another process had the lock first
+    say "installing $2 from conda-forge"
     as_postgres test -x "$state" || place=/var/tmp
     directory=$(mktemp -d "$place/rowbell-$1.XXXXXX")
     chmod 755 "$directory"
