@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
 import { until } from '../docs/world.mjs';
+import { LONG } from '../support/long.mjs';
 import { CLIENT_SECRET, partner, sender, serve } from './parties.mjs';
 
 test('tokens', { concurrency: true }, async t => {
@@ -21,7 +22,7 @@ test('tokens', { concurrency: true }, async t => {
   /** @type {Promise<void>[]} */
   const running = [];
   /** @param {string} name @param {() => Promise<void>} check */
-  const it = (name, check) => running.push(t.test(name, check));
+  const it = (name, check) => running.push(t.test(name, running.length > 0 ? LONG : {}, check)); // the first is the main path
 
   it('signed requests share one token, and 16 that are refused together fetch one more', async () => {
     const to = await partner(t), secret = await s.add('shared', to, { oauth_scope: 'read write', max_in_flight: 16 });
@@ -106,20 +107,6 @@ test('tokens', { concurrency: true }, async t => {
     });
   });
 
-  it('the deadline covers both requests and the tokens', async () => {
-    const to = await partner(t);
-    to.answer = async () => {
-      const began = Date.now();
-      to.outage = () => {};
-      await until('less than half of the deadline is left', () => Date.now() > began + 3000);
-      return [401];
-    };
-    await s.add('slow', to, { deadline_ms: 6000, retry: [600_000] });
-    await s.ping('slow');
-    assert.match((await attempts('slow'))[0].error, /before the request's deadline/);
-    assert.equal(await jobState('slow'), 'waiting');
-  });
-
   it('jobs outlast an outage of the token server', async () => {
     const to = await partner(t);
     to.outage = (_, response) => {
@@ -162,18 +149,35 @@ test('tokens', { concurrency: true }, async t => {
     assert.match(await s.tested(1, 'failing-0'), /^oauth +FAILED .*invalid_client/m);
   });
 
+  // The servers are in this process, and starting the others' keeps it busy. These two must answer in time.
+  await Promise.all(running);
+
   it('the token request verifies TLS, and takes the proxy', async () => {
     s.sh(`cd ${s.folder}; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=partner \
           -addext subjectAltName=IP:127.0.0.1 -keyout key -out cert`);
     const [key, cert] = ['key', 'cert'].map(name => readFileSync(`${s.folder}/${name}`, 'utf8'));
     const to = await partner(t, { tls: { key, cert } });
-    await s.add('tls', to);
+    await s.add('tls', to, { connect_timeout_ms: 20_000 });
     assert.match(await s.tested(1, 'tls'), /^oauth +FAILED .*certificate/m);
     await s.set('tls', { ca: cert });
     s.env.no_proxy = s.env.NO_PROXY = '';
     assert.match(await s.tested(1, 'tls', '--proxy', await serve(t, () => {})), /FAILED +no OAuth2 token: .*proxy/);
     assert.equal(to.tokenRequests, 0);
     assert.match(await s.tested(0, 'tls'), /^oauth +ok/m);
+  });
+
+  it('the deadline covers both requests and the tokens', async () => {
+    const to = await partner(t);
+    to.answer = async () => {
+      const began = Date.now();
+      to.outage = () => {};
+      await until('less than half of the deadline is left', () => Date.now() > began + 10_000);
+      return [401];
+    };
+    await s.add('slow', to, { deadline_ms: 20_000, retry: [600_000] });
+    await s.ping('slow');
+    assert.match((await attempts('slow'))[0].error, /before the request's deadline/);
+    assert.equal(await jobState('slow'), 'waiting');
   });
 
   await Promise.all(running);

@@ -142,6 +142,7 @@ test('a customer goes from the link to a mended endpoint', async () => {
 test('attempts are paged and filtered, and a failure tells of its next try', LONG, async () => {
   const busy = await customer('busy');
   await sql(`select rowbell.set_webhook($1, '{"retry": [3600000]}')`, [busy.id]);
+  await dispatcherKnowsChanges();
   await order('busy', 22);
   await attempted(busy, 22);
   receiver.answer = () => [503, 'down'];
