@@ -45,6 +45,10 @@ def note_tap(program, text, ended_well):
             skips[why or "no reason given"][name] += 1
     for name in re.findall(r"^\s*not ok \d+ - (.*)$", text, re.M) or ["it did not end as it should"] * bad:
         often[program, name] += 1
+    for name, report in re.findall(r"^\s*not ok \d+ - (.*)\n\s+---\n((?:.*\n)*?)\s+\.\.\.$", text, re.M):
+        lines = re.findall(r"\.test\.mjs(:\d+)", report.partition("stack:")[2])
+        error = report.partition("error:")[2].partition(" code: ")[0].replace("|-", "", 1)
+        reasons[program, name] = " ".join(lines[-1:] + error.split())[:200]
     for name, milliseconds in re.findall(r"^(?:not )?ok \d+ - (.*)\n  ---\n  duration_ms: ([\d.]+)", text, re.M):
         times.append((float(milliseconds) / 1000, f"{program} {name}"))
     if bad:
