@@ -2,7 +2,18 @@
 -- compatible_from: 41
 -- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
 
--- Values.
+-- Values. These internal functions are gone, or have other parameters. upgrade_after.sql drops them.
+do $$
+declare
+  earlier record;
+begin
+  for earlier in
+      select f.oid::regprocedure as signature, f.proname from pg_proc f
+       where f.pronamespace = 'rowbell'::regnamespace
+         and f.proname in ('values_access', 'values_groups', 'values_read', 'values_rows') loop
+    execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_44');
+  end loop;
+end $$;
 
 -- Conditions.
 

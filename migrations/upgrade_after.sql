@@ -62,6 +62,7 @@ begin
                      (40, 'attempt_log', 'job_body'), (40, 'attempt_log', 'job_answers'),
                      (40, 'attempt_code', 'job_answers'), (40, 'declare_type', 'set_type_schema'),
                      (40, 'condition_alone', 'runs_supersede'),
+                     (44, 'values_of_jobs', 'values_of_claim'),
                      (41, 'prune_orphans', 'prune_portal'),
                      (41, 'housekeeping_result', 'sealing_due'), (41, 'housekeeping_result', 'sealing_store')) as n (version, known, added)
         join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a

@@ -57,6 +57,8 @@ function_files = files(
   'subscriptions/conditions.sql',
   'subscriptions/value_sources.sql',
   'subscriptions/value_heirs.sql',
+  'subscriptions/value_rights.sql',
+  'subscriptions/value_printing.sql',
   'subscriptions/value_reading.sql',
   'subscriptions/row_values.sql',
   'subscriptions/condition_types.sql',

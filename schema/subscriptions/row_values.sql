@@ -184,8 +184,8 @@ declare
   has_gap boolean;
 begin
   for seq, data, problem, unknown, has_gap in
-      select v.seq, v.data, v.denied, v.unknown, v.of_table and v.data ? 'omitted'
-        from rowbell.values_read(target, seqs, columns) v loop
+      select v.seq, coalesce(v.data, v.printed::jsonb), v.denied, v.unknown, v.of_table and v.data ? 'omitted'
+        from rowbell.values_read(array[target], rowbell.id_for_each(target.id, seqs), seqs, true) v loop
     if has_gap then
       select * into data, problem from rowbell.condition_despite_gaps(target, seq, columns, unknown, data);
     end if;

@@ -8,35 +8,41 @@ return (select string_agg(case when t.token[1] collate "C" ~ '^[-0-9]' then '"' 
           from regexp_matches(value::text, $re$"(?:[^"\\]|\\.)*"|[-0-9.]+|[^-0-9"]+$re$, 'g')
                with ordinality as t (token, i));
 
--- Returns what each job delivers as its event's data. The columns are those of rowbell.values_read.
-create or replace function rowbell.values_delivered(target rowbell.subscriptions, seqs bigint[])
-returns table (seq bigint, data jsonb, denied text, relation oid, traceparent text, of_table boolean,
-               fanned_out boolean)
+-- Returns what each job delivers as its event's data, after the options `shapes` and `numbers`. The arguments and
+-- columns are those of rowbell.values_read.
+create or replace function rowbell.values_converted(targets rowbell.subscriptions[], ids int[], seqs bigint[])
+returns table (reader int, seq bigint, data jsonb, printed text, denied text, relation oid, traceparent text,
+               of_table boolean, fanned_out boolean)
 language plpgsql stable as $$
 declare
-  columns    constant text[] := coalesce(rowbell.call_texts(target.settings, 'include'), '{}');
-  is_shaped  constant boolean := target.settings ->> 'shapes' = 'postgres';
-  is_quoted  constant boolean := target.settings ->> 'numbers' = 'strings';
   is_recoded constant boolean := getdatabaseencoding() <> 'UTF8';
+  settings   jsonb;
   types      jsonb;
-  typed      oid;   -- the table that `types` is for
+  typed      text;   -- the table and the columns that `types` is for
 begin
-  for seq, data, denied, relation, traceparent, of_table, fanned_out in
-      select v.seq, v.data, v.denied, v.relation, v.traceparent, v.of_table, v.fanned_out
-        from rowbell.values_read(target, seqs, columns) v loop
-    if is_shaped and relation is not null then
-      types := case when relation = typed then types else rowbell.shape_types(relation, columns) end;
-      typed := relation;
-      data := rowbell.values_shaped(data, types);
+  for reader, seq, data, printed, denied, relation, traceparent, of_table, fanned_out in
+      select v.reader, v.seq, v.data, v.printed, v.denied, v.relation, v.traceparent, v.of_table, v.fanned_out
+        from rowbell.values_read(targets, ids, seqs, false) v loop
+    settings := (targets[reader]).settings;
+    if relation is not null and settings ->> 'shapes' = 'postgres' then
+      if typed is distinct from concat(relation, settings -> 'include') then
+        typed := concat(relation, settings -> 'include');
+        types := rowbell.shape_types(relation, rowbell.call_texts(settings, 'include'));
+      end if;
+      data := rowbell.values_shaped(coalesce(data, printed::jsonb), types);
+      printed := null;
     end if;
-    if is_quoted and relation is not null then
+    if relation is not null and settings ->> 'numbers' = 'strings' then
+      data := coalesce(data, printed::jsonb);
       data := rowbell.numbers_as_strings(data - '{context}'::text[]) || (data - '{table,key,op,old,new}'::text[]);
+      printed := null;
     end if;
     if is_recoded then   -- else one value could fail the statement that claims everybody's jobs
       begin
-        perform convert_to(data::text, 'UTF8');
+        perform convert_to(coalesce(printed, data::text), 'UTF8');
       exception when untranslatable_character or character_not_in_repertoire then
         data := null;
+        printed := null;
         denied := 'a value of the event cannot be converted to UTF-8';
       end;
     end if;
@@ -44,28 +50,53 @@ begin
   end loop;
 end $$;
 
--- Returns what a webhook or a broker sends for each of these jobs, in no particular order. `attempts` has an element
--- for each seq. is_body: `data` is the whole body (formats.sql).
-create or replace function rowbell.values_of_jobs(subscription_id int, seqs bigint[], attempts int[])
-returns table (seq bigint, data text, is_body boolean, traceparent text, denied text)
-language plpgsql stable security definer rows 10 set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
-declare
-  target   constant rowbell.subscriptions :=
-    (select s from rowbell.subscriptions s where s.id = subscription_id and rowbell.kind_events(s.kind) = 'exported');
-  has_body constant boolean := target.settings ->> 'format' in ('supabase', 'hasura');
+-- The same for the jobs of one subscription, with all data as jsonb.
+create or replace function rowbell.values_delivered(target rowbell.subscriptions, seqs bigint[])
+returns table (seq bigint, data jsonb, denied text, relation oid, traceparent text, of_table boolean,
+               fanned_out boolean)
+language plpgsql stable as $$
 begin
   return query
-    select v.seq,
-           case when v.fanned_out is not true then null
-                when has_body and v.of_table
-                  then rowbell.format_body(target, (select e from rowbell.events e where e.seq = v.seq), v.data,
-                                           v.relation, attempts[array_position(seqs, v.seq)])
-                else v.data end::text,
-           (v.fanned_out and has_body and v.of_table) is true,
-           case when v.fanned_out then v.traceparent end,
-           case when v.fanned_out then v.denied else 'the event was not fanned out to this webhook or broker' end
-      from rowbell.values_delivered(target, seqs) v;
+    select v.seq, coalesce(v.data, v.printed::jsonb), v.denied, v.relation, v.traceparent, v.of_table, v.fanned_out
+      from rowbell.values_converted(array[target], rowbell.id_for_each(target.id, seqs), seqs) v;
+end $$;
+
+-- Returns what webhooks and brokers send for these jobs, in no particular order. The arrays have an element for each
+-- job. is_body: `data` is the whole body (formats.sql).
+create or replace function rowbell.values_of_claim(ids int[], seqs bigint[], attempts int[])
+returns table (subscription_id int, seq bigint, data text, is_body boolean, traceparent text, denied text)
+language plpgsql stable strict security definer rows 10 set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  targets constant rowbell.subscriptions[] := rowbell.values_targets(ids);
+begin
+  return query
+    select (v.target).id, v.seq,
+           case when not v.is_sent then null
+                when v.has_body then rowbell.format_body(
+                  v.target, (select e from rowbell.events e where e.seq = v.seq), coalesce(v.data, v.printed::jsonb),
+                  v.relation, (select attempts[nth] from unnest(array_positions(seqs, v.seq)) as nth
+                                where ids[nth] = (v.target).id limit 1))::text
+                else coalesce(v.printed, v.data::text) end,
+           v.is_sent and v.has_body,
+           case when v.is_sent then v.traceparent end,
+           case when v.is_sent then v.denied else 'the event was not fanned out to this webhook or broker' end
+      from (select c.*, targets[c.reader] as target,
+                   (c.fanned_out and rowbell.kind_events((targets[c.reader]).kind) = 'exported') is true as is_sent,
+                   (c.of_table and (targets[c.reader]).settings ->> 'format' in ('supabase', 'hasura')) is true
+                     as has_body
+              from rowbell.values_converted(targets, ids, seqs) c offset 0) v;   -- computes each column once
+end $$;
+
+-- The same for the jobs of one subscription.
+create or replace function rowbell.values_of_jobs(subscription_id int, seqs bigint[], attempts int[])
+returns table (seq bigint, data text, is_body boolean, traceparent text, denied text)
+language plpgsql stable security definer rows 10 set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select v.seq, v.data, v.is_body, v.traceparent, v.denied
+      from rowbell.values_of_claim(rowbell.id_for_each(values_of_jobs.subscription_id, seqs), seqs,
+                                   coalesce(attempts, '{}')) v;
 end $$;
 
 -- Returns the stored size of each event's values as {"seq": bytes}, for the budget of a claim.

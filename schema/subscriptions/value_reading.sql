@@ -1,52 +1,11 @@
--- Reads a subscription's share of rowbell.event_values for a batch of events. Conditions, dispatchers and workers all
--- get their values here. Rights are checked once for each table and list of stored columns, in the snapshot that reads
--- the values, and nothing is remembered between two calls. No message of this file quotes a value.
+-- Reads each subscription's share of rowbell.event_values for a batch of jobs. Conditions, dispatchers and workers all
+-- get their values here. Rights are checked in the snapshot that reads the values (value_rights.sql), and nothing is
+-- remembered between two calls. No message of this file quotes a value.
 
 -- Returns the operation that subscribers see in an event about a table, or NULL for a domain event.
 create or replace function rowbell.event_op(event rowbell.events) returns text
 language sql immutable
 return case rowbell.event_kind(event) when 'backfill' then 'read' else (event).op end;
-
--- Returns the row version of an event. A writer can change the setting that holds the mark, but cannot raise the mark
--- above its own event.
-create or replace function rowbell.values_version(seq bigint, stored rowbell.event_values) returns text
-language sql immutable
-return rowbell.row_version(greatest(least((stored).mark, seq - 1), 0),
-                           greatest(coalesce((stored).place, 1), 0),
-                           coalesce((stored).turn, 0));
-
--- Parses JSON. Returns NULL if it is invalid, or if jsonb cannot hold it.
-create or replace function rowbell.json_or_null(source text) returns jsonb
-language plpgsql immutable strict set search_path = pg_catalog, pg_temp as $$
-begin
-  return source::jsonb;
-exception when data_exception or program_limit_exceeded or feature_not_supported then
-  return null;
-end $$;
-
--- Returns an event's context and traceparent, as members of its data. The context is null unless it is a small JSON
--- object. Only an exponent can make its text long, so the digits are counted where there may be one.
-create or replace function rowbell.values_context(stored rowbell.event_values) returns jsonb
-language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
-begin
-  return case when stored.context is null then '{}'
-              else jsonb_build_object(
-                'context', case when stored.context ~ '^[[:space:]]*[{]'
-                                 and (stored.context !~ '[0-9][eE][-+]?[0-9]{3}'
-                                      or rowbell.json_digits(rowbell.json_or_null(stored.context), 65536) <= 65536)
-                                then rowbell.json_or_null(stored.context) end) end
-      || case when stored.traceparent collate "C" ~ '^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$'
-              then jsonb_build_object('traceparent', stored.traceparent) else '{}' end;
-end $$;
-
--- Returns the members of both objects, or NULL if they have more levels than the server's stack can hold.
-create or replace function rowbell.json_joined_or_null(weaker jsonb, stronger jsonb) returns jsonb
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return weaker || stronger;
-exception when statement_too_complex then
-  return null;
-end $$;
 
 -- Returns those of a subscription's columns that an event of this table is expected to have: all but the columns that
 -- only its other tables include.
@@ -65,180 +24,193 @@ begin
         or not exists (select from rowbell.values_tables(target) p where c = any (rowbell.included_names(p))));
 end $$;
 
--- Returns why a subscription that operators have steered may not read the values of a table, or NULL if it may.
--- Operators see which events a condition matches, so they must be allowed to read the table themselves.
-create or replace function rowbell.steering_denied(target rowbell.subscriptions, relation oid) returns text
-language sql stable set search_path = pg_catalog, pg_temp
-return (select format('the condition was chosen by role %I, who may not read table %s: '
-                      'a member of role %I must set it again', chooser, relation::regclass, (target).owner)
-          from unnest((target).steered_by) as chooser
-         where not rowbell.acts_as(chooser, (target).owner)
-           and rowbell.columns_denied(chooser, relation, null) is not null
-         limit 1);
-
--- Decides what a subscription may have of some stored values, and of all that are stored alike (values_groups).
---   relation  the table whose rights were checked; NULL if none of the values is wanted, or nobody may read them
---   denied    why the subscription's owner may not have them
---   names     the expected columns, in order
---   places    the place of each in the stored arrays; NULL if it is not stored, or not readable
---   missing   the names without a place
-create or replace function rowbell.values_access(
-  target rowbell.subscriptions, table_name text, columns text[], stored rowbell.event_values,
-  out relation oid, out denied text, out names text[], out places int[], out missing text[])
+-- Returns the subscriptions with these ids, for rowbell.values_read. Those that can share a check of rights and a
+-- layout are adjacent.
+create or replace function rowbell.values_targets(ids int[]) returns rowbell.subscriptions[]
 language plpgsql stable as $$
-declare
-  share record;
 begin
-  if stored.columns is not null then
-    relation := rowbell.values_guardian(stored);
-    share := rowbell.values_share(target.owner, relation, columns, stored);
-    relation := case when share.needed is not null then relation end;
-  end if;
-  if relation is not null then
-    denied := rowbell.columns_denied(target.owner, relation, share.needed);
-    if denied is null and target.steered_by is not null then
-      denied := rowbell.steering_denied(target, relation);
-    end if;
-    names := share.names;
-    places := share.places;
-  end if;
-  columns := rowbell.values_expected(target, table_name, columns, coalesce(names, stored.columns));
-  select array_agg(c.name), array_agg(coalesce(places[c.nth], c.nth)), array_agg(c.name) filter (where c.nth is null)
-    into names, places, missing
-    from (select name, array_position(names, name) as nth from unnest(columns) as name order by name collate "C") c;
+  return array(select s from rowbell.subscriptions s where s.id = any (ids)
+                order by s.owner, s.steered_by, s.settings ->> 'include' collate "C");
 end $$;
 
--- Groups the events whose data has the same form. Groups with the same `label` are adjacent, and have the same access:
--- it holds all that values_access reads of an event. The three arrays have an element for each event.
-create or replace function rowbell.values_groups(subscription int, batch bigint[])
-returns table (label text, type text, table_name text, op text, has_old boolean, has_new boolean,
-               seqs bigint[], event_rows tid[], value_rows tid[], sample rowbell.event_values)
+-- Returns the `ids` of rowbell.values_read for jobs that are all of one subscription.
+create or replace function rowbell.id_for_each(id int, seqs bigint[]) returns int[]
+language sql immutable
+return array_fill(id, array[coalesce(cardinality(seqs), 0)]);
+
+-- Says which values a subscription's condition gets. `includes` are the columns that the subscription receives.
+--   columns  those whose rights are checked, and which `changed` and `omitted` can name; a name may be repeated
+--   shown    those whose values the condition can read; NULL if it can read any
+create or replace function rowbell.values_of_condition(
+  target rowbell.subscriptions, includes text[], out columns text[], out shown text[])
+language plpgsql stable as $$
+declare
+  named constant text[] := array(select r.name from rowbell.condition_reads(target.condition) r);
+begin
+  columns := includes || array_remove(named, null);
+  shown := case when array_position(named, null) is null and strpos(target.condition::text, '.*') = 0 then named end;
+end $$;
+
+-- Returns the event and the stored values of each job, so that jobs which are likely to be alike are adjacent. `reader`
+-- is the place of the job's subscription in `target_ids`. The values are joined after the sort, because they are long.
+create or replace function rowbell.values_jobs(target_ids int[], ids int[], seqs bigint[])
+returns table (reader int, seq bigint, type_id int, scope text, key text, op text, data jsonb, fanned_out boolean,
+               has_old boolean, has_new boolean, stored rowbell.event_values)
 language sql stable
 begin atomic
-  select row(g.published_id, g.columns, g.width, g.after_reuse, t.table_name)::text, t.type, t.table_name,
-         g.op, g.has_old, g.has_new, g.seqs, g.event_rows, g.value_rows,
-         (select x from rowbell.event_values x where x.ctid = g.value_rows[1])
-    from (select v.published_id, v.columns collate "C" as columns, v.width, v.after_reuse, e.type_id, e.named, e.op,
-                 coalesce(v.has_old, e.op in ('update', 'delete')) as has_old,
-                 coalesce(v.has_new, e.op <> 'delete') as has_new,
-                 array_agg(b.seq) as seqs, array_agg(e.at) as event_rows, array_agg(v.at) as value_rows
-            from unnest(batch) as b (seq)
+  select j.reader, j.seq, j.type_id, j.scope, j.key, j.op, j.data, j.fanned_out,
+         -- Coalescing can leave other sides than the operation has.
+         coalesce(v.has_old, j.op in ('update', 'delete')), coalesce(v.has_new, j.op <> 'delete'), v.stored
+    from (select array_position(target_ids, b.id) as reader, b.id, b.seq, e.*
+            from (select unnest(ids) as id, unnest(seqs) as seq) b
             left join lateral (
-              select x.ctid as at, x.type_id, rowbell.event_op(x) as op,
-                     case when rowbell.event_kind(x) <> 'domain' then x.data ->> 'table' end as named
+              select x.type_id, x.scope, x.key, rowbell.event_op(x) as op, x.data, b.id = any (x.fanout) as fanned_out
                 from rowbell.events x where x.seq = b.seq limit 1) e on true
-            left join lateral (
-              select x.ctid as at, x.published_id, x.columns, cardinality(coalesce(x.new, x.old)) as width,
-                     x.event_seq > (select p.reused_seq from rowbell.published p
-                                     where p.id = x.published_id) as after_reuse,
-                     -- Coalescing can leave other sides than the operation has.
-                     case when x.subscription_id > 0 then x.old is not null end as has_old,
-                     case when x.subscription_id > 0 then x.new is not null end as has_new
-                from rowbell.event_values x
-               where x.event_seq = b.seq and (x.subscription_id = subscription or x.subscription_id = 0) is true
-               order by x.subscription_id desc limit 1) v on true
-           group by 1, 2, 3, 4, 5, 6, 7, 8, 9 order by 1, 2, 3, 4) g
-    left join lateral (select y.type, coalesce(g.named, rowbell.event_table(y.type, g.op)) as table_name
-                         from rowbell.event_types y where y.id = g.type_id limit 1) t on true;
-end;
-
--- Returns the events of a group with their stored values. `data` has the context if that is wanted, and is NULL if it
--- is too deep for that. `offset 0` keeps each subquery a lookup, and computes its columns once.
-create or replace function rowbell.values_rows(
-  seqs bigint[], event_rows tid[], value_rows tid[], type text, takes_context boolean)
-returns table (seq bigint, data jsonb, scope text, fanout int[], traceparent text, version text,
-               old jsonb[], new jsonb[], unchanged text[])
-language sql stable
-begin atomic
-  select r.seq,
-         case when v.context is null or jsonb_typeof(e.data) <> 'object' then e.data
-              when not rowbell.value_is_small(e.data) then rowbell.json_joined_or_null(v.context, e.data)
-              else v.context || e.data end,
-         e.scope, e.fanout, v.context ->> 'traceparent', coalesce(v.version, rowbell.values_version(r.seq, null)),
-         v.old, v.new, v.unchanged
-    from (select unnest(seqs) as seq, unnest(event_rows) as event_row, unnest(value_rows) as value_row) r
-   cross join lateral (
-     select x.scope, x.fanout, coalesce(x.data, rowbell.event_address(type, x.key, x.op)) as data
-       from (select) always left join rowbell.events x on x.ctid = r.event_row offset 0) e
+           order by e.type_id, reader, e.scope collate "C", b.seq offset 0) j
     left join lateral (
-      select x.old[:] as old, x.new[:] as new, x.unchanged,   -- a slice is decompressed once, not for each column
-             rowbell.values_version(r.seq, x) as version,
-             case when takes_context then rowbell.values_context(x) end as context
-        from rowbell.event_values x where x.ctid = r.value_row offset 0) v on true
-  offset 0;
+      select x as stored, case when x.subscription_id > 0 then x.old is not null end as has_old,
+             case when x.subscription_id > 0 then x.new is not null end as has_new
+        from rowbell.event_values x
+       where x.event_seq = j.seq and (x.subscription_id = j.id or x.subscription_id = 0) is true
+       order by x.subscription_id desc limit 1) v on true;
 end;
 
--- Returns the members that values add to an event's data: version, op, old, new, changed and omitted. `names` and
--- `places` come from values_access. It returns a table of one row, because PostgreSQL inlines only such a query.
-create or replace function rowbell.values_members(
-  names text[], places int[], stored_names text[], old_values jsonb[], new_values jsonb[], unchanged text[],
-  op text, has_old boolean, has_new boolean, version text)
-returns table (members jsonb)
-language sql stable
-begin atomic
-  -- Of equal keys the last one counts, so a member that is not wanted is called `op`. Removing it would copy the rest.
-  select jsonb_build_object(
-           case when has_old then 'old' else 'op' end, coalesce(s.old, '{}'),
-           case when has_new then 'new' else 'op' end, coalesce(s.new, '{}'),
-           case when has_old and has_new and stored_names is not null then 'changed' else 'op' end,
-           coalesce(s.changed, '[]'),
-           case when s.omitted is not null then 'omitted' else 'op' end, s.omitted,
-           'op', case when not has_new then 'delete' when op = 'delete' then 'create' else op end,
-           'version', version)
-    from (select jsonb_object_agg(c.name, c.old) filter (where c.old is not null) as old,
-                 jsonb_object_agg(c.name, c.new) filter (where c.new is not null) as new,
-                 jsonb_agg(c.name) filter (
-                   where has_old and has_new and c.place is not null
-                     and coalesce(c.old::text <> c.new::text,
-                                  (stored_names[c.place] = any (unchanged)) is not true)) as changed,
-                 jsonb_agg(c.name) filter (where has_old and c.old is null or has_new and c.new is null) as omitted
-            from (select w.name, w.place, old_values[w.place] as old, new_values[w.place] as new
-                    from (select unnest(names) as name, unnest(places) as place) w offset 0) c) s;
-end;
-
--- Returns the data of each event for a subscription, with the values of `columns`, in no particular order. An expected
--- column that is not stored, or not readable, is named in the member `omitted`.
---   denied      why the subscription cannot have the data, which is NULL then
+-- Returns the data of each job, in no particular order. `ids` and `seqs` have an element for each job, and `targets`
+-- has their subscriptions (rowbell.values_targets). The data has the columns that the subscription includes, or with
+-- `for_condition` those of rowbell.values_of_condition. An expected column that is not stored, or not readable, is
+-- named in the member `omitted`.
+--   reader      the place of the job's subscription in `targets`; NULL if it is not there
+--   printed     the data as text, if it is the usual event: a row with no value left out. `data` is NULL then.
+--   denied      why the subscription cannot have the data; `data` and `printed` are NULL then
 --   unknown     the columns that may or may not have changed
 --   relation    the table whose rights were checked; NULL if the data has no values
 --   of_table    it is no domain event
 --   fanned_out  the subscription got a job for it
-create or replace function rowbell.values_read(target rowbell.subscriptions, seqs bigint[], columns text[])
-returns table (seq bigint, data jsonb, denied text, unknown text[], relation oid, traceparent text, of_table boolean,
-               fanned_out boolean)
+-- A job takes over what still holds of the job before it: the subscription, the type, the rights and the layout.
+create or replace function rowbell.values_read(
+  targets rowbell.subscriptions[], ids int[], seqs bigint[], for_condition boolean)
+returns table (reader int, seq bigint, data jsonb, printed text, denied text, unknown text[], relation oid,
+               traceparent text, of_table boolean, fanned_out boolean)
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  takes_context constant boolean := target.settings -> 'context' = 'true';
-  alike         record;
-  access        record;
-  checked       text;   -- the label that `access` is for
+  target_ids      int[];
+  job             record;
+  stored          rowbell.event_values;
+  context         jsonb;
+  table_name      text;
+  type_id         int;
+  type_name       text;
+  -- The job's subscription, and what it wants.
+  target          rowbell.subscriptions;
+  included        jsonb;
+  includes        text[] := '{}';
+  columns         text[] := '{}';
+  shown           text[];
+  wanted          record;
+  -- The last check of rights, and what it was for.
+  rights          record := rowbell.values_rights(null, null, null);
+  checked         rowbell.subscriptions;
+  checked_columns text[];
+  checked_values  rowbell.event_values;
+  reused_seq      bigint;
+  -- The last layout, and what it was for.
+  layout          record;
+  laid_columns    text[];   -- NULL after a check of rights
+  laid_shown      text[];
+  laid_table      text;     -- NULL after a change of the subscription
 begin
-  for alike in select * from rowbell.values_groups(target.id, seqs) loop
-    if alike.op is null or columns = '{}' then
-      return query
-        select e.seq, e.data, case when e.data is null then 'the data has too many levels to add the context' end,
-               null::text[], null::oid, e.traceparent, alike.op is not null, target.id = any (e.fanout)
-          from rowbell.values_rows(alike.seqs, alike.event_rows, alike.value_rows, alike.type, takes_context) e;
+  foreach target in array targets loop
+    target_ids := array_append(target_ids, target.id);
+  end loop;
+  target := null;
+
+  for job in select * from rowbell.values_jobs(target_ids, ids, seqs) loop
+    if job.reader is distinct from reader then
+      reader := job.reader;
+      target := targets[reader];
+      if target.settings -> 'include' is distinct from included then
+        included := target.settings -> 'include';
+        includes := coalesce(rowbell.call_texts(target.settings, 'include'), '{}');
+      end if;
+      columns := includes;
+      if for_condition then
+        wanted := rowbell.values_of_condition(target, includes);
+        columns := wanted.columns;
+        shown := wanted.shown;
+      end if;
+      laid_table := null;
+    end if;
+    if job.type_id is distinct from type_id then
+      type_id := job.type_id;
+      select t.type into type_name from rowbell.event_types t where t.id = job.type_id;
+    end if;
+
+    seq := job.seq;
+    fanned_out := job.fanned_out;
+    of_table := job.op is not null;
+    stored := job.stored;
+    context := case when coalesce(stored.context, stored.traceparent) is not null
+                         and target.settings -> 'context' = 'true' then rowbell.values_context(stored) end;
+    traceparent := context ->> 'traceparent';
+    data := null;
+    printed := null;
+
+    if not of_table or cardinality(columns) = 0 then
+      data := rowbell.values_with_context(coalesce(job.data, rowbell.event_address(type_name, job.key, job.op)),
+                                          context);
+      denied := case when data is null then 'the data has too many levels to add the context' end;
+      unknown := null;
+      relation := null;
+      return next;
       continue;
     end if;
-    if alike.label is distinct from checked then
-      access := rowbell.values_access(target, alike.table_name, columns, alike.sample);
-      checked := alike.label;
+
+    stored.new := stored.new[:];   -- a slice is decompressed once, not for each column
+    stored.old := stored.old[:];
+    table_name := coalesce(job.data ->> 'table', rowbell.event_table(type_name, job.op));
+    if not (rowbell.values_alike(stored, checked_values, reused_seq)
+            and rowbell.values_rights_hold(checked, checked_columns, rights.denied, rights.names, target, columns)) then
+      rights := rowbell.values_rights(target, columns, stored);
+      checked := target;
+      checked_columns := columns;
+      checked_values := stored;
+      select p.reused_seq into reused_seq from rowbell.published p where p.id = stored.published_id;
+      laid_columns := null;
     end if;
-    return query
-      select e.seq,
-             case when d.denied is null then e.data || (
-               select m.members
-                 from rowbell.values_members(access.names, access.places, (alike.sample).columns, e.old, e.new,
-                                             e.unchanged, alike.op, alike.has_old, alike.has_new, e.version) m) end,
-             d.denied, case when alike.has_old and alike.has_new then access.missing end,
-             access.relation, e.traceparent, true, target.id = any (e.fanout)
-        from rowbell.values_rows(alike.seqs, alike.event_rows, alike.value_rows, alike.type, takes_context) e
-       cross join lateral (
-         select case when access.relation is not null and target.scope is not null
-                          and target.scope is distinct from split_part(e.scope, chr(31), 1)
-                     then 'the event is from before the subscription''s scope was changed'
-                     else access.denied end as denied) d;
+    if table_name is distinct from laid_table or laid_columns is null then
+      -- If a column is not readable, the subscription's other tables decide whether it is expected.
+      if (columns = laid_columns and shown is not distinct from laid_shown and columns <@ rights.names) is not true then
+        layout := rowbell.values_layout(
+          rowbell.values_expected(target, table_name, columns, coalesce(rights.names, stored.columns)),
+          shown, rights.names, rights.places);
+        laid_columns := columns;
+        laid_shown := shown;
+      end if;
+      laid_table := table_name;
+    end if;
+
+    relation := rights.relation;
+    unknown := case when job.has_old and job.has_new then layout.missing end;
+    denied := case when relation is not null and target.scope is not null
+                        and target.scope is distinct from split_part(job.scope, chr(31), 1)
+                   then 'the event is from before the subscription''s scope was changed'
+                   else rights.denied end;
+    if denied is not null then
+      null;
+    elsif layout.missing is null and stored.columns is not null and (job.data is null or job.op = 'read')
+          and rowbell.values_are_whole(stored.old, stored.new, job.has_old, job.has_new) then
+      printed := rowbell.values_printed(table_name, job.key, job.op, rowbell.values_version(seq, stored), context,
+                                        stored.old, stored.new, layout.names, layout.places, layout.printed,
+                                        layout.template);
+    else
+      select rowbell.values_with_context(coalesce(job.data, rowbell.event_address(type_name, job.key, job.op)), context)
+             || m.members
+        into data
+        from rowbell.values_members(layout.names, layout.places, stored.columns, stored.old, stored.new,
+                                    stored.unchanged, job.op, job.has_old, job.has_new,
+                                    rowbell.values_version(seq, stored)) m;
+    end if;
+    return next;
   end loop;
 end $$;

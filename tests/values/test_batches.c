@@ -6,6 +6,10 @@
 #define SEQS "array(select event_seq from rowbell.jobs where subscription_id = " HOOK ")"
 #define BATCH "rowbell.values_of_jobs(" HOOK ", " SEQS ", " SEQS "::int[])"
 
+#define CLAIM(jobs)                                                                                                    \
+    "(select array_agg(subscription_id) as ids, array_agg(event_seq) as seqs from rowbell.jobs where " jobs ") j,"     \
+    " rowbell.values_of_claim(j.ids, j.seqs, j.ids) v"
+
 // Returns how often a query calls a function. The session is new, so it has counted nothing else.
 static int64_t calls(const char *function, const char *query) {
     PGconn *conn = open_session(app_url);
@@ -16,11 +20,11 @@ static int64_t calls(const char *function, const char *query) {
 }
 
 static void count_calls(void) {
-    sql_run(fixture_admin(),
-            text("alter database %s set track_functions = pl;"
-                 "grant select on rowbell.jobs, rowbell.subscriptions to public;"
-                 "grant execute on function rowbell.values_of_jobs, rowbell.condition_verdicts to public",
-                 PQdb(admin)));
+    sql_run(fixture_admin(), text("alter database %s set track_functions = pl;"
+                                  "grant select on rowbell.jobs, rowbell.subscriptions to public;"
+                                  "grant execute on function rowbell.values_of_claim, rowbell.values_of_jobs to public;"
+                                  "grant execute on function rowbell.condition_verdicts to public",
+                                  PQdb(admin)));
 }
 
 START_TEST(rights_are_checked_once_for_a_batch) {
@@ -80,9 +84,73 @@ START_TEST(no_job_gets_the_rights_of_another_in_its_batch) {
     EXPECT(admin, "7", "select count(*) from " BATCH " where data is null and denied ~ 'to this webhook or broker'");
 }
 
+// Adds a webhook in the scope a, and gives it to an owner whose rights are not checked now.
+static void hook_of(const char *owner, const char *name, const char *include) {
+    sql_run(admin, text("select rowbell.add_webhook('%1$s', 'https://127.0.0.1:1/', '{orders.*}', 'a', %2$s);"
+                        "update rowbell.subscriptions set owner = '%3$s' where name = '%1$s'",
+                        name, json(text("`include`: [%s]", include)), owner));
+}
+
+// Returns what a claim gives each job: the new values, or the word that tells one refusal from another.
+static const char *outcomes(const char *claim) {
+    return sql_text(admin, text("select string_agg(coalesce(translate(data::jsonb ->> 'new', '\" ', ''),"
+                                "                           substring(denied from 'chosen|column [a-z]+|scope')),"
+                                "                  ', ' order by subscription_id, seq) from %s",
+                                claim));
+}
+
+// A claim reads its jobs in the order of owner, steering, columns and seq. Each job here differs from the one before it
+// in one thing that decides access.
+START_TEST(a_claim_shares_a_check_of_rights_only_between_equal_jobs) {
+    orders("`include`: [`note`, `status`, `total`]");
+    hook_of(PQuser(admin), "wide", "`note`, `status`");
+    hook_of(PQuser(admin), "narrow", "`status`");
+    hook_of("pg_monitor", "stranger", "`status`");
+    hook_of(PQuser(one), "greedy", "`note`, `status`");
+    hook_of(PQuser(one), "hook", "`status`");
+    hook_of(PQuser(one), "other", "`total`");
+    hook_of(PQuser(one), "steered", "`status`");
+    hook_of(PQuser(one), "moved", "`status`");
+    sql_run(admin, "insert into orders select i, 'a', 'v' || i, 0, 'secret' from generate_series(1, 7) i");
+    fan_out();
+    sql_run(admin, text("revoke select on orders from %1$s; grant select (status) on orders to %1$s;"
+                        "update rowbell.subscriptions set steered_by = '{pg_monitor}' where name = 'steered';"
+                        "update rowbell.subscriptions set scope = 'b' where name = 'moved'",
+                        PQuser(one)));
+    static const char *const pairs[][2] = {
+        {"wide,narrow", "{note:secret,status:v1}, {status:v1}"},
+        {"narrow,stranger", "{status:v1}, column status"},
+        {"greedy,hook", "column note, {status:v1}"},
+        {"hook,other", "{status:v1}, column total"},
+        {"hook,steered", "{status:v1}, chosen"},
+        {"hook,moved", "{status:v1}, scope"},
+    };
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+        ck_assert_str_eq(outcomes(text(CLAIM("event_seq = (select min(event_seq) from rowbell.jobs) and subscription_id"
+                                             " in (select id from rowbell.subscriptions where name = any ('{%s}'))"),
+                                       pairs[i][0])),
+                         pairs[i][1]);
+    }
+
+    count_calls();
+    ck_assert_int_eq(calls("columns_denied", "select from " CLAIM("subscription_id < " HOOK " - 2")), 1);
+
+    // 2 is detached from its table. 4 has one more value, so its origin counts as a name. 6 and 7 have no origin, and
+    // a name has passed to another column between them.
+    sql_run(admin, "update rowbell.event_values set published_id = null where new[2] = '\"v2\"';"
+                   "update rowbell.event_values set new = new || new[1] where new[2] = '\"v4\"';"
+                   "update rowbell.event_values set columns = columns[:3] where new[2] in ('\"v6\"', '\"v7\"');"
+                   "update rowbell.published set reused_seq = (select max(event_seq) - 1 from rowbell.event_values)");
+    ck_assert_str_eq(outcomes(CLAIM("subscription_id = " HOOK)),
+                     "{status:v1}, {}, {status:v3}, {}, {status:v5}, {}, {status:v7}");
+    sql_run(admin, "update rowbell.subscriptions set kind = 'worker' where name = 'hook'");
+    EXPECT(admin, "7", "select count(*) from " BATCH " where data is null and denied ~ 'to this webhook or broker'");
+}
+
 void value_batch_tests(Suite *suite) {
     TCase *batches = suite_case(suite, "batches", 600);
     add_long_test(batches, rights_are_checked_once_for_a_batch);
     tcase_add_test(batches, no_job_gets_the_rights_of_another_in_its_batch);
+    add_long_test(batches, a_claim_shares_a_check_of_rights_only_between_equal_jobs);
     add_long_test(batches, a_fetch_reads_few_values_that_do_not_fit);
 }

@@ -1,0 +1,60 @@
+-- Decides what a subscription may have of an event's stored values, and for which other jobs that decision holds.
+
+-- Returns why a subscription that operators have steered may not read the values of a table, or NULL if it may.
+-- Operators see which events a condition matches, so they must be allowed to read the table themselves.
+create or replace function rowbell.steering_denied(target rowbell.subscriptions, relation oid) returns text
+language sql stable set search_path = pg_catalog, pg_temp
+return (select format('the condition was chosen by role %I, who may not read table %s: '
+                      'a member of role %I must set it again', chooser, relation::regclass, (target).owner)
+          from unnest((target).steered_by) as chooser
+         where not rowbell.acts_as(chooser, (target).owner)
+           and rowbell.columns_denied(chooser, relation, null) is not null
+         limit 1);
+
+-- Decides what a subscription may have of some stored values, if it wants these columns.
+--   relation  the table whose rights were checked; NULL if none of the values is wanted, or nobody may read them
+--   denied    why the subscription's owner may not have them
+--   names     the values that the owner may read: all stored ones, or only those among `columns`
+--   places    the place of each in the stored arrays; NULL if `names` has all, in their order
+create or replace function rowbell.values_rights(
+  target rowbell.subscriptions, columns text[], stored rowbell.event_values,
+  out relation oid, out denied text, out names text[], out places int[])
+language plpgsql stable as $$
+declare
+  share record;
+begin
+  if stored.columns is not null then
+    relation := rowbell.values_guardian(stored);
+    share := rowbell.values_share(target.owner, relation, columns, stored);
+    relation := case when share.needed is not null then relation end;
+  end if;
+  if relation is not null then
+    denied := rowbell.columns_denied(target.owner, relation, share.needed);
+    if denied is null and target.steered_by is not null then
+      denied := rowbell.steering_denied(target, relation);
+    end if;
+    names := share.names;
+    places := share.places;
+  end if;
+end $$;
+
+-- True if two rows of values are equal in all that rowbell.values_rights reads of them. `reused_seq` is that of their
+-- publication.
+create or replace function rowbell.values_alike(a rowbell.event_values, b rowbell.event_values, reused_seq bigint)
+returns boolean
+language sql immutable
+return (a).published_id is not distinct from (b).published_id
+   and (a).columns collate "C" is not distinct from (b).columns
+   and cardinality(coalesce((a).new, (a).old)) is not distinct from cardinality(coalesce((b).new, (b).old))
+   and ((a).event_seq > reused_seq) is not distinct from ((b).event_seq > reused_seq);
+
+-- True if the rights that were found for the subscription `checked` are also those of `target`, for values that are
+-- alike. It must want the same columns, or only such as were found readable.
+create or replace function rowbell.values_rights_hold(
+  checked rowbell.subscriptions, checked_columns text[], denied text, readable text[],
+  target rowbell.subscriptions, columns text[])
+returns boolean
+language sql immutable
+return ((target).owner = (checked).owner
+        and (target).steered_by is not distinct from (checked).steered_by
+        and (columns = checked_columns or denied is null and columns <@ readable)) is true;
