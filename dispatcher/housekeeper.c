@@ -25,6 +25,7 @@ enum {
     STEP_DEADLINE_MS = 30000,
     REST_FACTOR = 20,       // the pause after a slow chore, as a multiple of its slowest step,
     REST_MOST_PERIODS = 12, // but at most this many of its periods
+    UNHEALTHY_MS = 50,      // the survey counts the jobs of each unhealthy subscription, and rests this long for each
     KEEPALIVE_MS = 3000,
     IDLE_SESSION_MS = 10000, // a stalled process loses the lock
     FAILING_MAX_MS = 5 * 24 * 3600 * 1000,
@@ -98,6 +99,7 @@ struct housekeeper {
         uint64_t due_ms;
         int64_t rows;          // handled in this run
         uint64_t slowest_ms;   // step of this run
+        uint64_t rest_ms;      // the least pause that its latest result asks for
         char *after;           // progress of a scan; NULL at its start
         bool success_recorded; // in rowbell.housekeeping
     } states[CHORES];
@@ -147,8 +149,8 @@ static void record_result(struct housekeeper *housekeeper, const char *failure) 
 static void end_run(struct housekeeper *housekeeper, enum chore_id id) {
     struct chore_state *state = &housekeeper->states[id];
     uint64_t every_ms = chores[id].every_ms;
-    uint64_t rest_ms = chores[id].rests ? MIN(state->slowest_ms * REST_FACTOR, every_ms * REST_MOST_PERIODS) : 0;
-    state->due_ms = clock_ms() + MAX(every_ms, rest_ms);
+    uint64_t rest_ms = chores[id].rests ? MAX(state->slowest_ms * REST_FACTOR, state->rest_ms) : 0;
+    state->due_ms = clock_ms() + MAX(every_ms, MIN(rest_ms, every_ms * REST_MOST_PERIODS));
     if (state->rows > 0) {
         log_info(chores[id].name, LOG_INT("count", state->rows));
     }
@@ -193,7 +195,7 @@ static void step_done(void *arg, const struct db_reply *reply, const struct erro
         log_warn("housekeeping_failed", LOG_TEXT("chore", chores[id].name), LOG_TEXT("error", error->text));
     }
     if (id == SURVEY && reply) {
-        survey_export(reply->results[0]);
+        housekeeper->states[id].rest_ms = survey_export(reply->results[0]) * UNHEALTHY_MS;
     } else if (id == SURVEY) {
         survey_withdraw();
     }

@@ -56,6 +56,15 @@ static void on_jobs(void *arg, const char *lane, uint64_t shards, int64_t lowest
     }
 }
 
+static void on_jobs_of(void *arg, int subscription_id, int64_t lowest) {
+    struct lane_runner *runner = arg;
+    if (runner->lane) {
+        lane_on_jobs_of(runner->lane, subscription_id, lowest, clock_ms());
+    } else {
+        on_jobs(runner, runner->name, shard_bit(shard_of(subscription_id)), lowest);
+    }
+}
+
 static void on_requeue(void *arg, int subscription_id) {
     struct lane_runner *runner = arg;
     if (runner->lane) {
@@ -79,6 +88,7 @@ void lane_runner_start(struct lane_runner *runner, uv_loop_t *loop, struct job_s
     store.on_up = on_up;
     store.on_down = on_down;
     store.on_jobs = on_jobs;
+    store.on_jobs_of = on_jobs_of;
     store.on_requeue = on_requeue;
     store.on_answer = on_answer;
     store.duty = (struct duty){.kind = DUTY_APPENDER, .on_change = runner->on_stream_duty, .arg = runner->arg};

@@ -9,12 +9,15 @@ static const int gauges[] = {
     METRIC_BACKFILL_REMAINING_ROWS,
 };
 
-void survey_export(const PGresult *rows) {
+uint64_t survey_export(const PGresult *rows) {
     survey_withdraw();
+    uint64_t unhealthy = 0;
     for (int row = 0; row < PQntuples(rows); row++) {
-        metric_set(metric_find(db_text(rows, row, 0)), db_text(rows, row, 1), db_text(rows, row, 2),
-                   db_double(rows, row, 3));
+        int metric = metric_find(db_text(rows, row, 0));
+        metric_set(metric, db_text(rows, row, 1), db_text(rows, row, 2), db_double(rows, row, 3));
+        unhealthy += metric == METRIC_SUBSCRIPTIONS_UNHEALTHY ? (uint64_t)db_double(rows, row, 3) : 0;
     }
+    return unhealthy;
 }
 
 void survey_withdraw(void) {

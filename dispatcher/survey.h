@@ -2,6 +2,8 @@
 // grow with the number of dispatchers.
 #pragma once
 #include <libpq-fe.h>
+#include <stdint.h>
 
-void survey_export(const PGresult *rows); // replaces the gauges by the rows of sql/survey.sql
-void survey_withdraw(void);               // removes them: a stale value would look like a current one
+// Replaces the gauges by the rows of sql/survey.sql. Returns the number of failing and disabled subscriptions.
+uint64_t survey_export(const PGresult *rows);
+void survey_withdraw(void);                   // removes them: a stale value would look like a current one

@@ -20,5 +20,16 @@ end $$;
 -- Answers.
 
 -- Changes of subscriptions.
+create table rowbell.subscription_writes (
+  subscription_id int primary key,
+  xact            xid8 not null,
+  removed_at      timestamptz
+);
+create index subscription_writes_xact on rowbell.subscription_writes (xact);
+create index subscription_writes_removed on rowbell.subscription_writes (removed_at) where removed_at is not null;
+
+-- Periodic work finds the few subscriptions that it concerns through these.
+create index subscriptions_kind on rowbell.subscriptions (kind, state);
+create index subscriptions_ordered on rowbell.subscriptions (id) where ordered;
 
 -- Reports.

@@ -31,7 +31,7 @@ begin
     -- The last table migration that takes each lock. Those that the application's writes need come last.
       ('caller_key',         'access exclusive',    43,   1),
       ('portal_links',       'access exclusive',    43,   1),   -- a request must wait before it makes a ticket
-      ('subscriptions',      'access exclusive',    41,   1),   -- also ends the calls of functions that are removed
+      ('subscriptions',      'access exclusive',    44,   1),   -- also ends the calls of functions that are removed
       ('managed',            'access exclusive',    39,   1),
       ('join_steps',         'access exclusive',    39,   1),
       ('history',            'access exclusive',    40,   1),

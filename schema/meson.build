@@ -52,6 +52,7 @@ function_files = files(
   'rows/walks.sql',
 
   'subscriptions/routes.sql',
+  'subscriptions/writes.sql',
   'subscriptions/retired_routes.sql',
   'subscriptions/join_routes.sql',
   'subscriptions/conditions.sql',

@@ -146,6 +146,8 @@ create table rowbell.subscriptions (
 );
 create index subscriptions_awaiting_sealing on rowbell.subscriptions (id) where awaits_sealing;
 create index subscriptions_customer on rowbell.subscriptions (customer, scope) where customer is not null;
+create index subscriptions_kind on rowbell.subscriptions (kind, state);
+create index subscriptions_ordered on rowbell.subscriptions (id) where ordered;
 create index subscriptions_owner on rowbell.subscriptions (owner);
 
 -- Which subscriptions want which type. Triggers maintain it, so that a relay matches by an index.
@@ -632,6 +634,15 @@ create table rowbell.endpoint_attempts (
   failed          boolean not null,                     -- Whether its class is other than delivered.
   primary key (subscription_id, failed, started_at, event_seq, attempt)
 );
+
+-- The last write of each subscription, from which dispatchers learn what has changed. A trigger maintains it.
+create table rowbell.subscription_writes (
+  subscription_id int primary key,                      -- The subscription. It may have been removed.
+  xact            xid8 not null,                        -- The transaction that wrote it.
+  removed_at      timestamptz                           -- When it was removed, or NULL. The row is deleted a day later.
+);
+create index subscription_writes_removed on rowbell.subscription_writes (removed_at) where removed_at is not null;
+create index subscription_writes_xact on rowbell.subscription_writes (xact);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

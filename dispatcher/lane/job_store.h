@@ -22,6 +22,7 @@ enum {
 // Each line names the members of the request, then those of the answer. "ids" are items with a subscription_id.
 enum store_operation {
     STORE_LOAD,           // ids with version -> changes: subscriptions that are new, changed or removed
+    STORE_LOAD_CHANGES,   // -> changes since this last ran, or since the session's first load; some may repeat
     STORE_SURVEY,         // -> dispatchers, and the shards that any session holds
     STORE_TAKE_SHARDS,    // shards -> shards that were taken
     STORE_RELEASE_SHARDS, // shards -> shards that were released
@@ -30,8 +31,9 @@ enum store_operation {
     STORE_PROMOTE,        // due -> ids whose due retries are ready now, more, next_due_ms, due_from
     STORE_HOLD_READY,     // inactive ids with count and seq -> ids that may have more, with the seq to continue after
     STORE_HOLD_RETRIES,   // the same
-    STORE_FIND_HELD,      // -> ids of active subscriptions that have held jobs
+    STORE_FIND_HELD,      // -> ids that have held jobs
     STORE_RELEASE_HELD,   // ids with count and seq -> ids that had some, with count and the seq to continue after
+    STORE_FIND_READY,     // -> ids that have jobs without a running lease, unsearched, hints_may_stop
     STORE_ROUND,          // round -> round
     STORE_OPERATIONS,
 };
@@ -163,6 +165,8 @@ struct store_answer {
     bool more;           // the statement reached its limit of rows
     int64_t next_due_ms; // until the next retry is due; -1 if none waits
     int64_t due_from;    // where the next promotion continues
+    bool unsearched;     // vacuum is behind, so the search for ready jobs was left out
+    bool hints_may_stop; // the server's queue of notifications is filling up
     struct scan_cost cost;
     struct job_round_result round;
 };

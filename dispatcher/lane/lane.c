@@ -1,6 +1,6 @@
 // The happy path: the session comes up. Once a second the lane reads the lock table, takes shards and loads
-// subscriptions. When a queue may have jobs, or attempts have ended, a round goes to the store. Its answer brings jobs
-// for the sink. While rounds find work, the lane waits for no timer.
+// changed subscriptions. When a queue may have jobs, or attempts have ended, a round goes to the store. Its answer
+// brings jobs for the sink. While rounds find work, the lane waits for no timer.
 //
 // The failure modes: a failed round keeps its ends and sends them again (round.c). Any other failed operation runs
 // again after its period. A lost session takes the shards with it; attempts in flight continue, and the next session
@@ -16,8 +16,7 @@
 #include <sys/param.h>
 
 enum {
-    IDLE_MS = 10000, // after this long without a job, the lane polls less often
-    IDLE_POLL_MS = 1000,
+    RELAYS_MS = 10000, // an ordered job rarely waits longer for the events before it
     UNREADY_MS = 15000,
     STOP_MARGIN_MS = 5000,
     REST_FACTOR = 20, // the pause after a slow operation, as a multiple of its duration
@@ -44,6 +43,7 @@ static const struct {
     bool rests; // it is only a safety net, and walks over rows that vacuum cannot remove
 } operation_table[STORE_OPERATIONS] = {
     [STORE_LOAD] = {SURVEY_MS, ownership_load, ownership_loaded, NULL, false},
+    [STORE_LOAD_CHANGES] = {SURVEY_MS, ownership_load_changes, ownership_apply, NULL, false},
     [STORE_SURVEY] = {SURVEY_MS, ownership_survey, ownership_surveyed, NULL, false},
     [STORE_TAKE_SHARDS] = {.succeeded = ownership_taken},
     [STORE_RELEASE_SHARDS] = {.succeeded = ownership_changed},
@@ -54,6 +54,7 @@ static const struct {
     [STORE_HOLD_RETRIES] = {SURVEY_MS, waiting_hold_retries, waiting_held, NULL, true},
     [STORE_FIND_HELD] = {5 * SURVEY_MS, waiting_find, waiting_found, NULL, true},
     [STORE_RELEASE_HELD] = {SURVEY_MS, waiting_release, waiting_released, NULL, false},
+    [STORE_FIND_READY] = {POLL_MS, polling_start, polling_answered, polling_failed, false},
     [STORE_ROUND] = {0, round_start, round_committed, round_failed, false},
 };
 
@@ -108,6 +109,7 @@ void lane_on_up(struct lane *lane) {
     for (int i = 0; i < STORE_OPERATIONS; i++) {
         lane->operations[i].due_ms = lane->operations[i].succeeded_ms = 0;
     }
+    lane->compare_ms = 0;
     lane->may_have_due_retries = true;
     queue_scan_recheck(&lane->retries);
     memset(lane->absences, 0, sizeof lane->absences);
@@ -132,7 +134,19 @@ void lane_on_requeue(struct lane *lane, int subscription_id, uint64_t now_ms) {
     struct queue *queue = queue_find(&lane->queues, subscription_id);
     if (queue) {
         queue_wake(queue, 0);
-        health_probe_now(&queue->health, now_ms);
+        queue_probe_now(queue, now_ms);
+    }
+}
+
+void lane_on_jobs_of(struct lane *lane, int subscription_id, int64_t lowest, uint64_t now_ms) {
+    struct queue *queue = queue_find(&lane->queues, subscription_id);
+    if (!queue || !queue_is_in(queue, shard_set_owned(&lane->shards))) {
+        return;
+    }
+    begin_input(lane, now_ms);
+    queue_wake(queue, lowest);
+    if (queue->version->subscription.ordered) { // no hint says that the relays have passed its jobs
+        queue_watch(queue, now_ms + RELAYS_MS);
     }
 }
 
@@ -142,7 +156,7 @@ void lane_on_jobs(struct lane *lane, uint64_t shards, int64_t lowest, uint64_t n
     if (shards == ALL_SHARDS) { // the operator has requeued or retried jobs, and wants to see them tried
         promote_now(lane);
         QUEUE_FOREACH (&lane->queues, queue) {
-            health_probe_now(&queue->health, now_ms);
+            queue_probe_now(queue, now_ms);
         }
     }
 }
@@ -229,9 +243,9 @@ uint64_t lane_on_tick(struct lane *lane, uint64_t now_ms) {
     while (lane->jobs.first[JOB_DUE]) { // the next wave
         attempt_follow(lane, lane->jobs.first[JOB_DUE]);
     }
-    if (now_ms >= lane->poll_ms) {
-        queue_table_wake(&lane->queues, shard_set_owned(&lane->shards), INT64_MAX);
-        lane->poll_ms = now_ms + (now_ms > lane->last_claim_ms + IDLE_MS ? IDLE_POLL_MS : POLL_MS);
+    if (now_ms >= lane->settle_ms) {
+        queue_table_settle(&lane->queues, shard_set_owned(&lane->shards), now_ms);
+        lane->settle_ms = now_ms + (lane_is_idle(lane) ? QUEUE_SETTLE_MS : POLL_MS);
     }
     uint64_t operation_ms = start_operations(lane);
     if (lane->state == STOPPING || lane->state == STOPPING_OFFLINE) {
@@ -243,7 +257,7 @@ uint64_t lane_on_tick(struct lane *lane, uint64_t now_ms) {
     uint64_t claim_ms =
         is_idle(lane, STORE_ROUND) ? queue_table_next_ms(&lane->queues, lane_claimable(lane), now_ms) : NEVER;
     uint64_t gather_ms = lane->round.gather_until_ms > now_ms ? lane->round.gather_until_ms : NEVER;
-    lane->tick_ms = MIN(MIN(lane->poll_ms, gather_ms), MIN(operation_ms, claim_ms));
+    lane->tick_ms = MIN(MIN(lane->settle_ms, gather_ms), MIN(operation_ms, claim_ms));
     return lane->tick_ms;
 }
 

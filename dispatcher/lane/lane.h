@@ -47,6 +47,8 @@ void lane_on_up(struct lane *lane); // the store has a new session, which owns n
 void lane_on_down(struct lane *lane);
 // These shards have new jobs, from this seq on. All shards at once means that an operator has requeued jobs.
 void lane_on_jobs(struct lane *lane, uint64_t shards, int64_t lowest, uint64_t now_ms);
+// The same for one subscription, which may belong to another lane or owner.
+void lane_on_jobs_of(struct lane *lane, int subscription_id, int64_t lowest, uint64_t now_ms);
 // Somebody has retried, requeued or cancelled jobs of this subscription. Other receivers keep their back-off.
 void lane_on_requeue(struct lane *lane, int subscription_id, uint64_t now_ms);
 void lane_on_answer(struct lane *lane, const struct store_answer *answer, uint64_t now_ms);

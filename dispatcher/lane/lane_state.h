@@ -10,8 +10,9 @@
 
 #define NEVER UINT64_MAX
 enum {
-    POLL_MS = 200,    // a lost NOTIFY delays a job by this long
+    POLL_MS = 200,    // a lost NOTIFY usually delays a job by this long
     SURVEY_MS = 1000, // between readings of locks, subscriptions and due jobs
+    IDLE_MS = 10000,  // after this long without a job, the lane polls less often
     MOST_ABSENCES = 16,
     MOST_CLAIMS = 512, // subscriptions in one round
 };
@@ -74,9 +75,10 @@ struct lane {
     bool may_have_due_retries;
     struct buffer items; // of the request that is being built
 
-    uint64_t now_ms;  // of the input that is being handled
-    uint64_t tick_ms; // lane_on_tick has nothing to do before this
-    uint64_t poll_ms; // the next poll
+    uint64_t now_ms;     // of the input that is being handled
+    uint64_t tick_ms;    // lane_on_tick has nothing to do before this
+    uint64_t settle_ms;  // the next call of queue_table_settle
+    uint64_t compare_ms; // the next comparison of all subscriptions
     uint64_t last_claim_ms, last_end_ms, down_ms, stop_ms;
 };
 
@@ -86,6 +88,10 @@ static inline bool lane_takes_work(const struct lane *lane) {
 
 static inline uint64_t lane_claimable(const struct lane *lane) {
     return lane_takes_work(lane) ? lane->shards.in[SHARD_ACTIVE] : 0;
+}
+
+static inline bool lane_is_idle(const struct lane *lane) {
+    return lane->now_ms > lane->last_claim_ms + IDLE_MS;
 }
 
 static inline int lane_slots_used(const struct lane *lane) {
@@ -135,12 +141,15 @@ typedef void operation_start(struct lane *lane); // sends a request if there is 
 typedef void operation_done(struct lane *lane, const struct store_answer *answer);
 
 // ownership.c
-operation_start ownership_survey, ownership_load, ownership_count;
-operation_done ownership_surveyed, ownership_changed, ownership_taken, ownership_loaded, ownership_counted,
-    ownership_not_counted;
+operation_start ownership_survey, ownership_load, ownership_load_changes, ownership_count;
+operation_done ownership_surveyed, ownership_changed, ownership_taken, ownership_loaded, ownership_apply,
+    ownership_counted, ownership_not_counted;
 // waiting.c
 operation_start waiting_promote, waiting_hold_ready, waiting_hold_retries, waiting_find, waiting_release;
 operation_done waiting_promoted, waiting_not_promoted, waiting_held, waiting_found, waiting_released;
+// polling.c
+operation_start polling_start;
+operation_done polling_answered, polling_failed;
 // round.c
 operation_start round_start;
 operation_done round_committed, round_failed;

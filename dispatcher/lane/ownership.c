@@ -4,8 +4,15 @@
 #include "common/db/db_error.h"
 #include "dispatcher/lane/lane_state.h"
 #include "dispatcher/metrics.h"
+#include <string.h>
 
-enum { ABSENT_MS = 5000 }; // a live process has a new session sooner than this
+enum {
+    ABSENT_MS = 5000, // a live process has a new session sooner than this
+    // Between two comparisons of all subscriptions. They find what fires no trigger, such as a rewrite of the table.
+    COMPARE_MS = 10000,
+    COMPARE_EACH_MS = 30, // more for each subscription, so that the cost of a second does not grow
+    FIND_HELD_MS = 5000,  // after a resume, relays with an older snapshot have committed by then
+};
 
 // ---- locks
 
@@ -48,6 +55,9 @@ void ownership_taken(struct lane *lane, const struct store_answer *answer) {
 
 void ownership_load(struct lane *lane) {
     shard_move(&lane->shards, ALL_SHARDS, SHARD_TAKEN, SHARD_LOADING);
+    if (!lane->shards.in[SHARD_LOADING] && lane->now_ms < lane->compare_ms) {
+        return;
+    }
     QUEUE_FOREACH (&lane->queues, queue) {
         // No row has an empty version, so the store sends the row again, with what the former owner learned.
         const char *version = queue_is_in(queue, lane->shards.in[SHARD_LOADING]) ? "" : queue->version->row_version;
@@ -58,15 +68,35 @@ void ownership_load(struct lane *lane) {
     lane_request(lane, (struct store_request){.operation = STORE_LOAD});
 }
 
-void ownership_loaded(struct lane *lane, const struct store_answer *answer) {
+void ownership_load_changes(struct lane *lane) {
+    if (lane->operations[STORE_LOAD].succeeded_ms) {
+        lane_request(lane, (struct store_request){.operation = STORE_LOAD_CHANGES});
+    }
+}
+
+static bool is_known(const struct lane *lane, const struct queue *queue, const struct subscription_change *change) {
+    return change->name && strcmp(change->version, queue->version->row_version) == 0 &&
+           !queue_is_in(queue, lane->shards.in[SHARD_LOADING]);
+}
+
+void ownership_apply(struct lane *lane, const struct store_answer *answer) {
     for (size_t i = 0; i < answer->change_count; i++) {
         const struct queue *queue = queue_find(&lane->queues, answer->changes[i].id);
+        if (queue && is_known(lane, queue, &answer->changes[i])) {
+            continue;
+        }
         if (queue && answer->changes[i].ordered && !queue->version->subscription.ordered) {
             lane->round.known_token = 0; // its jobs in flight are in no chain
         }
         queue_table_apply(&lane->queues, &answer->changes[i], lane->now_ms);
         lane_schedule(lane, STORE_RELEASE_HELD, 0);
+        lane_schedule(lane, STORE_FIND_HELD, FIND_HELD_MS);
     }
+}
+
+void ownership_loaded(struct lane *lane, const struct store_answer *answer) {
+    ownership_apply(lane, answer);
+    lane->compare_ms = lane->now_ms + COMPARE_MS + (uint64_t)COMPARE_EACH_MS * HASH_COUNT(lane->queues.by_id);
     if (shard_move(&lane->shards, ALL_SHARDS, SHARD_LOADING, SHARD_LOADED)) {
         lane_schedule(lane, STORE_COUNT_LEASES, 0);
     }
@@ -97,9 +127,21 @@ static void settle(struct lane *lane) {
     }
 }
 
+static void stir_counting(struct lane *lane) {
+    if (!lane->shards.in[SHARD_COUNTING]) {
+        return;
+    }
+    QUEUE_FOREACH (&lane->queues, queue) {
+        if (queue_is_in(queue, lane->shards.in[SHARD_COUNTING])) {
+            queue_stir(queue);
+        }
+    }
+}
+
 void ownership_count(struct lane *lane) {
     shard_move(&lane->shards, ALL_SHARDS, SHARD_LOADED, SHARD_COUNTING);
-    QUEUE_FOREACH (&lane->queues, queue) {
+    stir_counting(lane);
+    QUEUE_FOREACH_AWAKE (&lane->queues, queue) {
         if (queue->foreign_leases > 0 || queue_is_in(queue, lane->shards.in[SHARD_COUNTING])) {
             lane_add_item(lane, (struct store_item){.subscription_id = queue->id});
         }
@@ -110,7 +152,7 @@ void ownership_count(struct lane *lane) {
 }
 
 void ownership_counted(struct lane *lane, const struct store_answer *answer) {
-    QUEUE_FOREACH (&lane->queues, queue) {
+    QUEUE_FOREACH_AWAKE (&lane->queues, queue) {
         if (queue->foreign_leases > 0) {
             queue_wake(queue, 0); // those leases may have been cut
         }
@@ -127,6 +169,7 @@ void ownership_counted(struct lane *lane, const struct store_answer *answer) {
         if (!queue) {
             continue;
         }
+        queue_stir(queue);
         queue->foreign_leases += leases->count;
         bool taken = queue_is_in(queue, lane->shards.in[SHARD_COUNTING]);
         if (taken && leases->count > 0) {
@@ -152,6 +195,7 @@ void ownership_not_counted(struct lane *lane, const struct store_answer *answer)
     QUEUE_FOREACH (&lane->queues, queue) {
         if (queue->foreign_leases > 0 || queue_is_in(queue, lane->shards.in[SHARD_COUNTING])) {
             queue->foreign_leases = 0;
+            queue_watch(queue, lane->now_ms + 2 * (uint64_t)lane->options.lease_ms);
             queue_rest(queue, lane->now_ms + queue->version->deadline_ms);
             rate_limit_continue(&queue->rate_limit, lane->now_ms, 0);
         }

@@ -5,6 +5,7 @@
 #include <math.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <utlist.h>
 
 enum {
     ORDERED_ENTRIES = 300000,     // ordered claims read more than this only when vacuum is behind
@@ -37,6 +38,7 @@ static int depth_most(const struct sink *sink) {
 
 static void queue_free(struct queue *queue) {
     HASH_DEL(queue->table->by_id, queue);
+    DL_DELETE(queue->table->by_activity[queue->activity], queue);
     subscription_version_unref(queue->version);
     free(queue);
 }
@@ -62,6 +64,7 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
         queue = memory_alloc(sizeof *queue);
         *queue = (struct queue){.id = change->id, .table = table, .depth = depth_most(table->sink)};
         HASH_ADD_INT(table->by_id, id, queue);
+        DL_APPEND(table->by_activity[queue->activity], queue);
     }
     queue->removed = !change->name;
     if (queue->removed) {
@@ -73,6 +76,7 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     subscription_version_unref(queue->version);
     const struct subscription_version *version = queue->version = subscription_version_new(table->sink, change);
     batcher_set(&queue->batcher, version->prepared ? version->batch_size : 0, version->batch_bytes);
+    queue_stir(queue);
     queue_wake(queue, 0);
     queue->may_have_held = true;
     queue_scan_recheck(&queue->scan);
@@ -92,9 +96,83 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     }
 }
 
+// ---- activity
+
+static void set_activity(struct queue *queue, enum queue_activity activity) {
+    struct queue_table *table = queue->table;
+    if (activity == queue->activity) {
+        return;
+    }
+    if (queue->activity == QUEUE_AWAKE && queue->id == table->last_served) {
+        table->last_served = queue->prev->id; // the turn stays with the queue after it
+    }
+    DL_DELETE(table->by_activity[queue->activity], queue);
+    queue->activity = activity;
+    DL_APPEND(table->by_activity[queue->activity], queue);
+}
+
+void queue_stir(struct queue *queue) {
+    set_activity(queue, QUEUE_AWAKE);
+}
+
+// When its receiver's pause is over, and its next probe is due.
+static uint64_t receiver_ready_ms(const struct queue *queue) {
+    return MAX(queue->quiet_until_ms, queue->health.state == HEALTH_WELL ? 0 : queue->health.probe_ms);
+}
+
+// A shard that is taken again is loaded again, which stirs its queues. So does each change of a subscription.
+static enum queue_activity needed_activity(const struct queue *queue, uint64_t shards, uint64_t now_ms) {
+    if (queue->in_flight + queue->sharing + queue->foreign_leases + queue->releasing > 0 || queue->claiming) {
+        return QUEUE_AWAKE;
+    }
+    if (!queue_is_in(queue, shards)) {
+        return QUEUE_ASLEEP;
+    }
+    if (!queue->version->active) {
+        bool all_held = queue->hold_ready.state == HOLD_DONE && queue->hold_retries.state == HOLD_DONE;
+        return all_held ? QUEUE_ASLEEP : QUEUE_AWAKE;
+    }
+    if (queue->may_have_held || queue->unchecked_below || queue->watch_ms > now_ms) {
+        return QUEUE_AWAKE;
+    }
+    if (!queue->may_have_jobs) {
+        return QUEUE_ASLEEP;
+    }
+    return receiver_ready_ms(queue) > now_ms + 2 * (uint64_t)QUEUE_SETTLE_MS ? QUEUE_DOZING : QUEUE_AWAKE;
+}
+
+void queue_table_settle(struct queue_table *table, uint64_t shards, uint64_t now_ms) {
+    for (int activity = QUEUE_DOZING; activity <= QUEUE_AWAKE; activity++) {
+        struct queue *queue, *next;
+        DL_FOREACH_SAFE(table->by_activity[activity], queue, next) {
+            set_activity(queue, needed_activity(queue, shards, now_ms));
+        }
+    }
+}
+
+void queue_watch(struct queue *queue, uint64_t until_ms) {
+    queue->watch_ms = MAX(queue->watch_ms, until_ms);
+    queue_stir(queue);
+}
+
+void queue_probe_now(struct queue *queue, uint64_t now_ms) {
+    health_probe_now(&queue->health, now_ms);
+    queue_stir(queue);
+}
+
 void queue_wake(struct queue *queue, int64_t lowest) {
+    if (queue->activity == QUEUE_ASLEEP) {
+        queue_stir(queue);
+    }
     queue->may_have_jobs = true;
     queue_scan_hint(&queue->scan, lowest);
+}
+
+void queue_notice_jobs(struct queue *queue) {
+    queue_wake(queue, INT64_MAX);
+    if (queue->hold_ready.state == HOLD_DONE) {
+        queue->hold_ready = (struct hold_progress){0};
+    }
 }
 
 void queue_start_at(struct queue *queue, int64_t start, uint64_t now_ms) {
@@ -106,6 +184,18 @@ void queue_table_wake(struct queue_table *table, uint64_t shards, int64_t lowest
     QUEUE_FOREACH (table, queue) {
         if (queue_is_in(queue, shards)) {
             queue_wake(queue, lowest);
+        }
+    }
+}
+
+void queue_table_wake_some(struct queue_table *table, uint64_t shards, int most) {
+    struct queue *queue = queue_find(table, table->last_polled);
+    for (size_t left = HASH_COUNT(table->by_id); left > 0 && most > 0; left--) {
+        queue = queue && queue->hh.next ? queue->hh.next : table->by_id;
+        table->last_polled = queue->id;
+        if (queue_is_in(queue, shards)) {
+            queue_notice_jobs(queue);
+            most--;
         }
     }
 }
@@ -140,7 +230,7 @@ static int slots_now(const struct queue *queue, uint64_t shards, uint64_t now_ms
 
 uint64_t queue_table_next_ms(const struct queue_table *table, uint64_t shards, uint64_t now_ms) {
     uint64_t next_ms = UINT64_MAX;
-    QUEUE_FOREACH (table, queue) {
+    QUEUE_FOREACH_AWAKE (table, queue) {
         if (open_slots(queue, shards) > 0) {
             uint64_t by_rate = rate_limit_next_ms(&queue->rate_limit), by_health = health_next_ms(&queue->health);
             uint64_t at_ms = MAX(MAX(queue->quiet_until_ms, queue->rest_until_ms), MAX(by_rate, by_health));
@@ -151,9 +241,8 @@ uint64_t queue_table_next_ms(const struct queue_table *table, uint64_t shards, u
 }
 
 bool queue_table_has_work(const struct queue_table *table, uint64_t shards, uint64_t now_ms) {
-    QUEUE_FOREACH (table, queue) {
-        bool waits =
-            queue->quiet_until_ms > now_ms || (queue->health.state != HEALTH_WELL && queue->health.probe_ms > now_ms);
+    QUEUE_FOREACH_AWAKE (table, queue) {
+        bool waits = receiver_ready_ms(queue) > now_ms;
         if ((queue->unchecked_below && queue_is_served(queue, shards)) || (open_slots(queue, shards) > 0 && !waits)) {
             return true;
         }
@@ -163,7 +252,7 @@ bool queue_table_has_work(const struct queue_table *table, uint64_t shards, uint
 
 uint64_t queue_table_busy_shards(const struct queue_table *table) {
     uint64_t busy = 0;
-    QUEUE_FOREACH (table, queue) {
+    QUEUE_FOREACH_AWAKE (table, queue) {
         busy |= queue->in_flight > 0 ? shard_bit(shard_of(queue->id)) : 0;
     }
     return busy;
@@ -190,6 +279,7 @@ bool queue_waits_for_name(struct queue *queue, uint64_t now_ms) {
 }
 
 struct subscription_version *queue_take_slot(struct queue *queue, size_t bytes, uint64_t now_ms) {
+    queue_stir(queue);
     queue->accepted++;
     queue->in_flight++;
     queue->bytes += bytes;
@@ -247,6 +337,11 @@ static bool may_join(const struct queue *queue, const struct queue **first_order
     return *first_ordered == queue || (!queue->slow && !(*first_ordered)->slow);
 }
 
+// The awake queues as a ring. After any other queue, or NULL, comes the first.
+static struct queue *next_awake(const struct queue_table *table, const struct queue *queue) {
+    return queue && queue->activity == QUEUE_AWAKE && queue->next ? queue->next : table->by_activity[QUEUE_AWAKE];
+}
+
 // Lists the queues that want slots, starting after the one that was served last. Adds the held slots to the pool.
 static size_t list_wants(struct queue_table *table, uint64_t shards, uint64_t now_ms, struct slot_pool *pool) {
     size_t queues = HASH_COUNT(table->by_id), count = 0;
@@ -255,10 +350,10 @@ static size_t list_wants(struct queue_table *table, uint64_t shards, uint64_t no
         table->wants = memory_resize(table->wants, table->capacity, sizeof *table->wants);
         table->wanting = memory_resize(table->wanting, table->capacity, sizeof *table->wanting);
     }
-    struct queue *queue = queue_find(table, table->last_served);
+    struct queue *first = next_awake(table, queue_find(table, table->last_served));
     const struct queue *first_ordered = NULL;
-    for (size_t i = 0; i < queues; i++) {
-        queue = queue && queue->hh.next ? queue->hh.next : table->by_id;
+    for (struct queue *queue = first, *next; queue; queue = next == first ? NULL : next) {
+        next = next_awake(table, queue);
         if (!queue->may_have_jobs && queue->in_flight == 0) {
             continue;
         }
@@ -363,6 +458,8 @@ struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int
                            .lowest = lowest,
                            .highest = highest,
                            .values_version = version->takes_values ? strtoll(version->row_version, NULL, 10) : 0};
+    queue_stir(queue);
+    queue->claiming = true;
     batcher_begin_claim(&queue->batcher, slots);
     queue->busy = queue->found > 0;
     queue->scanned = false;
@@ -411,6 +508,7 @@ static void move_on_ordered(struct queue *queue, int64_t entries, uint64_t took_
 }
 
 void queue_claim_answered(struct queue *queue, const struct scan_cost *cost, uint64_t claimed_ms, uint64_t now_ms) {
+    queue->claiming = false;
     if (queue->claim.ordered) {
         move_on_ordered(queue, cost->entries, now_ms - claimed_ms, now_ms);
     } else if (queue->scanned) {
@@ -423,6 +521,13 @@ void queue_claim_answered(struct queue *queue, const struct scan_cost *cost, uin
     }
     rate_limit_take(&queue->rate_limit, claimed_ms, queue->accepted);
     health_sent(&queue->health, queue->accepted);
+}
+
+// The claim may have been committed. Its leases then run out unseen.
+void queue_claim_failed(struct queue *queue, uint64_t now_ms) {
+    queue->claiming = false;
+    queue_watch(queue, now_ms + 2 * (uint64_t)queue->claim.lease_ms);
+    queue_wake(queue, INT64_MAX);
 }
 
 void queue_claim_timed_out(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms) {
@@ -459,7 +564,7 @@ int queue_subject_shrank(struct queue *queue, int slots) {
 // ---- held jobs
 
 bool queue_table_has_held(const struct queue_table *table, uint64_t shards) {
-    QUEUE_FOREACH (table, queue) {
+    QUEUE_FOREACH_AWAKE (table, queue) {
         if (queue->may_have_held && queue_is_served(queue, shards)) {
             return true;
         }

@@ -2,6 +2,12 @@
 // (common/queue/queue_scan.h).
 //
 // Each shard has one owner, so the limits kept here (slots, rate, health) are exact for the whole fleet.
+//
+// Most queues have nothing to do, and the lane's frequent loops must not visit them. So a queue is one of:
+//
+//   AWAKE   it may have work of any kind. Whatever gives a queue work calls queue_stir
+//   DOZING  it only waits for a pause or a probe that is seconds away. Only queue_table_settle visits it
+//   ASLEEP  no loop visits it
 #pragma once
 #include "dispatcher/lane/batcher.h"
 #include "dispatcher/lane/fair_share.h"
@@ -15,14 +21,20 @@
 #include <stdint.h>
 #include <uthash.h>
 
+enum { QUEUE_SETTLE_MS = 1000 };
+
 // A scan that holds the jobs of an inactive subscription, step by step.
 struct hold_progress {
     enum { HOLD_DUE, HOLD_ASKED, HOLD_DONE } state;
     int64_t after_seq;
 };
 
+enum queue_activity { QUEUE_ASLEEP, QUEUE_DOZING, QUEUE_AWAKE };
+
 struct queue {
     UT_hash_handle hh;
+    enum queue_activity activity;
+    struct queue *prev, *next;            // in the list of its activity
     int id;                               // of the subscription
     bool may_have_jobs;                   // false after a claim found fewer jobs than it asked for
     bool removed;                         // it is freed with its last job
@@ -46,6 +58,8 @@ struct queue {
     struct delivery *batch_last; // of the batch that is being filled
 
     struct queue_scan scan;
+    uint64_t watch_ms;      // until then, its jobs may become ready without a hint
+    bool claiming;          // a claim is in flight
     uint64_t check_ms;      // from then on, the next ordered claim starts at seq 0
     bool unchecked_below;   // the last claim found too few jobs, and did not start from the base
     int simple_after;       // the number of general claims until the next simple one
@@ -66,8 +80,10 @@ struct queue {
 
 struct queue_table {
     struct queue *by_id;
+    struct queue *by_activity[QUEUE_AWAKE + 1];
     const struct sink *sink; // borrows
     int last_served;         // an id; the next round begins after it
+    int last_polled;         // an id; the next turn of polls begins after it
     // Working memory of queue_table_choose.
     struct slot_want *wants;
     struct queue **wanting;
@@ -76,11 +92,19 @@ struct queue_table {
 
 // NOLINTNEXTLINE(bugprone-macro-parentheses): name is declared here
 #define QUEUE_FOREACH(table, name) for (struct queue *name = (table)->by_id; name; name = name->hh.next)
+// NOLINTBEGIN(bugprone-macro-parentheses)
+#define QUEUE_FOREACH_AWAKE(table, name)                                                                               \
+    for (struct queue *name = (table)->by_activity[QUEUE_AWAKE]; name; name = name->next)
+// NOLINTEND(bugprone-macro-parentheses)
 
 void queue_table_init(struct queue_table *table, const struct sink *sink);
 void queue_table_close(struct queue_table *table); // nothing may be in flight
 void queue_table_apply(struct queue_table *table, const struct subscription_change *change, uint64_t now_ms);
 void queue_table_wake(struct queue_table *table, uint64_t shards, int64_t lowest); // queue_wake for each
+// Wakes the next `most` queues of these shards. The queues take turns.
+void queue_table_wake_some(struct queue_table *table, uint64_t shards, int most);
+// Lets queues doze or sleep, and ends dozing. Call it at least every QUEUE_SETTLE_MS, with the shards that are owned.
+void queue_table_settle(struct queue_table *table, uint64_t shards, uint64_t now_ms);
 // Shares `room` of the lane's `total` slots among the queues of these shards (fair_share.h). Writes up to `most`
 // claims and returns their number.
 size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total, int room, uint64_t now_ms,
@@ -102,7 +126,11 @@ static inline bool queue_is_served(const struct queue *queue, uint64_t shards) {
     return queue_is_in(queue, shards) && !queue->removed && queue->version->active;
 }
 
-void queue_wake(struct queue *queue, int64_t lowest); // it may have jobs from this seq on; INT64_MAX if unknown
+void queue_stir(struct queue *queue);                       // makes it awake
+void queue_watch(struct queue *queue, uint64_t until_ms);   // its jobs may become ready without a hint
+void queue_probe_now(struct queue *queue, uint64_t now_ms); // even if its receiver is failing
+void queue_wake(struct queue *queue, int64_t lowest);       // it may have jobs from this seq on; INT64_MAX if unknown
+void queue_notice_jobs(struct queue *queue); // a poll: it may have jobs to claim, or to hold if it is inactive
 void queue_start_at(struct queue *queue, int64_t start, uint64_t now_ms); // vacuum is behind; no job is below `start`
 bool queue_is_within_limits(const struct queue *queue, uint64_t now_ms);  // max_in_flight and rate allow one more job
 void queue_pause(struct queue *queue, uint64_t until_ms);
@@ -115,6 +143,7 @@ struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int
 void queue_claim_found(struct queue *queue, int64_t event_seq);
 void queue_claim_left(struct queue *queue, int64_t event_seq);
 void queue_claim_answered(struct queue *queue, const struct scan_cost *cost, uint64_t claimed_ms, uint64_t now_ms);
+void queue_claim_failed(struct queue *queue, uint64_t now_ms);
 void queue_claim_timed_out(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms);
 
 // A job: takes a slot, reports its outcome, returns the slot. The version stays valid in between.

@@ -176,6 +176,10 @@ static bool is_listed(const struct job *job, const struct job_ref *refs, size_t 
 
 // Another attempt may have begun. Ours continues, but the store will refuse its end.
 static void lose_lease(const struct lane *lane, struct job *job) {
+    struct queue *queue = queue_find(&lane->queues, job->claim.subscription_id);
+    if (queue) {
+        queue_watch(queue, lane->now_ms + 2 * (uint64_t)lane->options.lease_ms);
+    }
     if (job->lease != LEASE_LOST) {
         job->lease = LEASE_LOST;
         metric_add(METRIC_LEASES_LOST, NULL, NULL, 1);
@@ -308,9 +312,12 @@ void round_failed(struct lane *lane, const struct store_answer *answer) {
     // They go to the end of the list, so a refused end cannot block the others.
     job_move_all(&lane->jobs, JOB_CONFIRMING, JOB_ENDED, lane->now_ms);
     job_move_all(&lane->jobs, JOB_RETURNING, JOB_UNSENT, lane->now_ms);
-    for (size_t i = 0; i < lane->round.claim_count && db_error_is_timeout(error); i++) {
+    for (size_t i = 0; i < lane->round.claim_count; i++) {
         struct queue *queue = queue_find(&lane->queues, lane->round.claims[i].subscription_id);
         if (queue) {
+            queue_claim_failed(queue, lane->now_ms);
+        }
+        if (queue && db_error_is_timeout(error)) {
             queue_claim_timed_out(queue, lane->round.began_ms, lane->now_ms);
         }
     }
@@ -319,7 +326,6 @@ void round_failed(struct lane *lane, const struct store_answer *answer) {
         lane->quarantine.state = QUARANTINE_WAITING;
     }
     lane_doubt_leases(lane);
-    queue_table_wake(&lane->queues, ALL_SHARDS, INT64_MAX);
     if (conflict) { // the next tick sends it again
         log_debug("round_conflict", LOG_TEXT("lane", lane->options.name), LOG_TEXT("error", error->text));
         return;

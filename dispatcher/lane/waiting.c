@@ -11,6 +11,7 @@ enum {
     HOLD_ROWS = 80,       // shared by the scans that continue
     STEP_PAUSE_MS = 5,
     RELEASE_PAUSE_MS = 40, // released jobs are sent at once
+    FOUND_MS = 100,        // each subscription with held jobs costs a search one probe, and delays the next by this
 };
 
 void waiting_promote(struct lane *lane) {
@@ -29,7 +30,7 @@ void waiting_promoted(struct lane *lane, const struct store_answer *answer) {
     for (size_t i = 0; i < answer->item_count; i++) {
         struct queue *queue = queue_find(&lane->queues, answer->items[i].subscription_id);
         if (queue) {
-            queue->may_have_jobs = true; // a NOTIFY brings the lowest seq
+            queue_wake(queue, INT64_MAX); // a NOTIFY brings the lowest seq
         }
     }
     uint64_t took_ms = lane->now_ms - lane->operations[STORE_PROMOTE].sent_ms;
@@ -51,11 +52,11 @@ static struct hold_progress *progress_of(struct queue *queue, enum store_operati
 
 static void hold(struct lane *lane, enum store_operation operation) {
     int continuing = 0;
-    QUEUE_FOREACH (&lane->queues, queue) {
+    QUEUE_FOREACH_AWAKE (&lane->queues, queue) {
         continuing += progress_of(queue, operation)->after_seq > 0;
     }
     int share = continuing > 0 ? HOLD_ROWS / continuing : 0;
-    QUEUE_FOREACH (&lane->queues, queue) {
+    QUEUE_FOREACH_AWAKE (&lane->queues, queue) {
         struct hold_progress *progress = progress_of(queue, operation);
         if (progress->state != HOLD_DONE && !queue->version->active && !queue->removed &&
             queue_is_in(queue, lane_claimable(lane))) {
@@ -77,9 +78,9 @@ void waiting_hold_retries(struct lane *lane) {
 }
 
 void waiting_held(struct lane *lane, const struct store_answer *answer) {
-    // Retries are scanned once. Ready jobs are scanned again, because a lease can run out later.
-    const struct hold_progress ended = {.state = answer->operation == STORE_HOLD_READY ? HOLD_DUE : HOLD_DONE};
-    QUEUE_FOREACH (&lane->queues, queue) {
+    // A lease can run out later. A poll then finds the job, and the scan of ready jobs begins again.
+    const struct hold_progress ended = {.state = HOLD_DONE};
+    QUEUE_FOREACH_AWAKE (&lane->queues, queue) {
         if (progress_of(queue, answer->operation)->state == HOLD_ASKED) {
             *progress_of(queue, answer->operation) = ended;
         }
@@ -98,9 +99,11 @@ void waiting_find(struct lane *lane) {
 }
 
 void waiting_found(struct lane *lane, const struct store_answer *answer) {
+    lane->operations[STORE_FIND_HELD].due_ms += FOUND_MS * answer->item_count;
     for (size_t i = 0; i < answer->item_count; i++) {
         struct queue *queue = queue_find(&lane->queues, answer->items[i].subscription_id);
-        if (queue) {
+        if (queue && queue_is_served(queue, shard_set_owned(&lane->shards))) {
+            queue_stir(queue);
             queue->may_have_held = true;
             lane_schedule(lane, STORE_RELEASE_HELD, POLL_MS);
         }
@@ -108,7 +111,7 @@ void waiting_found(struct lane *lane, const struct store_answer *answer) {
 }
 
 void waiting_release(struct lane *lane) {
-    QUEUE_FOREACH (&lane->queues, queue) {
+    QUEUE_FOREACH_AWAKE (&lane->queues, queue) {
         queue->releasing = 0;
         if (queue->may_have_held && queue_is_served(queue, lane_claimable(lane))) {
             queue->releasing = queue_may_release(queue, lane->now_ms, MOST_RELEASES);
@@ -124,7 +127,7 @@ void waiting_release(struct lane *lane) {
 }
 
 void waiting_released(struct lane *lane, const struct store_answer *answer) {
-    QUEUE_FOREACH (&lane->queues, queue) {
+    QUEUE_FOREACH_AWAKE (&lane->queues, queue) {
         if (queue->releasing > 0) {
             queue->may_have_held = false; // the answer leaves out subscriptions that had none
             queue->release_after = 0;

@@ -1,6 +1,7 @@
 -- The gauges of the whole installation (survey.h). Parameters: none. Rows: metric, first label, second label, value.
 -- Locks: none.
--- Reads at most 10,000 rows of each state, and the first jobs of each subscription (schema/jobs/backlog.sql).
+-- Reads at most 10,000 rows of each state, and the first jobs of each subscription that has some
+-- (schema/jobs/backlog.sql).
 select g.metric, l.lane, g.label, g.value::float8
   from rowbell.lane_backlog(10000) l
  cross join lateral (values ('rowbell_backlog_jobs', 'ready', l.ready),

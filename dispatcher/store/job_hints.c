@@ -1,11 +1,17 @@
 #include "dispatcher/store/job_hints.h"
 #include "common/base/clock.h"
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static bool follow_narrow(struct job_hints *hints, bool due) {
-    bool any = false;
+    bool any = hints->named_count > 0;
+    for (int i = 0; due && i < hints->named_count; i++) {
+        hints->follow_named(hints->arg, hints->named[i].subscription_id, hints->named[i].lowest);
+    }
+    hints->named_count = due ? 0 : hints->named_count;
     for (int lane = 0; lane < LANE_COUNT; lane++) {
         uint64_t shards = hints->kept[lane].shards;
         any = any || shards;
@@ -87,18 +93,36 @@ static bool keep_requeue(struct job_hints *hints, const char *payload) {
     return true;
 }
 
-// The payload is "lane shard lowest_seq", repeated, or "requeue subscription_id". An unreadable payload wakes
-// everything.
+// Keeps the subscriptions of a list like "/67,131" that are in this shard. Returns false if that is not possible.
+static bool keep_named(struct job_hints *hints, const char *list, int shard, int64_t lowest) {
+    bool any = false;
+    for (char *end; *list; list = end) {
+        long id = strtol(list + 1, &end, 10);
+        if (id < 1 || id > INT_MAX || hints->named_count == JOB_HINTS_NAMED_MOST) {
+            return false;
+        }
+        if (shard_of((int)id) == shard) {
+            hints->named[hints->named_count++] = (struct named_hint){(int)id, lowest};
+            any = true;
+        }
+    }
+    return any;
+}
+
+// The payload is "requeue subscription_id", or "lane shard lowest_seq", repeated. A list of the subscriptions that are
+// meant may follow, which dispatchers of 0.3.0 ignore: "webhook 3 900 webhook 4 900 /67,68,131". An unreadable payload
+// wakes everything.
 void job_hints_take(struct job_hints *hints, const char *payload) {
     char lane[KIND_NAME_MOST + 1];
     int shard, used;
     int64_t seq;
+    const char *list = strchr(payload, '/');
     bool understood = keep_requeue(hints, payload);
     while (sscanf(payload, " %15s %d %" SCNd64 "%n", lane, &shard, &seq, &used) == 3) {
         bool in_range = shard >= 0 && shard < SHARD_COUNT;
         understood = true;
         payload += used;
-        if (in_range) {
+        if (in_range && !(list && strcmp(lane, hints->kind) == 0 && keep_named(hints, list, shard, seq))) {
             keep(hints, lane, shard, seq);
         }
         hints->kept_wide = hints->kept_wide || !in_range;
@@ -108,9 +132,10 @@ void job_hints_take(struct job_hints *hints, const char *payload) {
 }
 
 void job_hints_init(struct job_hints *hints, uv_loop_t *loop, const char *kind, job_hints_follow *follow,
-                    job_hints_requeue *requeue, void *arg) {
+                    job_hints_follow_named *follow_named, job_hints_requeue *requeue, void *arg) {
     *hints = (struct job_hints){.kind = kind,
                                 .follow = follow,
+                                .follow_named = follow_named,
                                 .requeue = requeue,
                                 .arg = arg,
                                 .pace = {.every_ms = 10, .burst = 100},

@@ -36,7 +36,8 @@ struct job_store_pg {
     int64_t owner;
     struct call calls[STORE_OPERATIONS];
     struct round_pg round;
-    struct buffer rows; // the items or changes of the answer that is being read
+    struct buffer rows;     // the items or changes of the answer that is being read
+    struct buffer snapshot; // the lane has all changes of subscriptions that it shows; empty in a new session
     struct job_hints hints;
 };
 
@@ -100,9 +101,17 @@ static void read_promoted(const PGresult *result, int row, struct store_answer *
     }
 }
 
+static void read_ready(const PGresult *result, int row, struct store_answer *answer, struct buffer *rows) {
+    const char *ids = db_text(result, row, 0);
+    answer->unsearched = !ids;
+    answer->hints_may_stop = db_bool(result, row, 1);
+    db_array_each_int(ids ? ids : "{}", add_id, rows);
+    answer->item_count = rows->length / sizeof(struct store_item);
+}
+
 // ---- operations
 
-// Five scalars, then arrays. The last five have one element for each item of the request.
+// Six scalars, then arrays. The last four have one element for each item of the request.
 enum parameter {
     NONE,
     LOCK_OFFSET,
@@ -110,6 +119,7 @@ enum parameter {
     STEP,
     DUE_FROM,
     DUE_TO,
+    SNAPSHOT,
     KINDS,
     SHARDS,
     IDS,
@@ -126,7 +136,8 @@ static const struct operation_sql {
     row_reader *read;
     const struct db_statement *cost; // runs before and after the statement, if the request is measured
 } operation_table[STORE_OPERATIONS] = {
-    [STORE_LOAD] = {false, &sql_subscription_changes, {IDS, VERSIONS, KINDS}, read_change, NULL},
+    [STORE_LOAD] = {false, &sql_subscription_compare, {IDS, VERSIONS, KINDS}, read_change, NULL},
+    [STORE_LOAD_CHANGES] = {false, &sql_subscription_changes, {SNAPSHOT, KINDS}, read_change, NULL},
     [STORE_SURVEY] = {false, &sql_shard_survey, {LOCK_OFFSET}, read_survey, NULL},
     [STORE_TAKE_SHARDS] = {false, &sql_shard_take, {SHARDS, LOCK_OFFSET}, read_shard, NULL},
     [STORE_RELEASE_SHARDS] = {false, &sql_shard_release, {SHARDS, LOCK_OFFSET}, read_shard, NULL},
@@ -137,6 +148,7 @@ static const struct operation_sql {
     [STORE_HOLD_RETRIES] = {true, &sql_job_hold_waiting, {IDS, COUNTS, SEQS}, read_item, NULL},
     [STORE_FIND_HELD] = {true, &sql_held_survey, {NONE}, read_item, NULL},
     [STORE_RELEASE_HELD] = {true, &sql_job_release, {IDS, COUNTS, SEQS}, read_item, NULL},
+    [STORE_FIND_READY] = {true, &sql_ready_survey, {NONE}, read_ready, NULL},
     [STORE_ROUND] = {.on_jobs = true, .cost = &sql_job_cost}, // round_pg.c
 };
 
@@ -147,6 +159,9 @@ static const char *write_parameter(struct buffer *text, enum parameter parameter
                                [STEP] = STEP_ROWS,
                                [DUE_FROM] = request->due.lowest,
                                [DUE_TO] = request->due.highest};
+    if (parameter == SNAPSHOT) {
+        return store->snapshot.length > 0 ? store->snapshot.bytes : NULL;
+    }
     if (parameter < KINDS) {
         buffer_int(text, scalars[parameter]);
         return buffer_cstr(text);
@@ -173,12 +188,28 @@ static const char *write_parameter(struct buffer *text, enum parameter parameter
     return db_array_end(text);
 }
 
+static bool loads(enum store_operation operation) {
+    return operation == STORE_LOAD || operation == STORE_LOAD_CHANGES;
+}
+
+// A later comparison leaves the snapshot alone. It cannot report the removal of a subscription that the lane learned of
+// while the comparison was in flight.
+static void keep_snapshot(struct job_store_pg *store, enum store_operation operation, const PGresult *result) {
+    if (operation == STORE_LOAD_CHANGES || store->snapshot.length == 0) {
+        buffer_clear(&store->snapshot);
+        buffer_text(&store->snapshot, db_text(result, 0, 0));
+    }
+}
+
 static void read_reply(const struct call *call, const struct db_reply *reply, struct store_answer *answer) {
     struct job_store_pg *store = call->store;
     const struct operation_sql *sql = &operation_table[call->operation];
     if (sql->on_jobs && store->options.clock) {
         const PGresult *job_mode = reply->results[0];
         clock_watch_sample(store->options.clock, call->sent_us, db_int64(job_mode, 0, PQnfields(job_mode) - 1));
+    }
+    if (loads(call->operation)) {
+        keep_snapshot(store, call->operation, reply->results[0]);
     }
     if (call->measured) {
         answer->cost = db_cost(reply->results[1], reply->results[reply->count - 1]);
@@ -217,6 +248,9 @@ static void send_request(void *arg, const struct store_request *request) {
     struct db_batch *batch = db_batch_begin(store->conn);
     if (sql->on_jobs) {
         db_batch_add(batch, &sql_job_mode, 0, NULL);
+    }
+    if (loads(request->operation)) {
+        db_batch_add(batch, &sql_subscription_snapshot, 0, NULL);
     }
     if (request->measured) {
         db_batch_add(batch, sql->cost, 0, NULL);
@@ -260,6 +294,7 @@ static void on_joined(void *arg, const struct db_reply *reply, const struct erro
 
 static void on_up(void *arg, struct db_conn *conn) {
     struct job_store_pg *store = arg;
+    buffer_clear(&store->snapshot); // this may be another server
     if (store->options.only_listens) {
         store->options.on_up(store->options.arg);
         return;
@@ -284,7 +319,8 @@ struct job_store_pg *job_store_pg_new(uv_loop_t *loop, const struct job_store_pg
     store->options = *options;
     store->round.screening.lane = options->kind;
     store->owner = (int64_t)(random_unit() * (double)(INT64_MAX >> JOB_TOKEN_BITS));
-    job_hints_init(&store->hints, loop, options->kind, options->on_jobs, options->on_requeue, options->arg);
+    job_hints_init(&store->hints, loop, options->kind, options->on_jobs, options->on_jobs_of, options->on_requeue,
+                   options->arg);
     store->conn = db_conn_new(loop, &(struct db_conn_options){.url = options->url,
                                                               .direct_url = options->direct_url,
                                                               .session = true,
@@ -324,6 +360,7 @@ static void store_free(void *arg) {
     struct job_store_pg *store = arg;
     round_pg_free(&store->round);
     buffer_free(&store->rows);
+    buffer_free(&store->snapshot);
     free(store);
 }
 

@@ -22,6 +22,7 @@ struct job_store_pg_options {
     void (*on_down)(void *arg, const struct error *error, bool first);
     void (*on_answer)(void *arg, const struct store_answer *answer);
     job_hints_follow *on_jobs; // NOTIFY rowbell_jobs
+    job_hints_follow_named *on_jobs_of;
     job_hints_requeue *on_requeue;
 };
 

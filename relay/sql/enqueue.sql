@@ -25,9 +25,15 @@ select date_part('epoch', coalesce((select m.claimed_at from matched m limit 1),
        a.alerts,
        -- Receipts wait for these.
        case when d.events > 0 then rowbell.notify(:CHANNEL_FANNED, d.seqs) end as fanned,
-       -- For dispatchers: lane, shard and a lower bound for the seqs of the new jobs. PostgreSQL removes duplicates.
+       -- For dispatchers, one for each kind: its shards with a lower bound for the seqs of the new jobs, and then the
+       -- subscriptions if they fit into a payload. For example "webhook 3 900 webhook 4 900 /67,68,131".
        case when d.events > 0
-            then (select count(rowbell.notify(:CHANNEL_JOBS, w.lane || ' ' || c.lowest)) from wanted w) end as notified,
+            then (select count(rowbell.notify(:CHANNEL_JOBS, concat_ws(' ', k.shards, (
+                           select case when count(*) <= 500 then '/' || string_agg(i.id::text, ',') end
+                             from (select distinct q.subscription_id as id from queue q) i))))
+                    from (select string_agg(w.lane || ' ' || c.lowest, ' ') as shards
+                            from (select distinct x.lane from wanted x) w
+                           group by split_part(w.lane, ' ', 1)) k) end as notified,
        set_config('synchronous_commit', 'off', true) as commit_mode,
        -- For schedules with latest_only. Counting the new jobs inserts them now, so that the function sees them.
        case when (select r.event_seq from rowbell.schedule_runs r where r.event_seq between c.lowest and c.highest

@@ -73,6 +73,7 @@ grant execute on function rowbell.condition_lacks to rowbell_operator;
 grant execute on function rowbell.values_of_claim, rowbell.values_of_jobs, rowbell.values_sizes to rowbell_dispatcher;
 grant execute on function rowbell.answers_keep to rowbell_dispatcher;
 grant execute on function rowbell.sealing_due, rowbell.sealing_store to rowbell_dispatcher;
+grant execute on function rowbell.subscriptions_written to rowbell_dispatcher;
 grant execute on function rowbell.queue_start, rowbell.vacuum_is_behind to rowbell_dispatcher;
 grant execute on function rowbell.notify(text, text) to rowbell_relay, rowbell_dispatcher;
 
@@ -138,6 +139,7 @@ grant select on rowbell.processes, rowbell.history, rowbell.subscription_history
 grant select (file, published_id, subscription_id) on rowbell.managed to rowbell_operator;
 grant select (last_run_at, last_seq) on rowbell.timers to rowbell_operator;
 grant execute on function rowbell.sample_history, rowbell.sample_growth to rowbell_dispatcher;
+grant execute on function rowbell.backlog_rows to rowbell_dispatcher, rowbell_operator;
 grant execute on function rowbell.event_backlog, rowbell.subscription_backlog, rowbell.lane_backlog to rowbell_dispatcher, rowbell_operator;
 grant execute on function rowbell.old_snapshots, rowbell.inactive_slots to rowbell_dispatcher;
 

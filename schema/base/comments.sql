@@ -215,6 +215,12 @@ begin
       ('subscription_state', 'order_writers', 'The running transactions that can add an event below the top.'),
       ('subscription_state', 'order_floors', 'For each of these writers, the lowest seq that it may have taken.'),
 
+      ('subscription_writes', null,
+       'The last write of each subscription, from which dispatchers learn what has changed. A trigger maintains it.'),
+      ('subscription_writes', 'subscription_id', 'The subscription. It may have been removed.'),
+      ('subscription_writes', 'xact', 'The transaction that wrote it.'),
+      ('subscription_writes', 'removed_at', 'When it was removed, or NULL. The row is deleted a day later.'),
+
       ('jobs', null, 'Ready and running jobs. '
        'A delivered job is deleted. '
        'It has only a primary key, so that a claim is a HOT update (docs/decisions/0002-jobs.md).'),

@@ -24,7 +24,7 @@ create or replace function rowbell.sample_store(event_rate numeric, newest_seq b
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   with outcomes as (select * from rowbell.recent_outcomes(1000000)),
-  backlogs as (select b.*, b.ready + b.waiting + b.held as jobs from rowbell.subscription_backlog(10000) b),
+  backlogs as (select b.*, b.ready + b.waiting + b.held as jobs from rowbell.backlog_rows(10000, false) b),
   steps as (
     insert into rowbell.subscription_history as h
            (step_minutes, started_at, subscription_id, backlog, delivered, failed, p99_ms)

@@ -157,6 +157,8 @@ end;
 create or replace function rowbell.prune_orphans(most int default 1000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
+  -- Dispatchers read a removal within a second, and compare all subscriptions in a new session.
+  delete from rowbell.subscription_writes w where w.removed_at < now() - interval '1 day';
   with recursive ids as (
     (select j.subscription_id as id from rowbell.jobs j order by j.subscription_id limit 1)
     union all

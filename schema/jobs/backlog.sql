@@ -18,10 +18,31 @@ begin atomic
             from (select s.retry_at from rowbell.events_set_aside s order by s.event_seq limit most) few) a;
 end;
 
+-- The subscriptions that may have jobs, at one index probe for each table in which they have some. While vacuum is
+-- behind, those probes would read all finished jobs, so every subscription is returned.
+create or replace function rowbell.subscriptions_with_jobs() returns int[]
+language sql stable set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_sort = off set jit = off
+begin atomic
+  with recursive ready (id) as (
+    select 0
+    union all
+    select (select j.subscription_id from rowbell.jobs j
+             where j.subscription_id > r.id order by j.subscription_id limit 1)
+      from ready r where r.id is not null),
+  waiting (id) as (
+    select 0
+    union all
+    select (select j.subscription_id from rowbell.jobs_waiting j
+             where j.subscription_id > w.id order by j.subscription_id, j.event_seq limit 1)
+      from waiting w where w.id is not null)
+  select case when rowbell.vacuum_is_behind() then array(select s.id from rowbell.subscriptions s)
+              else array(select k.id from (table ready union table waiting) k where k.id > 0) end;
+end;
+
 -- Jobs by subscription, state and class of the last attempt. `ready` includes running jobs. first_untried: the lowest event of a
 -- ready job that has had no attempt.
--- The first rows of a state may all belong to one subscription. So if the limit is reached, the first jobs of every subscription are
--- read too: an equal share of `most`, and at least 10.
+-- The first rows of a state may all belong to one subscription. So if the limit is reached, the first jobs of each
+-- subscription that has some are read too: an equal share of `most`, and at least 10.
 create or replace function rowbell.job_counts(most int)
 returns table (subscription_id int, state text, class text, jobs bigint, first_untried bigint, first_run_at timestamptz)
 language sql stable set search_path = pg_catalog, pg_temp
@@ -47,12 +68,11 @@ begin atomic
             (select w.subscription_id, w.state, w.last_class, null, null from rowbell.jobs_waiting w where w.state = 'poisoned' limit most)) f
      group by 1, 2, 3
   ),
-  share as materialized (
-    select greatest(most / greatest(count(*), 1), 10) as jobs from rowbell.subscriptions
-  ),
+  with_jobs as materialized (select unnest(rowbell.subscriptions_with_jobs()) as id),
+  share as materialized (select greatest(most / greatest(count(*), 1), 10) as jobs from with_jobs),
   by_subscription as (
     select s.id, f.state, f.class, count(*) as jobs, min(f.untried) as first_untried, min(f.run_at) as first_run_at
-      from rowbell.subscriptions s
+      from with_jobs s
      cross join lateral (
        (select j.subscription_id, 'ready' as state, null as class, case when j.attempts = 0 then j.event_seq end as untried,
                null::timestamptz as run_at
@@ -71,19 +91,35 @@ begin atomic
    group by 1, 2, 3;
 end;
 
--- One row for each subscription.
+-- One row for each subscription, or without `with_idle` for those that totals need: the subscriptions that have jobs or
+-- are disabled, and one of each kind.
 --   health              ok, failing, paused or disabled. Failing: its last attempt failed, and it has undelivered jobs.
 --   oldest_due_seconds  the age of the first event that has had no attempt, or how late the first retry is; NULL if nothing is due
 --   next_try_at         of a failing subscription; NULL if all its jobs are poisoned. With ready jobs it is an estimate, because only the
 --                       dispatcher knows when it will probe: at most about 30 s after a failure (dispatcher/lane/health.h).
 --   poisoned_by_class   {"http_4xx": 3}, or NULL
-create or replace function rowbell.subscription_backlog(most int)
+create or replace function rowbell.backlog_rows(most int, with_idle boolean)
 returns table (id int, name text, kind text, health text, ready bigint, waiting bigint, held bigint, poisoned bigint,
                poisoned_by_class jsonb, oldest_due_seconds bigint, failing_since timestamptz, next_try_at timestamptz, last_error text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off
 begin atomic
-  with counts as materialized (
+  with recursive kinds (kind, id) as (
+    select '', null::int
+    union all
+    select n.kind, n.id
+      from kinds k
+     cross join lateral (select s.kind, s.id from rowbell.subscriptions s
+                          where s.kind > k.kind order by s.kind limit 1) n
+  ),
+  listed (id) as (
+    select s.id from rowbell.subscriptions s where with_idle
+    union all
+    select unnest(k.id || array(select s.id from rowbell.subscriptions s
+                                 where s.kind = k.kind and s.state = 'disabled'))
+      from kinds k where not with_idle
+  ),
+  counts as materialized (
     select c.subscription_id,
            coalesce(sum(c.jobs) filter (where c.state = 'ready'), 0)::bigint as ready,
            coalesce(sum(c.jobs) filter (where c.state = 'waiting'), 0)::bigint as waiting,
@@ -93,7 +129,7 @@ begin atomic
            min(c.first_untried) as first_untried,
            min(c.first_run_at) filter (where c.state = 'waiting') as first_run_at
       -- An outer join would be quadratic with wrong statistics.
-      from (select * from rowbell.job_counts(most) union all select s.id, null, null, null, null, null from rowbell.subscriptions s) c
+      from (select * from rowbell.job_counts(most) union all select l.id, null, null, null, null, null from listed l) c
      group by c.subscription_id
   )
   select s.id, s.name, s.kind, v.health, c.ready, c.waiting, c.held, c.poisoned, c.poisoned_by_class,
@@ -117,6 +153,16 @@ begin atomic
                  else 'ok' end as health) v;
 end;
 
+-- The backlog of every subscription. backlog_rows explains the columns.
+create or replace function rowbell.subscription_backlog(most int)
+returns table (id int, name text, kind text, health text, ready bigint, waiting bigint, held bigint, poisoned bigint,
+               poisoned_by_class jsonb, oldest_due_seconds bigint, failing_since timestamptz, next_try_at timestamptz,
+               last_error text)
+language sql stable security definer set search_path = pg_catalog, pg_temp
+begin atomic
+  select * from rowbell.backlog_rows(most, with_idle => true);
+end;
+
 -- One row for each kind of subscription in use. `due` (ready jobs) and oldest_due_seconds cover only healthy subscriptions: that is the
 -- work which more dispatchers could do. failing and disabled count subscriptions.
 create or replace function rowbell.lane_backlog(most int)
@@ -129,7 +175,7 @@ begin atomic
          coalesce(max(b.oldest_due_seconds) filter (where b.health = 'ok'), 0),
          count(*) filter (where b.health = 'failing'),
          count(*) filter (where b.health = 'disabled')
-    from rowbell.subscription_backlog(most) b
+    from rowbell.backlog_rows(most, with_idle => false) b
    group by b.kind
    order by b.kind;
 end;

@@ -137,9 +137,10 @@ set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
   least_gain constant int    := 1000;   -- a smaller gain is not worth a write
   behind     constant boolean := rowbell.vacuum_is_behind();
-  ids        constant int[]  := array(select s.id from rowbell.subscriptions s
-                                       where s.id > after_id and (behind or s.ordered and s.kind <> 'worker')
-                                       order by s.id limit most);
+  ids        constant int[]  := case when behind
+    then array(select s.id from rowbell.subscriptions s where s.id > after_id order by s.id limit most)
+    else array(select s.id from rowbell.subscriptions s
+                where s.id > after_id and s.ordered and s.kind <> 'worker' order by s.id limit most) end;
   -- The newest seq is read before this transaction has an id.
   newest     constant bigint := (select e.seq from rowbell.events e order by e.seq desc limit 1);
   deadline   constant timestamptz := clock_timestamp() + interval '1 s';

@@ -136,6 +136,72 @@ static void check_cases(int events, bool with_skew) {
     ck_assert_msg(failures == 0, "%d cases broke their limits; they are listed above", failures);
 }
 
+// What dispatchers run every few seconds, and the arguments.
+static const char *const periodic[][2] = {
+    {"dispatcher_alert_backlog", ""},
+    {"dispatcher_alert_pending", ""},
+    {"dispatcher_backfill_step", ""},
+    {"dispatcher_follow_failover", ""},
+    {"dispatcher_held_survey", ""},
+    {"dispatcher_job_promote", "(100, 0, 9223372036854775807)"},
+    {"dispatcher_kind_in_use", "('broker')"},
+    {"dispatcher_prune_orphans", ""},
+    {"dispatcher_raise_order_marks", "(0)"},
+    {"dispatcher_ready_survey", ""},
+    {"dispatcher_sample_history", ""},
+    {"dispatcher_sealing_due", "(0)"},
+    {"dispatcher_stream_list", ""},
+    {"dispatcher_subscription_changes", "(pg_current_snapshot(), '{webhook}')"},
+    {"dispatcher_survey", ""},
+    {"dispatcher_unblock_subjects", "('0')"},
+};
+enum { PERIODIC = sizeof periodic / sizeof *periodic };
+
+static void count_periodic_reads(PGconn *conn, int64_t ret_reads[PERIODIC]) {
+    static const char reads[] = "select sum(pg_stat_get_xact_tuples_returned(oid)) from pg_class "
+                                "where relnamespace = 'rowbell'::regnamespace";
+    sql_run(conn, "analyze rowbell.subscriptions, rowbell.subscription_state, rowbell.subscription_writes");
+    for (int i = 0; i < PERIODIC; i++) {
+        char sql[200];
+        snprintf(sql, sizeof sql, "execute it %s", periodic[i][1]);
+        prepare_case(conn, periodic[i][0]);
+        sql_run(conn, "begin");
+        int64_t before = sql_int(conn, reads);
+        sql_run(conn, sql);
+        ret_reads[i] = sql_int(conn, reads) - before;
+        sql_run(conn, "rollback; deallocate it");
+    }
+}
+
+static void add_idle_subscriptions(PGconn *conn, int count) {
+    char sql[300];
+    snprintf(sql, sizeof sql,
+             "with added as (insert into rowbell.subscriptions (name, kind, types) select gen_random_uuid(), 'webhook',"
+             " '{a.b}' from generate_series(1, %d) returning id)"
+             "insert into rowbell.subscription_state (subscription_id) table added",
+             count);
+    sql_run(conn, sql);
+}
+
+// The backlog of subscription 2 is longer than the gauges count, so they also look for the jobs of the others.
+START_TEST(periodic_work_does_not_grow_with_idle_subscriptions) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    use_our_settings(conn);
+    add_idle_subscriptions(conn, 100);
+    sql_run(conn, "insert into rowbell.jobs values (3, 1);"
+                  "insert into rowbell.jobs_waiting select 2, generate_series(1, 10001), 'poisoned'");
+    int64_t few[PERIODIC], many[PERIODIC];
+    count_periodic_reads(conn, few);
+    add_idle_subscriptions(conn, 2000);
+    count_periodic_reads(conn, many);
+    for (int i = 0; i < PERIODIC; i++) {
+        ck_assert_msg(many[i] <= few[i] + 50, "%s reads %lld rows with 100 subscriptions, and %lld with 2,100",
+                      periodic[i][0], (long long)few[i], (long long)many[i]);
+    }
+}
+END_TEST
+
 START_TEST(every_statement_has_a_case) {
     PGconn *conn = fixture_connect();
     load_cases(conn, 0);
@@ -162,6 +228,7 @@ END_TEST
 void statements_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "statements", 600);
     tcase_add_test(tcase, every_statement_has_a_case);
+    add_long_test(tcase, periodic_work_does_not_grow_with_idle_subscriptions);
     add_long_test(tcase, every_statement_is_bounded_in_a_small_database);
     tcase_add_test(suite_long_case(suite, "full_size", 1200), no_statement_grows_with_a_million_events);
 }

@@ -23,6 +23,10 @@ void on_jobs(void *arg, const char *lane, uint64_t shards, int64_t lowest) {
     bench->hints += !wide;
 }
 
+void on_jobs_of(void *arg, int subscription_id, int64_t lowest) {
+    on_jobs(arg, "webhook", shard_bit(shard_of(subscription_id)), lowest);
+}
+
 void on_requeue(void *arg, int subscription_id) {
 }
 
@@ -58,6 +62,7 @@ struct bench *open_bench(void) {
                                                                               .on_up = on_up,
                                                                               .on_down = on_down,
                                                                               .on_jobs = on_jobs,
+                                                                              .on_jobs_of = on_jobs_of,
                                                                               .on_requeue = on_requeue,
                                                                               .on_answer = on_answer});
     bench->store = job_store_pg_port(bench->pg);

@@ -41,6 +41,7 @@ struct bench {
 void on_up(void *arg);
 void on_down(void *arg, const struct error *error, bool first);
 void on_jobs(void *arg, const char *lane, uint64_t shards, int64_t lowest);
+void on_jobs_of(void *arg, int subscription_id, int64_t lowest);
 void on_requeue(void *arg, int subscription_id);
 void on_tick(uv_timer_t *timer);
 void turn_until(struct bench *bench, const bool *flag);

@@ -464,6 +464,7 @@ START_TEST(a_session_that_only_listens_is_no_dispatcher) {
                                            .on_up = on_up,
                                            .on_down = on_down,
                                            .on_jobs = on_jobs,
+                                           .on_jobs_of = on_jobs_of,
                                            .on_requeue = on_requeue};
     struct job_store_pg *listener = job_store_pg_new(&bench->loop, &options);
     turn_until(bench, &other.up);
@@ -542,6 +543,22 @@ START_TEST(only_changed_subscriptions_are_read) {
     ASK(bench, STORE_LOAD, .items = known, .item_count = 2);
     ck_assert_int_eq(bench->change_count, 1);
     ck_assert_int_eq(strncmp(bench->names[0], "b ", 2), 0);
+
+    // The first writer commits last, and the second does not wait for it.
+    PGconn *late = fixture_connect();
+    sql_run(late, "begin; savepoint s; update rowbell.subscriptions set state = 'paused' where name = 'a'");
+    sql_run(bench->conn, "delete from rowbell.subscriptions where name = 'b'");
+    ASK(bench, STORE_LOAD_CHANGES);
+    ck_assert_int_eq(bench->change_count, 1);
+    ck_assert_str_eq(bench->names[0], "gone ");
+    ASK(bench, STORE_LOAD_CHANGES);
+    ck_assert_int_eq(bench->change_count, 0);
+    sql_run(late, "commit");
+    ASK(bench, STORE_LOAD_CHANGES);
+    ck_assert_int_eq(bench->change_count, 1);
+    ck_assert_int_eq(strncmp(bench->names[0], "a ", 2), 0);
+    ASK(bench, STORE_LOAD_CHANGES);
+    ck_assert_int_eq(bench->change_count, 0);
     close_bench(bench);
 }
 END_TEST

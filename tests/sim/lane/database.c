@@ -243,10 +243,8 @@ static void count_item(struct reply *reply, int id, int64_t owner) {
     }
 }
 
-static void load(const struct model_subscription *subscription, const struct store_request *request,
-                 struct reply *reply) {
-    const struct store_item *known = find_item(request->items, request->item_count, subscription->id, 0);
-    if (known && strcmp(known->version, subscription->version) == 0) {
+static void load(const struct model_subscription *subscription, const char *known_version, struct reply *reply) {
+    if (strcmp(known_version, subscription->version) == 0) {
         return;
     }
     size_t at = reply->answer.change_count++;
@@ -297,7 +295,10 @@ static void visit_rows(const struct session *session, struct model_subscription 
                    ((operation == STORE_HOLD_RETRIES && row->state == ROW_WAITING) ||
                     (operation == STORE_HOLD_READY && row->state == ROW_READY && !is_leased(row)))) {
             *row = (struct row){.state = ROW_HELD, .attempts = row->attempts, .uncounted = row->uncounted};
-        } else if (operation == STORE_FIND_HELD && releasable) {
+        } else if (operation == STORE_FIND_HELD && row->state == ROW_HELD) {
+            count_item(reply, id, 0);
+        } else if (operation == STORE_FIND_READY && row->state == ROW_READY && !is_leased(row) &&
+                   !database.vacuum_is_held) {
             count_item(reply, id, 0);
         } else if (operation == STORE_RELEASE_HELD && named && releasable) {
             row->state = ROW_READY;
@@ -344,10 +345,19 @@ void database_execute(struct session *session, const struct store_request *reque
         break;
     case STORE_LOAD:
         for (int i = 0; i < SUBSCRIPTIONS; i++) {
-            load(&database.subscriptions[i], request, ret_reply);
+            const struct store_item *known =
+                find_item(request->items, request->item_count, database.subscriptions[i].id, 0);
+            load(&database.subscriptions[i], known ? known->version : "", ret_reply);
+        }
+        break;
+    case STORE_LOAD_CHANGES:
+        for (int i = 0; i < SUBSCRIPTIONS; i++) {
+            load(&database.subscriptions[i], session->loaded[i], ret_reply);
+            memcpy(session->loaded[i], database.subscriptions[i].version, sizeof session->loaded[i]);
         }
         break;
     default:
+        answer->unsearched = database.vacuum_is_held;
         answer->due_from = (int64_t)sim_now();
         int64_t span_ms = MIN(request->due.highest, answer->due_from) - request->due.lowest;
         answer->cost = (struct scan_cost){database.vacuum_is_held ? 20 * MAX(span_ms, 0) : 0, answer->due_from};

@@ -208,8 +208,12 @@ static void notification_arrives(void *arg) {
     for (int i = 0; i < PROCESSES; i++) {
         struct process *process = fleet.running[i];
         if (process && process->connection && !process->connection->broken) {
-            lane_on_jobs(process->lane, shard_bit(shard_of(notification->subscription_id)), notification->lowest,
-                         process_now(process));
+            int id = notification->subscription_id;
+            if (sim_chance(0.2)) { // as a relay of 0.3.0 sends it
+                lane_on_jobs(process->lane, shard_bit(shard_of(id)), notification->lowest, process_now(process));
+            } else {
+                lane_on_jobs_of(process->lane, id, notification->lowest, process_now(process));
+            }
             process_tick(process);
         }
     }

@@ -52,8 +52,9 @@ struct world {
     struct store_item others; // leases of another process; count 0: none
     int looks, cuts;          // at leases, of leases
     bool looks_time_out;
-    int finds;        // of held jobs
-    unsigned find_ms; // that each takes
+    bool is_empty, vacuum_is_behind; // what polls learn
+    int finds;                       // of held jobs
+    unsigned find_ms;                // that each takes
 };
 
 static void take_round(struct world *world, const struct job_round *round) {
@@ -124,6 +125,8 @@ static uint64_t settle(struct world *world) {
         world->looks += operation == STORE_COUNT_LEASES;
         world->finds += operation == STORE_FIND_HELD;
         now_ms += operation == STORE_FIND_HELD ? world->find_ms : 0;
+        static const struct store_item ready = {.subscription_id = 1};
+        bool finds = operation == STORE_FIND_READY && !world->is_empty && !world->vacuum_is_behind;
         static const struct error timeout = {.code = ERROR_SQL, .sqlstate = "57014"};
         reply(world,
               (struct store_answer){.operation = operation,
@@ -131,9 +134,10 @@ static uint64_t settle(struct world *world) {
                                     .dispatchers = 1,
                                     .shards = operation == STORE_TAKE_SHARDS ? world->shards : 0,
                                     .changes = &one,
-                                    .change_count = world->reload,
-                                    .items = &world->others,
-                                    .item_count = operation == STORE_COUNT_LEASES && world->others.count > 0,
+                                    .change_count = operation == STORE_LOAD && world->reload,
+                                    .items = finds ? &ready : &world->others,
+                                    .unsearched = world->vacuum_is_behind,
+                                    .item_count = finds || (operation == STORE_COUNT_LEASES && world->others.count > 0),
                                     .next_due_ms = -1});
     }
 }
@@ -655,9 +659,41 @@ START_TEST(a_slow_safety_net_runs_less_often) {
 }
 END_TEST
 
+static int rounds_within(struct world *world, uint64_t ms) {
+    int rounds = 0;
+    for (uint64_t end_ms = now_ms + ms; now_ms < end_ms;) {
+        uint64_t next_ms = settle(world);
+        if (world->asked[STORE_ROUND]) {
+            answer(world, 0, 0, 0);
+            rounds++;
+        } else {
+            now_ms = next_ms;
+        }
+    }
+    return rounds;
+}
+
+START_TEST(an_empty_queue_gets_no_claim_and_a_lost_hint_costs_a_second) {
+    struct world *world = open_world();
+    world->is_empty = true;
+    ck_assert_int_gt(rounds_within(world, 1000), 0);
+    ck_assert_int_eq(rounds_within(world, 60000), 0);
+    lane_on_jobs_of(world->lane, 1 + SHARD_COUNT, 0, now_ms);
+    ck_assert_int_eq(rounds_within(world, 1000), 0);
+    lane_on_jobs_of(world->lane, 1, 0, now_ms);
+    ck_assert_int_eq(rounds_within(world, 1), 1);
+    ck_assert_int_eq(rounds_within(world, 5000), 0);
+    world->is_empty = false;
+    world->vacuum_is_behind = _i;
+    ck_assert_int_gt(rounds_within(world, 1001), 0);
+    close_world(world);
+}
+END_TEST
+
 void add_lane_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "lane", 30);
     tcase_add_test(tcase, slots_are_never_exceeded);
+    tcase_add_loop_test(tcase, an_empty_queue_gets_no_claim_and_a_lost_hint_costs_a_second, 0, 2);
     tcase_add_test(tcase, ends_wait_briefly_for_each_other_but_the_last_does_not);
     tcase_add_test(tcase, a_round_claims_half_of_the_process);
     tcase_add_test(tcase, ends_are_kept_and_sent_alone_until_confirmed);

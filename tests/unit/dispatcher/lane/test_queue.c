@@ -35,6 +35,37 @@ static void add(struct queue_table *table, int id, const char *state, const char
     queue_find(table, id)->use.held_s = 0.001; // it has answered before
 }
 
+static int count_awake(const struct queue_table *table) {
+    int count = 0;
+    QUEUE_FOREACH_AWAKE (table, queue) {
+        count++;
+    }
+    return count;
+}
+
+START_TEST(loops_visit_only_queues_with_work) {
+    struct queue_table table;
+    queue_table_init(&table, &sink);
+    for (int id = 1; id <= 1000; id++) {
+        add(&table, id, "active", "{}");
+        queue_find(&table, id)->may_have_jobs = queue_find(&table, id)->may_have_held = false;
+    }
+    queue_wake(queue_find(&table, 7), 0);
+    queue_pause(queue_find(&table, 7), 30000);
+    queue_table_settle(&table, ALL_SHARDS, 1000);
+    queue_wake(queue_find(&table, 7), 0);
+    ck_assert_int_eq(count_awake(&table), 0);
+    queue_table_settle(&table, ALL_SHARDS, 30000 - QUEUE_SETTLE_MS);
+    ck_assert_int_eq(count_awake(&table), 1);
+    ck_assert_uint_eq(queue_table_next_ms(&table, ALL_SHARDS, 29000), 30000);
+    for (int turn = 1; turn <= 10; turn++) {
+        queue_table_wake_some(&table, ALL_SHARDS, 100);
+        ck_assert_int_eq(count_awake(&table), 100 * turn);
+    }
+    queue_table_close(&table);
+}
+END_TEST
+
 START_TEST(slots_are_shared_and_turns_are_taken) {
     struct queue_table table;
     queue_table_init(&table, &sink);
@@ -532,6 +563,7 @@ void add_queue_tests(Suite *suite) {
     tcase_add_test(tcase, an_ordered_claim_takes_no_steps);
     tcase_add_loop_test(tcase, a_slow_ordered_claim_pauses_and_is_then_claimed_alone, 0, 2);
     tcase_add_test(tcase, slots_are_shared_and_turns_are_taken);
+    tcase_add_test(tcase, loops_visit_only_queues_with_work);
     tcase_add_test(tcase, who_waits_for_a_name_holds_no_slot);
     tcase_add_test(tcase, endpoints_that_never_answered_leave_a_quarter_free);
     tcase_add_test(tcase, who_may_not_be_sent_to_gets_no_slot);

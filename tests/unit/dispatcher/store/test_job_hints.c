@@ -31,6 +31,11 @@ static void follow(void *arg, const char *lane, uint64_t shards, int64_t seq) {
     }
 }
 
+static int64_t named_lowest[200]; // by subscription
+static void follow_named(void *arg, int subscription_id, int64_t seq) {
+    named_lowest[subscription_id] = seq;
+}
+
 static int requeues[JOB_HINTS_REQUEUED_MOST + 1];
 static void requeue(void *arg, int subscription_id) {
     requeues[subscription_id]++;
@@ -38,7 +43,7 @@ static void requeue(void *arg, int subscription_id) {
 
 static void start(void) {
     ck_assert_int_eq(uv_loop_init(&loop), 0);
-    job_hints_init(&hints, &loop, "webhook", follow, requeue, NULL);
+    job_hints_init(&hints, &loop, "webhook", follow, follow_named, requeue, NULL);
 }
 
 static void on_closed(void *arg) {
@@ -110,6 +115,23 @@ START_TEST(what_cannot_be_read_wakes_everything_now_and_then) {
 }
 END_TEST
 
+START_TEST(a_hint_with_subscriptions_wakes_no_shard) {
+    start();
+    ck_assert_int_eq(storm("webhook 3 50 webhook 4 5 /67,1,68,131", 1), 0);
+    ck_assert(named_lowest[67] == 50 && named_lowest[131] == 50 && named_lowest[68] == 5 && named_lowest[1] == 0);
+    static const char *const for_shards[] = {"sse 1 7 /1", "webhook 3 7 /", "webhook 3 7 /68", "webhook 3 7 /67,x",
+                                             "webhook 3 7 /99999999999999999999"};
+    for (size_t i = 0; i < sizeof for_shards / sizeof *for_shards; i++) {
+        ck_assert_msg(storm(for_shards[i], 1) == 1, "%s", for_shards[i]);
+    }
+    storm("webhook 3 9 /67", 2 * JOB_HINTS_NAMED_MOST);
+    storm("webhook 5 9 /69", 1); // a storm hides no other hint
+    pass(10);
+    ck_assert(lowest[5] == 9 && wide == 0);
+    stop();
+}
+END_TEST
+
 START_TEST(a_requeue_names_its_subscription) {
     start();
     storm("requeue 7", 1000);
@@ -142,6 +164,7 @@ void add_job_hints_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "job_hints", 20);
     tcase_add_test(tcase, hints_have_a_pace_and_the_lowest_of_them_counts);
     tcase_add_test(tcase, what_cannot_be_read_wakes_everything_now_and_then);
+    tcase_add_test(tcase, a_hint_with_subscriptions_wakes_no_shard);
     tcase_add_test(tcase, a_requeue_names_its_subscription);
     tcase_add_test(tcase, nothing_is_followed_after_the_end);
 }
