@@ -4,5 +4,6 @@
 # [--smoke] tiny sizes, to check the scripts; it writes only to .rowbell/smoke.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+[ -z "${BENCH_BUILD:-}" ] || die 'all records the figures of this tree, so it takes no --build' 2
 packages_need node
 exec "$(node_find)" "$root/bench/report/all.mjs" "$@"

@@ -6,8 +6,8 @@
 # serial_plain and serial (not published and published, with a text as the scope and a sequence, so lastval() is kept).
 # "adds" compares what the builds add to the write on the table that is not published.
 set -euo pipefail
-# shellcheck source=dev/lib.sh
-. "$(dirname "${BASH_SOURCE[0]}")/../dev/lib.sh"
+# shellcheck source=bench/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 [ $# -eq 0 ] || { [ "$1" = --beside ] && shift; } || die "there is no option $1" 2
 tables=(plain captured included parted serial_plain serial) writes=(insert update delete)
@@ -30,7 +30,7 @@ statements() {
 
 packages_need build run bench_instructions
 build_targets=(cli/rowbell)
-builds=("$(build build)/cli/rowbell" "$@")
+builds=("$(bench_build)/cli/rowbell" "$@")
 run=$(mktemp -d)
 pg_start_temporary "$run"
 for i in "${!builds[@]}"; do

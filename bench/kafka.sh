@@ -10,17 +10,8 @@ set -euo pipefail
 # shellcheck source=dev/kafka.sh
 . "$root/dev/kafka.sh"
 
-beside='' beside_url='' options=()
-while [ $# -gt 0 ]; do
-    if [ "$1" = --beside ]; then
-        beside=${2:?--beside needs a program}
-        shift
-    else
-        options+=("$1")
-    fi
-    shift
-done
-
+take_beside "$@"
+beside_url=''
 beside=$(bench_beside "$beside")
 kafka_need
 debezium=$(maven_need debezium io.debezium:debezium-connector-postgres:3.7.1.Final)

@@ -7,7 +7,7 @@ bench_start() {
     packages_need build run
     mkdir -p "$state"
     build_targets=("${programs[@]}")
-    build_directory=$(build build)
+    build_directory=$(bench_build)
     run=$state/bench-$$
     mkdir -p "$run"
     at_exit bench_stop
@@ -91,6 +91,29 @@ median() { sort -g | awk '{v[NR] = $1} END {print NR % 2 ? v[(NR + 1) / 2] : (v[
 divide() { awk -v a="$1" -v b="$2" 'BEGIN {printf "%.3f\n", a / b}'; }
 ratio() { printf 'ratio %s %.3f\n' "$1" "$2"; }
 
+# bench_build: prints the build to measure: the one that `dev/bench --build` names, or else this tree's, which it makes.
+bench_build() {
+    case ${BENCH_BUILD:-} in
+    '') build build ;;
+    release) bench_beside | grep '' || die '--build release needs the history of the repository' ;;
+    *) bench_beside "$BENCH_BUILD" ;;
+    esac
+}
+
+# take_beside ARGUMENT...: sets beside to the value of --beside, and options to the other arguments.
+take_beside() {
+    beside='' options=()
+    while [ $# -gt 0 ]; do
+        if [ "$1" = --beside ]; then
+            beside=${2:?--beside needs a program}
+            shift
+        else
+            options+=("$1")
+        fi
+        shift
+    done
+}
+
 # bench_beside [PROGRAM]: prints the build to compare with: that of this cli/rowbell, or else of the last release, which it makes.
 # Prints nothing if the clone lacks that release.
 bench_beside() {
@@ -98,13 +121,13 @@ bench_beside() {
     if [ -n "${1:-}" ]; then
         tree=$(realpath -m "$1/../..")
         for program in cli/rowbell relay/rowbell-relay dispatcher/rowbell-dispatcher; do
-            [ -x "$tree/$program" ] || die "--beside needs cli/rowbell of a build that has $program" 2
+            [ -x "$tree/$program" ] || die "$1 is not cli/rowbell of a build that has $program" 2
         done
         echo "$tree"
         return
     fi
     release=$(grep -oP "commit: '\K\w+" "$root/tests/upgrade/releases.mjs" | tail -n 1)
-    tree=$state/bench-$release
+    tree=$(realpath -m "$state/bench-$release") # several checkouts can share it by a link
     if ! git -C "$root" cat-file -e "$release" 2>/dev/null; then
         say "skipped: the comparison with the release $release, which this clone lacks"
         return
@@ -112,6 +135,6 @@ bench_beside() {
     packages_need build
     mkdir -p "$tree"
     git -C "$root" archive "$release" | tar -x -C "$tree"
-    build_targets=(cli/rowbell relay/rowbell-relay dispatcher/rowbell-dispatcher)
+    build_targets=("${programs[@]}")
     root=$tree state=$tree/.rowbell build build
 }

@@ -330,6 +330,7 @@ for (const [name, measured, base] of [
     ['kafka_bursts', 'bursts, Rowbell', 'Rowbell'],
     ['kafka_hot_key', 'one key, Rowbell', 'one key, beside'],
     ['kafka_values', 'values, Rowbell', 'addresses, Rowbell'],
+    ['kafka_values_vs_beside', 'values, Rowbell', 'values, beside'],
 ]) {
     if (rates.has(measured) && rates.has(base)) printRatio(name, rates.get(measured) / rates.get(base));
 }

@@ -17,7 +17,7 @@ export class Rowbell {
     /** @param {boolean} beside whether this is the build that --beside names */
     constructor(beside) {
         this.name = beside ? 'beside' : 'Rowbell';
-        this.parts = beside ? ['drain', 'hot_key'] : ['writers', 'latency', 'drain', 'bursts', 'hot_key', 'values'];
+        this.parts = beside ? ['drain', 'hot_key', 'values'] : ['writers', 'latency', 'drain', 'bursts', 'hot_key', 'values'];
         this.server = given(beside ? 'POSTGRES_BESIDE' : 'POSTGRES');
         this.directory = given('DIRECTORY') + (beside ? '/beside' : '');
         this.#binaries = given(beside ? 'BINARIES_BESIDE' : 'BINARIES');

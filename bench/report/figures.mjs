@@ -49,13 +49,21 @@ const cpu = (step) => cell(`${step} \\(µs\\)`, 0, unit(' µs'));
 const atEachRate = (nth, show) => ['20', '200', '1,000'].map((rate) => cell(rate, nth, show));
 
 /**
- * The cells of Rowbell and Debezium from one table of the run kafka, whose tables begin their rows with the same words.
- * @type {(table: string, nth: number, show: (value: number) => string, variant?: string) => Cell[]}
+ * A cell from one table of a run whose tables begin their rows with the same words.
+ * @type {(table: string, start: string, nth: number, show: (value: number) => string) => Cell}
  */
-const connectors = (table, nth, show, variant = '') => ['Rowbell', 'Debezium'].map((system) => (output) => {
-    const start = output.findIndex((line) => line.startsWith(`| ${table}`));
-    return show(after(output.slice(start, output.indexOf('', start)), system + variant, nth));
-});
+const cellIn = (table, start, nth, show) => (output) => {
+    const first = output.findIndex((line) => line.startsWith(`| ${table}`));
+    return show(after(output.slice(first, output.indexOf('', first)), start, nth));
+};
+
+/** @type {(table: string, nth: number, show: (value: number) => string, variant?: string) => Cell[]} */
+const connectors = (table, nth, show, variant = '') =>
+    ['Rowbell', 'Debezium'].map((system) => cellIn(table, system + variant, nth, show));
+
+/** @type {(table: string, nth: number, show: (value: number) => string) => Cell[]} */
+const atEachSize = (table, nth, show) =>
+    ['10', '1,000', '10,000'].map((endpoints) => cellIn(table, `Rowbell \\| ${endpoints}`, nth, show));
 
 /** The rows per second of the first backfill. @type {(output: string[]) => number} */
 function backfillRate(output) {
@@ -66,6 +74,7 @@ function backfillRate(output) {
 /** The headings of the tables that have several cells in a row. @type {Record<string, string[]>} */
 export const COLUMNS = {
     ordinary: ['20 commits/s', '200 commits/s', '1,000 commits/s'],
+    tenants: ['10 endpoints', '1,000 endpoints', '10,000 endpoints'],
     path: ['one of each process', 'four of each'],
     latency: ['median', 'p99'],
     workers: ['graphile-worker', 'pg-boss', 'River'],
@@ -83,10 +92,22 @@ export const TABLES = {
         ['ordinary', 'bytes kept for an event', ...atEachRate(6, round)],
         ['ordinary', 'bytes kept for one of its deliveries', ...atEachRate(7, round)],
     ],
+    tenants: [
+        ['tenants', 'from commit to webhook, median', ...atEachSize('for a commit', 7, time)],
+        ['tenants', 'from commit to webhook, p99', ...atEachSize('for a commit', 8, time)],
+        ['tenants', "PostgreSQL's CPU time for a commit", ...atEachSize('for a commit', 0, microTime)],
+        ['tenants', 'the same, against an unpublished table', ...atEachSize('for a commit', 1, times)],
+        ['tenants', "the processes' CPU time for a commit", ...atEachSize('for a commit', 5, microTime)],
+        ['tenants', 'WAL for a commit', ...atEachSize('for a commit', 6, unit(' bytes'))],
+        ['tenants', 'CPU time in a second without events', ...atEachSize('without events', 0, time)],
+        ['tenants', "the processes' peak memory", ...atEachSize('time and memory', 2, unit(' MiB'))],
+    ],
     baselines: [
         ['ordinary', 'cores that PostgreSQL uses for an idle Rowbell', cell('0', 1, round)],
         ['ordinary', "graphile-worker at 20 commits/s: PostgreSQL's CPU time, against a plain table", cell('graphile 20', 1, times)],
         ['ordinary', "graphile-worker at 200 commits/s: PostgreSQL's CPU time, against a plain table", cell('graphile 200', 1, times)],
+        ['tenants', "graphile-worker with 1,000 endpoints: PostgreSQL's CPU time, against a plain table",
+            cellIn('for a commit', 'graphile \\| 1,000', 1, times)],
     ],
     path: [
         ['path', 'events per second', cell('1', 1, round), cell('4', 1, round)],

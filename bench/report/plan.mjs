@@ -28,6 +28,7 @@ export const RUNS = {
     backfill: { extra: true, command: 'backfill', smoke: '--rows 300 --seconds 3' },
     timers: { extra: true, command: 'timers', smoke: '--future 1000 --burst 500 --seconds 1' },
     portal: { extra: true, command: 'portal', smoke: '--attempts 100000 --rounds 1 --seconds 1' },
+    tenants: { extra: true, command: 'tenants', smoke: '--seconds 1 --rounds 1 --idle-seconds 1' },
     fanout_more: { extra: true, command: 'fanout --only subscriptions,requeued,backlog', smoke: '--rounds 1 --events 1000 --backlog 10000' },
     webhook_more: { extra: true, command: 'webhook --only 20ms,100ms,isolation', smoke: '--rounds 1 --jobs 300 --seconds 2' },
     slow_neighbours: { extra: true, command: 'slow_neighbours', smoke: '--rounds 1 --seconds 3' },

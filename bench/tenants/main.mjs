@@ -1,0 +1,250 @@
+// See bench/tenants.sh, and README.md for the method.
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { positive } from '../fleet/installation.mjs';
+import { given, mebibytes } from '../kafka/processes.mjs';
+import { mean, percentile, printRatio, printTable, sum } from '../report/table.mjs';
+import { DEAD_EVERY } from './application.mjs';
+import { admin, backends, connect, endedSeconds, preciseSeconds } from './server.mjs';
+import { Graphile, Rowbell, Unpublished } from './systems.mjs';
+import { TOOLS, measureTool } from './tools.mjs';
+import { Writers, arrivals } from './traffic.mjs';
+
+/** @typedef {Record<string, number>} Figures */
+
+const WARM_UP_SECONDS = 2;
+const IDLE_AFTER_SECONDS = 12; // processes poll less often after ten quiet seconds
+const STORED_WITHIN_MS = 30_000;
+const COPY = 'copy'; // the database of a run
+const BUILDS = [
+    { name: 'Rowbell', template: 'bench', binaries: given('BINARIES') },
+    { name: 'beside', template: 'beside', binaries: given('BINARIES_BESIDE') },
+].filter((build) => build.binaries);
+
+const { values } = parseArgs({
+    options: {
+        'endpoints': { type: 'string', default: '10,1000,10000' },
+        'rate': { type: 'string', default: '200' },
+        'seconds': { type: 'string', default: '8' },
+        'rounds': { type: 'string', default: '2' },
+        'idle-seconds': { type: 'string', default: '60' },
+        'graphile': { type: 'string', default: '1000' },
+        'alone': { type: 'boolean', default: false },
+    },
+});
+const [rate, seconds, rounds, graphileSize] =
+    /** @type {const} */ (['rate', 'seconds', 'rounds', 'graphile']).map((name) => positive(name, values[name]));
+const idleSeconds = values['idle-seconds'] === '0' ? 0 : positive('idle-seconds', values['idle-seconds']);
+const sizes = [...new Set(values.endpoints.split(',').map((text) => positive('endpoints', text)))];
+if (sizes.some((size) => size % DEAD_EVERY !== 0)) {
+    console.error(`error: --endpoints takes multiples of ${DEAD_EVERY}, because one endpoint in ${DEAD_EVERY} is dead`);
+    process.exit(2);
+}
+
+/** @type {(before: Figures, after: Figures, divisor: number) => Figures} */
+const growth = (before, after, divisor) =>
+    Object.fromEntries(Object.keys(after).map((name) => [name, (after[name] - before[name]) / divisor]));
+
+/** Measures all systems at the same time, and returns a row for each. @param {Rowbell[]} systems which run */
+async function measureIdle(systems) {
+    const read = async () => {
+        const sessions = await backends();
+        return systems.map(({ database, processes }) => {
+            const its = sessions.filter((session) => session.database === database);
+            return {
+                sessions: new Map(its.map((session) => [session.pid, preciseSeconds(session)])),
+                own: sum(processes.map(preciseSeconds)),
+            };
+        });
+    };
+    await sleep(1000 * Math.min(IDLE_AFTER_SECONDS, idleSeconds));
+    const before = await read();
+    await sleep(1000 * idleSeconds);
+    return (await read()).map(({ sessions, own }, i) => {
+        const { name, endpoints } = systems[i];
+        if ([...before[i].sessions.keys()].some((pid) => !sessions.has(pid))) {
+            console.error(`warning: a session of ${name} with ${endpoints} endpoints has ended, and is not counted`);
+        }
+        const postgres = sum([...sessions].map(([pid, used]) => used - (before[i].sessions.get(pid) ?? 0)));
+        const processes = own - before[i].own;
+        return {
+            'without events': name,
+            endpoints,
+            'CPU ms/s': (1000 * (postgres + processes)) / idleSeconds,
+            'of PostgreSQL': (1000 * postgres) / idleSeconds,
+        };
+    });
+}
+
+/**
+ * Runs a system on a copy of its database. The work begins when the first webhook has arrived.
+ * @template T
+ * @param {Unpublished} system
+ * @param {(writers: Writers, startSeconds: number) => Promise<T>} work
+ */
+async function inCopy(system, work) {
+    await admin.sql(`create database ${COPY} template ${system.database}`);
+    const writers = new Writers(system.endpoints);
+    await writers.start(COPY);
+    const beganMs = performance.now();
+    system.start(COPY);
+    const first = await writers.write(2, rate);
+    if (system.delivers) await arrivals(first);
+    const result = await work(writers, (performance.now() - beganMs) / 1000);
+    await Promise.all([writers.stop(), system.stop()]);
+    await admin.sql(`drop database ${COPY} with (force)`);
+    return result;
+}
+
+/** Running totals. @param {Unpublished} system */
+async function counters(system) {
+    const sessions = await backends();
+    /** @param {RegExp} name */
+    const us = (name) => 1e6 * sum(sessions.filter((session) => name.test(session.name)).map(preciseSeconds));
+    const [{ wal }] = await admin.sql(`select (pg_current_wal_insert_lsn() - '0/0')::float8 as wal`);
+    return {
+        postgres: us(/^/) + 1e6 * endedSeconds(),
+        writer: us(/^writer/),
+        relay: us(/^rowbell-relay/),
+        dispatcher: us(/^rowbell-dispatcher/),
+        processes: 1e6 * sum(system.processes.map(preciseSeconds)),
+        wal,
+    };
+}
+
+/**
+ * Fails unless each delivery is stored with its answer, and the dead endpoints' events are all that is left to do.
+ * @type {(system: Unpublished, writers: Writers, session: import('./server.mjs').Session) => Promise<void>}
+ */
+async function checkStored(system, { live, dead }, session) {
+    for (const endMs = performance.now() + STORED_WITHIN_MS; ; await sleep(200)) {
+        const { delivered, undone } = await system.stored(session);
+        if (delivered >= live && undone === dead) return;
+        assert.ok(performance.now() < endMs,
+            `${system.database} has stored ${delivered} of ${live} deliveries, and has ${undone} jobs for ${dead}`);
+    }
+}
+
+/** CPU time and WAL are for each commit. @type {(system: Unpublished) => Promise<Figures>} */
+const measureLoad = (system) => inCopy(system, async (writers, startSeconds) => {
+    /** @param {number} count */
+    const load = async (count) => {
+        const commits = await writers.write(count, rate);
+        return system.delivers ? arrivals(commits) : [];
+    };
+    const count = Math.ceil(rate * seconds);
+    await load(Math.min(count, rate * WARM_UP_SECONDS));
+    const session = await connect(COPY);
+    const before = await counters(system);
+    const latencies = await load(count);
+    const used = growth(before, await counters(system), count);
+    const sessions = (await backends()).filter(({ database, name }) => database === COPY && name !== 'writer');
+    const memory = sum(system.processes.map(({ pid }) => mebibytes(pid, 'VmHWM')));
+    const sessionMemory = sum(sessions.map(({ pid }) => mebibytes(pid, 'RssAnon')));
+    if (system.delivers) await checkStored(system, writers, session);
+    await session.end();
+    const [p50, p99] = [0.5, 0.99].map((share) => percentile(latencies, share));
+    return { ...used, p50, p99, arrived: latencies.length, startSeconds, memory, sessionMemory };
+});
+
+/** @type {(rows: Figures[]) => Figures} */
+const means = (rows) =>
+    Object.fromEntries(Object.keys(rows[0]).map((name) => [name, mean(rows.map((it) => it[name]))]));
+
+/**
+ * Every other round goes backwards, so that a drift of the machine affects all alike.
+ * @param {Unpublished[]} systems
+ */
+async function measureLoads(systems) {
+    const runs = new Map(systems.map((system) => [system, /** @type {Figures[]} */ ([])]));
+    for (let round = 1; round <= rounds; round++) {
+        for (const system of round % 2 === 1 ? systems : systems.toReversed()) {
+            const figures = await measureLoad(system);
+            runs.get(system)?.push(figures);
+            console.error(`round ${round}, ${system.database}: ${Math.round(figures.postgres)} µs of PostgreSQL`);
+        }
+    }
+    return new Map([...runs].map(([system, figures]) => [system, means(figures)]));
+}
+
+/** @param {Map<Unpublished, Figures>} loads the first is the unpublished table */
+function printLoads(loads) {
+    const [bare] = loads.values();
+    printTable([...loads].map(([{ name, endpoints, delivers }, load]) => ({
+        'for a commit': name,
+        'endpoints': delivers ? endpoints : 0,
+        'PostgreSQL µs': load.postgres,
+        'against bare': load.postgres / bare.postgres,
+        'of writers': load.writer,
+        'of relay': load.relay,
+        'of dispatcher': load.dispatcher,
+        'processes µs': load.processes,
+        'WAL bytes': load.wal,
+        'p50 ms': delivers ? load.p50 : undefined,
+        'p99 ms': delivers ? load.p99 : undefined,
+        'arrived': load.arrived,
+    })));
+    printTable([...loads].filter(([system]) => system.delivers).map(([system, load]) => ({
+        'time and memory': system.name,
+        'endpoints': system.endpoints,
+        'making them s': system instanceof Rowbell ? system.makingSeconds : undefined,
+        'first webhook s': load.startSeconds,
+        'processes MiB': load.memory,
+        'sessions MiB': load.sessionMemory,
+    })));
+}
+
+/** @param {Rowbell} system */
+const measureTools = (system) => inCopy(system, async () => {
+    const rows = [];
+    for (const [name, tool] of Object.entries(TOOLS)) {
+        const figures = await measureTool(tool, `${system.binaries}/cli/rowbell`, COPY);
+        rows.push({ tool: name, endpoints: system.endpoints, ...figures });
+    }
+    return rows;
+});
+
+const installations = sizes.flatMap((size) => BUILDS.map((build) => new Rowbell(size, build)));
+const bare = new Unpublished(sizes[0]);
+const graphile = !values.alone && sizes.includes(graphileSize) ? [new Graphile(graphileSize)] : [];
+
+await admin.sql('create role app in role rowbell_app, rowbell_publish');
+for (const system of [bare, ...graphile, ...installations]) {
+    console.error(`preparing ${system.database}`);
+    await system.prepare();
+}
+for (const system of installations) {
+    system.start(system.database);
+    await system.beginOutages();
+}
+if (idleSeconds > 0) console.error(`measuring ${idleSeconds} s without events`);
+const idle = idleSeconds > 0 ? await measureIdle(installations) : [];
+if (idle.length > 0) printTable(idle);
+await Promise.all(installations.map((system) => system.stop()));
+
+const loads = await measureLoads([bare, ...installations, ...graphile]);
+printLoads(loads);
+
+/** @type {(name: string, endpoints: number) => number} */
+const loadCpu = (name, endpoints) =>
+    Number([...loads].find(([system]) => system.name === name && system.endpoints === endpoints)?.[1].postgres);
+/** @param {number} endpoints */
+const idleCpu = (endpoints) =>
+    Number(idle.find((row) => row['without events'] === 'Rowbell' && row.endpoints === endpoints)?.['CPU ms/s']);
+for (const [name, value] of Object.entries({
+    tenants_cpu: loadCpu('Rowbell', 1000) / loadCpu('beside', 1000),
+    tenants_growth: loadCpu('Rowbell', 10_000) / loadCpu('Rowbell', 1000),
+    tenants_idle: idleCpu(10_000) / idleCpu(10),
+    tenants_cpu_vs_graphile: loadCpu('Rowbell', graphileSize) / loadCpu('graphile', graphileSize),
+})) {
+    if (!Number.isNaN(value)) printRatio(name, value); // both of its sides have run
+}
+console.log();
+
+const tools = [];
+for (const system of installations.filter(({ name }) => name === 'Rowbell')) {
+    tools.push(...(await measureTools(system)));
+}
+printTable(tools);
+process.exit(0);

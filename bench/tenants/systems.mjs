@@ -1,0 +1,232 @@
+// What is compared: a table that is not published, a build of Rowbell, and graphile-worker behind a trigger.
+import assert from 'node:assert/strict';
+import { fileURLToPath } from 'node:url';
+import { start, stop, until } from '../kafka/processes.mjs';
+import { COLUMNS, COLUMN_LISTS, DEAD_EVERY, columnsOf, conditionSql, ordersSql } from './application.mjs';
+import { admin, connect, urlOf } from './server.mjs';
+import { RECEIVER } from './traffic.mjs';
+
+/** @typedef {import('./server.mjs').Session} Session */
+
+const COPY_BATCH = 500;
+
+// Each system has a database, which `prepare` fills. Each run gets a copy of it.
+export class Unpublished {
+    name = 'unpublished';
+    template = 'template1';
+    delivers = false;
+    /** @type {import('../kafka/processes.mjs').Child[]} */
+    processes = [];
+
+    /** @param {number} endpoints */
+    constructor(endpoints) {
+        this.endpoints = endpoints;
+    }
+
+    get database() {
+        return `${this.name.toLowerCase()}_${this.endpoints}`;
+    }
+
+    async prepare() {
+        await admin.sql(`create database ${this.database} template ${this.template}`);
+        const session = await connect(this.database);
+        await session.sql(ordersSql(this.endpoints));
+        await session.sql('vacuum analyze orders');
+        await this.install(session);
+        await session.end();
+    }
+
+    /** @type {(session: Session) => Promise<void>} */
+    async install() {}
+
+    /** @type {(database: string) => void} */
+    start() {}
+
+    async stop() {
+        await Promise.all(this.processes.splice(0).map(stop));
+    }
+
+    /**
+     * The successful attempts that are stored with their answers, and the jobs that are not done.
+     * @type {(session: Session) => Promise<Record<string, number>>}
+     */
+    async stored() {
+        return { delivered: 0, undone: 0 };
+    }
+}
+
+export class Rowbell extends Unpublished {
+    delivers = true;
+    makingSeconds = 0;
+
+    /**
+     * @param {number} endpoints
+     * @param {{name: string, template: string, binaries: string}} build the template is a database that it has migrated
+     */
+    constructor(endpoints, { name, template, binaries }) {
+        super(endpoints);
+        this.name = name;
+        this.template = template;
+        this.binaries = binaries;
+    }
+
+    get deadEndpoints() {
+        return Math.floor(this.endpoints / DEAD_EVERY);
+    }
+
+    /** @param {Session} session */
+    async install(session) {
+        const beganMs = performance.now();
+        await session.sql(`
+            update rowbell.installation set most_per_owner = greatest(most_per_owner, ${this.endpoints});
+            alter table orders owner to app;
+            set role app;
+            select rowbell.publish_table('orders', '${JSON.stringify({ scope: 'tenant', include: COLUMNS })}')`);
+        for (let tenant = 0; tenant < COLUMN_LISTS; tenant++) await addByPortal(session, tenant);
+        await session.sql('reset role');
+        await copyEndpoints(session, this.endpoints);
+        await session.sql('vacuum analyze rowbell.subscriptions, rowbell.routes, rowbell.subscription_state');
+        this.makingSeconds = (performance.now() - beganMs) / 1000;
+    }
+
+    /** @param {string} database */
+    start(database) {
+        this.processes = Object.entries({ relay: [], dispatcher: ['--allow-egress', '127.0.0.1'] }).map(
+            ([program, flags]) => start(`${this.database}-${program}`, `${this.binaries}/${program}/rowbell-${program}`,
+                ['--database-url', urlOf(database), ...flags]));
+    }
+
+    // Lets each dead endpoint fail, and puts its retry a day ahead, as after a long outage. The processes must run.
+    async beginOutages() {
+        const session = await connect(this.database);
+        await session.sql(`
+            insert into orders (id, tenant) select md5('dead' || tenant)::uuid, tenant
+              from generate_series(${DEAD_EVERY - 1}, ${this.endpoints - 1}, ${DEAD_EVERY}) tenant`);
+        await until(`the dead endpoints of ${this.database} have failed`, async () => {
+            await session.sql(`update rowbell.jobs_waiting set run_at = now() + '1 day'
+                                where state = 'waiting' and run_at < now() + '1 hour'`);
+            const [{ waiting, poisoned }] = await session.sql(`
+                select count(*) filter (where run_at > now() + '1 hour')::int as waiting,
+                       count(*) filter (where state = 'poisoned')::int as poisoned from rowbell.jobs_waiting`);
+            assert.equal(poisoned, 0, `jobs were poisoned in ${this.database}`);
+            return waiting === this.deadEndpoints;
+        });
+        await session.end();
+    }
+
+    /** @param {Session} session */
+    async stored(session) {
+        const [counts] = await session.sql(`
+            select (select count(*) from rowbell.attempts a where a.class = 'delivered' and exists (
+                      select from rowbell.answers k where k.event_seq = a.event_seq))::int as delivered,
+                   ((select count(*) from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id
+                      where s.kind = 'webhook')
+                    + (select count(*) from rowbell.jobs_waiting) - ${this.deadEndpoints})::int as undone`);
+        return counts;
+    }
+}
+
+/** @type {(session: Session, tenant: number) => Promise<void>} */
+async function addByPortal(session, tenant) {
+    const endpoint = { url: RECEIVER + tenant, types: ['orders.*'], include: columnsOf(tenant) };
+    const [{ token }] = await session.sql(
+        `select token from rowbell.portal_link('http://127.0.0.1', $1, '{orders.*}', include => $2,
+                                               options => '{"allow_http": true}')`, [tenant, COLUMNS]);
+    const [{ status, answer, reason }] = await session.sql(
+        `select * from rowbell.portal_request($1, 'add_endpoint', '{}',
+           ($2::jsonb || jsonb_build_object('condition', ${conditionSql(`${tenant}`)}))::text, null)`,
+        [token, JSON.stringify(endpoint)]);
+    assert.equal(status, 201, `the portal refused an endpoint: ${reason ?? answer}`);
+}
+
+/**
+ * Gives each further tenant a copy of the portal's endpoint that has its columns, which is much faster than the portal.
+ * The columns come from the catalog and the triggers run, so this works with any version of the schema.
+ * @type {(session: Session, endpoints: number) => Promise<void>}
+ */
+async function copyEndpoints(session, endpoints) {
+    /** @type {Record<string, string>} */
+    const own = {
+        name: `'ep_' || left(md5(tenant::text), 20)`,
+        scope: 'tenant::text',
+        customer: 'tenant::text',
+        condition: `${conditionSql('tenant')}::jsonpath`,
+        settings: `s.settings || jsonb_build_object('url', '${RECEIVER}' || tenant)`,
+        secrets: `array['plain:whsec_' || encode(sha256(tenant::text::bytea), 'base64')]`,
+        seal_id: 'gen_random_uuid()',
+    };
+    const columns = (await session.sql(`
+        select quote_ident(attname) as name from pg_attribute
+         where attrelid = 'rowbell.subscriptions'::regclass and attnum > 0 and not attisdropped
+           and attidentity = '' and attgenerated = ''`)).map(({ name }) => name);
+    for (let first = COLUMN_LISTS; first < endpoints; first += COPY_BATCH) {
+        await session.sql(`
+            with models as materialized (
+              select * from rowbell.subscriptions
+               where customer = any (array(select generate_series(0, ${COLUMN_LISTS - 1})::text))
+            ), copies as (
+              insert into rowbell.subscriptions (${columns})
+              select ${columns.map((name) => own[name] ?? `s.${name}`)}
+                from generate_series($1::int, $2::int) tenant
+                join models s on s.customer = (tenant % ${COLUMN_LISTS})::text
+              returning id)
+            insert into rowbell.subscription_state (subscription_id) select id from copies`,
+        [first, Math.min(first + COPY_BATCH, endpoints) - 1]);
+    }
+}
+
+export class Graphile extends Unpublished {
+    name = 'graphile';
+    delivers = true;
+
+    /** @param {Session} session */
+    async install(session) {
+        const library = 'graphile-worker'; // in a variable, because the type checker runs without this package
+        await (await import(library)).runMigrations({ connectionString: urlOf(this.database) });
+        const lists = Array.from({ length: COLUMN_LISTS }, (_, tenant) => columnsOf(tenant));
+        await session.sql(`
+            create table endpoints (id int primary key, tenant text, url text, secret text,
+                                    columns jsonb, condition jsonpath);
+            create index on endpoints (tenant);
+            insert into endpoints
+              select i, i, '${RECEIVER}' || i, md5(i::text), '${JSON.stringify(lists)}'::jsonb -> i % ${COLUMN_LISTS},
+                     ${conditionSql('i')}::jsonpath from generate_series(0, ${this.endpoints - 1}) i;
+            analyze endpoints;
+            create table attempts (endpoint int, started_at timestamptz, job bigint, status int, answer text,
+                                   primary key (endpoint, started_at, job));
+
+            create function add_jobs() returns trigger language plpgsql as $$
+            declare
+              before constant jsonb := to_jsonb(old);
+              after  constant jsonb := to_jsonb(new);
+            begin
+              perform graphile_worker.add_job('webhook', json_build_object(
+                        'endpoint', e.id, 'url', e.url, 'secret', e.secret, 'data', json_build_object(
+                          'table', 'orders', 'key', new.id,
+                          'op', case tg_op when 'INSERT' then 'create' else 'update' end,
+                          'old', v.old_values, 'new', v.new_values, 'changed', v.changed)))
+                 from endpoints e,
+                      lateral (select json_object_agg(c, before -> c) filter (where before is not null) as old_values,
+                                      json_object_agg(c, after -> c) as new_values,
+                                      json_agg(c) filter (where before -> c <> after -> c) as changed
+                                 from jsonb_array_elements_text(e.columns) c) v
+                where e.tenant = new.tenant and jsonb_build_object('old', before, 'new', after) @@ e.condition;
+              return null;
+            end $$;
+            create trigger add_jobs after insert or update on orders for each row execute function add_jobs()`);
+    }
+
+    /** @param {string} database */
+    start(database) {
+        const worker = fileURLToPath(new URL('graphile.mjs', import.meta.url));
+        this.processes = [start('graphile', process.execPath, [worker, urlOf(database)])];
+    }
+
+    /** @param {Session} session */
+    async stored(session) {
+        const [counts] = await session.sql(`
+            select (select count(*) from attempts where answer = 'ok')::int as delivered,
+                   (select count(*) from graphile_worker.jobs)::int as undone`);
+        return counts;
+    }
+}
