@@ -18,6 +18,16 @@ end $$;
 -- Conditions.
 
 -- Answers.
+create table rowbell.shared_answers (
+  started_at      timestamptz not null,
+  first_seq       bigint not null,
+  subscription_id int not null,
+  guarded         boolean not null,
+  seqs            bigint[] not null,
+  answer          text not null,
+  primary key (started_at, subscription_id, first_seq)
+);
+alter table rowbell.answers alter answer drop not null;
 
 -- Changes of subscriptions.
 create table rowbell.subscription_writes (

@@ -26,12 +26,14 @@ begin
     union all values
       ('subscriptions',      'share row exclusive', null, 2),
       ('attempts_stored',    'share row exclusive', null, 2),
+      ('answers',            'share row exclusive', null, 2),
       ('event_types',        'share row exclusive', null, 2),
       ('publish_defaults',   'share row exclusive', null, 2),
     -- The last table migration that takes each lock. Those that the application's writes need come last.
       ('caller_key',         'access exclusive',    43,   1),
       ('portal_links',       'access exclusive',    43,   1),   -- a request must wait before it makes a ticket
       ('subscriptions',      'access exclusive',    44,   1),   -- also ends the calls of functions that are removed
+      ('answers',            'access exclusive',    44,   1),
       ('managed',            'access exclusive',    39,   1),
       ('join_steps',         'access exclusive',    39,   1),
       ('history',            'access exclusive',    40,   1),

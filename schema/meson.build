@@ -73,6 +73,7 @@ function_files = files(
   'subscriptions/reseal.sql',
 
   'jobs/attempt_storage.sql',
+  'jobs/shared_answers.sql',
   'jobs/moves.sql',
   'jobs/queue_rules.sql',
   'jobs/direct.sql',

@@ -13,6 +13,7 @@ enum part {
     FINISH,
     FINISH_DELIVERED,
     KEEP_ANSWERS,
+    SHARE_ANSWERS,
     UNBLOCK,
     ALERT,
     RETURN,
@@ -41,6 +42,7 @@ static const enum db_type attempt_types[ROUND_PG_COLUMNS] = {
     DB_SMALLINT, // @statuses
     DB_TEXT,     // @peers
     DB_TEXT,     // @response_heads
+    DB_SMALLINT, // @shared
     DB_TEXT,     // @fates
     DB_BIGINT,   // @delay_ms
     DB_TEXT,     // @classes
@@ -50,7 +52,7 @@ static const enum db_type attempt_types[ROUND_PG_COLUMNS] = {
     DB_SMALLINT, // @uncounted
     DB_TEXT,     // @error_codes
 };
-enum { UP_TO_SUBSCRIPTIONS = 1, UP_TO_TOKENS = 3, UP_TO_RESPONSE_HEADS = 13 };
+enum { UP_TO_SUBSCRIPTIONS = 1, UP_TO_TOKENS = 3, UP_TO_SHARED = 14 };
 static const enum db_type split_types[] = {DB_INTEGER, DB_BIGINT, DB_BIGINT};
 static const enum db_type answer_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT, DB_TEXT};
 static const enum db_type subject_types[] = {DB_INTEGER, DB_TEXT};
@@ -67,8 +69,9 @@ static const struct {
     [SCREEN_LEASES] = {&sql_job_screen_leases, step_types, 6},
     [SPLIT] = {&sql_job_split, split_types, 3},
     [FINISH] = {&sql_job_finish, attempt_types, ROUND_PG_COLUMNS},
-    [FINISH_DELIVERED] = {&sql_job_finish_delivered, attempt_types, UP_TO_RESPONSE_HEADS},
+    [FINISH_DELIVERED] = {&sql_job_finish_delivered, attempt_types, UP_TO_SHARED},
     [KEEP_ANSWERS] = {&sql_job_keep_answers, answer_types, 4},
+    [SHARE_ANSWERS] = {&sql_job_share_answers, answer_types, 4},
     [UNBLOCK] = {&sql_job_unblock, subject_types, 2},
     [ALERT] = {&sql_job_poisoned, poison_types, 3},
     [RETURN] = {&sql_job_return, attempt_types, UP_TO_TOKENS},
@@ -105,7 +108,29 @@ static const char *fate_name(enum job_fate fate) {
     return fate == JOB_DELIVERED ? "delivered" : job_state_names[fate];
 }
 
-static void put_attempt(struct round_pg *pg, enum part part, const struct job_end *end) {
+static bool have_same_answer(const struct job_end *a, const struct job_end *b) {
+    return a->ref.subscription_id == b->ref.subscription_id && a->started_ms == b->started_ms &&
+           a->outcome.response_head && b->outcome.response_head &&
+           strcmp(a->outcome.response_head, b->outcome.response_head) == 0;
+}
+
+// True if the answer of this end is stored once for several (schema/jobs/shared_answers.sql). The ends are sorted by
+// key, so those of a batch are neighbours. A short answer takes less room in its attempts.
+static bool shares_answer(const struct job_round *round, size_t i) {
+    enum { SHORT_BYTES = 100 };
+    const struct job_end *end = round->ends[i];
+    if (!end->outcome.response_head || strlen(end->outcome.response_head) <= SHORT_BYTES) {
+        return false;
+    }
+    return (i > 0 && have_same_answer(end, round->ends[i - 1])) ||
+           (i + 1 < round->end_count && have_same_answer(end, round->ends[i + 1]));
+}
+
+static void put_answer(struct round_pg *pg, const struct job_end *end, const char *answer) {
+    db_column_text(PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->attempt), answer);
+}
+
+static void put_attempt(struct round_pg *pg, enum part part, const struct job_end *end, bool shared) {
     const struct attempt_outcome *outcome = &end->outcome;
     struct db_column *column = PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->ref.token,
                                    end->attempt, (int64_t)(pg->now_ms - end->started_ms));
@@ -118,6 +143,7 @@ static void put_attempt(struct round_pg *pg, enum part part, const struct job_en
     put_status(column++, outcome->status);
     db_column_text(column++, outcome->peer);
     db_column_text(column++, outcome->response_head);
+    db_column_int(column++, shared);
     if (part == FINISH) {
         db_column_text(column++, fate_name(end->fate));
         db_column_int(column++, (int64_t)end->delay_ms);
@@ -130,15 +156,17 @@ static void put_attempt(struct round_pg *pg, enum part part, const struct job_en
     }
 }
 
-// Adds a row if this end needs the part.
-static void put_end(struct round_pg *pg, enum part part, const struct job_end *end) {
+// Adds a row if the end with this index needs the part.
+static void put_end(struct round_pg *pg, enum part part, const struct job_round *round, size_t index) {
+    const struct job_end *end = round->ends[index];
     bool only_delivered =
         end->fate == JOB_DELIVERED && end->outcome.class == CLASS_DELIVERED && !end->outcome.error && !end->pause_ms;
     if (part == (only_delivered ? FINISH_DELIVERED : FINISH)) {
-        put_attempt(pg, part, end);
+        put_attempt(pg, part, end, shares_answer(round, index));
     } else if (part == KEEP_ANSWERS && end->outcome.guarded_answer) {
-        db_column_text(PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->attempt),
-                       end->outcome.guarded_answer);
+        put_answer(pg, end, end->outcome.guarded_answer);
+    } else if (part == SHARE_ANSWERS && shares_answer(round, index)) {
+        put_answer(pg, end, end->outcome.response_head);
     } else if (part == UNBLOCK && end->subject && (end->fate == JOB_DELIVERED || end->fate == JOB_CANCELLED)) {
         for (int i = 0; i < end->unblocks; i++) {
             db_column_text(PUT(pg->columns, end->ref.subscription_id), end->subject);
@@ -215,7 +243,7 @@ static void put_rows(struct round_pg *pg, enum part part, const struct job_round
         }
     } else {
         for (size_t i = 0; i < round->end_count; i++) {
-            put_end(pg, part, round->ends[i]);
+            put_end(pg, part, round, i);
         }
     }
 }

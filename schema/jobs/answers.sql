@@ -2,39 +2,83 @@
 -- and stay out of the attempts, which every operator reads. With keep_answers they go to rowbell.answers. No role is
 -- granted that table. Each row names what it may quote, so a later change of the subscription opens nothing.
 
+-- Returns what an answer may quote, for each of these subscriptions that keeps answers. Its earlier columns count too,
+-- because they may have changed while a request was under way. A pattern can also match a stranger's table, of which
+-- the subscription gets no values. Subscriptions that are alike share the check of rights.
+create or replace function rowbell.answers_may_quote(subscriptions int[])
+returns table (subscription int, published_ids int[], columns text[])
+language sql stable
+begin atomic
+  with keeping as (
+    select s.id, s.owner, n.names,
+           array(select p.id from rowbell.values_tables(s) p where rowbell.included_names(p) && n.names) as tables
+      from rowbell.subscriptions s
+     cross join lateral (select s.once_included || array(select jsonb_array_elements_text(s.settings -> 'include'))
+                         offset 0) as n (names)   -- computed once
+     where s.id = any (subscriptions) and s.settings ? 'include' and s.settings -> 'keep_answers' = 'true')
+  select unnest(array_agg(k.id)),
+         array(select id from unnest(k.tables) as id
+                where has_any_column_privilege(to_regrole(quote_ident(k.owner))::oid, rowbell.values_relation(id),
+                                               'select')),
+         k.names
+    from keeping k group by k.owner, k.names, k.tables;
+end;
+
 -- Keeps the answers of attempts that were just logged. The arrays have an element for each. A job keeps its last ten.
--- The subscription's earlier columns count too, because they may have changed while a request was under way.
-create or replace function rowbell.answers_keep(subscription int, seqs bigint[], attempts smallint[], texts text[])
+create or replace function rowbell.answers_keep_all(
+  subscriptions int[], seqs bigint[], attempts smallint[], texts text[])
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+#variable_conflict use_variable
 declare
-  target constant rowbell.subscriptions := (select s from rowbell.subscriptions s where s.id = subscription);
-  names  constant text[] := target.once_included || rowbell.call_texts(target.settings, 'include');
-  tables int[];
+  surplus tid[];
 begin
-  if (target.settings ? 'include' and target.settings -> 'keep_answers' = 'true') is not true then
-    return;
+  with quotable as materialized (select * from rowbell.answers_may_quote(subscriptions)),
+  requests as materialized (
+    select r.*, q.published_ids, q.columns
+      from (select given.subscription, logged.started_at, left(given.answer, 4096) as answer,
+                   min(given.seq) as first_seq, array_agg(given.seq) as seqs, count(*) > 1 as is_shared
+              from unnest(subscriptions, seqs, attempts, texts) as given (subscription, seq, attempt, answer)
+             cross join lateral rowbell.attempt_start(given.subscription, given.seq, given.attempt) logged
+             where given.answer is not null
+             group by given.subscription, logged.started_at, given.answer) r
+      join quotable q on q.subscription = r.subscription),
+  shared as (
+    insert into rowbell.shared_answers (started_at, first_seq, subscription_id, guarded, seqs, answer)
+      select r.started_at, r.first_seq, r.subscription, true, r.seqs, r.answer from requests r where r.is_shared
+      on conflict do nothing),
+  kept as (
+    insert into rowbell.answers as a (event_seq, subscription_id, started_at, published_ids, columns, answer)
+      select unnest(r.seqs), r.subscription, r.started_at, r.published_ids, r.columns,
+             case when not r.is_shared then r.answer end
+        from requests r
+      on conflict do nothing
+    returning a.event_seq, a.subscription_id)
+  select array_agg(older.ctid) into surplus
+    from kept job cross join lateral (
+      select k.ctid from rowbell.answers k where k.event_seq = job.event_seq and k.subscription_id = job.subscription_id
+       order by k.started_at desc offset 9 for update skip locked) older;   -- it does not see the new answer
+  if surplus is not null then
+    delete from rowbell.answers a where a.ctid = any (surplus);
   end if;
-  -- A pattern can also match a stranger's table, of which the subscription gets no values.
-  tables := array(select p.id from rowbell.values_tables(target) p
-                   where rowbell.included_names(p) && names
-                     and has_any_column_privilege(to_regrole(quote_ident(target.owner))::oid,
-                                                  rowbell.values_relation(p.id), 'select'));
-  insert into rowbell.answers (event_seq, subscription_id, started_at, published_ids, columns, answer)
-    select given.seq, target.id, logged.started_at, tables, names, left(given.answer, 4096)
-      from unnest(seqs, attempts, texts) as given (seq, attempt, answer)
-     cross join lateral (select a.started_at from rowbell.attempts_of(given.seq) a
-                          where a.subscription_id = target.id and a.attempt = given.attempt
-                          order by a.started_at desc limit 1) logged
-     where given.answer is not null
-    on conflict do nothing;
-  delete from rowbell.answers a
-   where a.ctid = any (array(
-     select older.ctid from unnest(seqs) as seq cross join lateral (
-       select k.ctid from rowbell.answers k where k.event_seq = seq and k.subscription_id = target.id
-        order by k.started_at desc offset 10 for update skip locked) older));
 end $$;
+
+-- The same for one subscription. Workers and the dispatchers of schema 41 call it.
+create or replace function rowbell.answers_keep(subscription int, seqs bigint[], attempts smallint[], texts text[])
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.answers_keep_all(array_fill(subscription, array[cardinality(seqs)]), seqs, attempts, texts);
+end $$;
+
+-- Returns the text of a kept answer.
+create or replace function rowbell.answer_text(kept rowbell.answers) returns text
+language sql stable
+return coalesce((kept).answer,
+                (select s.answer from rowbell.shared_answers s
+                  where s.started_at = (kept).started_at and s.subscription_id = (kept).subscription_id and s.guarded
+                    and (kept).event_seq = any (s.seqs) limit 1));
 
 -- Returns the tables that an answer may quote, each with the present names of its columns. NULL stands for one that is
 -- gone. First come the sources of the event's own values: if a name is not among them, it may have meant any column
@@ -134,7 +178,7 @@ begin
                      when is_withheld then format('answers may quote row values, and are not kept: the owner can run '
                                                   'rowbell subscription set %s --keep-answers', target.name) end;
     end if;
-    answer := case when hidden is null then coalesce(kept.answer, answer) end;
+    answer := case when hidden is null then coalesce(rowbell.answer_text(kept), answer) end;
     return next;
   end loop;
 end $$;

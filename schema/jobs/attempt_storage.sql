@@ -2,20 +2,31 @@
 --
 -- A row of attempts_stored is one attempt, or a batch: successes that differ only in their events and durations. The
 -- events of a batch are in one block of seqs, and the row's event_seq is the start of that block. So two probes of the
--- index attempts_event find all attempts of an event.
+-- index attempts_event find all attempts of an event. An answer that several attempts have in common is stored apart
+-- (shared_answers.sql).
 
 -- Shows one row for each attempt. A condition on event_seq cannot use the index for batches, but a condition on
 -- stored_seq can. All other conditions reach the table.
 create or replace view rowbell.attempts as
   select a.subscription_id, a.event_seq, a.attempt, a.manual, a.started_at,
          a.dns_ms, a.connect_ms, a.tls_ms, a.first_byte_ms, a.total_ms,
-         a.status, a.class, a.peer, a.response_head, a.alone, a.error, a.code, a.event_seq as stored_seq
+         a.status, a.class, a.peer,
+         coalesce(a.response_head,
+                  (select s.answer from rowbell.shared_answers s
+                    where s.started_at = a.started_at and s.subscription_id = a.subscription_id and not s.guarded
+                      and a.event_seq = any (s.seqs) limit 1)) as response_head,
+         a.alone, a.error, a.code, a.event_seq as stored_seq
     from rowbell.attempts_stored a
    where a.batch_offsets is null
   union all
   select a.subscription_id, a.event_seq + b.distance, a.attempt, a.manual, a.started_at,
          a.dns_ms, a.connect_ms, a.tls_ms, b.first_byte_ms, b.total_ms,
-         a.status, 'delivered', a.peer, a.response_head, false, null, null, a.event_seq
+         a.status, 'delivered', a.peer,
+         coalesce(a.response_head,
+                  (select s.answer from rowbell.shared_answers s
+                    where s.started_at = a.started_at and s.subscription_id = a.subscription_id and not s.guarded
+                      and a.event_seq + b.distance = any (s.seqs) limit 1)),
+         false, null, null, a.event_seq
     from rowbell.attempts_stored a,
          unnest(a.batch_offsets, a.batch_first_byte_ms, a.batch_total_ms) as b (distance, first_byte_ms, total_ms)
    where a.batch_offsets is not null;
@@ -27,6 +38,17 @@ language sql stable parallel safe
 begin atomic
   select * from rowbell.attempts a
    where a.stored_seq = any (array[seq, seq - seq % :ATTEMPT_BLOCK]) and a.event_seq = seq;
+end;
+
+-- Returns when the latest attempt with this number began, or no row. Unlike attempts_of, it does not unpack a batch.
+create or replace function rowbell.attempt_start(subscription int, seq bigint, number smallint)
+returns table (started_at timestamptz)
+language sql stable
+begin atomic
+  select a.started_at from rowbell.attempts_stored a
+   where a.event_seq = any (array[seq, seq - seq % :ATTEMPT_BLOCK]) and a.subscription_id = subscription
+     and a.attempt = number and seq - a.event_seq = any (coalesce(a.batch_offsets, '{0}'))
+   order by a.started_at desc limit 1;
 end;
 
 -- Lets the view be written like a table. Dispatchers of schema 24 insert into it.
@@ -51,6 +73,7 @@ begin
              batch_first_byte_ms = a.batch_first_byte_ms[:stored.place - 1] || a.batch_first_byte_ms[stored.place + 1:],
              batch_total_ms = a.batch_total_ms[:stored.place - 1] || a.batch_total_ms[stored.place + 1:]
        where a.ctid = stored.ctid;
+      perform rowbell.shared_answers_leave(old.subscription_id, old.started_at, false, array[old.event_seq]);
     else
       delete from rowbell.attempts_stored a where a.ctid = stored.ctid;
     end if;

@@ -10,9 +10,10 @@ import Ajv from 'ajv/dist/2020.js';
 import pg from 'pg';
 import { Webhook } from 'standardwebhooks';
 import { blocks, until, world } from '../docs/world.mjs';
+import { LONG } from '../support/long.mjs';
 
 /** @typedef {{ body: string, events: any[], headers: Record<string, string>, status?: number }} Request */
-/** @typedef {[status: number, headers?: Record<string, string>]} Answer */
+/** @typedef {[status: number, headers?: Record<string, string>, body?: string]} Answer */
 /** @typedef {(request: Request) => Answer | Promise<Answer>} Behaviour */
 
 const SECRET = `whsec_${'a'.repeat(42)}A=`, TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
@@ -39,7 +40,7 @@ test('batches', async t => {
     endpoint.requests.push(request);
     const answer = await endpoint.behaviour(request);
     [request.status] = answer;
-    response.writeHead(...answer).end(`got ${request.events.length}`);
+    response.writeHead(answer[0], answer[1]).end(answer[2] ?? `got ${request.events.length}`);
   }).listen(0, '127.0.0.1');
   await once(receiver, 'listening');
   const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address());
@@ -222,6 +223,49 @@ test('batches', async t => {
   };
   await t.test('deliveries', { concurrency: true }, async side => {
     await Promise.all(Object.entries(cases).map(([name, run]) => side.test(name, run)));
+  });
+
+  await t.test('an answer is stored once for a request, and goes with its last attempt', LONG, async () => {
+    const KEPT = { include: ['note'], keep_answers: true }, WORDS = 'wordy '.repeat(50), EVENTS = 20;
+    /** @type {(sql: string) => Promise<number>} */
+    const count = async sql => (await query(`select count(*)::int from ${sql}`))[0].count;
+    const copies = () => count(`(select response_head from rowbell.attempts_stored union all select answer from
+      rowbell.answers union all select answer from rowbell.shared_answers) t (answer) where answer ~ 'wordy'`);
+    /** @type {(name: string) => Promise<number>} The attempts that show the answer which belongs to their status. */
+    const shown = name => count(`(select distinct e.seq, a.status from rowbell.events e, rowbell.job_answers('${name}',
+      e.seq) a where e.key ~ '^1..$' and a.answer = '${WORDS}' || a.status) t`);
+    /** @type {(name: string, options: object) => Promise<Request[]>} */
+    const addWordy = (name, options) => add(name, { ...options, batch_size: 100, retry: [0, 0] }, () => {
+      const status = endpoints.get(name)?.requests.length === 1 ? 500 : 200;
+      return [status, {}, WORDS + status];
+    }, 'orders.create');
+    /** @type {(first: number, ...names: string[]) => Promise<void>} */
+    async function deliver(first, ...names) {
+      await write('insert into orders select generate_series($1::int, $2)', first, first + EVENTS - 1);
+      for (const name of names) await settle(name);
+    }
+    await query(`select rowbell.remove_subscription(name) from rowbell.subscriptions where 'orders.*' = any (types)`);
+    const [open, kept] = [await addWordy('open', {}), await addWordy('kept', KEPT)];
+    await deliver(100, 'open', 'kept');
+    assert.deepEqual([await shown('open'), await shown('kept')], [2 * EVENTS, 2 * EVENTS]);
+    assert.ok(await copies() <= open.length + kept.length, `${await copies()} copies`);
+    assert.equal(await count(`rowbell.attempts a join rowbell.subscriptions s on s.id = a.subscription_id
+      where s.name = 'kept' and a.response_head is not null`), 0);
+
+    const ALL_BUT_ONE = `(select seq from rowbell.events where key ~ '^1..$' and key <> '110')`;
+    await query(`delete from rowbell.attempts where event_seq in ${ALL_BUT_ONE}`);
+    await query(`delete from rowbell.events where seq in ${ALL_BUT_ONE}; select rowbell.prune_events(86400000)`);
+    assert.deepEqual([await shown('open'), await shown('kept')], [2, 2]);
+    await query('select rowbell.prune_attempts_after(0, 0, 100000), rowbell.prune_events(0, 0, 100000)');
+    assert.equal(await copies(), 0);
+
+    await deliver(200, 'open', 'kept');
+    await query(`select rowbell.remove_subscription('kept'); truncate rowbell.attempts_stored`);
+    assert.equal(await count('rowbell.shared_answers where not guarded'), 0);
+    await query('update rowbell.installation set batch_attempts = false');
+    await deliver(300, 'open');
+    assert.equal(await count(`rowbell.attempts_stored where response_head ~ 'wordy'`), EVENTS);
+    assert.equal(await count('rowbell.shared_answers where not guarded'), 0);
   });
 
   await t.test('an option that would have no effect is refused', async () => {

@@ -4,7 +4,7 @@
 #include "tests/work/world.h"
 
 #define FINISH(id)                                                                                                     \
-    "execute finish('{" id "}', '{1}', '{2}', '{1}', '{1}', null, null, null, null, null, null, null, null)"
+    "execute finish('{" id "}', '{1}', '{2}', '{1}', '{1}', null, null, null, null, null, null, null, null, '{0}')"
 #define CLAIMS "'{2,3}', '{9,9}', '{999999,999999}', '{0,0}', '{9,9}', 4, 1000000, '{}', 1000"
 #define BOTH "(" CLAIMS ")"
 

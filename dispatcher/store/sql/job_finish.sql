@@ -15,11 +15,11 @@ with ended as (
   select *
     from unnest(@subscription_ids::int[], @seqs::bigint[], @tokens::bigint[], @attempts::smallint[], @age_ms::bigint[],
                 @dns_ms::real[], @connect_ms::real[], @tls_ms::real[], @first_byte_ms::real[], @total_ms::real[],
-                @statuses::smallint[], @peers::text[], @response_heads::text[],
+                @statuses::smallint[], @peers::text[], @response_heads::text[], @shared::smallint[],
                 @fates::text[], @delay_ms::bigint[], @classes::text[], @errors::text[], @pause_ms::bigint[],
                 @subjects::text[], @uncounted::smallint[], @error_codes::text[])
       as e(subscription_id, event_seq, lease_token, attempt, age_ms,
-           dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms, status, peer, response_head,
+           dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms, status, peer, response_head, shared,
            fate, delay_ms, class, error, pause_ms, subject, uncounts, code)
 ),
 done as (
@@ -49,7 +49,10 @@ logged as (
   select d.subscription_id, d.event_seq, d.attempt, d.uncounted >= d.attempt,
          statement_timestamp() - d.age_ms * interval '1 millisecond',
          d.dns_ms, d.connect_ms, d.tls_ms, d.first_byte_ms, d.total_ms,
-         d.status, d.class, d.peer, d.response_head, d.error, d.code
+         d.status, d.class, d.peer,
+         case when d.shared = 0 or not (select i.batch_attempts from rowbell.installation i limit 1)
+              then d.response_head end,
+         d.error, d.code
     from done d
 ),
 outcomes as materialized (

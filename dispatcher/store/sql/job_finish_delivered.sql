@@ -14,6 +14,7 @@
 --   @statuses
 --   @peers
 --   @response_heads
+--   @shared            1 if job_share_answers.sql gets the answer
 -- Rows and indexes: as in job_finish. Locks: jobs rows, in the order of the table.
 --
 -- The DELETE has no join, which would start a TID scan for each job.
@@ -32,7 +33,9 @@ with done as (
 ),
 batches as (
   select e.subscription_id, e.event_seq - e.event_seq % :ATTEMPT_BLOCK as block, e.attempt, e.age_ms,
-         e.dns_ms, e.connect_ms, e.tls_ms, e.status, e.peer, e.response_head,
+         e.dns_ms, e.connect_ms, e.tls_ms, e.status, e.peer,
+         case when e.shared = 0 or not (select i.batch_attempts from rowbell.installation i limit 1)
+              then e.response_head end as response_head,
          (e.subscription_id, e.event_seq)
            in (select d.subscription_id, d.event_seq from done d where d.manual) as manual,
          case when not (select i.batch_attempts from rowbell.installation i limit 1) then e.event_seq end as apart,
@@ -44,7 +47,7 @@ batches as (
                  unnest(@connect_ms::real[]) as connect_ms, unnest(@tls_ms::real[]) as tls_ms,
                  unnest(@first_byte_ms::real[]) as first_byte_ms, unnest(@total_ms::real[]) as total_ms,
                  unnest(@statuses::smallint[]) as status, unnest(@peers::text[]) as peer,
-                 unnest(@response_heads::text[]) as response_head) e
+                 unnest(@response_heads::text[]) as response_head, unnest(@shared::smallint[]) as shared) e
    where (select count(*) = cardinality(@subscription_ids::int[]) from done)
       or (e.subscription_id, e.event_seq, e.lease_token)
          in (select d.subscription_id, d.event_seq, d.lease_token from done d)

@@ -4,9 +4,6 @@
 --   @seqs
 --   @attempts
 --   @answers
--- Rows: an empty one for each subscription. Locks: the earlier answers of these jobs, without waiting.
+-- Rows: an empty one. Locks: the answers that a job has too many, without waiting, and their shared texts.
 -- Indexes: attempts_event, answers_pkey.
-select rowbell.answers_keep(a.subscription_id, array_agg(a.seq), array_agg(a.attempt), array_agg(a.answer))
-  from unnest(@subscription_ids::int[], @seqs::bigint[], @attempts::smallint[], @answers::text[])
-       as a (subscription_id, seq, attempt, answer)
- group by a.subscription_id;
+select rowbell.answers_keep_all(@subscription_ids::int[], @seqs::bigint[], @attempts::smallint[], @answers::text[]);

@@ -1,0 +1,66 @@
+-- A batch has one answer, but an attempt for each of its events. So shared_answers stores an answer once for the
+-- attempts of a subscription that began together. Their own rows have no text. These rows are in attempts_stored, or in
+-- answers if the text may quote row values (`guarded`). Triggers delete a text together with the last of its rows.
+
+-- Stores the answers that job_finish.sql and job_finish_delivered.sql have just left out of their attempts. The arrays
+-- have an element for each attempt. Without batch_attempts, those statements leave nothing out.
+create or replace function rowbell.answers_share(subscriptions int[], seqs bigint[], attempts smallint[], texts text[])
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+#variable_conflict use_variable
+begin
+  insert into rowbell.shared_answers (started_at, first_seq, subscription_id, guarded, seqs, answer)
+    select logged.started_at, min(given.seq), given.subscription, false, array_agg(given.seq), given.answer
+      from unnest(subscriptions, seqs, attempts, texts) as given (subscription, seq, attempt, answer)
+     cross join lateral rowbell.attempt_start(given.subscription, given.seq, given.attempt) logged
+     where (select i.batch_attempts from rowbell.installation i limit 1)
+     group by logged.started_at, given.subscription, given.answer
+    on conflict do nothing;
+end $$;
+
+-- Notes that the rows of these events are gone, and deletes an answer that has no row left.
+create or replace function rowbell.shared_answers_leave(
+  subscription int, began timestamptz, is_guarded boolean, gone bigint[])
+returns void
+language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+begin
+  update rowbell.shared_answers s set seqs = array(select unnest(s.seqs) except select unnest(gone))
+   where s.started_at = began and s.subscription_id = subscription and s.guarded = is_guarded and s.seqs && gone;
+  delete from rowbell.shared_answers s where s.started_at = began and s.subscription_id = subscription and s.seqs = '{}';
+end $$;
+
+-- Follows a DELETE or TRUNCATE of attempts_stored or answers.
+create or replace function rowbell.shared_answers_follow() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+begin
+  if pg_relation_size('rowbell.shared_answers') = 0 then
+    return null;
+  elsif tg_op = 'TRUNCATE' then
+    delete from rowbell.shared_answers s where s.guarded = (tg_table_name = 'answers');
+  elsif tg_table_name = 'answers' then
+    perform rowbell.shared_answers_leave(a.subscription_id, a.started_at, true, array_agg(a.event_seq))
+       from gone a where a.answer is null
+      group by a.started_at, a.subscription_id order by a.started_at, a.subscription_id;
+  else
+    perform rowbell.shared_answers_leave(a.subscription_id, a.started_at, false, array_agg(a.event_seq + distance))
+       from (select * from gone g
+              where g.response_head is null
+                and (select true from rowbell.shared_answers s
+                      where s.started_at = g.started_at and s.subscription_id = g.subscription_id limit 1)
+             offset 0) a,   -- only these batches are unpacked
+            unnest(coalesce(a.batch_offsets, '{0}')) as distance
+      group by a.started_at, a.subscription_id order by a.started_at, a.subscription_id;
+  end if;
+  return null;
+end $$;
+
+create or replace trigger shared_answers_delete after delete on rowbell.attempts_stored
+  referencing old table as gone for each statement execute function rowbell.shared_answers_follow();
+create or replace trigger shared_answers_delete after delete on rowbell.answers
+  referencing old table as gone for each statement execute function rowbell.shared_answers_follow();
+create or replace trigger shared_answers_truncate after truncate on rowbell.attempts_stored
+  for each statement execute function rowbell.shared_answers_follow();
+create or replace trigger shared_answers_truncate after truncate on rowbell.answers
+  for each statement execute function rowbell.shared_answers_follow();
