@@ -29,6 +29,13 @@ create table rowbell.shared_answers (
 );
 alter table rowbell.answers alter answer drop not null;
 
+-- Work that took too long. There is no key, so that no process waits for another's row.
+create table rowbell.overruns (
+  noted_at timestamptz not null,
+  work     text not null
+);
+alter table rowbell.overruns replica identity full;
+
 -- Changes of subscriptions.
 create table rowbell.subscription_writes (
   subscription_id int primary key,

@@ -64,6 +64,7 @@ begin
                      (40, 'condition_alone', 'runs_supersede'),
                      (44, 'values_of_jobs', 'values_of_claim'),
                      (44, 'hold_jobs', 'answers_keep_all'), (44, 'hold_jobs', 'answers_share'),
+                     (44, 'hold_jobs', 'overrun_counts'),
                      (41, 'prune_orphans', 'prune_portal'),
                      (41, 'housekeeping_result', 'sealing_due'), (41, 'housekeeping_result', 'sealing_store')) as n (version, known, added)
         join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a

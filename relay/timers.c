@@ -59,12 +59,19 @@ static void on_failed(struct timers *timers, const struct error *error) {
     }
 }
 
+// True if the step ended with a timeout that counts against no timer.
+static bool has_stalled(const PGresult *row) {
+    return db_int(row, 0, FAILED) == 0 && !PQgetisnull(row, 0, LAST_ERROR);
+}
+
 static void account(const PGresult *row) {
     metric_add(METRIC_TIMERS_FIRED, NULL, NULL, db_double(row, 0, FIRED));
     if (db_int(row, 0, FAILED) > 0) {
         metric_add(METRIC_TIMER_ERRORS, NULL, NULL, db_double(row, 0, FAILED));
         log_error("timers_not_fired", LOG_INT("timers", db_int(row, 0, FAILED)),
                   LOG_TEXT("error", PQgetvalue(row, 0, LAST_ERROR)));
+    } else if (has_stalled(row)) {
+        log_warn("timers_failed", LOG_TEXT("error", PQgetvalue(row, 0, LAST_ERROR)), LOG_TEXT("sqlstate", "57014"));
     }
 }
 
@@ -91,7 +98,7 @@ static void follow_round(struct timers *timers, const PGresult *row) {
     timers->round.cost.entries += db_int64(row, 0, ENTRIES);
     timers->resume = PQgetisnull(row, 0, RESUME_AT) ? 0 : db_int64(row, 0, RESUME_AT);
     int handled = db_int(row, 0, FIRED) + db_int(row, 0, FAILED);
-    if (handled > 0) {
+    if (handled > 0 || has_stalled(row)) {
         double fitting = handled * STEP_MS / MAX(db_double(row, 0, WORK_MS), 0.001);
         timers->step_size = (int)MIN(MAX(fitting, STEP_LEAST), STEP_MOST);
         timers->round.more = true;

@@ -236,7 +236,7 @@ create table rowbell.attempts_stored (
   status              smallint,                         -- The HTTP status; NULL if there was no answer.
   class               text not null,                    -- How it ended: see docs/reference/settings.md.
   peer                text,                             -- The receiver's address and port.
-  response_head       text,                             -- The beginning of the answer's body, as text.
+  response_head       text,                             -- The beginning of the answer's body, unless shared_answers has it.
   alone               boolean not null default false,   -- For a lost attempt: it was the only delivery of its process.
   error               text,                             -- One line for people; NULL after a success.
   code                text,                             -- The exact failure, if class and status do not tell it. Read it with
@@ -570,7 +570,7 @@ create table rowbell.answers (
   started_at      timestamptz not null,                 -- Identifies the attempt.
   published_ids   int[] not null,                       -- The tables whose values the subscription got then.
   columns         text[] not null,                      -- The columns that it had included until then. A reader needs the right to them.
-  answer          text not null,                        -- The beginning of the text.
+  answer          text,                                 -- The beginning of the text; NULL if it is in shared_answers.
   primary key (event_seq, subscription_id, started_at)
 );
 
@@ -634,6 +634,24 @@ create table rowbell.endpoint_attempts (
   failed          boolean not null,                     -- Whether its class is other than delivered.
   primary key (subscription_id, failed, started_at, event_seq, attempt)
 );
+
+-- Answers that several attempts have in common, as those of a batch do.
+create table rowbell.shared_answers (
+  started_at      timestamptz not null,                 -- When these attempts began.
+  first_seq       bigint not null,                      -- The lowest seq that the row began with. It completes the key.
+  subscription_id int not null,                         -- Their subscription.
+  guarded         boolean not null,                     -- True if it belongs to rows of answers, false if to rows of attempts_stored.
+  seqs            bigint[] not null,                    -- The events whose rows are still there. The answer is deleted with the last.
+  answer          text not null,                        -- The beginning of the text.
+  primary key (started_at, subscription_id, first_seq)
+);
+
+-- Jobs, timers and backfills that took too long lately. Only a repeat counts against them.
+create table rowbell.overruns (
+  noted_at timestamptz not null,                        -- When it happened.
+  work     text not null                                -- What took too long, as in "timer ID".
+);
+alter table rowbell.overruns replica identity full;
 
 -- The last write of each subscription, from which dispatchers learn what has changed. A trigger maintains it.
 create table rowbell.subscription_writes (

@@ -72,6 +72,7 @@ grant execute on function rowbell.condition_verdicts, rowbell.condition_on_value
 grant execute on function rowbell.condition_lacks to rowbell_operator;
 grant execute on function rowbell.values_of_claim, rowbell.values_of_jobs, rowbell.values_sizes to rowbell_dispatcher;
 grant execute on function rowbell.answers_keep, rowbell.answers_keep_all, rowbell.answers_share to rowbell_dispatcher;
+grant execute on function rowbell.overrun_counts to rowbell_dispatcher;
 grant execute on function rowbell.sealing_due, rowbell.sealing_store to rowbell_dispatcher;
 grant execute on function rowbell.subscriptions_written to rowbell_dispatcher;
 grant execute on function rowbell.queue_start, rowbell.vacuum_is_behind to rowbell_dispatcher;

@@ -316,8 +316,8 @@ begin
 end $$;
 
 -- Runs a step of the backfill whose turn it is. Returns the number of new jobs, and the time until the next call (NULL
--- if no backfill is running). Backfills take at most half of the session's time. A backfill that fails or is slow is
--- postponed, so that the others go on.
+-- if no backfill is running). Backfills take at most half of the session's time. A backfill that fails or is slow
+-- again is postponed, so that the others go on.
 create or replace function rowbell.backfill_step(out queued bigint, out wait_ms bigint)
 language plpgsql set search_path = pg_catalog, pg_temp set lock_timeout = '100ms' as $$
 declare
@@ -353,7 +353,7 @@ begin
   end if;
   took := clock_timestamp() - now();
   perform rowbell.backfill_turn_end(party, took);
-  if took > interval '3 s' then
+  if took > interval '3 s' and subscription is not null and rowbell.overrun_counts('backfill ' || subscription) then
     update rowbell.backfills b set due_at = greatest(b.due_at, now() + 10 * took)
      where b.subscription_id = subscription;
   end if;

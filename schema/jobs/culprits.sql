@@ -34,9 +34,10 @@ begin
 end $$;
 
 -- Reads and writes what a dispatcher's claim does for one job (dispatcher/store/sql/job_claim_found.sql).
--- convert_to stands for sending a text to the dispatcher.
+-- convert_to stands for sending a text to the dispatcher. A wait for a lock is not the job's work, so it ends with an
+-- error of its own, long before the job would be slow.
 create or replace function rowbell.job_try_claim(job rowbell.jobs, takes_values boolean) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+language plpgsql set search_path = pg_catalog, pg_temp set lock_timeout = '500ms' as $$
 declare
   began constant timestamptz := clock_timestamp();
 begin
@@ -95,6 +96,26 @@ begin
   model.event_seq := -1;
   model.attempts := 1;
   return model;
+end $$;
+
+-- Decides whether a job, a timer or a backfill is to blame for having just taken too long. `work` names it. A stall of
+-- the database can hit any work once. So it counts only if the same work has overrun before, within ten minutes, and
+-- if a made-up job was quick after each time. The caller cannot simply try again, because its statement may have used
+-- up its only timeout.
+create or replace function rowbell.overrun_counts(work text) returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  since       constant timestamptz := clock_timestamp() - interval '10 minutes';
+  is_repeated constant boolean :=
+    exists (select from rowbell.overruns o where o.work = overrun_counts.work and o.noted_at > since);
+begin
+  perform rowbell.job_rehearse(rowbell.job_made_up(null), 'running');
+  delete from rowbell.overruns o
+   where o.ctid = any (array(select k.ctid from rowbell.overruns k where k.noted_at <= since for update skip locked));
+  insert into rowbell.overruns (noted_at, work) values (clock_timestamp(), work);
+  return is_repeated;
+exception when query_canceled or lock_not_available then
+  return false;
 end $$;
 
 -- True if reading one job can cause an error with this SQLSTATE. A missing object or right may concern only one
@@ -186,7 +207,7 @@ end $$;
 -- Rehearses a step for one job, and sets the job aside if it is a culprit. It must fail twice, because a fault of the
 -- database may end just before the made-up job is tried.
 --   state      the SQLSTATE, or NULL if the step works
---   new_state  see culprit_set_aside
+--   new_state  see culprit_set_aside; also NULL if the job was slow for the first time
 create or replace function rowbell.job_screen(
   job rowbell.jobs, step text, takes_values boolean default false, class text default null,
   status smallint default null, out state text, out new_state text)
@@ -210,7 +231,9 @@ begin
       end if;
     end;
     perform rowbell.job_rehearse(rowbell.job_made_up(job), step, takes_values, class, status);
-    exit when state = '57014';   -- there is no time to try again
+    exit when state = '57014';   -- there is no time to try again; a later round does
   end loop;
-  new_state := rowbell.culprit_set_aside(job, step, state, message);
+  if state <> '57014' or rowbell.overrun_counts(format('job %s/%s', job.subscription_id, job.event_seq)) then
+    new_state := rowbell.culprit_set_aside(job, step, state, message);
+  end if;
 end $$;

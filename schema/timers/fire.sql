@@ -148,19 +148,28 @@ begin
   return reason;
 end $$;
 
--- Fires the timers that timers_claim chooses, and sets aside those that fail. A timeout is blamed on the timer that was
--- firing. It ends the step, because a statement has no second timeout.
+-- True if a timeout counts against the timer that has been firing since `began`. A timer that has had less than a
+-- second was only the last of a slow step.
+create or replace function rowbell.timer_overran(timer rowbell.timers, began timestamptz) returns boolean
+language sql
+return case when clock_timestamp() > began + interval '1 second' then rowbell.overrun_counts('timer ' || (timer).id)
+            else false end;
+
+-- Fires the timers that timers_claim chooses, and sets aside those that fail. A timeout ends the step, because a
+-- statement has no second timeout. If it counts against no timer, there is an error although none has failed.
 create or replace function rowbell.timers_fire_claimed(
   seconds timestamptz[], owners name[], since timestamptz, until timestamptz, most int, thorough boolean,
   out fired int, out failed int, out error text)
 language plpgsql as $$
 declare
   timer rowbell.timers;
+  began timestamptz;
 begin
   fired := 0;
   failed := 0;
   begin
     for timer in select * from rowbell.timers_claim(seconds, owners, since, until, most, thorough) loop
+      began := clock_timestamp();
       perform rowbell.timer_fire(timer);
       fired := fired + 1;
     end loop;
@@ -170,14 +179,15 @@ begin
     if timer.id is null then
       raise;   -- the claim has failed
     elsif sqlstate = '57014' then
-      failed := 1;
-      error := rowbell.timer_set_aside(timer, sqlerrm);
+      failed := rowbell.timer_overran(timer, began)::int;
+      error := case when failed > 0 then rowbell.timer_set_aside(timer, sqlerrm) else sqlerrm end;
       return;
     end if;
   end;
   -- The batch has failed. Fire the timers one by one, so that a bad timer stops no other. More than 64 subtransactions
   -- would slow down every session's snapshots.
   for timer in select * from rowbell.timers_claim(seconds, owners, since, until, least(most, 50), thorough) loop
+    began := clock_timestamp();
     begin
       perform rowbell.timer_fire(timer);
       fired := fired + 1;
@@ -185,6 +195,10 @@ begin
       when transaction_rollback or disk_full or lock_not_available then
         raise;   -- no fault of this timer
       when query_canceled or others then
+        if sqlstate = '57014' and not rowbell.timer_overran(timer, began) then
+          error := coalesce(error, sqlerrm);
+          exit;
+        end if;
         failed := failed + 1;
         error := rowbell.timer_set_aside(timer, sqlerrm);
         exit when sqlstate = '57014';

@@ -36,7 +36,7 @@ START_TEST(a_crowd_of_backfills_gets_one_share_of_the_time) {
 }
 
 static bool others_have_rows(void *arg) {
-    // A step that the machine has stalled is postponed for ten times as long.
+    // A step that the machine has stalled twice is postponed for ten times as long.
     sql_run(admin, "update rowbell.backfills set due_at = now() where due_at > now() + interval '10 s'");
     sql_run(walker, "select rowbell.backfill_step()");
     return *sql_text(one, "select b.state = 'failing' and b.detail = 'injected' and w.sent = 1"

@@ -1,6 +1,7 @@
 // What a timer that is locked, fails or is changed does to the others.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { until } from '../docs/world.mjs';
 import { LONG } from '../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
@@ -100,8 +101,8 @@ test('neighbours: whatever error a timer causes, it is set aside', { ...HANG, ..
                  as $$ begin raise 'injected' using errcode = new.subject; end $$;
                create trigger fail before insert on rowbell.events
                  for each row when (new.subject <> 'good') execute function fail()`);
-  // Too deep, out of memory, damaged, in the wrong state, and a timeout in the batch and after it.
-  for (const codes of [['54001', '53200', 'XX001', '55000'], ['57014'], ['22000', '57014']]) {
+  // Too deep, out of memory, damaged, in the wrong state, and bad data.
+  for (const codes of [['54001', '53200', 'XX001', '55000'], ['22000']]) {
     await admin('select rowbell.clear_events()');
     await app(`select rowbell.record_at(now(), 'due', s) from unnest($1::text[]) s`, [['good', ...codes, 'good']]);
     assert.equal((await step()).failed, codes.length);
@@ -111,5 +112,35 @@ test('neighbours: whatever error a timer causes, it is set aside', { ...HANG, ..
     await admin(`update rowbell.timers set due_at = '3000-01-01' where error is not null`);
     await step();
     assert.deepEqual(await subjects(), ['good', 'good']);
+  }
+});
+
+test('neighbours: a timeout counts against a timer only if it repeats', { ...HANG, ...LONG }, async t => {
+  const { app, admin, relay, session, step, subjects } = await shop(t);
+  const holder = await session(), pid = await relay.one('select pg_backend_pid()');
+  await admin(`create function hold() returns trigger language plpgsql as $$ begin
+                 if new.subject = 'bad' then raise 'injected'; end if;
+                 perform pg_advisory_xact_lock(1); return new; end $$;
+               create trigger hold before insert on rowbell.events for each row execute function hold()`);
+  // A cancel is the same error as a timeout. It comes when the timer has waited for a second.
+  async function stalledStep() {
+    const result = step();
+    await until('the timer has waited', () => admin.one(`select pg_cancel_backend(pid) from pg_locks
+      where pid = $1 and waitstart < clock_timestamp() - interval '1 s' and locktype = 'advisory'`, [pid]));
+    return result;
+  }
+  const blamed = () => admin.one(`select error is not null from rowbell.timers where subject = 'held'`);
+  // After a bad timer, the step fires one by one.
+  for (const timers of [['held'], ['bad', 'held']]) {
+    await admin('select rowbell.clear_events()');
+    await holder('select pg_advisory_lock(1)');
+    for (const subject of timers) await app(`select rowbell.record_at(now(), 'due', $1)`, [subject]);
+    assert.equal((await stalledStep()).failed, timers.length - 1);
+    assert.equal(await blamed(), false);
+    await until('the repeat counts', () => stalledStep().then(blamed));
+    await holder('select pg_advisory_unlock(1)');
+    await admin(`delete from rowbell.timers where subject = 'bad'; update rowbell.timers set due_at = now()`);
+    await step();
+    assert.deepEqual(await subjects(), ['held']);
   }
 });

@@ -126,11 +126,32 @@ START_TEST(the_error_decides_when_a_culprit_is_poisoned) {
     ck_assert_str_eq(sql_error(conn, "select screen()"), "53100");
     inject(conn, "update on rowbell.jobs", "case when job.event_seq > 0 then pg_sleep(3.1) is null end", "P0001");
     sql_run(conn, "update rowbell.subscriptions set settings = settings || '{\"context\": true}' where name = 'w'");
-    ck_assert_str_eq(sql_text(conn, "select screen()"), "waiting");
+    ck_assert_str_eq(sql_text(conn, "select screen() is null and not exists (table rowbell.jobs_waiting)"), "t");
+    sql_wait(conn, WAIT_MS, "select screen() = 'waiting'"); // only the repeat counts
     sql_run(conn, "select rowbell.jobs_make_ready(array(select ctid from rowbell.jobs_waiting))");
     inject(conn, "update on rowbell.jobs", "job.event_seq > 0", "22000");
     ck_assert_str_eq(sql_text(conn, "select screen()"), "poisoned");
     ck_assert_str_eq(sql_text(conn, "select (" REASON " limit 1) ~ '22000.: the message is not kept'"), "t");
+}
+END_TEST
+
+// Only the job's own limit for locks ends the wait. The session's timeout guards against hanging.
+START_TEST(a_job_that_waits_for_a_lock_is_not_slow) {
+    PGconn *conn = fresh(), *holder = fixture_connect();
+    queue(conn, webhook(conn, "w", receiver_start(), ""), 1);
+    sql_run(holder, "begin; lock rowbell.event_values");
+    sql_run(conn, "set lock_timeout = 0; set statement_timeout = '1min'");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.job_screen(j, 'running', true) from rowbell.jobs j"), "55P03");
+
+    // Work that overruns again and again is not blamed while the made-up job has to wait too.
+    sql_run(holder, "rollback; begin; lock rowbell.events");
+    ck_assert_str_eq(sql_text(conn, "select bool_or(rowbell.overrun_counts('a')) from generate_series(1, 2)"), "f");
+    sql_run(holder, "rollback");
+    ck_assert_str_eq(sql_text(conn, "select rowbell.overrun_counts('a')"), "f");
+    sql_wait(conn, WAIT_MS, "select rowbell.overrun_counts('a')");
+    ck_assert_str_eq(sql_text(conn, "select rowbell.overrun_counts('b')"), "f");
+    sql_run(conn, "update rowbell.overruns set noted_at = noted_at - interval '10 minutes'");
+    ck_assert_str_eq(sql_text(conn, "select rowbell.overrun_counts('a')"), "f");
 }
 END_TEST
 
@@ -251,6 +272,7 @@ void culprits_tests(Suite *suite) {
     add_long_test(tcase, many_culprits_do_not_hold_back_another_subscription);
     add_long_loop_test(tcase, a_culprit_that_cannot_move_stops_no_other_subscription, 0, 2);
     add_long_test(tcase, the_error_decides_when_a_culprit_is_poisoned);
+    add_long_test(tcase, a_job_that_waits_for_a_lock_is_not_slow);
     add_long_test(tcase, a_culprit_among_due_retries_is_poisoned);
     add_long_test(tcase, the_stream_poisons_only_a_culprit_and_says_why);
     add_long_test(tcase, the_relay_sees_no_culprit_if_no_job_can_be_created);
