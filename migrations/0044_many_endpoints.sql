@@ -45,8 +45,10 @@ create table rowbell.subscription_writes (
 create index subscription_writes_xact on rowbell.subscription_writes (xact);
 create index subscription_writes_removed on rowbell.subscription_writes (removed_at) where removed_at is not null;
 
--- Periodic work finds the few subscriptions that it concerns through these.
-create index subscriptions_kind on rowbell.subscriptions (kind, state);
+-- Periodic work finds the few subscriptions that it concerns through these. `|| ''` hides the first from
+-- other statements: with wrong statistics, they would prefer it to the primary key.
+create index subscriptions_kind on rowbell.subscriptions ((kind || ''));
+create index subscriptions_disabled on rowbell.subscriptions (id) where state = 'disabled';
 create index subscriptions_ordered on rowbell.subscriptions (id) where ordered;
 
 -- Reports.

@@ -146,7 +146,8 @@ create table rowbell.subscriptions (
 );
 create index subscriptions_awaiting_sealing on rowbell.subscriptions (id) where awaits_sealing;
 create index subscriptions_customer on rowbell.subscriptions (customer, scope) where customer is not null;
-create index subscriptions_kind on rowbell.subscriptions (kind, state);
+create index subscriptions_disabled on rowbell.subscriptions (id) where state = 'disabled';
+create index subscriptions_kind on rowbell.subscriptions ((kind || ''));
 create index subscriptions_ordered on rowbell.subscriptions (id) where ordered;
 create index subscriptions_owner on rowbell.subscriptions (owner);
 

@@ -110,14 +110,14 @@ begin atomic
     select n.kind, n.id
       from kinds k
      cross join lateral (select s.kind, s.id from rowbell.subscriptions s
-                          where s.kind > k.kind order by s.kind limit 1) n
+                          where s.kind || '' > k.kind order by s.kind || '' limit 1) n   -- subscriptions_kind
   ),
   listed (id) as (
     select s.id from rowbell.subscriptions s where with_idle
     union all
-    select unnest(k.id || array(select s.id from rowbell.subscriptions s
-                                 where s.kind = k.kind and s.state = 'disabled'))
-      from kinds k where not with_idle
+    select s.id from rowbell.subscriptions s where not with_idle and s.state = 'disabled'
+    union all
+    select k.id from kinds k where not with_idle
   ),
   counts as materialized (
     select c.subscription_id,
