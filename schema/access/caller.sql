@@ -32,9 +32,10 @@ end $$;
 -- Returns the query of a ticket's cursor, such as: select rowbell.ticket_check('app', '1767225600.000001', '9f86...')
 -- Every role of the session can read it in pg_cursors, so it has only a digest of the random part.
 create or replace function rowbell.ticket_query(ticket text) returns text
-language sql stable strict
-return format('select rowbell.ticket_check(%L, %L, %L)', substr(ticket, 65), extract(epoch from now()),
-              encode(sha256(convert_to(left(ticket, 64), 'UTF8')), 'hex'));
+language sql stable   -- a strict function would not be inlined, and be planned in each transaction
+return case when ticket is not null then
+  format('select rowbell.ticket_check(%L, %L, %L)', substr(ticket, 65), extract(epoch from now()),
+         encode(sha256(convert_to(left(ticket, 64), 'UTF8')), 'hex')) end;
 
 -- Returns the name of the cursor that proves a ticket, or NULL if the ticket is not valid.
 create or replace function rowbell.ticket_cursor(ticket text) returns text
