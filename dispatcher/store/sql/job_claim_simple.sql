@@ -1,5 +1,5 @@
 -- The usual claim: it takes only first attempts of small events.
--- An event is small if it fits into one slot's share of the bytes.
+-- An event is small if it fits into an equal share of the bytes among the jobs that were found.
 -- Such jobs need no join in the UPDATE, no sorting and no history.
 -- The others are returned with 0 attempts and left to job_claim.
 -- Parameters:

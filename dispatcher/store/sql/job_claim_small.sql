@@ -1,7 +1,7 @@
 -- The second half of job_claim_simple and job_claim_ordered_simple.
 -- It claims the rows of `found` that are first attempts of small events, and returns the others with 0 attempts.
 \ir job_claim_sizes.sql
-share as materialized (select @most_bytes::bigint / sum(w.slots) as bytes from wanted w),
+share as materialized (select @most_bytes::bigint / greatest(count(*), 1) as bytes from found),
 sized as materialized (
   select f.at, e.type_id, f.subscription_id, f.event_seq, e.occurred_us, e.subject, e.op, e.key, e.data, e.scope
     from found f

@@ -131,7 +131,8 @@ START_TEST(a_simple_claim_leaves_special_jobs) {
     queue(bench, "b", 1);
     PGconn *other = fixture_connect();
     sql_run(other, special_jobs[_i]);
-    struct job_claim claims[] = {claim_of(bench, "a", 9), claim_of(bench, "b", 9)};
+    // Slots that stay empty take no share of the bytes.
+    struct job_claim claims[] = {claim_of(bench, "a", JOB_ROUND_BYTES), claim_of(bench, "b", 9)};
     claims[0].simple = claims[1].simple = true;
     claims[1].lease_ms = 3600000;
     run(bench, (struct job_round){.claims = claims, .claim_count = 2, .token = 18});
