@@ -61,6 +61,21 @@ begin
       from rowbell.values_converted(array[target], rowbell.id_for_each(target.id, seqs), seqs) v;
 end $$;
 
+-- True if all these subscriptions are webhooks or brokers that send the data of rowbell.values_read unchanged.
+create or replace function rowbell.values_go_as_read(targets rowbell.subscriptions[]) returns boolean
+language plpgsql stable as $$
+declare
+  target rowbell.subscriptions;
+begin
+  foreach target in array targets loop
+    if rowbell.kind_events(target.kind) <> 'exported' or target.settings ->> 'format' in ('supabase', 'hasura')
+       or target.settings ->> 'shapes' = 'postgres' or target.settings ->> 'numbers' = 'strings' then
+      return false;
+    end if;
+  end loop;
+  return getdatabaseencoding() = 'UTF8';
+end $$;
+
 -- Returns what webhooks and brokers send for these jobs, in no particular order. The arrays have an element for each
 -- job. is_body: `data` is the whole body (formats.sql).
 create or replace function rowbell.values_of_claim(ids int[], seqs bigint[], attempts int[])
@@ -68,8 +83,18 @@ returns table (subscription_id int, seq bigint, data text, is_body boolean, trac
 language plpgsql stable strict security definer rows 10 set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  targets constant rowbell.subscriptions[] := rowbell.values_targets(ids);
+  targets  constant rowbell.subscriptions[] := rowbell.values_targets(ids);
+  not_sent constant text := 'the event was not fanned out to this webhook or broker';
 begin
+  if rowbell.values_go_as_read(targets) then   -- the usual case, in which no job passes a second loop
+    return query
+      select (targets[v.reader]).id, v.seq, case when v.fanned_out then coalesce(v.printed, v.data::text) end, false,
+             case when v.fanned_out then v.traceparent end, case when v.fanned_out then v.denied else not_sent end
+        from (select r.reader, r.seq, r.printed, r.data, r.traceparent, r.denied,
+                     r.fanned_out and r.reader is not null as fanned_out
+                from rowbell.values_read(targets, ids, seqs, false) r) v;
+    return;
+  end if;
   return query
     select (v.target).id, v.seq,
            case when not v.is_sent then null
@@ -80,7 +105,7 @@ begin
                 else coalesce(v.printed, v.data::text) end,
            v.is_sent and v.has_body,
            case when v.is_sent then v.traceparent end,
-           case when v.is_sent then v.denied else 'the event was not fanned out to this webhook or broker' end
+           case when v.is_sent then v.denied else not_sent end
       from (select c.*, targets[c.reader] as target,
                    (c.fanned_out and rowbell.kind_events((targets[c.reader]).kind) = 'exported') is true as is_sent,
                    (c.of_table and (targets[c.reader]).settings ->> 'format' in ('supabase', 'hasura')) is true

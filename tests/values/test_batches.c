@@ -143,6 +143,8 @@ START_TEST(a_claim_shares_a_check_of_rights_only_between_equal_jobs) {
                    "update rowbell.published set reused_seq = (select max(event_seq) - 1 from rowbell.event_values)");
     ck_assert_str_eq(outcomes(CLAIM("subscription_id = " HOOK)),
                      "{status:v1}, {}, {status:v3}, {}, {status:v5}, {}, {status:v7}");
+    sql_run(admin, "update rowbell.events set fanout = '{}' where key = '1'");
+    EXPECT(admin, "1", "select count(*) from " BATCH " where data is null and denied ~ 'to this webhook or broker'");
     sql_run(admin, "update rowbell.subscriptions set kind = 'worker' where name = 'hook'");
     EXPECT(admin, "7", "select count(*) from " BATCH " where data is null and denied ~ 'to this webhook or broker'");
 }
