@@ -123,7 +123,7 @@ begin
   foreach target in array targets loop
     target_ids := array_append(target_ids, target.id);
   end loop;
-  target := null;
+  target := null::rowbell.subscriptions;
 
   for job in select * from rowbell.values_jobs(target_ids, ids, seqs) loop
     if job.reader is distinct from reader then
