@@ -4,11 +4,14 @@
 #include "cli/line/databases.h"
 #include "cli/line/output.h"
 #include "cli/sql.h"
+#include "common/base/buffer.h"
 #include "common/base/clock.h"
 #include "common/db/db_row.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+
+enum { LIST_BYTES = 400 };
 
 // Prints nothing if the column is NULL or empty.
 static void print_column(const PGresult *problems, int row, const char *before, const char *column, const char *after) {
@@ -20,13 +23,27 @@ static void print_column(const PGresult *problems, int row, const char *before, 
     }
 }
 
+// Prints a subject or a detail, which may list thousands of names, up to the last blank within LIST_BYTES.
+static void print_list(const PGresult *problems, int row, const char *before, const char *column, const char *after) {
+    const char *text = PQgetvalue(problems, row, PQfnumber(problems, column));
+    const char *blank = strlen(text) > LIST_BYTES ? memrchr(text, ' ', LIST_BYTES) : NULL;
+    if (!blank) {
+        print_column(problems, row, before, column, after);
+        return;
+    }
+    struct buffer beginning = {0};
+    buffer_format(&beginning, "%s%.*s ... [the rest is in --json]%s", before, (int)(blank - text), text, after);
+    output_text(buffer_cstr(&beginning));
+    buffer_free(&beginning);
+}
+
 static void print_problems(const PGresult *problems) {
     for (int row = 0; row < PQntuples(problems); row++) {
         bool sql = strcmp(PQgetvalue(problems, row, PQfnumber(problems, "run_in")), "sql") == 0;
         print_column(problems, row, "[", "severity", "] ");
         print_column(problems, row, "", "problem", ": ");
-        print_column(problems, row, "", "subject", "");
-        print_column(problems, row, " (", "detail", ")");
+        print_list(problems, row, "", "subject", "");
+        print_list(problems, row, " (", "detail", ")");
         print_column(problems, row, "\n  ", "advice", "");
         print_column(problems, row, "\n    ", "remedy", sql ? ";" : "");
         putchar('\n');

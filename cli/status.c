@@ -5,57 +5,98 @@
 #include "cli/line/databases.h"
 #include "cli/line/output.h"
 #include "cli/sql.h"
+#include "common/db/db_row.h"
 #include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
 
-enum { WATCH_MS = 2000 };
+// With over MANY subscriptions, a brief report has only the WORST in each list.
+enum { WATCH_MS = 2000, MANY = 50, WORST = 10 };
 
 // The lists that follow the totals.
-static const struct {
-    const char *name;
-    const struct db_statement *statement;
-} sections[] = {
-    {"failing", &sql_status_failing},          {"backlog", &sql_status_backlog}, {"processes", &sql_status_processes},
-    {"subscriptions", &sql_subscription_list}, {"tables", &sql_status_tables},   {"backfills", &sql_status_backfills},
-};
-enum { SECTIONS = sizeof sections / sizeof *sections };
+enum section { HEALTH, FAILING, BACKLOG, PROCESSES, SUBSCRIPTIONS, TABLES, BACKFILLS, SECTIONS };
+static const char *const section_names[SECTIONS] = {"health",        "failing", "backlog",  "processes",
+                                                    "subscriptions", "tables",  "backfills"};
 
-static void print_json(const PGresult *totals, PGresult *const *lists) {
-    json_object *json = output_json_row(totals, 0);
+struct report {
+    PGresult *totals;
+    PGresult *lists[SECTIONS]; // HEALTH is NULL unless the report is brief
+    bool is_cut;               // FAILING and SUBSCRIPTIONS have only the worst
+};
+
+static int64_t count_subscriptions(const PGresult *health) {
+    int64_t count = 0;
+    for (int row = 0; row < PQntuples(health); row++) {
+        count += db_int64(health, row, PQfnumber(health, "subscriptions"));
+    }
+    return count;
+}
+
+static bool report_read(struct report *report, struct cli *cli, struct error *ret_error) {
+    PGresult **lists = report->lists;
+    bool is_brief = option_given(cli, "brief") || !(cli->json || option_given(cli, "all"));
+    if (is_brief && !cli_query(cli, &sql_status_health, 0, NULL, &lists[HEALTH], ret_error)) {
+        return false;
+    }
+    report->is_cut = is_brief && count_subscriptions(lists[HEALTH]) > MANY;
+    const char *worst = DB_INT(WORST), *limit = report->is_cut ? worst : NULL, *any_customer = NULL;
+    return cli_query(cli, &sql_status, 0, NULL, &report->totals, ret_error) &&
+           cli_query(cli, &sql_status_failing, 1, &limit, &lists[FAILING], ret_error) &&
+           cli_query(cli, &sql_status_backlog, 0, NULL, &lists[BACKLOG], ret_error) &&
+           cli_query(cli, &sql_status_processes, 0, NULL, &lists[PROCESSES], ret_error) &&
+           (report->is_cut
+                ? cli_query(cli, &sql_status_worst, 1, &limit, &lists[SUBSCRIPTIONS], ret_error)
+                : cli_query(cli, &sql_subscription_list, 1, &any_customer, &lists[SUBSCRIPTIONS], ret_error)) &&
+           cli_query(cli, &sql_status_tables, 0, NULL, &lists[TABLES], ret_error) &&
+           cli_query(cli, &sql_status_backfills, 0, NULL, &lists[BACKFILLS], ret_error);
+}
+
+static void print_json(const struct report *report) {
+    json_object *json = output_json_row(report->totals, 0);
     for (int i = 0; i < SECTIONS; i++) {
-        json_object_object_add(json, sections[i].name, output_json_rows(lists[i]));
+        if (report->lists[i]) {
+            json_object_object_add(json, section_names[i], output_json_rows(report->lists[i]));
+        }
     }
     output_json(json);
 }
 
-static void print_text(const PGresult *totals, PGresult *const *lists, bool clear_screen) {
+static void print_rest(const struct report *report, int section) {
+    if (section == FAILING && PQntuples(report->lists[FAILING]) == WORST) {
+        printf("the %d longest outages; for all, run: rowbell subscription list --health failing,disabled\n", WORST);
+    } else if (section == SUBSCRIPTIONS) {
+        printf("the worst %d of %lld; for others, run: rowbell subscription list --search TEXT, or rowbell status "
+               "--all\n",
+               WORST, (long long)count_subscriptions(report->lists[HEALTH]));
+    }
+}
+
+static void print_text(const struct report *report, bool clear_screen) {
     if (clear_screen) {
         fputs("\033[H\033[2J", stdout);
     }
-    output_record(totals, 0);
-    for (int i = 0; i < SECTIONS; i++) {
-        printf("\n%s:\n", sections[i].name);
-        output_table(lists[i]);
+    output_record(report->totals, 0);
+    for (int i = report->is_cut ? HEALTH : FAILING; i < SECTIONS; i++) {
+        printf("\n%s:\n", section_names[i]);
+        output_table(report->lists[i]);
+        if (report->is_cut) {
+            print_rest(report, i);
+        }
     }
 }
 
 static bool print_status(struct cli *cli, bool clear_screen, struct error *ret_error) {
-    PGresult *totals = NULL, *lists[SECTIONS] = {0};
-    bool ok = cli_query(cli, &sql_status, 0, NULL, &totals, ret_error);
-    for (int i = 0; ok && i < SECTIONS; i++) {
-        int filters = sections[i].statement == &sql_subscription_list; // its customer is NULL
-        ok = cli_query(cli, sections[i].statement, filters, (const char *[]){NULL}, &lists[i], ret_error);
-    }
+    struct report report = {0};
+    bool ok = report_read(&report, cli, ret_error);
     if (ok && cli->json) {
-        print_json(totals, lists);
+        print_json(&report);
     } else if (ok) {
-        print_text(totals, lists, clear_screen);
+        print_text(&report, clear_screen);
     }
     fflush(stdout);
-    PQclear(totals);
+    PQclear(report.totals);
     for (int i = 0; i < SECTIONS; i++) {
-        PQclear(lists[i]);
+        PQclear(report.lists[i]);
     }
     return ok;
 }
@@ -76,6 +117,9 @@ static bool show_status(struct cli *cli, void *arg, struct error *ret_error) {
 bool run_status(struct cli *cli, struct error *ret_error) {
     if (option_given(cli, "watch") && option_given(cli, "databases")) {
         return error_set(ret_error, ERROR_USAGE, "--watch cannot be used with --databases: run it under watch(1)");
+    }
+    if (option_given(cli, "all") && option_given(cli, "brief")) {
+        return error_set(ret_error, ERROR_USAGE, "--all and --brief exclude each other: give one");
     }
     return databases_run(cli, &(struct database_work){.run = show_status, .compares = true}, ret_error);
 }

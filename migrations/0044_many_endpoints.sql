@@ -51,4 +51,14 @@ create index subscriptions_kind on rowbell.subscriptions ((kind || ''));
 create index subscriptions_disabled on rowbell.subscriptions (id) where state = 'disabled';
 create index subscriptions_ordered on rowbell.subscriptions (id) where ordered;
 
--- Reports.
+-- Reports. Moves aside the functions that are gone, and upgrade_after.sql drops them.
+do $$
+declare
+  earlier record;
+begin
+  for earlier in
+      select f.oid::regprocedure as signature, f.proname as name from pg_proc f
+       where f.pronamespace = 'rowbell'::regnamespace and f.proname in ('remedies_joined', 'values_readers') loop
+    execute format('alter function %s rename to %I', earlier.signature, earlier.name || '_before_44');
+  end loop;
+end $$;

@@ -187,6 +187,8 @@ function_files = files(
   'status/doctor_delivery.sql',
   'status/doctor_replication.sql',
   'status/doctor_system.sql',
+  'status/doctor_alike.sql',
+  'status/doctor_limits.sql',
   'status/doctor_merged.sql',
   'status/file_remedies.sql',
   'status/doctor.sql',

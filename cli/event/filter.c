@@ -31,26 +31,6 @@ bool filter_is_single(const struct cli *cli, const char *events) {
     return events && parameter_is_event(events) && !filter_given(cli) && !option_given(cli, "dry-run");
 }
 
-struct choice_check {
-    const struct command_option *option;
-    struct error *error;
-};
-
-static bool check_choice(void *arg, const char *value) {
-    const struct choice_check *check = arg;
-    return option_check_choice(check->option->flag, value, check->option->choices, check->error);
-}
-
-// Leaves *ret_array unchanged if the flag was not given.
-static bool read_choices(const struct cli *cli, const char *flag, struct buffer *buffer, const char **ret_array,
-                         struct error *ret_error) {
-    if (!value_of(cli, flag)) {
-        return true;
-    }
-    *ret_array = parameter_array(cli, flag, ',', buffer);
-    return option_each(cli, flag, ',', check_choice, &(struct choice_check){option_find(cli, flag), ret_error});
-}
-
 static bool check_flags(const struct cli *cli, const struct filter_defaults *defaults, struct error *ret_error) {
     if (defaults->events && filter_given(cli)) {
         return error_set(ret_error, ERROR_USAGE, "to combine events with filters, give them as --id %s",
@@ -105,8 +85,8 @@ bool filter_init(struct filter *filter, struct cli *cli, const struct filter_def
         since = defaults->since;
     }
     return check_flags(cli, defaults, ret_error) &&
-           read_choices(cli, "state", &filter->states, &values[FILTER_STATES], ret_error) &&
-           read_choices(cli, "class", &filter->classes, &values[FILTER_CLASSES], ret_error) &&
+           parameter_choices(cli, "state", &filter->states, &values[FILTER_STATES], ret_error) &&
+           parameter_choices(cli, "class", &filter->classes, &values[FILTER_CLASSES], ret_error) &&
            parameter_events(cli, defaults->events, &filter->events, &events, ret_error) &&
            (cli->conn || cli_connect(cli, CONNECT_FOR_WORK, ret_error)) &&
            parameter_time_text(cli, "since", since, &filter->since, ret_error) &&

@@ -1,6 +1,7 @@
 #include "cli/event/scan.h"
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
+#include "cli/line/list.h"
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
 #include "common/base/clock.h"
@@ -80,21 +81,6 @@ static void page_append(PGresult *page, const PGresult *found) {
     }
 }
 
-static void page_print(const struct cli *cli, const PGresult *page, const char *next, bool as_page) {
-    if (cli->json && as_page) {
-        json_object *json = json_object_new_object();
-        json_object_object_add(json, "rows", output_json_rows(page));
-        json_object_object_add(json, "next", *next ? json_object_new_string(next) : NULL);
-        output_json(json);
-        return;
-    }
-    output_rows(page, cli->json);
-    if (*next && !cli->json) {
-        fflush(stdout);
-        fprintf(stderr, "rowbell: to continue, add --after %s\n", next);
-    }
-}
-
 bool scan_list(struct cli *cli, const struct scan *scan, struct error *ret_error) {
     const char *after = scan->key_length > 0 ? option_value(cli, "after") : NULL;
     bool as_page = scan->key_length > 0 && option_given(cli, "page");
@@ -125,7 +111,7 @@ bool scan_list(struct cli *cli, const struct scan *scan, struct error *ret_error
     }
     progress_clear();
     if (ok) {
-        page_print(cli, page, buffer_cstr(&cursor), as_page);
+        list_print_page(cli, page, buffer_cstr(&cursor), as_page);
     }
     PQclear(page);
     buffer_free(&cursor);
@@ -185,6 +171,13 @@ static bool change_rows_of(void *arg, const char *listed) {
     }
     buffer_free(&cursor);
     filter_close(&filter);
+    return ok;
+}
+
+bool scan_change_quietly(struct cli *cli, const struct scan *scan, int64_t *count, struct error *ret_error) {
+    struct change change = {.cli = cli, .scan = scan, .error = ret_error};
+    bool ok = change_rows_of(&change, NULL);
+    *count += change.count;
     return ok;
 }
 

@@ -74,8 +74,20 @@ static const struct command_option published_set_options[] = {
     {0},
 };
 
+// The flags that cli/subscription/selection.c reads.
+static const char *const health_names[] = {"ok", "failing", "paused", "disabled", NULL};
+#define SELECTION_OPTIONS                                                                                              \
+    FLAG("customer", "NAME", "only the webhooks that this customer manages in the portal"),                            \
+        FLAG("search", "TEXT", "only if the name, customer, scope or URL contains this text, in any case"),            \
+        FLAG("health", "HEALTH,...", "only subscriptions in these states", health_names),                              \
+        FLAG("finding", "NAME", "only those for which doctor has this finding: disabled, 'copy is out of date'"),      \
+        FLAG("subscription", "NAME,...", "only these subscriptions")
+
 static const struct command_option subscription_list_options[] = {
-    FLAG("customer", "NAME", "only the webhooks that this customer manages in the portal"),
+    SELECTION_OPTIONS,
+    FLAG("limit", "N", "maximum number of rows (all; with --after or --page, 50)"),
+    FLAG("after", "CURSOR", "continue where the last page ended"),
+    FLAG("page", NULL, "with --json, print {rows, next}, where next is the cursor"),
     {0},
 };
 
@@ -119,6 +131,14 @@ static const struct command_option test_options[] = {
     FLAG("type", "TYPE", "send a made-up event of this type, marked as a test, instead of rowbell.test"),
     OUTBOUND_OPTIONS,
     FLAG("scope", "SCOPE", "the scope of the test event, for a subscription that spans tenants"),
+    {0},
+};
+
+static const struct command_option mend_options[] = {
+    SELECTION_OPTIONS,
+    FLAG("all", NULL, "confirm that no filter is wanted"),
+    FLAG("dry-run", NULL, "print the count without changing anything"),
+    OUTBOUND_OPTIONS,
     {0},
 };
 
@@ -295,6 +315,8 @@ static const struct command_option history_options[] = {
 };
 static const struct command_option status_options[] = {
     FLAG("watch", NULL, "refresh every two seconds until interrupted"),
+    FLAG("all", NULL, "list every subscription, also if there are over 50"),
+    FLAG("brief", NULL, "with --json: add totals by health, and of over 50 subscriptions list only the worst"),
     DATABASES_OPTIONS("1m"),
     {0},
 };
@@ -443,6 +465,9 @@ const struct command commands[] = {
      run_subscription_resume},
     {"subscription enable", "NAME", 1, 1, "Enable a disabled subscription, held jobs first", resume_options,
      run_subscription_resume},
+    {"subscription mend", "ACTION,...", 1, 1,
+     "For each selected subscription: test, pause, resume, retry, requeue or backfill; goes on if one fails",
+     mend_options, run_subscription_mend},
     {"subscription replay", "SUBSCRIPTION", 1, 1,
      "Send matching past events that a subscription never received, or has lost", replay_options, run_replay},
     {"subscription remove", "NAME", 1, 1, "Remove a subscription and its jobs", remove_options,

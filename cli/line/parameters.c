@@ -39,6 +39,25 @@ static bool is_uuid(const char *text) {
     return text[36] == 0;
 }
 
+struct choice_check {
+    const struct command_option *option;
+    struct error *error;
+};
+
+static bool check_choice(void *arg, const char *value) {
+    const struct choice_check *check = arg;
+    return option_check_choice(check->option->flag, value, check->option->choices, check->error);
+}
+
+bool parameter_choices(const struct cli *cli, const char *flag, struct buffer *buffer, const char **ret_array,
+                       struct error *ret_error) {
+    if (!option_find(cli, flag) || !option_given(cli, flag)) {
+        return true;
+    }
+    *ret_array = parameter_array(cli, flag, ',', buffer);
+    return option_each(cli, flag, ',', check_choice, &(struct choice_check){option_find(cli, flag), ret_error});
+}
+
 bool parameter_is_event(const char *text) {
     return is_seq(text) || is_uuid(text);
 }

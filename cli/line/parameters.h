@@ -10,6 +10,11 @@ const char *parameter_array(const struct cli *cli, const char *flag, char separa
 // The same as a text with commas, which is "" when the flag was not given.
 const char *parameter_list(const struct cli *cli, const char *flag, struct buffer *buffer);
 
+// Like parameter_array, for a flag with choices. ERROR_USAGE names a value that is none of them. Leaves *ret_array
+// unchanged if the flag was not given, or the command has no such flag.
+bool parameter_choices(const struct cli *cli, const char *flag, struct buffer *buffer, const char **ret_array,
+                       struct error *ret_error);
+
 // An event's seq (decimal) or id (UUID)?
 bool parameter_is_event(const char *text);
 bool parameter_event(const char *text, struct error *ret_error); // ERROR_USAGE names what is neither

@@ -1,5 +1,8 @@
--- Failing and disabled subscriptions. Rows: the longest outage first. Locks: none.
+-- Failing and disabled subscriptions.
+-- Parameters:
+--   @row_limit  or NULL
+-- Rows: the longest outage first. Locks: none.
 select b.name, b.health, b.failing_since, b.next_try_at, b.last_error
-  from rowbell.subscription_backlog(10000) b
+  from rowbell.backlog_rows(10000, with_idle => false) b
  where b.health in ('failing', 'disabled')
- order by b.failing_since, b.name;
+ order by b.failing_since, b.name limit @row_limit::int;

@@ -10,6 +10,7 @@
 #include "cli/sql.h"
 #include "cli/subscription/option_list.h"
 #include "cli/subscription/option_values.h"
+#include "cli/subscription/selection.h"
 #include "common/db/db_row.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +18,28 @@
 #include <strings.h>
 #include <unistd.h>
 
+// Lists the selected subscriptions with their customers. A full page has a cursor, so the last page may be empty.
+static bool list_selected(struct cli *cli, struct error *ret_error) {
+    const char *after = option_value(cli, "after");
+    int64_t limit = after || option_given(cli, "page") ? 50 : INT32_MAX;
+    PGresult *rows = NULL;
+    if (!option_integer(cli, "limit", 1, 100000, &limit, ret_error) ||
+        !selection_read(cli, after, DB_INT(limit), &rows, ret_error)) {
+        return false;
+    }
+    int count = PQntuples(rows);
+    list_print_page(cli, rows, count == limit ? PQgetvalue(rows, count - 1, 0) : "", option_given(cli, "page"));
+    PQclear(rows);
+    return true;
+}
+
 bool run_subscription_list(struct cli *cli, struct error *ret_error) {
+    // Scripts rely on the columns of the list that has no flag, or only --customer.
+    for (const struct command_option *option = command_find("subscription list")->options; option->flag; option++) {
+        if (strcmp(option->flag, "customer") != 0 && option_given(cli, option->flag)) {
+            return list_selected(cli, ret_error);
+        }
+    }
     return list_rows(cli, &sql_subscription_list, DB_VALUES(option_value(cli, "customer")), ret_error);
 }
 

@@ -4,6 +4,7 @@
 //   settings --> publish                                                     a broker
 //
 // It uses the dispatcher's code, but this machine's DNS, network and --allow-egress. Nothing is stored.
+#include "cli/subscription/subscription_test.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -30,11 +31,13 @@
 
 struct test {
     struct cli *cli;
-    json_object *steps; // NULL: for people
-    PGresult *sample;   // the event of --type, or NULL
+    const char *name;
+    struct error *fault; // if not NULL, nothing is printed, and this gets the first step that failed
+    json_object *steps;  // NULL: for people
+    PGresult *sample;    // the event of --type, or NULL
     uv_loop_t loop;
-    struct outbound outbound;
-    struct seal_keys keys;
+    const struct outbound *outbound;
+    const struct seal_keys *keys;
     struct webhook_settings settings;
     struct http_target target;
     bool is_broker;
@@ -59,7 +62,11 @@ static bool step(struct test *test, bool passed, const char *name, const char *f
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     test->passed = passed;
-    if (test->steps) {
+    if (test->fault) {
+        if (!passed && test->fault->code == ERROR_NONE) {
+            error_set(test->fault, ERROR_PROTOCOL, "%s: %s", name, text);
+        }
+    } else if (test->steps) {
         json_object *json = json_object_new_object();
         json_object_object_add(json, "step", json_object_new_string(name));
         json_object_object_add(json, "passed", json_object_new_boolean(passed));
@@ -79,9 +86,9 @@ static bool step(struct test *test, bool passed, const char *name, const char *f
 static bool read_broker(struct test *test, const PGresult *row, const char *secret, struct error *ret_error) {
     struct broker_stored stored = {PQgetvalue(row, 0, 1), secret, PQgetvalue(row, 0, 6),
                                    PQgetvalue(row, 0, PQfnumber(row, "source"))};
-    struct broker_rules rules = {&test->outbound.egress, option_value(test->cli, "ca-file"),
+    struct broker_rules rules = {&test->outbound->egress, option_value(test->cli, "ca-file"),
                                  option_given(test->cli, "ca-only")};
-    return broker_target_init(&test->broker, &stored, &test->keys, &rules, ret_error) &&
+    return broker_target_init(&test->broker, &stored, test->keys, &rules, ret_error) &&
            broker_is_built(test->broker.url.kind, ret_error);
 }
 
@@ -110,7 +117,7 @@ static bool read_settings(struct test *test, const PGresult *row) {
                                     "secrets rekey), or connect as the schema's owner");
     ok = ok && (test->is_broker ? read_broker(test, row, stored[0], &error)
                                 : webhook_settings_init(&test->settings, PQgetvalue(row, 0, 1), stored, count,
-                                                        PQgetvalue(row, 0, 6), &test->keys, false, &error));
+                                                        PQgetvalue(row, 0, 6), test->keys, false, &error));
     free(stored);
     json_object_put(secrets);
     if (ok && test->is_broker) {
@@ -134,7 +141,7 @@ static void list_addresses(struct test *test, const struct resolver_answer *answ
         char text[INET6_ADDRSTRLEN];
         const char *range = NULL;
         resolver_address_text(&answer->addresses[i], text);
-        bool may = egress_allows(&test->outbound.egress, &answer->addresses[i].any, &range);
+        bool may = egress_allows(&test->outbound->egress, &answer->addresses[i].any, &range);
         allowed += may;
         buffer_format(&all, "%s%s", i > 0 ? ", " : "", text);
         buffer_format(&judged, "%s%s %s%s", i > 0 ? "; " : "", text, may ? "allowed" : "denied: ", may ? "" : range);
@@ -157,7 +164,7 @@ static void on_resolved(void *arg, const struct resolver_answer *answer, const s
 }
 
 static bool resolve(struct test *test) {
-    if (http_proxy_takes_name(&test->outbound.proxy, &test->target)) {
+    if (http_proxy_takes_name(&test->outbound->proxy, &test->target)) {
         return step(test, true, "dns", "%s is left to the proxy, which must check its address", test->target.host);
     }
     struct resolver *resolver = resolver_get(&test->loop);
@@ -260,7 +267,7 @@ static void on_answer(void *arg, const struct http_outcome *http) {
 
 static struct webhook_event test_event(const struct test *test, const PGresult *row, struct buffer *ret_data) {
     buffer_text(ret_data, "{\"test\":true,\"subscription\":");
-    buffer_json_string(ret_data, test->cli->arguments[0], strlen(test->cli->arguments[0]));
+    buffer_json_string(ret_data, test->name, strlen(test->name));
     buffer_char(ret_data, '}');
     return (struct webhook_event){.id = PQgetvalue(row, 0, 3),
                                   .source = PQgetvalue(row, 0, PQfnumber(row, "source")),
@@ -285,7 +292,7 @@ static void use_sample(const struct test *test, struct webhook_event *event) {
 }
 
 static void send_event(struct test *test, const PGresult *row) {
-    struct http_client *client = outbound_client_new(test->cli, &test->loop, &test->outbound);
+    struct http_client *client = outbound_client_new(test->cli, &test->loop, test->outbound);
     struct buffer headers = {0}, data = {0};
     struct webhook_event event = test_event(test, row, &data);
     use_sample(test, &event);
@@ -337,19 +344,52 @@ static void publish_event(struct test *test, const PGresult *row) {
 static bool verdict(struct test *test, struct error *ret_error) {
     if (test->steps) {
         json_object *json = json_object_new_object();
-        json_object_object_add(json, "name", json_object_new_string(test->cli->arguments[0]));
+        json_object_object_add(json, "name", json_object_new_string(test->name));
         json_object_object_add(json, "passed", json_object_new_boolean(test->passed));
         json_object_object_add(json, "steps", test->steps);
         output_json(json);
     }
-    return test->passed || error_set(ret_error, ERROR_SQL, "%s did not accept the test event, or it could not be sent",
-                                     test->cli->arguments[0]);
+    return test->passed ||
+           error_set(ret_error, ERROR_SQL, "%s did not accept the test event, or it could not be sent", test->name);
+}
+
+// Runs the steps for a row of sql/subscription_test.sql.
+static void run_steps(struct test *test, const PGresult *row) {
+    uv_loop_init(&test->loop);
+    bool is_usable = read_settings(test, row);
+    if (is_usable && test->is_broker) {
+        publish_event(test, row);
+    } else if (is_usable && resolve(test)) {
+        send_event(test, row);
+    }
+    uv_loop_close(&test->loop);
+    webhook_settings_close(&test->settings);
+    broker_target_close(&test->broker);
+}
+
+bool subscription_test_quietly(struct cli *cli, const struct outbound *outbound, const struct seal_keys *keys,
+                               const char *name, struct error *ret_error) {
+    PGresult *row = NULL;
+    if (!cli_query(cli, &sql_subscription_test, DB_VALUES(name, NULL), &row, ret_error)) {
+        return false;
+    }
+    struct error fault = {0};
+    struct test test = {.cli = cli, .name = name, .fault = &fault, .outbound = outbound, .keys = keys};
+    if (PQntuples(row) == 0) {
+        error_set(&fault, ERROR_SQL, "there is no such subscription");
+    } else {
+        run_steps(&test, row);
+    }
+    PQclear(row);
+    return test.passed || error_set(ret_error, fault.code, "%s", fault.text);
 }
 
 bool run_subscription_test(struct cli *cli, struct error *ret_error) {
-    struct test test = {.cli = cli};
+    struct outbound outbound = {0};
+    struct seal_keys keys = {0};
+    struct test test = {.cli = cli, .name = cli->arguments[0], .outbound = &outbound, .keys = &keys};
     PGresult *row = NULL;
-    bool ok = outbound_read(cli, &test.outbound, ret_error) && secrets_keys(&test.keys, ret_error) &&
+    bool ok = outbound_read(cli, &outbound, ret_error) && secrets_keys(&keys, ret_error) &&
               cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
               cli_query(cli, &sql_subscription_test, DB_VALUES(cli->arguments[0], option_value(cli, "scope")), &row,
                         ret_error);
@@ -366,21 +406,12 @@ bool run_subscription_test(struct cli *cli, struct error *ret_error) {
     }
     if (ok) {
         test.steps = cli->json ? json_object_new_array() : NULL;
-        uv_loop_init(&test.loop);
-        bool is_usable = read_settings(&test, row);
-        if (is_usable && test.is_broker) {
-            publish_event(&test, row);
-        } else if (is_usable && resolve(&test)) {
-            send_event(&test, row);
-        }
-        uv_loop_close(&test.loop);
+        run_steps(&test, row);
         ok = verdict(&test, ret_error);
-        webhook_settings_close(&test.settings);
-        broker_target_close(&test.broker);
     }
     PQclear(row);
     PQclear(test.sample);
-    outbound_close(&test.outbound);
-    seal_keys_close(&test.keys);
+    outbound_close(&outbound);
+    seal_keys_close(&keys);
     return ok;
 }

@@ -141,6 +141,7 @@ grant select (file, published_id, subscription_id) on rowbell.managed to rowbell
 grant select (last_run_at, last_seq) on rowbell.timers to rowbell_operator;
 grant execute on function rowbell.sample_history, rowbell.sample_growth to rowbell_dispatcher;
 grant execute on function rowbell.backlog_rows to rowbell_dispatcher, rowbell_operator;
+grant execute on function rowbell.subscriptions_with_finding to rowbell_operator;
 grant execute on function rowbell.event_backlog, rowbell.subscription_backlog, rowbell.lane_backlog to rowbell_dispatcher, rowbell_operator;
 grant execute on function rowbell.old_snapshots, rowbell.inactive_slots to rowbell_dispatcher;
 

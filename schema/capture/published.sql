@@ -19,8 +19,8 @@ begin atomic
      where f.oid = (p).function_oid and f.pronamespace = 'rowbell'::regnamespace and f.proname = 'capture_' || (p).id || '_insert'
        and ((p).cluster <> rowbell.cluster_id()) is not true
     union all
-    select c.oid, false
-      from pg_namespace n join pg_class c on c.relnamespace = n.oid and c.relname = (p).relation_name where n.nspname = (p).relation_schema)
+    select c.oid, false from pg_class c   -- a join may read the tables of this name in all schemas
+     where c.relname = (p).relation_name and c.relnamespace = (select n.oid from pg_namespace n where n.nspname = (p).relation_schema))
   select distinct on (v.oid) v.oid, v.known,
          exists (select from pg_trigger g join pg_proc f on f.oid = g.tgfoid
                   where g.tgrelid = v.oid and g.tgname = '~rowbell_truncate' and f.pronamespace = 'rowbell'::regnamespace

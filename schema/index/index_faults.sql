@@ -75,5 +75,6 @@ begin atomic
       cross join rowbell.table_risks(t.relation) as c where not c.accepted) f
    where s.kind = 'index' and f.fault is not null
      and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-                  where t.published_id = p.id and r.subscription_id = s.id and not r.joined);
+                  where t.published_id = p.id and r.subscription_id = s.id and not r.joined
+                 offset 0);   -- a join would read the routes of all subscriptions
 end;

@@ -138,10 +138,13 @@ begin
     from unnest(publication.former_names
                 || rowbell.qualified_name(publication.relation_schema, publication.relation_name)) as f (name)
    cross join parse_ident(f.name) as i (parts)
-    join pg_namespace n on n.nspname = i.parts[1]
-    join pg_class c on c.relnamespace = n.oid and c.relname = i.parts[2]
+   -- `offset 0` keeps these lookups by key. A join may read the tables and triggers of all tenants.
+   cross join lateral (
+     select k.oid, k.relkind from pg_class k
+      where k.relname = i.parts[2]::name
+        and k.relnamespace = (select n.oid from pg_namespace n where n.nspname = i.parts[1]::name) offset 0) c
    where c.oid is distinct from publication.relation and c.relkind in ('r', 'p')
-     and not exists (select from pg_trigger g where g.tgrelid = c.oid and starts_with(g.tgname, '~rowbell'))
+     and not exists (select from pg_trigger g where g.tgrelid = c.oid and starts_with(g.tgname, '~rowbell') offset 0)
      and (select 2 * count(a.attname) > count(*)
             from jsonb_object_keys(publication.shape -> 'columns') k
             left join pg_attribute a on a.attrelid = c.oid and a.attname = k::name);

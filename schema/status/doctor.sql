@@ -9,10 +9,11 @@
 --             shows what the decision needs.
 --             Neither it nor the advice sends an event that a condition might exclude.
 --   advice    what to know or do before running the remedy, or NULL
--- JIT is off because compiling the checks takes longer than running them.
+-- JIT is off because compiling the checks takes longer than running them. Sequential scans are off because the checks of each
+-- table would read a small catalog whole.
 create or replace function rowbell.doctor()
 returns table (problem text, subject text, detail text, remedy text, severity text, advice text)
-language sql stable security definer set search_path = pg_catalog, pg_temp set jit = off
+language sql stable security definer set search_path = pg_catalog, pg_temp set jit = off set enable_seqscan = off
 begin atomic
   with findings as (
     select * from rowbell.doctor_events()
@@ -23,6 +24,7 @@ begin atomic
     union all select *, null from rowbell.doctor_server()
     union all select *, null from rowbell.doctor_replication()
     union all select *, null from rowbell.doctor_growth()
+    union all select *, null from rowbell.doctor_limits()
   ),
   -- A problem that is not listed is a warning. In an advice, {names} stands for the finding's subscriptions, and {name} for the first.
   kinds (problem, severity, advice) as (values
@@ -54,6 +56,8 @@ begin atomic
     ('index is not read', 'warning', 'See docs/indexing.md, "The right to read".'),
     ('index cannot work', 'warning', 'Change the table, or remove the index and add it again.'),
     ('index mapping', 'warning', 'If the index must be made again, first pause the subscription, delete the index in the engine, and resume.'),
+    ('limit is near', 'warning', 'At the limit it can add no more; its customers'' endpoints count too. Remove unused ones, or run this as the owner of the schema.'),
+    ('limit is reached', 'warning', 'It can add no more; its customers'' endpoints count too. Remove unused ones, or run this as the owner of the schema.'),
     ('owner is gone', 'warning', 'This gives all that the role owned to your role. To give it to your application''s, name that instead.'),
     ('owner may not record', 'warning', 'Run this as the owner of the schema. Alternatively, give them to another role with rowbell.reassign_owned.'),
     ('no owner', 'warning', 'First check that this is your application''s role: see docs/upgrading.md.'),
@@ -88,11 +92,14 @@ begin atomic
          case when starts_with(m.remedy, 'rowbell subscription test ') and (m.advice ~ 'ALLOW_EGRESS') is not true
               then concat_ws(' ', m.advice, 'The test needs the dispatchers'' ROWBELL_ALLOW_EGRESS and ROWBELL_SECRET_KEY. '
                                             'If this shell lacks them, run only the second command.')
+              when starts_with(m.remedy, 'rowbell subscription mend test,')
+              then concat_ws(' ', m.advice, 'The test needs the dispatchers'' ROWBELL_ALLOW_EGRESS and ROWBELL_SECRET_KEY. '
+                                            'If this shell lacks them, leave out the action `test`.')
               else m.advice end
     from (select * from rowbell.doctor_merged() union all select *, '{}' from findings) f
     left join kinds k on k.problem = f.problem
    cross join rowbell.doctor_in_file(
      f.problem, f.subject, f.detail, f.remedy,
-     replace(replace(coalesce(f.advice, k.advice), '{names}', array_to_string(f.names, ',')), '{name}', coalesce(f.names[1], ''))) m
+     replace(replace(coalesce(f.advice, k.advice), '{names}', coalesce(rowbell.names_listed(f.names), 'NAME,...')), '{name}', coalesce(f.names[1], ''))) m
    order by array_position('{critical,warning,notice}'::text[], coalesce(k.severity, 'warning')), f.problem, f.subject, f.detail;
 end;

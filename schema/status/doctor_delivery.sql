@@ -39,14 +39,14 @@ end;
 -- Subscriptions whose jobs are not being delivered. The last three columns are for rowbell.doctor_merged:
 --   jobs, shared_detail  the detail of equal findings is the sum of the first, followed by the second
 --   shared_remedy        their remedy, with {names} for their subscriptions. It tests no receiver, since one that is down would stop
---                        the others. NULL: their remedies are joined
+--                        the others. NULL: see rowbell.remedy_merged
 create or replace function rowbell.doctor_jobs()
 returns table (problem text, subject text, detail text, remedy text, advice text, jobs bigint, shared_detail text, shared_remedy text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with backlog as materialized (
     select b.*, 'since ' || date_trunc('second', b.failing_since) || coalesce(', last error: ' || b.last_error, '') as outage
-      from rowbell.subscription_backlog(100000) b
+      from rowbell.backlog_rows(100000, with_idle => false) b
   )
   select 'failing', 'subscription ' || b.name,
          format('%s; %s undelivered, next try at %s', b.outage, b.ready + b.waiting, date_trunc('second', b.next_try_at)),
@@ -120,16 +120,6 @@ begin atomic
          'rowbell subscription show ' || s.name
     from rowbell.subscriptions s where s.condition_aside
   union all
-  select 'values are not read', 'subscription ' || s.name, p.problem, 'rowbell subscription show ' || s.name
-    from rowbell.values_readers() s cross join rowbell.values_problem(s) as p (problem) where p.problem is not null
-  union all
-  select 'column is not included', 'subscription ' || s.name, 'none of its tables includes ' || array_to_string(u.columns, ', '),
-         'rowbell subscription show ' || s.name
-    from rowbell.values_readers() s cross join rowbell.values_unknown(s) as u (columns)
-   where u.columns <> '{}'
-     and (s.settings ? 'include' or not exists (select from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
-                                                 where r.subscription_id = s.id and t.published_id is null))
-  union all
   select 'backfill is stuck', 'subscription ' || s.name, coalesce(b.error, 'no dispatcher does the housekeeping'),
          'rowbell backfill status ' || s.name
     from rowbell.backfills b join rowbell.subscriptions s on s.id = b.subscription_id
@@ -151,7 +141,8 @@ begin atomic
    cross join lateral (select rowbell.index_unusable(p, s.settings) as fault) f
    where s.kind = 'index' and p.relation is not null and cardinality(p.key) > 0 and f.fault is not null
      and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-                  where t.published_id = p.id and r.subscription_id = s.id and not r.joined)
+                  where t.published_id = p.id and r.subscription_id = s.id and not r.joined
+                 offset 0)   -- a join would read the routes of all subscriptions
   union all
   select 'index cannot work', 'subscription ' || s.name, format('the tables named %s have schema_scope, so they are not indexed', n.name),
          'rowbell index status ' || s.name

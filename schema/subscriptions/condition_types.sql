@@ -90,6 +90,12 @@ begin
     else value ~ (rowbell.type_spelling(type)).pattern end is not false;
 end $$;
 
+-- Returns a condition without the digits of its whole numbers, on which type_may_match does not depend. So conditions
+-- with the same outline read the same columns, and either all of them have a fault or none has.
+create or replace function rowbell.condition_outline(condition jsonpath) returns text
+language sql immutable
+return regexp_replace(condition::text collate "C", $re$("(?:[^"\\]|\\.)*"|[.][0-9]+)|[0-9]+$re$, $re$\1$re$, 'g');
+
 -- Describes what a path finds in the events of a table. There is no row unless the path leads to a member that every
 -- row change has, or to an included column that the role `owner` may read.
 --   kind       the JSON type; `nothing` if the path goes into a value that has no parts; NULL if it can be any

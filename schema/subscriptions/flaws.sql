@@ -177,13 +177,17 @@ begin
   end if;
 end $$;
 
--- Returns what the flaws of a subscription depend on, besides its tables and the name of its scope. NULL if it can
--- have none.
+-- Returns what the flaws of a subscription depend on, besides its tables, its condition and the name of its scope.
+create or replace function rowbell.flaws_options(target rowbell.subscriptions) returns text
+language sql stable
+return row((target).kind, (target).owner, (target).chosen_by, (target).types, (target).scope is null,
+           (target).condition_aside, (target).settings -> 'columns', (target).settings -> 'joined')::text;
+
+-- Returns those options together with the condition, or NULL if the subscription can have no flaws.
 create or replace function rowbell.flaws_basis(target rowbell.subscriptions) returns text
 language sql stable
-return case when (target).kind = 'index' or (target).scope is not null or (target).condition is not null then
-  row((target).kind, (target).owner, (target).chosen_by, (target).types, (target).scope is null, (target).condition,
-      (target).condition_aside, (target).settings -> 'columns', (target).settings -> 'joined')::text end;
+return case when (target).kind = 'index' or (target).scope is not null or (target).condition is not null
+            then concat(rowbell.flaws_options(target), (target).condition) end;
 
 -- Returns the tables of a stored subscription, for subscription_flaws. Finding a relation is the slow part, so it is
 -- done only where columns can matter.

@@ -26,25 +26,26 @@ begin
                union select r.name from rowbell.condition_reads(target.condition) r where r.name is not null);
 end $$;
 
--- Returns the subscriptions that receive columns or filter by them.
-create or replace function rowbell.values_readers() returns setof rowbell.subscriptions
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return query select s.* from rowbell.subscriptions s
-                where case when s.settings ? 'include' or s.condition is not null
-                           then rowbell.values_columns(s) <> '{}' end;
-end $$;
-
 -- Returns the publications whose events a subscription gets.
 create or replace function rowbell.values_tables(target rowbell.subscriptions) returns setof rowbell.published
-language sql stable
-begin atomic
-  select p.* from rowbell.published p
-   where (p.tenant is null or (target).scope is null or rowbell.scope_of(p.tenant::text) = (target).scope)
-     and exists (select from rowbell.event_types t
-                   join rowbell.routes r on r.type_id = t.id and r.subscription_id = (target).id
-                  where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete'));
-end;
+language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp
+set plan_cache_mode = force_generic_plan set enable_seqscan = off set jit = off as $$
+begin
+  return query
+  select p.*
+    from (select distinct regexp_replace(t.type, '[.][a-z]+$', '') as name
+            from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
+           where r.subscription_id = target.id and t.type ~ '[.](create|update|delete)$') n
+   -- Each tenant may have a table of this name. The index finds the tenant's, unless its scope is stored as a digest.
+   cross join lateral (
+     select k.* from rowbell.published k
+      where k.name = n.name and coalesce(k.tenant, '') = any (array['', target.scope]::name[])
+        and not starts_with(target.scope, 'sha256:')
+     union all
+     select k.* from rowbell.published k
+      where k.name = n.name and starts_with(target.scope, 'sha256:') is not false) p
+   where p.tenant is null or target.scope is null or rowbell.scope_of(p.tenant::text) = target.scope;
+end $$;
 
 -- Returns the table of a publication, or NULL if it is gone. As in capture_covers, the stored OID is tried first.
 create or replace function rowbell.values_relation(published_id int) returns oid

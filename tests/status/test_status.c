@@ -81,9 +81,52 @@ START_TEST(equal_findings_are_one_with_one_remedy) {
     ck_assert_str_eq(finding(conn, "poisoned", "remedy"),
                      "rowbell job requeue --subscription w,x --class tls|"
                      "rowbell subscription test y && rowbell job requeue --subscription y --matching");
-    ck_assert_str_eq(finding(conn, "disabled", "remedy"),
-                     "rowbell subscription test x && rowbell subscription resume x && "
-                     "rowbell subscription test y && rowbell subscription resume y");
+    ck_assert_str_eq(finding(conn, "disabled", "remedy"), "rowbell subscription mend test,resume --subscription x,y");
+
+    // Remedies stay short, however many names there are.
+    sql_run(conn, "insert into rowbell.subscriptions (name, kind, types, state, secrets) "
+                  "select repeat('e', 50) || i, 'webhook', '{a.b}', 'disabled', '{\"plain:blank \"}' "
+                  "from generate_series(1, 7) i;"
+                  "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class) "
+                  "select id, 1, 'poisoned', 'tls' from rowbell.subscriptions where id > 4");
+    ck_assert_str_eq(finding(conn, "disabled", "remedy"), "rowbell subscription mend test,resume --finding 'disabled'");
+    ck_assert_str_eq(finding(conn, "poisoned", "remedy"),
+                     "rowbell job requeue --all --class tls|"
+                     "rowbell subscription test y && rowbell job requeue --subscription y --matching");
+    ck_assert_str_eq(finding(conn, "secret has blanks", "cardinality(string_to_array(remedy, ' && '))::text"), "5|2");
+}
+END_TEST
+
+START_TEST(doctor_warns_before_a_limit_is_reached) {
+    PGconn *conn = with_webhook(); // of an operator, who has no limit
+    PGconn *application = PQconnectdb(fixture_login("rowbell_app"));
+    sql_run(conn, "update rowbell.installation set most_per_owner = 5");
+    sql_run(application, "select rowbell.declare_type('t.' || i) from generate_series(1, 5) i;"
+                         "select rowbell.add_worker('k' || i, '{t.1}', 'acme') from generate_series(1, 4) i;"
+                         "select rowbell.add_schedule('s' || i, '0 0 * * *', 't.1') from generate_series(1, 3) i");
+    ck_assert_str_eq(finding(conn, "limit is near", "detail"), "it has 4 subscriptions, and may have 5");
+    ck_assert_str_eq(finding(conn, "limit is reached", "detail"), "it has 5 declared types, and may have 5");
+    sql_run(application, "select rowbell.add_schedule('s4', '0 0 * * *', 't.1')");
+    ck_assert_ptr_nonnull(strstr(finding(conn, "limit is near", "detail"), "it has 4 schedules"));
+    sql_run(conn, finding(conn, "limit is reached", "remedy"));
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.doctor() where problem ^@ 'limit'"), 0);
+    sql_run(conn, "update rowbell.installation set most_per_owner = 1");
+    ck_assert_int_eq(sql_int(conn, "select count(distinct subject) from rowbell.doctor() where problem ^@ 'limit'"), 1);
+    PQfinish(application);
+}
+END_TEST
+
+// Doctor examines one of the conditions that differ only in whole numbers.
+START_TEST(each_flawed_condition_is_named_among_similar_ones) {
+    PGconn *conn = with_webhook();
+    sql_run(conn, "create table t (id int primary key, n int, code varchar(2));"
+                  "select rowbell.publish_table('t', '{\"include\": [\"n\", \"code\"]}');"
+                  "insert into rowbell.subscriptions (name, kind, types, condition) "
+                  "select 'c' || i, 'webhook', '{t.*}', ('$.new.' || c)::jsonpath from unnest(array["
+                  "  'n == 1', 'n == 1.0', 'n == 1.5', 'code == \"12\"', 'code == \"123\"', 'code > 1', 'code > 2'])"
+                  "  with ordinality as u (c, i)");
+    ck_assert_str_eq(finding(conn, "condition cannot match", "subject || substring(detail, ' [=>][^,]*')"),
+                     "subscription c3 == 1.5|subscription c5 == \"123\"|subscription c6 > 1|subscription c7 > 2");
 }
 END_TEST
 
@@ -224,6 +267,8 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, a_gateway_cannot_pose_as_a_relay_or_fill_the_table);
     add_long_test(tcase, a_relay_behind_a_pooler_is_seen_until_its_heartbeat_is_old);
     add_long_test(tcase, equal_findings_are_one_with_one_remedy);
+    add_long_test(tcase, doctor_warns_before_a_limit_is_reached);
+    add_long_test(tcase, each_flawed_condition_is_named_among_similar_ones);
     add_long_test(tcase, a_remedy_needs_no_private_address_or_says_so);
     add_long_loop_test(tcase, a_remedy_publishes_with_all_options, 0, 3);
     add_long_test(tcase, doctor_sees_slots_bloat_and_the_snapshots_of_other_roles);

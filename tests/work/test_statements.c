@@ -225,10 +225,98 @@ START_TEST(no_statement_grows_with_a_million_events) {
 }
 END_TEST
 
+// Returns the rows that a report reads, also of the catalog, once the session's caches are warm.
+static int64_t report_reads(PGconn *conn, const char *report, const char *execute) {
+    static const char rows_read[] =
+        "select sum(seq_tup_read + coalesce(idx_tup_fetch, 0)) from pg_stat_xact_all_tables "
+        "where relname <> 'pg_statistic'";
+    prepare_case(conn, report);
+    sql_run(conn, execute);
+    sql_run(conn, "begin");
+    int64_t before = sql_int(conn, rows_read), counting = sql_int(conn, rows_read) - before;
+    sql_run(conn, execute);
+    int64_t reads = sql_int(conn, rows_read) - before - 2 * counting;
+    sql_run(conn, "rollback; deallocate it");
+    return reads;
+}
+
+// Each endpoint has columns and a condition with a number of its own. A tenth are disabled.
+static void add_endpoints(PGconn *conn, int first, int last) {
+    char sql[800];
+    snprintf(
+        sql, sizeof sql,
+        "insert into rowbell.subscriptions (name, kind, types, scope, customer, state, settings, condition) "
+        "select 'ep_' || i, 'webhook', '{orders.*}', i, i, case when i %% 10 = 0 then 'disabled' else 'active' end,"
+        "  '{\"include\": [\"total\"]}', ('$.new.total > ' || i)::jsonpath from generate_series(%d, %d) i;"
+        "analyze rowbell.subscriptions, rowbell.routes",
+        first, last);
+    sql_run(conn, sql);
+}
+
+START_TEST(a_report_reads_a_few_rows_for_each_endpoint) {
+    static const struct {
+        const char *report, *execute;
+        int rows_each;
+    } reports[] = {
+        {"select * from rowbell.doctor()", "execute it", 8},
+        {"cli/sql/status.sql", "execute it", 1},
+        {"cli/sql/status_failing.sql", "execute it(10)", 1},
+        {"cli/sql/status_health.sql", "execute it", 5},
+        {"cli/sql/status_worst.sql", "execute it(10)", 5},
+        {"cli/sql/subscription_find.sql", "execute it(null, null, 'ep', null, null, null, 10)", 5},
+    };
+    enum { REPORTS = sizeof reports / sizeof *reports, FEW = 20, MANY = 200 };
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "create table orders (id int primary key, tenant text, total int);"
+                  "select rowbell.publish_table('orders', '{\"scope\": \"tenant\", \"include\": [\"total\"]}')");
+    use_our_settings(conn);
+    add_endpoints(conn, 1, FEW);
+    int64_t few[REPORTS];
+    for (int i = 0; i < REPORTS; i++) {
+        few[i] = report_reads(conn, reports[i].report, reports[i].execute);
+    }
+    add_endpoints(conn, FEW + 1, MANY);
+    for (int i = 0; i < REPORTS; i++) {
+        int64_t each = (report_reads(conn, reports[i].report, reports[i].execute) - few[i]) / (MANY - FEW);
+        ck_assert_msg(few[i] > 0 && each <= reports[i].rows_each, "%s reads %lld rows for each endpoint",
+                      reports[i].report, (long long)each);
+    }
+}
+END_TEST
+
+// Each tenant has a schema with a table of the same name, and a webhook with a column of it.
+static int64_t doctor_reads_with_tenants(PGconn *conn, int first, int last) {
+    char sql[800];
+    snprintf(sql, sizeof sql,
+             "do $$ begin for i in %d .. %d loop"
+             "  execute format('create schema t%%s create table notes (id int primary key, body text)', i);"
+             "  perform rowbell.publish_table(format('t%%s.notes', i)::regclass,"
+             "                                '{\"schema_scope\": true, \"include\": [\"body\"]}');"
+             "  perform rowbell.add_webhook('w' || i, 'https://w.example/', '{notes.*}', 't' || i,"
+             "                              '{\"include\": [\"body\"]}');"
+             "end loop; end $$; analyze pg_class, pg_namespace, pg_trigger, rowbell.published",
+             first, last);
+    sql_run(conn, sql);
+    return report_reads(conn, "select * from rowbell.doctor()", "execute it");
+}
+
+START_TEST(doctor_reads_no_more_for_a_later_tenant) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    int64_t of_2 = doctor_reads_with_tenants(conn, 1, 2), of_8 = doctor_reads_with_tenants(conn, 3, 8);
+    int64_t earlier = (of_8 - of_2) / 6, later = (doctor_reads_with_tenants(conn, 9, 18) - of_8) / 10;
+    ck_assert_msg(earlier > 0 && later <= earlier + earlier / 10,
+                  "%lld rows for an earlier tenant, %lld for a later one", (long long)earlier, (long long)later);
+}
+END_TEST
+
 void statements_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "statements", 600);
     tcase_add_test(tcase, every_statement_has_a_case);
     add_long_test(tcase, periodic_work_does_not_grow_with_idle_subscriptions);
     add_long_test(tcase, every_statement_is_bounded_in_a_small_database);
+    add_long_test(tcase, a_report_reads_a_few_rows_for_each_endpoint);
+    add_long_test(tcase, doctor_reads_no_more_for_a_later_tenant);
     tcase_add_test(suite_long_case(suite, "full_size", 1200), no_statement_grows_with_a_million_events);
 }

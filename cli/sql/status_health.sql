@@ -1,0 +1,6 @@
+-- Counts the subscriptions by their health. Rows: one for each health that occurs, the worst first. Locks: none.
+select b.health, count(*) as subscriptions, sum(b.ready) as open, sum(b.waiting) as waiting, sum(b.held) as held,
+       sum(b.poisoned) as poisoned
+  from rowbell.subscription_backlog(100000) b
+ group by b.health
+ order by array_position('{disabled,failing,paused,ok}', b.health);

@@ -1,0 +1,25 @@
+-- The subscriptions that match all filters, as subscription_list.sql shows them, and with their customer.
+-- Parameters:
+--   @names      NULL means no filter, here and below
+--   @customer
+--   @search     a part of the name, customer, scope or URL, in any case
+--   @healths
+--   @finding    a problem that doctor reports
+--   @after      the last name of the page before
+--   @row_limit
+-- Rows: by name. Locks: none.
+select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url,
+       b.ready as open, b.oldest_due_seconds as oldest_seconds, b.waiting, b.held, b.poisoned,
+       b.failing_since, b.next_try_at, b.last_error, h.customer
+  -- Sorted first, so that settings are read only until the page is full.
+  from (select * from rowbell.subscription_backlog(100000) k
+         where (@names::text[] is null or k.name = any (@names))
+           and (@healths::text[] is null or k.health = any (@healths))
+           and (@finding::text is null or k.name in (select rowbell.subscriptions_with_finding(@finding)))
+           and (@after::text is null or k.name > @after)
+         order by k.name offset 0) b
+ cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.settings ->> 'url' as url
+                       from rowbell.subscription_health k where k.id = b.id limit 1) h
+ where (@customer::text is null or h.customer = @customer)
+   and (@search::text is null or strpos(lower(concat_ws(' ', b.name, h.customer, h.scope, h.url)), lower(@search)) > 0)
+ order by b.name limit @row_limit::int;

@@ -1,0 +1,71 @@
+-- The checks of rowbell.doctor that compare a subscription with its tables. Each takes about a millisecond, and
+-- thousands of customers' endpoints differ only in their tenant and in the numbers of their condition. So one
+-- subscription of each such group is examined for all.
+
+-- Returns the groups of subscriptions that these checks cannot tell apart. The tenant matters only if it has tables of
+-- its own.
+create or replace function rowbell.subscriptions_alike() returns table (sample rowbell.subscriptions, ids int[])
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  select (select s from rowbell.subscriptions s where s.id = g.ids[1]), g.ids
+    from (select array_agg(s.id) as ids from rowbell.subscriptions s
+           where s.settings ? 'include' or rowbell.flaws_basis(s) is not null
+           group by rowbell.flaws_options(s) collate "C", s.settings -> 'include',
+                    rowbell.condition_outline(s.condition),
+                    case when s.scope in (select rowbell.scope_of(p.tenant::text) from rowbell.published p)
+                         then s.scope end) g;
+end;
+
+-- Returns the findings about the row values of one subscription.
+create or replace function rowbell.values_findings(target rowbell.subscriptions)
+returns table (problem text, detail text)
+language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
+begin
+  if rowbell.values_columns(target) = '{}' then
+    return;
+  end if;
+  return query
+  select 'values are not read', p from rowbell.values_problem(target) as p where p is not null;
+  return query
+  select 'column is not included', 'none of its tables includes ' || array_to_string(u.columns, ', ')
+    from rowbell.values_unknown(target) as u (columns)
+   where u.columns <> '{}'
+     and (target.settings ? 'include'
+          or not exists (select from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
+                          where r.subscription_id = target.id and t.published_id is null));
+end $$;
+
+-- Returns the flaws of a group of subscriptions. The detail of a flawed comparison quotes its number, so then each
+-- distinct condition is examined.
+create or replace function rowbell.group_flaws(sample rowbell.subscriptions, members int[])
+returns table (problem text, detail text, ids int[])
+language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
+declare
+  tables constant rowbell.published[] := rowbell.flaws_tables(sample);
+begin
+  return query
+  with flaws as materialized (select f.problem, f.detail from rowbell.subscription_flaws(sample, tables) f),
+  conditions as materialized (
+    select array_agg(s.id) as ids from rowbell.subscriptions s
+     where s.id = any (members) and exists (select from flaws f where f.problem = 'condition cannot match')
+     group by s.condition::text)
+  select f.problem, f.detail, members from flaws f where f.problem <> 'condition cannot match'
+  union all
+  select f.problem, f.detail, c.ids
+    from conditions c
+   cross join rowbell.subscription_flaws((select s from rowbell.subscriptions s where s.id = c.ids[1]), tables) f
+   where f.problem = 'condition cannot match';
+end $$;
+
+-- Returns the flaws of all subscriptions, and the findings about their row values.
+create or replace function rowbell.doctor_flaws() returns table (problem text, subject text, detail text, remedy text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+  select f.problem, 'subscription ' || s.name, f.detail, 'rowbell subscription show ' || s.name
+    from rowbell.subscriptions_alike() g
+   cross join lateral (select v.problem, v.detail, g.ids from rowbell.values_findings(g.sample) v
+                       union all select * from rowbell.group_flaws(g.sample, g.ids)) f
+   -- `offset 0` keeps this a lookup by id.
+   cross join lateral (select k.name from rowbell.subscriptions k where k.id = any (f.ids) offset 0) s;
+end $$;
