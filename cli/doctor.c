@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { LIST_BYTES = 400 };
+enum { SUBJECT_BYTES = 400, DETAIL_BYTES = 1000 };
 
 // Prints nothing if the column is NULL or empty.
 static void print_column(const PGresult *problems, int row, const char *before, const char *column, const char *after) {
@@ -23,10 +23,11 @@ static void print_column(const PGresult *problems, int row, const char *before, 
     }
 }
 
-// Prints a subject or a detail, which may list thousands of names, up to the last blank within LIST_BYTES.
-static void print_list(const PGresult *problems, int row, const char *before, const char *column, const char *after) {
+// Prints a subject or a detail, which may list thousands of names, up to the last blank within most_bytes.
+static void print_list(const PGresult *problems, int row, const char *before, const char *column, const char *after,
+                       size_t most_bytes) {
     const char *text = PQgetvalue(problems, row, PQfnumber(problems, column));
-    const char *blank = strlen(text) > LIST_BYTES ? memrchr(text, ' ', LIST_BYTES) : NULL;
+    const char *blank = strlen(text) > most_bytes ? memrchr(text, ' ', most_bytes) : NULL;
     if (!blank) {
         print_column(problems, row, before, column, after);
         return;
@@ -42,8 +43,8 @@ static void print_problems(const PGresult *problems) {
         bool sql = strcmp(PQgetvalue(problems, row, PQfnumber(problems, "run_in")), "sql") == 0;
         print_column(problems, row, "[", "severity", "] ");
         print_column(problems, row, "", "problem", ": ");
-        print_list(problems, row, "", "subject", "");
-        print_list(problems, row, " (", "detail", ")");
+        print_list(problems, row, "", "subject", "", SUBJECT_BYTES);
+        print_list(problems, row, " (", "detail", ")", DETAIL_BYTES);
         print_column(problems, row, "\n  ", "advice", "");
         print_column(problems, row, "\n    ", "remedy", sql ? ";" : "");
         putchar('\n');

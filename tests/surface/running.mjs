@@ -174,6 +174,7 @@ async function changingCommands({ command }, database, seq) {
   for (const label of ['replay', 'subscription replay']) await command(label, ['hook', '--since', '1h']);
   for (const label of ['backfill', 'backfill start']) await command(label, ['hook', '--no-wait']);
   for (const verb of ['status', 'pause', 'resume', 'cancel']) await command(`backfill ${verb}`, ['hook']);
+  await command('subscription mend', ['retry', '--subscription', 'hook']);
   for (const verb of ['resume', 'enable', 'remove']) await command(`subscription ${verb}`, ['hook']);
   await command('index rebuild', ['search']);
   await command('index verify', ['search']);
