@@ -258,7 +258,7 @@ START_TEST(a_report_reads_a_few_rows_for_each_endpoint) {
         const char *report, *execute;
         int rows_each;
     } reports[] = {
-        {"select * from rowbell.doctor()", "execute it", 8},
+        {"select * from rowbell.doctor()", "execute it", 20}, // each check may scan the subscriptions once
         {"cli/sql/status.sql", "execute it", 1},
         {"cli/sql/status_failing.sql", "execute it(10)", 1},
         {"cli/sql/status_health.sql", "execute it", 5},
