@@ -199,8 +199,13 @@ function printLoads(loads) {
 const measureTools = (system) => inCopy(system, async () => {
     const rows = [];
     for (const [name, tool] of Object.entries(TOOLS)) {
-        const figures = await measureTool(tool, `${system.binaries}/cli/rowbell`, COPY);
-        rows.push({ tool: name, endpoints: system.endpoints, ...figures });
+        try {
+            const figures = await measureTool(tool, `${system.binaries}/cli/rowbell`, COPY);
+            rows.push({ tool: name, endpoints: system.endpoints, ...figures });
+        } catch (error) { // such as a timeout; the other tools are still measured
+            console.error(`error: ${name} with ${system.endpoints} endpoints: ${error}`);
+            process.exitCode = 1;
+        }
     }
     return rows;
 });
@@ -246,5 +251,5 @@ const tools = [];
 for (const system of installations.filter(({ name }) => name === 'Rowbell')) {
     tools.push(...(await measureTools(system)));
 }
-printTable(tools);
-process.exit(0);
+if (tools.length > 0) printTable(tools);
+process.exit();

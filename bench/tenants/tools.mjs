@@ -47,9 +47,9 @@ async function overview(program, database) {
     };
     await Promise.all([page.overview.load(read, {}), page.overview.loadSlow?.(read)]);
     const bodies = await Promise.all(answers);
-    for (const body of bodies) assert.ok(JSON.parse(body).output, `the console answered ${body}`);
     server.kill();
     await ended;
+    for (const body of bodies) assert.ok(JSON.parse(body).output, `the console answered ${body}`);
     return bodies.join('');
 }
 
