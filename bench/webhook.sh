@@ -29,6 +29,7 @@ in_flight=256
 receiver() {
     if [ -n "${receiver_pid:-}" ]; then kill "$receiver_pid" 2>/dev/null && wait "$receiver_pid" 2>/dev/null || true; fi
     local port tls=${2:+"ssl_certificate $run/cert.pem; ssl_certificate_key $run/key.pem; ssl_protocols TLSv1.3;"}
+    tls+=${tls:+" ssl_ecdh_curve X25519;"} # OpenSSL may prefer P-384, which costs several times as much
     if [ "$1" = 0 ]; then
         port=$(free_port)
         cat >"$run/nginx.conf" <<END_CONF

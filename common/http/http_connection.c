@@ -12,6 +12,7 @@
 #include "common/base/memory.h"
 #include "common/http/curl_loop.h"
 #include "common/http/http_tunnel.h"
+#include "common/http/tls_sessions.h"
 #include "common/net/tcp_race.h"
 #include <arpa/inet.h>
 #include <assert.h>
@@ -32,6 +33,9 @@ enum {
     IDLE_MAX_MS = 3000,
     LIFETIME_MS = 300000, // so that a changed address is followed
     PIN_LIFETIME_S = 300, // longer than any deadline
+    SESSION_ORIGINS_MAX = 2048,
+    SESSION_LIFETIME_MS = 3600000, // so that an expired certificate or a removed authority is noticed
+    SESSION_CHAIN_MAX_BYTES = 16384,
 };
 
 // A destination. It exists while it has connections.
@@ -49,11 +53,12 @@ struct http_connection {
     struct http_connection *next_idle, *prev_idle;   // in origin
     struct http_connection *next_newer, *prev_newer; // in pool->idle
     CURL *easy;                                      // while connecting, and with TLS
+    struct tls_cache *tls_cache;                     // as long as easy
     struct curl_watch *watch;                        // once connected
     uint64_t began_ns, opened_ms, idle_since_ms;
     struct http_connection_facts facts;
     const char *egress_rule; // the rule that denied opening a socket
-    bool secure;
+    bool secure, has_sent;
     int port;
     unsigned connect_ms;
     struct http_tunnel *tunnel; // while it is being opened
@@ -72,7 +77,8 @@ struct http_pool {
     struct origin *origins;
     struct http_connection *idle; // of all origins, the oldest first
     size_t connections;
-    CURL **free_easies; // they cache TLS sessions
+    struct tls_sessions sessions;
+    CURL **free_easies;
     size_t free_easy_count, easy_count;
     uv_timer_t idle_timer;
 };
@@ -140,13 +146,15 @@ static void easy_release(struct http_connection *connection) {
     }
     curl_loop_remove(pool->curl, connection->easy);
     curl_easy_setopt(connection->easy, CURLOPT_ERRORBUFFER, (char *)NULL);
+    curl_easy_setopt(connection->easy, CURLOPT_SHARE, (CURLSH *)NULL);
+    tls_cache_unref(connection->tls_cache);
     pool->free_easies[pool->free_easy_count++] = connection->easy;
     connection->easy = NULL;
 }
 
 // ---- origins
 
-// Calls with different client or CA certificates do not share connections.
+// Calls with different client or CA certificates share neither connections nor TLS sessions.
 static void origin_key(const struct http_connect *to, char *ret_key, size_t size) {
     int length = snprintf(ret_key, size, "%s%s", to->target->origin, to->proxy ? " proxy" : "");
     if (!to->ca_pem && !to->certificate_pem && !to->key_pem) {
@@ -266,6 +274,31 @@ static ptrdiff_t socket_result(ssize_t count, const char **ret_error) {
     return -1;
 }
 
+// Returns a view of OpenSSL's side of the connection, or NULL. libcurl tells it only after the first send.
+static SSL *ssl_of(const struct http_connection *connection) {
+    struct curl_tlssessioninfo *tls = NULL;
+    bool known = connection->easy && curl_easy_getinfo(connection->easy, CURLINFO_TLS_SSL_PTR, &tls) == CURLE_OK &&
+                 tls->backend == CURLSSLBACKEND_OPENSSL;
+    return known ? tls->internals : NULL;
+}
+
+// A session holds the certificates that the server sent, so the server would choose how much memory it takes.
+static bool session_is_small(const SSL *ssl) {
+    const STACK_OF(X509) *chain = SSL_get_peer_cert_chain(ssl);
+    int bytes = 0;
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        bytes += i2d_X509(sk_X509_value(chain, i), NULL);
+    }
+    return bytes <= SESSION_CHAIN_MAX_BYTES;
+}
+
+static void session_keep(struct http_connection *connection) {
+    const SSL *ssl = ssl_of(connection);
+    if (ssl && session_is_small(ssl)) {
+        tls_sessions_keep(&connection->pool->sessions, connection->tls_cache);
+    }
+}
+
 ptrdiff_t http_connection_send(struct http_connection *connection, const void *bytes, size_t length,
                                const char **ret_error) {
     if (!connection->easy) {
@@ -273,6 +306,10 @@ ptrdiff_t http_connection_send(struct http_connection *connection, const void *b
     }
     size_t count = 0;
     CURLcode code = curl_easy_send(connection->easy, bytes, length, &count);
+    if (code == CURLE_OK && !connection->has_sent) {
+        connection->has_sent = true;
+        session_keep(connection);
+    }
     return curl_result(connection, code, count, ret_error);
 }
 
@@ -287,9 +324,8 @@ ptrdiff_t http_connection_read(struct http_connection *connection, void *bytes, 
 
 // During a renegotiation a write waits for the peer. Waiting for a writable socket would spin.
 static bool waits_for_peer(const struct http_connection *connection) {
-    struct curl_tlssessioninfo *tls = NULL;
-    return connection->easy && curl_easy_getinfo(connection->easy, CURLINFO_TLS_SSL_PTR, &tls) == CURLE_OK &&
-           tls->backend == CURLSSLBACKEND_OPENSSL && tls->internals && SSL_want_read((SSL *)tls->internals);
+    const SSL *ssl = ssl_of(connection);
+    return ssl && SSL_want_read(ssl);
 }
 
 void http_connection_want_write(struct http_connection *connection, bool want) {
@@ -601,6 +637,9 @@ struct http_connection *http_pool_connect(struct http_pool *pool, const struct h
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)to->connect_ms);
     set_pins(connection, to);
     set_tls(easy, pool, to);
+    // Also without TLS: libcurl 7 would give the handle a cache of its own, and leak it at the next CURLOPT_SHARE.
+    connection->tls_cache = tls_sessions_find(&pool->sessions, connection->origin->key, clock_ms());
+    curl_easy_setopt(easy, CURLOPT_SHARE, tls_cache_share(connection->tls_cache));
     set_route(easy, to->proxy || connection->race);
     if (to->proxy) {
         connection->tunnel =
@@ -650,6 +689,7 @@ struct http_pool *http_pool_new(uv_loop_t *loop, const struct http_pool_options 
     struct http_pool *pool = memory_alloc(sizeof *pool);
     pool->options = *options;
     pool->ca_file = memory_copy_text(options->ca_file);
+    pool->sessions = (struct tls_sessions){.max_kept = SESSION_ORIGINS_MAX, .lifetime_ms = SESSION_LIFETIME_MS};
     pool->curl = curl_loop_new(loop, on_connected);
     uv_timer_init(loop, &pool->idle_timer);
     pool->idle_timer.data = pool;
@@ -674,6 +714,7 @@ void http_pool_close(struct http_pool *pool, void (*on_closed)(void *arg), void 
     for (size_t i = 0; i < pool->free_easy_count; i++) {
         curl_easy_cleanup(pool->free_easies[i]);
     }
+    tls_sessions_clear(&pool->sessions);
     struct closing *closing = closing_begin(pool_free, pool, on_closed, arg);
     curl_loop_close(pool->curl, closing_done, closing_add(closing));
     closing_handle(closing, &pool->idle_timer);

@@ -46,6 +46,14 @@ static void answer_ok(SSL *ssl) {
     SSL_write(ssl, answer, sizeof answer - 1);
 }
 
+static void answer_with_report(SSL *ssl) {
+    char answer[80];
+    int length = snprintf(answer, sizeof answer, "HTTP/1.1 %d OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
+                          SSL_session_reused(ssl) ? TLS_SERVER_RESUMED : 200);
+    SSL_write(ssl, answer, length);
+    SSL_shutdown(ssl);
+}
+
 // One connection after the other is enough: requests end with their bodies' last byte, a closing brace.
 static void *accept_loop(void *arg) {
     struct acceptor *acceptor = arg;
@@ -146,6 +154,10 @@ void tls_server_start_asking(struct tls_server *server, const char *name, const 
 
 void tls_server_start_answering(struct tls_server *server, tls_server_answer *answer, int version) {
     start(server, "IP:127.0.0.1", NULL, answer, version, 3600);
+}
+
+void tls_server_start_reporting(struct tls_server *server, const char *name, int version) {
+    start(server, name, NULL, answer_with_report, version, 3600);
 }
 
 void tls_server_start_expired(struct tls_server *server) {

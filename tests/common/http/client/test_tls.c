@@ -1,4 +1,6 @@
 // Who is trusted, and what a TLS peer may do in the middle of an exchange.
+#include "common/base/buffer.h"
+#include "common/http/tls_sessions.h"
 #include "tests/common/http/client/world.h"
 #include "tests/support/tls_server.h"
 #include <poll.h>
@@ -331,6 +333,117 @@ START_TEST(the_certificate_must_name_the_host) {
 }
 END_TEST
 
+static const int versions[] = {TLS1_2_VERSION, TLS1_3_VERSION};
+
+// Makes a call that trusts only this server, and returns the status.
+static int post_trusting(const struct tls_server *tls) {
+    static char certificate[65536];
+    FILE *file = fopen(tls->ca_file, "r");
+    ck_assert_ptr_nonnull(file);
+    certificate[fread(certificate, 1, sizeof certificate - 1, file)] = '\0';
+    fclose(file);
+    struct http_call call = usual;
+    call.ca_pem = certificate;
+    struct result result = post_to_host(tls, "127.0.0.1", call);
+    CHECK_FAILURE(result, HTTP_OK);
+    return result.outcome.status;
+}
+
+START_TEST(many_receivers_resume_their_sessions) {
+    enum { RECEIVERS = 30 }; // more than any cache of libcurl holds
+    struct tls_server tls[RECEIVERS];
+    start_allowing_loopback();
+    for (size_t i = 0; i < RECEIVERS; i++) {
+        tls_server_start_reporting(&tls[i], "IP:127.0.0.1", versions[_i]);
+    }
+    for (int round = 0; round < 3; round++) {
+        for (size_t i = 0; i < RECEIVERS; i++) {
+            ck_assert_int_eq(post_trusting(&tls[i]), round == 0 ? 200 : TLS_SERVER_RESUMED);
+        }
+    }
+    stop();
+    for (size_t i = 0; i < RECEIVERS; i++) {
+        tls_server_stop(&tls[i]);
+    }
+}
+END_TEST
+
+// A resumed session checks no certificate, and the server takes it for the client that began it.
+START_TEST(calls_with_other_certificates_share_no_session) {
+    struct tls_server tls;
+    tls_server_start_reporting(&tls, "IP:127.0.0.1", versions[_i]);
+    start((const char *[]){"127.0.0.0/8"}, 1, tls.ca_file);
+    char *certificates[2], *keys[2];
+    struct http_call calls[] = {usual, usual, usual};
+    for (size_t i = 0; i < 2; i++) {
+        tls_identity_make(&certificates[i], &keys[i]);
+        calls[i].certificate_pem = certificates[i];
+        calls[i].key_pem = keys[i];
+    }
+    struct http_call distrusting = usual;
+    distrusting.ca_pem = certificates[0];
+    for (int round = 0; round < 2; round++) {
+        int status = round == 0 ? 200 : TLS_SERVER_RESUMED;
+        for (size_t i = 0; i < 3; i++) {
+            ck_assert_int_eq(post_to_host(&tls, "127.0.0.1", calls[i]).outcome.status, status);
+        }
+        ck_assert_int_eq(post_trusting(&tls), status);
+        ck_assert_pstr_eq(post_to_host(&tls, "127.0.0.1", distrusting).outcome.code, "certificate_untrusted");
+        ck_assert_pstr_eq(post_to_host(&tls, "localhost", usual).outcome.code, "certificate_wrong_name");
+    }
+    stop();
+    tls_server_stop(&tls);
+    for (size_t i = 0; i < 2; i++) {
+        free(certificates[i]);
+        free(keys[i]);
+    }
+}
+END_TEST
+
+START_TEST(a_session_with_a_large_certificate_is_not_kept) {
+    struct buffer names = {0};
+    buffer_format(&names, "IP:127.0.0.1");
+    for (int i = 0; i < 400; i++) {
+        buffer_format(&names, ",DNS:%040d.test", i);
+    }
+    struct tls_server tls;
+    tls_server_start_reporting(&tls, names.bytes, 0);
+    start_allowing_loopback();
+    ck_assert_int_eq(post_trusting(&tls), 200);
+    ck_assert_int_eq(post_trusting(&tls), 200);
+    stop();
+    tls_server_stop(&tls);
+    buffer_free(&names);
+}
+END_TEST
+
+static bool is_found(struct tls_sessions *sessions, const char *key, uint64_t now_ms, const struct tls_cache *cache) {
+    struct tls_cache *found = tls_sessions_find(sessions, key, now_ms);
+    bool same = found == cache;
+    tls_cache_unref(found);
+    return same;
+}
+
+START_TEST(sessions_are_bounded_in_number_and_age) {
+    struct tls_sessions sessions = {.max_kept = 2, .lifetime_ms = 100};
+    struct tls_cache *first = tls_sessions_find(&sessions, "first", 0);
+    struct tls_cache *second = tls_sessions_find(&sessions, "second", 0);
+    struct tls_cache *third = tls_sessions_find(&sessions, "third", 0);
+    tls_sessions_keep(&sessions, first);
+    tls_sessions_keep(&sessions, second);
+    tls_sessions_keep(&sessions, first);
+    tls_sessions_keep(&sessions, third);
+    ck_assert(is_found(&sessions, "first", 99, first));
+    ck_assert(!is_found(&sessions, "second", 99, second));
+    ck_assert(is_found(&sessions, "third", 99, third));
+    ck_assert(!is_found(&sessions, "third", 100, third));
+    tls_sessions_clear(&sessions);
+    tls_cache_unref(first);
+    tls_cache_unref(second);
+    tls_cache_unref(third);
+}
+END_TEST
+
 void tls_tests(Suite *suite) {
     TCase *tls = suite_case(suite, "tls", 20);
     tcase_add_test(tls, tls_is_verified);
@@ -343,4 +456,8 @@ void tls_tests(Suite *suite) {
     tcase_add_test(tls, tls_with_a_peer_that_speaks_http_is_tls);
     tcase_add_test(tls, calls_with_other_certificates_share_no_connection);
     tcase_add_loop_test(tls, the_certificate_must_name_the_host, 0, (int)(sizeof hosts / sizeof *hosts));
+    add_long_loop_test(tls, many_receivers_resume_their_sessions, 0, 2);
+    add_long_loop_test(tls, calls_with_other_certificates_share_no_session, 0, 2);
+    add_long_test(tls, a_session_with_a_large_certificate_is_not_kept);
+    add_long_test(tls, sessions_are_bounded_in_number_and_age);
 }
