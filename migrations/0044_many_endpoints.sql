@@ -10,12 +10,15 @@ begin
   for earlier in
       select f.oid::regprocedure as signature, f.proname from pg_proc f
        where f.pronamespace = 'rowbell'::regnamespace
-         and f.proname in ('values_access', 'values_groups', 'values_read', 'values_rows') loop
+         and f.proname in ('condition_despite_gaps', 'condition_inputs', 'values_access', 'values_groups',
+                           'values_read', 'values_rows') loop
     execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_44');
   end loop;
 end $$;
 
--- Conditions.
+-- Conditions. upgrade_after.sql fills these columns, because that needs today's functions.
+alter table rowbell.subscriptions add condition_columns text[] not null default '{}',
+                                  add condition_sides text[] not null default '{}';
 
 -- Answers.
 create table rowbell.shared_answers (

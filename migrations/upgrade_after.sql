@@ -65,6 +65,8 @@ begin
                      (44, 'values_of_jobs', 'values_of_claim'),
                      (44, 'hold_jobs', 'answers_keep_all'), (44, 'hold_jobs', 'answers_share'),
                      (44, 'hold_jobs', 'overrun_counts'),
+                     (44, 'condition_on_values', 'verdicts_of_pass'),
+                     (44, 'condition_put_aside', 'conditions_alert_poisoned'),
                      (41, 'prune_orphans', 'prune_portal'),
                      (41, 'housekeeping_result', 'sealing_due'), (41, 'housekeeping_result', 'sealing_store')) as n (version, known, added)
         join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a
@@ -118,6 +120,10 @@ begin
         from rowbell.event_types t where t.type = 'rowbell.subscription.disabled';
   end loop;
 end $$;
+
+-- Before version 44, nothing noted which values a condition reads. The trigger reads_of_condition does it.
+update rowbell.subscriptions s set condition = s.condition
+ where s.condition is not null and current_setting('rowbell.upgraded_from')::int < 44;
 
 -- Documents from before version 39 have no note of their sources, so the present options of their index stand in.
 insert into rowbell.document_sources (subscription_id, name, mark, reader, catalog, tables)

@@ -5,7 +5,7 @@
 // The failure modes:
 // - A pass fails because of its data. Its events are retried one by one, so a bad event does not hold back the others.
 // - A pass takes too long. The same, but each event's conditions are examined first, so a slow condition counts only
-//   against its own subscription.
+//   against its own subscription. The cause may also be a stall, so a condition must be slow twice in a row.
 // - The system fails (a lock timeout, a full disk). This counts against no event, and the whole relay backs off.
 #include "relay/relay.h"
 #include "common/base/log.h"
@@ -19,6 +19,7 @@
 
 enum { RETRIES_EVERY_MS = 1000, CLOSE_LEAST_MS = 10, FIRST_POLL_MS = 5 };
 enum { HINT_EVERY_MS = 50, HINTS_BURST = 20 };
+enum { EXAMINE_FIRST_MS = 250, EXAMINE_MOST_MS = 8000 };
 
 static const char *const state_names[] = {
     [RELAY_DOWN] = "down",
@@ -188,10 +189,17 @@ static void back_off(struct relay *relay, const struct error *error) {
     relay->store->wait(relay->store->arg, wait_ms);
 }
 
-static void examine(struct relay *relay, int after_subscription) {
+static void examine_within(struct relay *relay, unsigned limit_ms) {
     move(relay, RELAY_EXAMINING);
+    relay->examine_ms = limit_ms;
     struct relay_conditions keys = conditions(relay);
-    relay->store->examine(relay->store->arg, relay->suspects[relay->suspect_next].seq, after_subscription, &keys);
+    int64_t seq = relay->suspects[relay->suspect_next].seq;
+    relay->store->examine(relay->store->arg, seq, relay->examine_after, limit_ms, &keys);
+}
+
+static void examine(struct relay *relay, int after_subscription) {
+    relay->examine_after = after_subscription;
+    examine_within(relay, EXAMINE_FIRST_MS);
 }
 
 static void retry(struct relay *relay, size_t count) {
@@ -207,6 +215,7 @@ static void retry_next(struct relay *relay) {
         return;
     }
     relay->slow_count = 0;
+    relay->slow_once[0] = '\0';
     relay->examined = false;
     if (relay->examine_first) {
         examine(relay, 0);
@@ -385,25 +394,46 @@ void relay_on_list(struct relay *relay, const struct relay_suspect *suspects, si
     }
 }
 
+static void end_examination(struct relay *relay) {
+    relay->examined = true;
+    retry(relay, 1);
+}
+
+// No condition was judged in time, because of a lock or a busy server. That is no condition's fault.
+static void examine_longer(struct relay *relay) {
+    if (relay->examine_ms < EXAMINE_MOST_MS) {
+        examine_within(relay, 2 * relay->examine_ms);
+    } else {
+        end_examination(relay);
+    }
+}
+
+static void blame(struct relay *relay, const struct relay_examined *examined) {
+    bool aside = condition_watch_slow(&relay->conditions, examined->key, now(relay));
+    memcpy(relay->slow[relay->slow_count++], examined->key, sizeof examined->key);
+    log_warn(aside ? "condition_put_aside" : "condition_slow", LOG_INT("subscription", examined->subscription),
+             LOG_INT("seq", relay->suspects[relay->suspect_next].seq));
+    metric_add(METRIC_CONDITIONS_SLOW, NULL, NULL, 1);
+}
+
 void relay_on_examine(struct relay *relay, const struct relay_examined *examined, const struct error *error) {
     if (relay->state != RELAY_EXAMINING) {
         return;
     }
-    const struct relay_suspect *suspect = &relay->suspects[relay->suspect_next];
-    if (error) {
+    if (error && !is_timeout(error)) {
         back_off(relay, error);
-    } else if (!examined->key[0] || relay->slow_count == CONDITION_WATCH_SLOTS) {
-        relay->examined = true;
-        retry(relay, 1);
-    } else if (examined->slow) {
-        bool aside = condition_watch_slow(&relay->conditions, examined->key, now(relay));
-        memcpy(relay->slow[relay->slow_count++], examined->key, sizeof examined->key);
-        log_warn(aside ? "condition_put_aside" : "condition_slow", LOG_INT("subscription", examined->subscription),
-                 LOG_INT("seq", suspect->seq));
-        metric_add(METRIC_CONDITIONS_SLOW, NULL, NULL, 1);
-        examine(relay, examined->subscription);
-    } else {
+    } else if (!error && (!examined->key[0] || relay->slow_count == CONDITION_WATCH_SLOTS)) {
+        end_examination(relay);
+    } else if (error || (!examined->slow && examined->subscription - 1 == relay->examine_after)) {
+        examine_longer(relay);
+    } else if (!examined->slow) {
         examine(relay, examined->subscription - 1);
+    } else if (strcmp(examined->key, relay->slow_once) != 0) {
+        memcpy(relay->slow_once, examined->key, sizeof examined->key);
+        examine(relay, examined->subscription - 1);
+    } else {
+        blame(relay, examined);
+        examine(relay, examined->subscription);
     }
 }
 

@@ -69,6 +69,9 @@ struct relay {
     size_t aside_count;                                    // how many the operation in flight must put aside
     char slow[CONDITION_WATCH_SLOTS][CONDITION_KEY_BYTES]; // those that were slow for this suspect
     size_t slow_count;
+    char slow_once[CONDITION_KEY_BYTES]; // the condition whose examination is repeated, or ""
+    int examine_after;                   // the examination in flight begins after this subscription
+    unsigned examine_ms;                 // and has this time limit
 };
 
 void relay_init(struct relay *relay, const struct relay_store *store, const struct relay_options *options);

@@ -30,7 +30,7 @@ struct relay_pass {
 struct relay_examined {
     int subscription;
     char key[CONDITION_KEY_BYTES];
-    bool slow; // false: time ran out before this condition was judged; the next examination starts with it
+    bool slow; // it was slow this once. false: time ran out before this condition was judged
 };
 
 // Keys of conditions that must not be evaluated (skip), and those among them that must be put aside.
@@ -59,8 +59,9 @@ struct relay_store {
     void (*pass)(void *arg, const struct low_water_plan *plan, bool probe_first,
                  const struct relay_conditions *conditions);
     void (*list)(void *arg, enum relay_suspects which);
-    // Looks for a condition that is slow for this event, among the subscriptions above an id.
-    void (*examine)(void *arg, int64_t seq, int after_subscription, const struct relay_conditions *conditions);
+    // Looks for a condition that is slow for this event, among the subscriptions above an id, for at most limit_ms.
+    void (*examine)(void *arg, int64_t seq, int after_subscription, unsigned limit_ms,
+                    const struct relay_conditions *conditions);
     // Fans out these events in one transaction. patient: without the time limit for conditions.
     void (*retry)(void *arg, const struct relay_suspect *suspects, size_t count, bool patient,
                   const struct relay_conditions *conditions);

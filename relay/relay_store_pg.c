@@ -20,9 +20,8 @@
 
 enum {
     OPERATION_DEADLINE_MS = 30000,
-    // Time limits for evaluating conditions, because other events wait meanwhile.
+    // The time limit for evaluating conditions, because other events wait meanwhile.
     CONDITIONS_PASS_MS = 2000,
-    EXAMINE_MS = 500,
     GAUGES_EVERY_MS = 5000,
     // An event that pass_simple.sql defers is claimed twice. So after a special event, this many passes use pass.sql.
     SPECIAL_PASSES = 20,
@@ -194,11 +193,12 @@ static void on_examine(void *arg, const struct db_reply *reply, const struct err
     relay_on_examine(store->options.relay, &examined, error);
 }
 
-static void port_examine(void *arg, int64_t seq, int after_subscription, const struct relay_conditions *conditions) {
+static void port_examine(void *arg, int64_t seq, int after_subscription, unsigned limit_ms,
+                         const struct relay_conditions *conditions) {
     struct relay_store_pg *store = arg;
     keep_conditions(store, conditions);
     struct db_batch *batch = db_batch_begin(store->conn);
-    db_batch_add(batch, &sql_time_limit, DB_VALUES(DB_INT(EXAMINE_MS)));
+    db_batch_add(batch, &sql_time_limit, DB_VALUES(DB_INT(limit_ms)));
     db_batch_add(batch, &sql_examine, DB_VALUES(DB_INT(seq), DB_INT(after_subscription), store->skip.bytes));
     db_batch_send(batch, OPERATION_DEADLINE_MS, on_examine, store);
 }

@@ -113,36 +113,40 @@ create index events_claim on rowbell.events (seq) where fanned_out_at is null an
 
 -- Who gets which events, and how.
 create table rowbell.subscriptions (
-  id              int generated always as identity primary key,
+  id                int generated always as identity primary key,
                                                         -- Also decides the shard of its jobs.
-  name            text not null unique check (name ~ '^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$'),
+  name              text not null unique check (name ~ '^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$'),
                                                         -- The name in commands and functions.
-  kind            text not null check (kind in ('webhook', 'index', 'broker', 'sse', 'worker')),
+  kind              text not null check (kind in ('webhook', 'index', 'broker', 'sse', 'worker')),
                                                         -- How its jobs are delivered. The stream has the kind sse.
-  state           text not null default 'active' check (state in ('active', 'paused', 'disabled')),
+  state             text not null default 'active' check (state in ('active', 'paused', 'disabled')),
                                                         -- Unless it is active, its jobs are held.
-  types           text[] not null check (cardinality(types) > 0),
+  types             text[] not null check (cardinality(types) > 0),
                                                         -- Patterns of the event types that it wants.
-  scope           text,                                 -- The tenant, as rowbell.scope_of stores it; NULL for all.
-  condition       jsonpath,                             -- Only events whose data satisfies it get a job.
-  "coalesce"      boolean not null default false,       -- Whether the last event of a subject in a batch stands for the earlier ones.
-  ordered         boolean not null default false,       -- Whether the jobs of a subject are delivered one at a time, in order.
-  settings        jsonb not null default '{}',          -- The options of its kind. They may contain credentials.
-  secrets         text[] not null default '{}',         -- Newest first: plain:... or sealed:..., after until=<time>; if it is being
+  scope             text,                               -- The tenant, as rowbell.scope_of stores it; NULL for all.
+  condition         jsonpath,                           -- Only events whose data satisfies it get a job.
+  "coalesce"        boolean not null default false,     -- Whether the last event of a subject in a batch stands for the earlier ones.
+  ordered           boolean not null default false,     -- Whether the jobs of a subject are delivered one at a time, in order.
+  settings          jsonb not null default '{}',        -- The options of its kind. They may contain credentials.
+  secrets           text[] not null default '{}',       -- Newest first: plain:... or sealed:..., after until=<time>; if it is being
                                                         -- replaced.
-  created_at      timestamptz not null default now(),   -- When it was added.
-  condition_aside boolean not null default false,       -- The condition was too slow or is not allowed, and is no longer evaluated.
-  seal_id         uuid not null default gen_random_uuid() unique,
+  created_at        timestamptz not null default now(),
+                                                        -- When it was added.
+  condition_aside   boolean not null default false,     -- The condition was too slow or is not allowed, and is no longer evaluated.
+  seal_id           uuid not null default gen_random_uuid() unique,
                                                         -- Sealed secrets open only with this id. It never changes.
-  owner           name not null default current_user,   -- Members of this role may change it. A name, because a restore changes OIDs.
-  chosen_by       name,                                 -- The role that chose a worker's types and scope; NULL for an operator.
-  steered_by      name[],                               -- Operators who chose its condition. It reads only values that they may read.
-  order_by_scope  boolean not null default false,       -- Whether each tenant has its own topics, and therefore its own order.
-  body_changed_at timestamptz,                          -- When an option that shapes its bodies last changed; NULL if none has.
-  once_included   text[],                               -- The columns that it included before such changes. Answers may quote them.
-  customer        text,                                 -- The customer who manages it in the portal; NULL for the application's own.
-  description     text,                                 -- The customer's note.
-  awaits_sealing  boolean not null default false        -- Whether it is a customer's and has a plain secret, which dispatchers seal.
+  owner             name not null default current_user,
+                                                        -- Members of this role may change it. A name, because a restore changes OIDs.
+  chosen_by         name,                               -- The role that chose a worker's types and scope; NULL for an operator.
+  steered_by        name[],                             -- Operators who chose its condition. It reads only values that they may read.
+  order_by_scope    boolean not null default false,     -- Whether each tenant has its own topics, and therefore its own order.
+  body_changed_at   timestamptz,                        -- When an option that shapes its bodies last changed; NULL if none has.
+  once_included     text[],                             -- The columns that it included before such changes. Answers may quote them.
+  customer          text,                               -- The customer who manages it in the portal; NULL for the application's own.
+  description       text,                               -- The customer's note.
+  awaits_sealing    boolean not null default false,     -- Whether it is a customer's and has a plain secret, which dispatchers seal.
+  condition_columns text[] not null default '{}',       -- The columns that the condition reads. NULL stands for a whole side.
+  condition_sides   text[] not null default '{}'        -- The side of each of these columns: old, new, changed or any.
 );
 create index subscriptions_awaiting_sealing on rowbell.subscriptions (id) where awaits_sealing;
 create index subscriptions_customer on rowbell.subscriptions (customer, scope) where customer is not null;

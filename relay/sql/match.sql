@@ -6,12 +6,13 @@
 -- A simple subscription is active, has no condition and does not coalesce, so it gets a job for every matching event.
 -- All others are special: the event must be examined for them. `lanes` are the lanes of the simple ones.
 matched as materialized (
-  select d.type_id, coalesce(d.scope, '') as scope, d.claimed_at, s.simple, s.lanes, s.special,
+  select d.type_id, coalesce(d.scope, '') as scope, d.row_ids, d.claimed_at, s.simple, s.lanes, s.special,
          s.special is null as all_simple,
          -- This adds no row, but the planner estimates ten, so the UPDATE of the events hashes the kinds. With an
          -- estimate of one it reads the batch once for each kind (a batch of 200 tenants took five times as long).
          unnest(d.once)
-    from (select c.type_id, c.scope, clock_timestamp() as claimed_at, array[c.type_id] as once
+    from (select c.type_id, c.scope, array_agg(c.row_id) as row_ids, clock_timestamp() as claimed_at,
+                 array[c.type_id] as once
             from claimed c group by c.type_id, c.scope) d
    cross join lateral (
      select coalesce(array_agg(b.id order by b.id) filter (where b.simple), '{}') as simple,

@@ -69,6 +69,7 @@ grant execute on function rowbell.condition_alone(jsonb, jsonpath), rowbell.cond
 grant execute on function rowbell.events_start to rowbell_relay;
 -- No role is granted event_values. These functions give a verdict, or one subscription's share.
 grant execute on function rowbell.condition_verdicts, rowbell.condition_on_values, rowbell.values_coalesce to rowbell_relay;
+grant execute on function rowbell.verdicts_of_pass, rowbell.conditions_alert_poisoned to rowbell_relay;
 grant execute on function rowbell.condition_lacks to rowbell_operator;
 grant execute on function rowbell.values_of_claim, rowbell.values_of_jobs, rowbell.values_sizes to rowbell_dispatcher;
 grant execute on function rowbell.answers_keep, rowbell.answers_keep_all, rowbell.answers_share to rowbell_dispatcher;

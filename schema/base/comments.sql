@@ -150,6 +150,8 @@ begin
        'Newest first: plain:... or sealed:..., after until=<time>; if it is being replaced.'),
       ('subscriptions', 'created_at', 'When it was added.'),
       ('subscriptions', 'condition_aside', 'The condition was too slow or is not allowed, and is no longer evaluated.'),
+      ('subscriptions', 'condition_columns', 'The columns that the condition reads. NULL stands for a whole side.'),
+      ('subscriptions', 'condition_sides', 'The side of each of these columns: old, new, changed or any.'),
       ('subscriptions', 'seal_id', 'Sealed secrets open only with this id. It never changes.'),
       ('subscriptions', 'owner', 'Members of this role may change it. A name, because a restore changes OIDs.'),
       ('subscriptions', 'chosen_by', 'The role that chose a worker''s types and scope; NULL for an operator.'),

@@ -219,53 +219,90 @@ create or replace function rowbell.condition_key(subscription int, condition jso
 language sql immutable set search_path = pg_catalog, pg_temp
 return subscription || ':' || hashtext(condition::text);
 
--- Finds the first slow condition for one event, among the subscriptions after after_id. A condition is slow if it takes over 100 ms or
--- uses up the statement's time. Returns its subscription and key, or no row if none is slow. slow = false means that the time ran out
--- because of earlier conditions: the next call should begin with this one. Skips the keys in known. The caller must set
--- statement_timeout.
-create or replace function rowbell.condition_examine(event_seq bigint, after_id int, known text[])
-returns table (subscription int, condition_key text, slow boolean)
+-- Returns how long a fixed condition takes now. An idle server needs about 25 ms.
+create or replace function rowbell.condition_control() returns interval
 language plpgsql volatile set search_path = pg_catalog, pg_temp as $$
 declare
-  event_data jsonb;
-  one record;
-  tried int := 0;
-  began timestamptz;
+  numbers constant jsonb := to_jsonb(array_fill(1, array[450]));
+  began   constant timestamptz := clock_timestamp();
 begin
-  for one in
-    select s.id, s.condition, rowbell.condition_key(s.id, s.condition) as key, e as event
-      from rowbell.events e
-      join rowbell.routes r on r.type_id = e.type_id and (r.scope is null or r.scope = split_part(coalesce(e.scope, ''), chr(31), 1) or e.scope = '*')
-      join rowbell.subscriptions s on s.id = r.subscription_id
-     where e.seq = condition_examine.event_seq and e.fanned_out_at is null and s.id > after_id
-       and s.condition is not null and not s.condition_aside
-     order by s.id
-  loop
-    continue when one.key = any (known);
-    -- Read from the disk before the clock starts.
-    event_data := coalesce(event_data, jsonb_build_array(rowbell.condition_data(one.event)) -> 0);
-    subscription := one.id;
-    condition_key := one.key;
-    began := clock_timestamp();
-    begin
-      perform case when rowbell.condition_may_read_values(one.condition) then rowbell.condition_on_values(one.id, event_seq)
-                   else rowbell.condition_alone(event_data, one.condition) end;
-      slow := clock_timestamp() - began > interval '100 ms';
-    exception when query_canceled then
-      slow := clock_timestamp() - began > interval '100 ms';
-      -- The first condition was cancelled before it became slow, so the cancellation has another cause.
-      if not slow and tried = 0 then
-        raise;
-      end if;
-      return next;
-      return;
-    end;
-    if slow then
-      return next;
-      return;
-    end if;
-    tried := tried + 1;
-  end loop;
+  perform jsonb_path_query_first_tz(numbers, 'exists($[*] ? ($[*] == 0))');
+  return clock_timestamp() - began;
+end $$;
+
+-- True if a condition that has just taken this long is slow. A busy server delays the control as much as the condition.
+create or replace function rowbell.condition_is_slow(took interval) returns boolean
+language sql volatile
+return took > interval '100 ms' and took > 4 * rowbell.condition_control();
+
+-- Returns the data on which a pass evaluates these subscriptions' conditions for one event, in the order of their ids.
+create or replace function rowbell.condition_trials(ids int[], event rowbell.events)
+returns table (id int, condition jsonpath, data jsonb)
+language plpgsql stable as $$
+declare
+  targets constant rowbell.subscriptions[] := rowbell.values_targets(ids);
+  address constant jsonb := rowbell.condition_data(event);
+begin
+  return query
+    select t.id, t.condition, case when rowbell.condition_may_read_values(t.condition) then i.data else address end
+      from rowbell.condition_inputs(targets, ids, array_fill(event.seq, array[cardinality(ids)])) i
+     cross join lateral (select (targets[i.reader]).id, (targets[i.reader]).condition) t
+     order by t.id;
+end $$;
+
+-- Finds the first condition that is slow for one event, among the subscriptions after after_id. Returns its
+-- subscription and key, or no row if none is slow. Only the jsonpath is timed: reading its input can wait for a lock or
+-- the disk. slow = false means that the call ended before this condition was judged, so the next call should
+-- begin with it. Skips the keys in known. The caller must set statement_timeout.
+create or replace function rowbell.condition_examine(event_seq bigint, after_id int, known text[])
+returns table (subscription int, condition_key text, slow boolean)
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  event  constant rowbell.events :=
+    (select e from rowbell.events e where e.seq = event_seq and e.fanned_out_at is null);
+  most   constant int := 2000;   -- judged in one call
+  ids    constant int[] := array(
+    select w.id
+      from (select r.subscription_id as id from rowbell.routes r where r.type_id = event.type_id and r.scope is null
+            union all   -- as in relay/sql/match.sql
+            select r.subscription_id from rowbell.routes r
+             where r.type_id = event.type_id and r.scope = split_part(event.scope, chr(31), 1)
+            union all
+            select r.subscription_id from rowbell.routes r
+             where r.type_id = event.type_id and r.scope is not null and event.scope = '*'
+             order by 1 offset 0) w   -- sorts first, so that the limit spares lookups
+     where case when w.id > after_id then (select s.condition is not null and not s.condition_aside
+                                                  and rowbell.condition_key(s.id, s.condition) <> all (known)
+                                             from rowbell.subscriptions s where s.id = w.id) end
+     order by w.id limit most + 1);
+  judged int := 0;
+  trial  record;
+  data   jsonb;
+  began  timestamptz;   -- NULL unless a condition is being evaluated
+  took   interval;
+begin
+  begin
+    <<examination>>
+    while judged < least(cardinality(ids), most) loop
+      -- The first steps are short, so that a call makes progress even if the values are long.
+      for trial in select * from rowbell.condition_trials(ids[judged + 1:judged + least(judged + 1, 250)], event) loop
+        data := trial.data #> '{}';   -- reads and decompresses it
+        began := clock_timestamp();
+        perform rowbell.condition_alone(data, trial.condition);
+        took := clock_timestamp() - began;
+        began := null;
+        slow := rowbell.condition_is_slow(took);
+        exit examination when slow;
+        judged := judged + 1;
+      end loop;
+    end loop;
+  exception when query_canceled then
+    slow := began is not null and rowbell.condition_is_slow(clock_timestamp() - began);
+  end;
+  return query
+    select s.id, rowbell.condition_key(s.id, s.condition), slow
+      from rowbell.subscriptions s where s.id = ids[judged + 1];
 end $$;
 
 -- Sets a slow condition aside, disables its subscription and raises an alert. The condition is no longer evaluated, and new jobs wait
@@ -290,4 +327,26 @@ begin
   perform rowbell.alert('rowbell.subscription.disabled', 'subscription/' || slow.name,
                         jsonb_build_object('subscription', slow.name, 'reason', 'its condition is too slow', 'condition', slow.condition::text));
   return true;
+end $$;
+
+-- Raises the alerts for the jobs that conditions poisoned in a pass; the arrays have an element for each job. One event
+-- can poison a job of every subscription, so only 20 alerts are sent now, and the housekeeper sends the others. Returns
+-- the number that were sent. As in jobs_alert_poisoned, the job of an alert raises none.
+create or replace function rowbell.conditions_alert_poisoned(ids int[], seqs bigint[]) returns bigint
+language plpgsql strict security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  pending int[];
+begin
+  with noted as (
+    insert into rowbell.alerts_pending (subscription_id, data)
+      select j.id, jsonb_build_object('jobs', count(*), 'class', 'condition',
+                                      'seqs', (array_agg(j.seq order by j.seq))[1:20])
+        from unnest(ids, seqs) as j (id, seq)
+       where (select starts_with(t.type, 'rowbell.') and t.webhook from rowbell.event_types t
+               where t.id = (select e.type_id from rowbell.events e where e.seq = j.seq)) is not true
+       group by j.id
+    returning subscription_id)
+  select array_agg(n.subscription_id) into pending from noted n;
+  return (select count(*) filter (where rowbell.alert_flush(id)) from unnest(pending[1:20]) as id);
 end $$;

@@ -30,7 +30,7 @@ create or replace function rowbell.values_targets(ids int[]) returns rowbell.sub
 language plpgsql stable as $$
 begin
   return array(select s from rowbell.subscriptions s where s.id = any (ids)
-                order by s.owner, s.steered_by, s.settings ->> 'include' collate "C");
+                order by s.owner, s.steered_by, s.settings ->> 'include' collate "C", s.condition_columns collate "C");
 end $$;
 
 -- Returns the `ids` of rowbell.values_read for jobs that are all of one subscription.
@@ -38,18 +38,11 @@ create or replace function rowbell.id_for_each(id int, seqs bigint[]) returns in
 language sql immutable
 return array_fill(id, array[coalesce(cardinality(seqs), 0)]);
 
--- Says which values a subscription's condition gets. `includes` are the columns that the subscription receives.
---   columns  those whose rights are checked, and which `changed` and `omitted` can name; a name may be repeated
---   shown    those whose values the condition can read; NULL if it can read any
-create or replace function rowbell.values_of_condition(
-  target rowbell.subscriptions, includes text[], out columns text[], out shown text[])
-language plpgsql stable as $$
-declare
-  named constant text[] := array(select r.name from rowbell.condition_reads(target.condition) r);
-begin
-  columns := includes || array_remove(named, null);
-  shown := case when array_position(named, null) is null and strpos(target.condition::text, '.*') = 0 then named end;
-end $$;
+-- Returns the columns whose values a subscription's condition can read, or NULL if it can read any.
+create or replace function rowbell.condition_shown(target rowbell.subscriptions) returns text[]
+language sql stable
+return case when array_position((target).condition_columns, null) is null and strpos((target).condition::text, '.*') = 0
+            then (target).condition_columns end;
 
 -- Returns the event and the stored values of each job, so that jobs which are likely to be alike are adjacent. `reader`
 -- is the place of the job's subscription in `target_ids`. The values are joined after the sort, because they are long.
@@ -76,9 +69,9 @@ begin atomic
 end;
 
 -- Returns the data of each job, in no particular order. `ids` and `seqs` have an element for each job, and `targets`
--- has their subscriptions (rowbell.values_targets). The data has the columns that the subscription includes, or with
--- `for_condition` those of rowbell.values_of_condition. An expected column that is not stored, or not readable, is
--- named in the member `omitted`.
+-- has their subscriptions (rowbell.values_targets). The data has the columns that the subscription includes. With
+-- `for_condition`, it also has those that the condition names, and may lack the values that the condition cannot read.
+-- An expected column that is not stored, or not readable, is named in the member `omitted`.
 --   reader      the place of the job's subscription in `targets`; NULL if it is not there
 --   printed     the data as text, if it is the usual event: a row with no value left out. `data` is NULL then.
 --   denied      why the subscription cannot have the data; `data` and `printed` are NULL then
@@ -107,7 +100,6 @@ declare
   includes        text[] := '{}';
   columns         text[] := '{}';
   shown           text[];
-  wanted          record;
   -- The last check of rights, and what it was for.
   rights          record := rowbell.values_rights(null, null, null);
   checked         rowbell.subscriptions;
@@ -119,6 +111,10 @@ declare
   laid_columns    text[];   -- NULL after a check of rights
   laid_shown      text[];
   laid_table      text;     -- NULL after a change of the subscription
+  including       text;     -- a table that includes all of laid_columns
+  -- An event without values, such as a TRUNCATE, has the same members for all subscriptions with this layout.
+  members         jsonb;
+  valueless_seq   bigint;
 begin
   foreach target in array targets loop
     target_ids := array_append(target_ids, target.id);
@@ -135,9 +131,8 @@ begin
       end if;
       columns := includes;
       if for_condition then
-        wanted := rowbell.values_of_condition(target, includes);
-        columns := wanted.columns;
-        shown := wanted.shown;
+        columns := includes || array_remove(target.condition_columns, null);   -- a name may be repeated
+        shown := rowbell.condition_shown(target);
       end if;
       laid_table := null;
     end if;
@@ -179,13 +174,20 @@ begin
       laid_columns := null;
     end if;
     if table_name is distinct from laid_table or laid_columns is null then
-      -- If a column is not readable, the subscription's other tables decide whether it is expected.
-      if (columns = laid_columns and shown is not distinct from laid_shown and columns <@ rights.names) is not true then
+      -- If a column is neither readable nor the table's, the subscription's other tables decide whether it is expected.
+      if (columns = laid_columns and shown is not distinct from laid_shown
+          and (columns <@ rights.names or table_name = including)) is not true then
+        including := null;
+        if (columns <@ rights.names) is not true then
+          select p.name into including from rowbell.published p
+           where p.name = table_name and columns <@ rowbell.included_names(p) limit 1;
+        end if;
         layout := rowbell.values_layout(
           rowbell.values_expected(target, table_name, columns, coalesce(rights.names, stored.columns)),
           shown, rights.names, rights.places);
         laid_columns := columns;
         laid_shown := shown;
+        valueless_seq := null;
       end if;
       laid_table := table_name;
     end if;
@@ -204,12 +206,15 @@ begin
                                         stored.old, stored.new, layout.names, layout.places, layout.printed,
                                         layout.template);
     else
-      select rowbell.values_with_context(coalesce(job.data, rowbell.event_address(type_name, job.key, job.op)), context)
-             || m.members
-        into data
-        from rowbell.values_members(layout.names, layout.places, stored.columns, stored.old, stored.new,
-                                    stored.unchanged, job.op, job.has_old, job.has_new,
-                                    rowbell.values_version(seq, stored)) m;
+      if seq is distinct from valueless_seq or stored.columns is not null then
+        select m.members into members
+          from rowbell.values_members(layout.names, layout.places, stored.columns, stored.old, stored.new,
+                                      stored.unchanged, job.op, job.has_old, job.has_new,
+                                      rowbell.values_version(seq, stored)) m;
+        valueless_seq := case when stored.columns is null then seq end;
+      end if;
+      data := rowbell.values_with_context(coalesce(job.data, rowbell.event_address(type_name, job.key, job.op)),
+                                          context) || members;
     end if;
     return next;
   end loop;

@@ -281,6 +281,32 @@ START_TEST(who_holds_a_row_of_the_slow_subscription_keeps_nobody_waiting) {
 }
 END_TEST
 
+START_TEST(a_stall_is_not_blamed_on_a_condition) {
+    PGconn *admin = fresh(), *holder = fixture_connect();
+    sql_run(admin, "create table orders (id int primary key, total int);"
+                   "select rowbell.publish_table('orders', '{\"include\": [\"total\"]}');"
+                   "select rowbell.add_webhook('cheap', 'https://a.example/', '{orders.*}', null,"
+                   "                           '{\"condition\": \"$.new.total > 0\"}');"
+                   "insert into orders select i, i from generate_series(1, 5) i");
+    sql_run(holder, "begin; lock rowbell.event_values");
+    relay();
+    // An examination may wait this long only after shorter ones have timed out.
+    sql_wait(admin, HANG_MS,
+             "select exists (select from rowbell.jobs_waiting) or exists (select from pg_stat_activity "
+             "where datname = current_database() and wait_event_type = 'Lock' and query ~ 'condition_examine' "
+             "and clock_timestamp() - query_start > '1 s')");
+    sql_run(holder, "rollback");
+    sql_wait(admin, HANG_MS, "select count(*) = 0 from rowbell.events where fanned_out_at is null");
+    ck_assert_int_eq(sql_int(admin, JOBS("cheap")), 5);
+    ck_assert_str_eq(sql_text(admin, "select state from rowbell.subscriptions where name = 'cheap'"), "active");
+
+    // On a server that is so busy that the control takes an hour, an hour is not slow.
+    ck_assert_str_eq(sql_text(admin, "select rowbell.condition_is_slow('1 hour')"), "t");
+    sql_run(admin, "create or replace function rowbell.condition_control() returns interval return interval '1 hour'");
+    ck_assert_str_eq(sql_text(admin, "select rowbell.condition_is_slow('1 hour')"), "f");
+}
+END_TEST
+
 // Stored by an earlier version: it is put aside by the migration. (A comparison of two paths cannot be cancelled, so no
 // guard at run time would help.)
 START_TEST(a_condition_of_before_the_rules_is_put_aside_by_migrate) {
@@ -354,6 +380,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, a_path_that_is_allowed_comes_to_no_value_twice);
     add_long_test(tcase, a_slow_condition_holds_its_own_subscription_alone);
     add_long_test(tcase, who_holds_a_row_of_the_slow_subscription_keeps_nobody_waiting);
+    add_long_test(tcase, a_stall_is_not_blamed_on_a_condition);
     add_long_test(tcase, a_condition_of_before_the_rules_is_put_aside_by_migrate);
 }
 

@@ -149,10 +149,38 @@ START_TEST(a_claim_shares_a_check_of_rights_only_between_equal_jobs) {
     EXPECT(admin, "7", "select count(*) from " BATCH " where data is null and denied ~ 'to this webhook or broker'");
 }
 
+// Returns the verdict of each worker for the newest event, from one call.
+static const char *verdicts(void) {
+    return sql_text(admin,
+                    "select string_agg(s.name || ' ' || coalesce(v.verdict::text, '-'), ', ' order by s.id)"
+                    "  from (select array_agg(id) as ids, array_agg((select max(seq) from rowbell.events)) as seqs"
+                    "          from rowbell.subscriptions where kind = 'worker') p,"
+                    "       rowbell.verdicts_of_pass(p.ids, p.seqs) v"
+                    "  join rowbell.subscriptions s on s.id = v.subscription_id");
+}
+
+START_TEST(a_pass_judges_each_condition_by_its_own_columns_and_rights) {
+    orders("`include`: [`status`, `total`]");
+    worker("paid", "a", "`condition`: `$.new.status == \\`paid\\``");
+    worker("star", "a", "`include`: [`status`, `total`], `condition`: `$.new.status != null && $.new.* == 5`");
+    worker("filter", "a", STATUS ", `condition`: `exists($.new ? (@.status == \\`paid\\`))`");
+    worker("bare", "a", "`condition`: `$.new.status`");
+    worker("changed", "a", "`condition`: `$.new.status == \\`open\\``");
+    sql_run(one, text("select rowbell.set_worker('changed', %s)",
+                      json("`condition`: `$.new.total == 5 || $.old.total == 5`")));
+    sql_run(admin, "insert into orders values (1, 'a', 'paid', 5)");
+    ck_assert_str_eq(verdicts(), "paid true, star true, filter true, bare -, changed true");
+    sql_run(admin, text("revoke select on orders from %1$s; grant select (status) on orders to %1$s", PQuser(one)));
+    ck_assert_str_eq(verdicts(), "paid true, star -, filter true, bare -, changed -");
+    sql_run(admin, "truncate orders");
+    ck_assert_str_eq(verdicts(), "paid false, star false, filter false, bare -, changed -");
+}
+
 void value_batch_tests(Suite *suite) {
     TCase *batches = suite_case(suite, "batches", 600);
     add_long_test(batches, rights_are_checked_once_for_a_batch);
     tcase_add_test(batches, no_job_gets_the_rights_of_another_in_its_batch);
     add_long_test(batches, a_claim_shares_a_check_of_rights_only_between_equal_jobs);
+    add_long_test(batches, a_pass_judges_each_condition_by_its_own_columns_and_rights);
     add_long_test(batches, a_fetch_reads_few_values_that_do_not_fit);
 }

@@ -5,6 +5,7 @@ static void add_tests(Suite *suite) {
     functions_tests(suite);
     order_mark_tests(suite);
     locks_tests(suite);
+    pass_tests(suite);
 }
 
 int main(void) {

@@ -17,3 +17,4 @@ void statements_tests(Suite *suite);
 void functions_tests(Suite *suite);
 void order_mark_tests(Suite *suite);
 void locks_tests(Suite *suite);
+void pass_tests(Suite *suite);

@@ -259,7 +259,8 @@ static void answer_examine(struct node *node) {
     relay_on_examine(&node->relay, found ? &slow : &none, node->operation.error);
 }
 
-static void port_examine(void *arg, int64_t seq, int after_subscription, const struct relay_conditions *conditions) {
+static void port_examine(void *arg, int64_t seq, int after_subscription, unsigned limit_ms,
+                         const struct relay_conditions *conditions) {
     struct node_operation *operation = begin(arg, answer, answer_examine);
     operation->suspects[0].seq = seq;
     operation->skips_slow = conditions->skip_count > 0;

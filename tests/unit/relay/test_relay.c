@@ -23,6 +23,7 @@ static struct {
     bool probe_first;
     uint64_t now_ms;
     int after_subscription;
+    unsigned limit_ms;
     char skip[200], aside[200]; // keys, each with a space behind it
     bool patient;
     int put_aside;
@@ -54,11 +55,13 @@ static void fake_list(void *arg, enum relay_suspects which) {
     begin(LIST);
     fake.which = which;
 }
-static void fake_examine(void *arg, int64_t seq, int after_subscription, const struct relay_conditions *conditions) {
+static void fake_examine(void *arg, int64_t seq, int after_subscription, unsigned limit_ms,
+                         const struct relay_conditions *conditions) {
     begin(EXAMINE);
     keep_conditions(conditions);
     fake.seq = seq;
     fake.after_subscription = after_subscription;
+    fake.limit_ms = limit_ms;
 }
 static void fake_retry(void *arg, const struct relay_suspect *suspects, size_t count, bool patient,
                        const struct relay_conditions *conditions) {
@@ -153,6 +156,11 @@ static void examine_ends(int subscription, const char *key, bool slow) {
     struct relay_examined examined = {.subscription = subscription, .slow = slow};
     strcpy(examined.key, key);
     relay_on_examine(&relay, &examined, NULL);
+}
+static void slow_twice(int subscription, const char *key) {
+    examine_ends(subscription, key, true);
+    ck_assert_int_eq(fake.after_subscription, subscription - 1);
+    examine_ends(subscription, key, true);
 }
 static void retry_ends(const char *sqlstate) {
     if (fake.in_flight == EXAMINE) {
@@ -338,12 +346,12 @@ START_TEST(a_slow_condition_counts_against_its_own_subscription) {
     list_ends(3);
     ck_assert_int_eq(fake.seq, 1);
     ck_assert_int_eq(fake.after_subscription, 0);
-    examine_ends(7, "7:1", true);
+    slow_twice(7, "7:1");
     ck_assert_int_eq(fake.after_subscription, 7); // it goes on behind it, on the same event
     ck_assert_str_eq(fake.skip, "7:1 ");
     examine_ends(9, "9:1", false); // time was over: the next one begins with it
     ck_assert_int_eq(fake.after_subscription, 8);
-    examine_ends(9, "9:1", true);
+    slow_twice(9, "9:1");
     examine_ends(0, "", false);
     ck_assert_int_eq(fake.in_flight, RETRY);
     ck_assert_str_eq(fake.skip, "7:1 9:1 ");
@@ -351,9 +359,9 @@ START_TEST(a_slow_condition_counts_against_its_own_subscription) {
     retry_ends(NULL);
     ck_assert_int_eq(fake.seq, 2); // another event: only what is aside is known of it
     ck_assert_str_eq(fake.skip, "");
-    examine_ends(7, "7:1", true);
+    slow_twice(7, "7:1");
     retry_ends(NULL);
-    examine_ends(7, "7:1", true); // the third time
+    slow_twice(7, "7:1"); // the third time
     examine_ends(0, "", false);
     ck_assert_str_eq(fake.aside, "7:1 ");
     retry_ends(NULL);
@@ -369,7 +377,7 @@ START_TEST(a_slow_condition_counts_against_its_own_subscription) {
     fake.put_aside = 0;
     pass_ends(0, "57014");
     list_ends(1);
-    examine_ends(7, "7:1", true);
+    slow_twice(7, "7:1");
     retry_ends(NULL);
     ck_assert_str_eq(fake.aside, "7:1 ");
     fake.now_ms += CONDITION_FORGET_MS;
@@ -387,8 +395,44 @@ START_TEST(a_slow_condition_counts_against_its_own_subscription) {
 }
 END_TEST
 
+START_TEST(a_condition_that_is_slow_once_for_each_event_is_not_blamed) {
+    start(false);
+    pass_ends(0, "57014");
+    list_ends(CONDITION_SLOW_MOST);
+    for (int i = 0; i < CONDITION_SLOW_MOST; i++) {
+        examine_ends(7, "7:1", true);
+        examine_ends(0, "", false);
+        ck_assert_str_eq(fake.skip, "");
+        retry_ends(NULL);
+    }
+    ck_assert_int_eq(fake.in_flight, PASS);
+    ck_assert_str_eq(fake.aside, "");
+}
+END_TEST
+
+START_TEST(an_examination_that_judges_no_condition_gets_more_time) {
+    start(false);
+    pass_ends(0, "57014");
+    list_ends(1);
+    examine_ends(1, "1:1", false);
+    ck_assert_uint_eq(fake.limit_ms, 500);
+    examine_ends(7, "7:1", false); // those before it were judged
+    for (unsigned limit_ms = 250; limit_ms < 8000; limit_ms *= 2) {
+        ck_assert_uint_eq(fake.limit_ms, limit_ms);
+        ck_assert_int_eq(fake.after_subscription, 6);
+        examine_ends(7, "7:1", false);
+    }
+    ends(EXAMINE);
+    struct error timeout = sql_failure("57014");
+    relay_on_examine(&relay, NULL, &timeout);
+    ck_assert_int_eq(fake.in_flight, RETRY);
+    ck_assert(fake.patient);
+    ck_assert_str_eq(fake.skip, "");
+}
+END_TEST
+
 START_TEST(a_fault_of_the_system_while_conditions_are_examined_counts_against_nobody) {
-    static const char *const faults[] = {"57014", "53100", "40P01"};
+    static const char *const faults[] = {"55P03", "53100", "40P01"};
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         start(false);
         pass_ends(0, "57014");
@@ -687,6 +731,8 @@ static void add_tests(Suite *suite) {
         a_storm_of_notifies_costs_a_pass_now_and_then,
         one_bad_row_leaves_the_others_in_the_same_pass,
         a_slow_condition_counts_against_its_own_subscription,
+        a_condition_that_is_slow_once_for_each_event_is_not_blamed,
+        an_examination_that_judges_no_condition_gets_more_time,
         a_fault_of_the_system_while_conditions_are_examined_counts_against_nobody,
         more_slow_conditions_than_there_is_room_for_are_forgotten_oldest_first,
         faults_of_the_system_never_count,
