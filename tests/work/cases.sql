@@ -14,6 +14,9 @@ create function subscriptions() returns bigint return (select count(*) from rowb
 -- Arguments: 20 seqs after a unit, 20 times a value, and a relay's window above the dead events.
 create function seqs(n int) returns bigint[] return array(select generate_series(unit(n) + 1, unit(n) + 20));
 create function times(value anycompatible) returns anycompatiblearray language sql as 'select array_fill(value, array[20])';
+-- For the jobs of 200 tenants, one each: their subscriptions' ids plus a number, and a value for each.
+create function tenants(plus bigint) returns int[] return array(select generate_series(plus + 9, plus + 208));
+create function each_tenant(value int) returns int[] return array_fill(value, array[200]);
 create function span(floor bigint, highest bigint) returns json
   return json_build_object('highest', highest, 'floors', json_build_object('1', floor));
 create function above_dead() returns json return span(unit(2), 9223372036854775807);
@@ -56,6 +59,8 @@ create view cases (statement, work, reads, arguments) as values
                                        times(0), times('waiting'), times(1), times('timeout'), null, null, null, times(0), null$$),
   ('dispatcher_job_finish_delivered', 41, 200, 'times(2), seqs(2), times(2), times(1), times(1), null, null, null, null,
                                                 null, null, null, null, times(0)'),
+  ('dispatcher_job_finish_delivered', 800, 1200, 'tenants(0), tenants(unit(6)), each_tenant(2), each_tenant(1), each_tenant(1),
+                                                  null, null, null, null, null, null, null, null, each_tenant(0)'),
   ('dispatcher_job_hold', 200, 500, $$'{4}', '{100}', array[unit(2)]$$),
   ('dispatcher_job_hold_waiting', 100, 500, $$'{4}', '{100}', array[unit(4) - 200]$$),
   ('dispatcher_job_keep_answers', 1, 100, $$times(2), seqs(2), times(1), times('no')$$),

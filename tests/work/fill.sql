@@ -36,7 +36,8 @@ insert into rowbell.events_set_aside select i, 'posts/' || i, case when i > unit
 
 insert into rowbell.jobs select s, i from generate_series(1, 4) s, units(2, 3) i;
 insert into rowbell.jobs select s, i from unnest('{0,8}'::int[]) s, units(3, 3) i;
-insert into rowbell.jobs select id, unit(6) + id from rowbell.subscriptions where id > 8;
+insert into rowbell.jobs (subscription_id, event_seq, lease_token)
+  select id, unit(6) + id, 2 from rowbell.subscriptions where id > 8;
 update rowbell.jobs set lease_until = now() + interval '1 d', lease_token = 2, attempts = 1
  where subscription_id = 2 and event_seq between unit(2) + 1 and unit(2) + 20;
 

@@ -4,22 +4,27 @@
 -- Failures further apart than the longest retry are separate outages.
 -- A row that another transaction has locked is skipped.
 news as materialized (
-  select o.*
+  select o.*, k.is_known
     from outcomes o
-   where o.last_failure_at is not null
-      or (select true from rowbell.subscription_state k
-           where k.subscription_id = o.subscription_id and k.failing_since is null
-             and k.last_success_at >= now() - interval '1 second') is null
+    left join lateral (
+      select true as is_known, x.failing_since is null and x.last_success_at >= now() - interval '1 second' as is_fresh
+        from rowbell.subscription_state x where x.subscription_id = o.subscription_id limit 1) k on true
+   where o.last_failure_at is not null or k.is_fresh is not true
 ),
 first_news as (
   insert into rowbell.subscription_state
     (subscription_id, not_before, failing_since, last_success_at, last_failure_at, last_error)
   select n.subscription_id, n.not_before, n.failing_since, n.last_success_at, n.last_failure_at, n.last_error
     from news n
-   where (select true from rowbell.subscription_state k where k.subscription_id = n.subscription_id) is null
-     -- This takes the lock that the foreign key needs.
-     and (select true from rowbell.subscriptions s where s.id = n.subscription_id for key share skip locked)
+   -- This takes the lock that the foreign key needs. CASE keeps it from locking the other subscriptions too.
+   where case when n.is_known is null then (
+           select true from rowbell.subscriptions s where s.id = n.subscription_id for key share skip locked) end
   on conflict (subscription_id) do nothing
+),
+locked as materialized (
+  select n.*, (select k.ctid from rowbell.subscription_state k
+                where k.subscription_id = n.subscription_id for update skip locked) as at
+    from news n where n.is_known
 ),
 health as (
   update rowbell.subscription_state h
@@ -30,16 +35,7 @@ health as (
          last_success_at = coalesce(n.last_success_at, h.last_success_at),
          last_failure_at = coalesce(n.last_failure_at, h.last_failure_at),
          last_error = coalesce(n.last_error, h.last_error)
-    from news n
-   where h.subscription_id + 0 = n.subscription_id   -- so that only the TID scan can find the rows
-     and h.ctid = any(array(
-           select l.at
-             from news w
-            cross join lateral (
-              select k.ctid as at
-                from rowbell.subscription_state k
-               where k.subscription_id = w.subscription_id
-               limit 1
-                 for update skip locked) l))
+    from locked n
+   where h.ctid = n.at
 )
 select d.subscription_id, d.event_seq from done d;
