@@ -16,12 +16,12 @@ begin atomic
      cross join lateral (select s.once_included || array(select jsonb_array_elements_text(s.settings -> 'include'))
                          offset 0) as n (names)   -- computed once
      where s.id = any (subscriptions) and s.settings ? 'include' and s.settings -> 'keep_answers' = 'true')
-  select unnest(array_agg(k.id)),
-         array(select id from unnest(k.tables) as id
-                where has_any_column_privilege(to_regrole(quote_ident(k.owner))::oid, rowbell.values_relation(id),
-                                               'select')),
-         k.names
-    from keeping k group by k.owner, k.names, k.tables;
+  select unnest(alike.ids), alike.tables, alike.names
+    from (select array_agg(k.id) as ids, k.names,
+                 array(select id from unnest(k.tables) as id
+                        where has_any_column_privilege(to_regrole(quote_ident(k.owner))::oid,
+                                                       rowbell.values_relation(id), 'select')) as tables
+            from keeping k group by k.owner, k.names, k.tables) alike;
 end;
 
 -- Keeps the answers of attempts that were just logged. The arrays have an element for each. A job keeps its last ten.
