@@ -27,23 +27,16 @@ language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off 
 begin
   update rowbell.shared_answers s set seqs = array(select unnest(s.seqs) except select unnest(gone))
    where s.started_at = began and s.subscription_id = subscription and s.guarded = is_guarded and s.seqs && gone;
-  delete from rowbell.shared_answers s where s.started_at = began and s.subscription_id = subscription and s.seqs = '{}';
+  delete from rowbell.shared_answers s
+   where s.started_at = began and s.subscription_id = subscription and s.seqs = '{}';
 end $$;
 
--- Follows a DELETE or TRUNCATE of attempts_stored or answers.
-create or replace function rowbell.shared_answers_follow() returns trigger
+-- Follows a DELETE from attempts_stored.
+create or replace function rowbell.shared_answers_follow_attempts() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 begin
-  if pg_relation_size('rowbell.shared_answers') = 0 then
-    return null;
-  elsif tg_op = 'TRUNCATE' then
-    delete from rowbell.shared_answers s where s.guarded = (tg_table_name = 'answers');
-  elsif tg_table_name = 'answers' then
-    perform rowbell.shared_answers_leave(a.subscription_id, a.started_at, true, array_agg(a.event_seq))
-       from gone a where a.answer is null
-      group by a.started_at, a.subscription_id order by a.started_at, a.subscription_id;
-  else
+  if pg_relation_size('rowbell.shared_answers') > 0 then
     perform rowbell.shared_answers_leave(a.subscription_id, a.started_at, false, array_agg(a.event_seq + distance))
        from (select * from gone g
               where g.response_head is null
@@ -56,11 +49,30 @@ begin
   return null;
 end $$;
 
-create or replace trigger shared_answers_delete after delete on rowbell.attempts_stored
-  referencing old table as gone for each statement execute function rowbell.shared_answers_follow();
-create or replace trigger shared_answers_delete after delete on rowbell.answers
-  referencing old table as gone for each statement execute function rowbell.shared_answers_follow();
-create or replace trigger shared_answers_truncate after truncate on rowbell.attempts_stored
-  for each statement execute function rowbell.shared_answers_follow();
-create or replace trigger shared_answers_truncate after truncate on rowbell.answers
-  for each statement execute function rowbell.shared_answers_follow();
+-- Follows a DELETE from answers.
+create or replace function rowbell.shared_answers_follow_kept() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+begin
+  perform rowbell.shared_answers_leave(a.subscription_id, a.started_at, true, array_agg(a.event_seq))
+     from gone a where a.answer is null
+    group by a.started_at, a.subscription_id order by a.started_at, a.subscription_id;
+  return null;
+end $$;
+
+-- Follows a TRUNCATE of either table.
+create or replace function rowbell.shared_answers_clear() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  delete from rowbell.shared_answers s where s.guarded = (tg_table_name = 'answers');
+  return null;
+end $$;
+
+create or replace trigger shared_answers_follow after delete on rowbell.attempts_stored
+  referencing old table as gone for each statement execute function rowbell.shared_answers_follow_attempts();
+create or replace trigger shared_answers_follow after delete on rowbell.answers
+  referencing old table as gone for each statement execute function rowbell.shared_answers_follow_kept();
+create or replace trigger shared_answers_clear after truncate on rowbell.attempts_stored
+  for each statement execute function rowbell.shared_answers_clear();
+create or replace trigger shared_answers_clear after truncate on rowbell.answers
+  for each statement execute function rowbell.shared_answers_clear();
