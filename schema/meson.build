@@ -35,6 +35,7 @@ function_files = files(
   'capture/capture_runtime.sql',
   'capture/open_statements.sql',
   'capture/row_versions.sql',
+  'capture/repeated_values.sql',
   'capture/overlaps.sql',
   'capture/value_parts.sql',
   'capture/capture_values.sql',

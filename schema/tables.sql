@@ -469,9 +469,10 @@ create table rowbell.event_values (
   columns         text[],                               -- The names of the values, and then their origin (values_label); NULL without
                                                         -- values.
   old             jsonb[],                              -- Their values before the change, unless the row is new. A NULL element was left
-                                                        -- out.
+                                                        -- out, or repeats the new value. Read it through values_old.
   new             jsonb[],                              -- Their values after the change, unless the row is gone.
-  unchanged       text[],                               -- If a value was left out: the columns that the update did not change.
+  unchanged       text[],                               -- If a value was left out: the columns that the update did not change. Empty if old
+                                                        -- has repeats.
   context         text,                                 -- The setting rowbell.context, unchecked; empty if it was too long.
   traceparent     text,                                 -- The setting rowbell.traceparent, unchecked.
   primary key (event_seq, subscription_id)

@@ -85,6 +85,7 @@ CALLS = (
     "capture_value_rows_sql(stock, 'create')",
     "capture_value_side_sql(stock, 'create', 'old', 'KEY')",
     "capture_value_updated_rows_sql(stock)",
+    "capture_values_before_sql(stock, 'o', 'n')",
     "capture_values_declare_sql(stock, 'update')",
     "capture_values_sql(stock, 'r')",
     "column_bytes_sql('text'::regtype, 'r.name')",

@@ -96,7 +96,7 @@ grant execute on function rowbell.job_fail, rowbell.job_note_fault, rowbell.job_
   rowbell.culprit_set_aside, rowbell.jobs_screen_claims, rowbell.screened_up_to, rowbell.jobs_promote to public;
 -- These only render their arguments. A dispatcher's login from before the upgrade reaches them.
 grant execute on function rowbell.column_text, rowbell.plain_key, rowbell.plain_scope, rowbell.column_value,
-  rowbell.scope_of_rare to public;
+  rowbell.column_value_text, rowbell.column_value_jsonb, rowbell.scope_of_rare to public;
 -- They return constants. subscription_arguments and the view subscription_health call them with the caller's rights.
 grant execute on function rowbell.secret_settings, rowbell.option_table to public;
 -- These only compute.

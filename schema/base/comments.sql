@@ -122,9 +122,12 @@ begin
       ('event_values', 'place', 'The second part: the order of statements with the same mark.'),
       ('event_values', 'columns',
        'The names of the values, and then their origin (values_label); NULL without values.'),
-      ('event_values', 'old', 'Their values before the change, unless the row is new. A NULL element was left out.'),
+      ('event_values', 'old',
+       'Their values before the change, unless the row is new. A NULL element was left out, or repeats the new value. '
+       'Read it through values_old.'),
       ('event_values', 'new', 'Their values after the change, unless the row is gone.'),
-      ('event_values', 'unchanged', 'If a value was left out: the columns that the update did not change.'),
+      ('event_values', 'unchanged',
+       'If a value was left out: the columns that the update did not change. Empty if old has repeats.'),
       ('event_values', 'context', 'The setting rowbell.context, unchecked; empty if it was too long.'),
       ('event_values', 'traceparent', 'The setting rowbell.traceparent, unchecked.'),
 

@@ -7,9 +7,10 @@
 
 -- ---- values
 
--- Returns how a value of this type becomes JSON: fixed, varying, enum, or NULL for the general way (rowbell.value_of).
--- Call it like rowbell.type_is, so that the planner computes it from the column's present type. A domain arrives as its
--- base type. An enum that the snapshot cannot see yet takes the general way, which gives the same result.
+-- Returns how a value of this type becomes JSON: fixed, numeric, text, jsonb, list, enum, or NULL for the general way
+-- (rowbell.value_of). Call it like rowbell.type_is, so that the planner computes it from the column's present type. A
+-- domain arrives as its base type. An enum that the snapshot cannot see yet takes the general way, which gives the same
+-- result.
 create or replace function rowbell.value_way(value anyelement) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -17,7 +18,10 @@ declare
 begin
   return case when type = any ('{bool,int2,int4,int8,float4,float8,uuid,date,time,timestamp,timestamptz}'::regtype[])
                 then 'fixed'
-              when type = any ('{text,varchar,bpchar,numeric}'::regtype[]) then 'varying'
+              when type = 'numeric'::regtype then 'numeric'
+              when type = any ('{text,varchar,bpchar}'::regtype[]) then 'text'
+              when type = 'jsonb'::regtype then 'jsonb'
+              when type = any ('{text[],varchar[],int2[],int4[],int8[],uuid[]}'::regtype[]) then 'list'
               when (select t.typtype = 'e' from pg_type t where t.oid = type) then 'enum' end;
 end $$;
 
@@ -97,15 +101,35 @@ create or replace function rowbell.capture_values_settings() returns text
 language sql immutable
 return $set$ set timezone = 'UTC' set extra_float_digits = 1$set$;
 
--- Returns a column's value as JSON, or NULL if it is left out. It is inlined, like rowbell.column_text. 256 stored
--- bytes cannot decompress to more than the limit of rowbell.value_of. coalesce with NULL turns a domain into its base
--- type.
+-- Does rowbell.column_value for a text. It is apart, because that function must parse for every type. A byte has at
+-- most six in JSON, and octet_length decompresses nothing.
+create or replace function rowbell.column_value_text(value anyelement) returns jsonb
+language sql stable as $$
+  select case when octet_length(value) > 10000 then rowbell.value_of(coalesce(value, null))
+              else coalesce(to_jsonb(value), 'null') end $$;
+
+-- Does rowbell.column_value for jsonb. Even a small one must be printed, because 1e70000 is stored in a few bytes.
+create or replace function rowbell.column_value_jsonb(value anyelement) returns jsonb
+language sql stable as $$
+  select case when not rowbell.value_is_small(value) or octet_length(concat(value)) > 65536
+                then rowbell.value_of(coalesce(value, null))
+              else coalesce(value, 'null') end $$;
+
+-- Returns a column's value as JSON, or NULL if it is left out. It is inlined, like rowbell.column_text. A value that
+-- cannot reach the limit is spared rowbell.value_of, with its settings and its subtransaction. In a list, the worst
+-- case is a NULL: it is stored in one bit, and has up to 16 bytes of JSON. coalesce with NULL turns a domain into its
+-- base type.
 create or replace function rowbell.column_value(value anyelement) returns jsonb
 language sql stable as $$
   select case rowbell.value_way(case when false then value end)
            when 'fixed' then coalesce(to_jsonb(value), 'null')
-           when 'varying' then case when pg_column_size(value) > 256 then rowbell.value_of(coalesce(value, null))
+           when 'numeric' then case when pg_column_size(value) > 256 then rowbell.value_of(coalesce(value, null))
                                     else coalesce(to_jsonb(value), 'null') end
+           when 'text' then rowbell.column_value_text(value)
+           when 'jsonb' then rowbell.column_value_jsonb(value)
+           when 'list' then case when pg_column_size(value) > 256 or pg_column_compression(value) is not null
+                                   then rowbell.value_of(coalesce(value, null))
+                                 else coalesce(to_jsonb(value), 'null') end
            when 'enum' then case when value is not distinct from null then 'null' else to_jsonb(concat(value)) end
            else case when value is not distinct from null then 'null'
                      else rowbell.value_of(coalesce(value, null)) end end $$;
@@ -115,6 +139,16 @@ create or replace function rowbell.capture_values_sql(publication rowbell.publis
 language sql stable
 return case when (publication).include is null then 'null::jsonb[]' else format('array[%s]::jsonb[]', (
   select string_agg(case when c.name is null then 'null' else format('rowbell.column_value(%s.%I)', alias, c.name) end,
+                    ', ' order by c.i)
+    from unnest(rowbell.published_sources(publication)) with ordinality as c (name, i))) end;
+
+-- Writes the same for the old row of an UPDATE, without its repeats (repeated_values.sql).
+create or replace function rowbell.capture_values_before_sql(publication rowbell.published, old_row text, new_row text)
+returns text
+language sql stable
+return case when (publication).include is null then 'null::jsonb[]' else format('array[%s]::jsonb[]', (
+  select string_agg(case when c.name is null then 'rowbell.value_left_out()'
+                         else format('rowbell.column_value_before(%s.%3$I, %2$s.%3$I)', old_row, new_row, c.name) end,
                     ', ' order by c.i)
     from unnest(rowbell.published_sources(publication)) with ordinality as c (name, i))) end;
 
@@ -230,7 +264,9 @@ declare
 begin
   with changes as materialized (
     select case when not unfit_keys and c.key is not null or rowbell.key_fits(c.key)
-                then nextval('rowbell.events_seq_seq') end as seq, c.*
+                then nextval('rowbell.events_seq_seq') end as seq, c.*,
+           case when pg_column_size(c.old) > 4 * rowbell.repeat_least_bytes()   -- a short row is not worth the call
+                then rowbell.values_without_repeats(c.old, c.new) end as shorter_old
       from rowbell.capture_value_changes(old_rows, new_rows, columns) c),
   collections as materialized (
     select nextval('rowbell.events_seq_seq') as seq, d.*
@@ -238,7 +274,8 @@ begin
   stored as (
     insert into rowbell.event_values
       (event_seq, published_id, mark, place, context, traceparent, columns, old, new, unchanged, turn)
-    select c.seq, published_id, mark, place, context, traceparent, columns, c.old, c.new, c.unchanged, c.turn
+    select c.seq, published_id, mark, place, context, traceparent, columns, coalesce(c.shorter_old, c.old), c.new,
+           coalesce(rowbell.repeats_mark(c.shorter_old), c.unchanged), c.turn
       from changes c where c.seq is not null
     union all
     select c.seq, published_id, mark, place, context, traceparent, null, null, null, null, 0 from collections c
@@ -393,12 +430,14 @@ begin
       || $sql$ then {old image} *<> {new image} end, {key}, {scope}, {old values}, {new values}
       into changed, row_key, row_scope, old_values, new_values
       from "rowbell$old" as {old row} left join "rowbell$new" as {new row} on true limit 1;
-    if changed and row_key is not null and array_position(old_values || new_values, null) is null then
+    if changed and row_key is not null and array_position(new_values, null) is null
+       and array_position(old_values, rowbell.value_left_out()) is null then
     with made as (
       insert into rowbell.events (type_id, scope, key, op, subject)$sql$
       || $sql$ values ({type}, row_scope, row_key, 'update', {prefix} || row_key) returning seq)
-    insert into rowbell.event_values (event_seq, published_id, mark, place, context, traceparent, columns, old, new)
-    select m.seq, {shared}, old_values, new_values from made m;
+    insert into rowbell.event_values
+      (event_seq, published_id, mark, place, context, traceparent, columns, old, new, unchanged)
+    select m.seq, {shared}, old_values, new_values, rowbell.repeats_mark(old_values) from made m;
     elsif found and changed is not false then{pair rows}
     else
       found := false;
@@ -408,7 +447,7 @@ begin
     'new image', rowbell.capture_image_sql(publication, new_row),
     'key', rowbell.capture_event_key_sql(publication, new_row),
     'scope', rowbell.capture_scope_sql(publication, new_row),
-    'old values', rowbell.capture_values_sql(publication, old_row),
+    'old values', rowbell.capture_values_before_sql(publication, old_row, new_row),
     'new values', rowbell.capture_values_sql(publication, new_row),
     'old row', old_row,
     'new row', new_row,

@@ -88,7 +88,8 @@ begin atomic
    cross join unnest(l.events, l.stored) with ordinality as t (event, stored, number)
    cross join lateral (select x.seq, x.xact, x.op, x.key, x.scope from rowbell.events x
                         where x.ctid = t.event offset 0) e
-   cross join lateral (select x.event_seq, x.published_id, x.mark, x.place, x.turn, x.old, x.new
+   cross join lateral (select x.event_seq, x.published_id, x.mark, x.place, x.turn, x.new,
+                              rowbell.values_old(x.old, x.new, x.unchanged) as old
                          from rowbell.event_values x where x.ctid = t.stored offset 0) v
    where e.xact = pg_current_xact_id() and v.event_seq = e.seq;
 end;

@@ -30,7 +30,9 @@ begin atomic
     left join lateral (select o as stored from rowbell.event_values o
                         where o.event_seq = (event).seq and o.subscription_id = 0 offset 0) v
       on (v.stored).published_id = (publication).id
-   cross join lateral (select case side.name when 'old' then (v.stored).old else (v.stored).new end) as s (cells)
+   cross join lateral (
+     select case side.name when 'old' then rowbell.values_old((v.stored).old, (v.stored).new, (v.stored).unchanged)
+                           else (v.stored).new end) as s (cells)
    cross join lateral (select coalesce(
      s.cells[array_position((v.stored).columns, c.name)],
      (select to_jsonb(rowbell.percent_decode(split_part((event).key, '/', k.place::int)))

@@ -319,8 +319,9 @@ begin
   select g.latest, g.subscription_id, (g.last).published_id, (g.last).mark, (g.last).turn, (g.last).place,
          (g.last).columns,
          case when g.first_op in ('update', 'delete') then   -- the table may have included other columns then
-           array(select (g.first).old[rowbell.values_same_column(g.first, g.last, place)]
-                   from generate_subscripts(rowbell.values_names(g.last), 1) as place order by place) end,
+           array(select old_values[rowbell.values_same_column(g.first, g.last, place)]
+                   from rowbell.values_old((g.first).old, (g.first).new, (g.first).unchanged) as old_values
+                  cross join generate_subscripts(rowbell.values_names(g.last), 1) as place order by place) end,
          (g.last).new, (g.last).context, (g.last).traceparent
     from ends g where (g.last).columns is not null
   on conflict do nothing;

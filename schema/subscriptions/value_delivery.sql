@@ -130,7 +130,8 @@ language plpgsql stable security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 begin
   return (select jsonb_object_agg(seq::text, (
-                   select coalesce(max(coalesce(pg_column_size(v.old), 0) + coalesce(pg_column_size(v.new), 0)), 0)
+                   select coalesce(max(coalesce(pg_column_size(v.old), 0) + coalesce(pg_column_size(v.new), 0)
+                                       * case when rowbell.values_have_repeats(v.unchanged) then 2 else 1 end), 0)
                      from rowbell.event_values v where v.event_seq = seq))
             from unnest(seqs) as seq);
 end $$;

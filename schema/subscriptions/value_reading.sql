@@ -162,7 +162,7 @@ begin
     end if;
 
     stored.new := stored.new[:];   -- a slice is decompressed once, not for each column
-    stored.old := stored.old[:];
+    stored.old := rowbell.values_old(stored.old[:], stored.new, stored.unchanged);
     table_name := coalesce(job.data ->> 'table', rowbell.event_table(type_name, job.op));
     if not (rowbell.values_alike(stored, checked_values, reused_seq)
             and rowbell.values_rights_hold(checked, checked_columns, rights.denied, rights.names, target, columns)) then

@@ -120,6 +120,81 @@ START_TEST(a_large_value_is_left_out_and_named) {
     EXPECT(one, "65534", "select length(data #>> '{new,note}') from rowbell.worker_fetch('w')");
 }
 
+#define STATUS_NOTE "`include`: [`status`, `note`]"
+
+START_TEST(an_unchanged_long_value_is_stored_once_and_read_twice) {
+    orders(STATUS_NOTE);
+    worker("w", "a", STATUS_NOTE);
+    worker("merged", "a", STATUS_NOTE ", `coalesce`: true");
+    worker("picky", "a", STATUS_NOTE ", `condition`: `$.old.note starts with \\`nnn\\``");
+    const char *note = sql_text(admin, "select repeat('n', 600)");
+    sql_run(admin, text("insert into orders values (1, 'a', 'a', 1, '%s'), (2, 'b', 'a', 1, '%s')", note, note));
+    jobs("w");
+    jobs("merged");
+    sql_run(admin, "update orders set status = 'b' where id = 1; update orders set status = 'c'");
+    EXPECT(admin, "3", "select count(*) from rowbell.event_values where old::text !~ 'nnn' and new::text ~ 'nnn'");
+    EXPECT(admin, "6",
+           "select count(*) from rowbell.events e, rowbell.published p, rowbell.join_event_links(e, p, '{note}') link"
+           " where e.op = 'update' and p.name = 'orders' and link ->> 0 = '%s'",
+           note);
+#define UPDATE "{op: update, key: 1, new: {note: %s, status: %s}, old: {note: %s, status: %s}, changed: [status]}"
+    const char *both = text(UPDATE "\n" UPDATE, note, "b", note, "a", note, "c", note, "b");
+    JOBS("w", both);
+    JOBS("picky", both);
+    JOBS("merged", text(UPDATE, note, "c", note, "a"));
+
+    // A value that is left out is no repeat, and a row that moves has only one side in each event.
+    sql_run(admin, "update orders set note = repeat('x', 70000) where id = 1");
+    jobs("w");
+    sql_run(admin, text("update orders set note = '%s' where id = 1; update orders set tenant = 'b'", note));
+    JOBS("w",
+         text("{op: update, key: 1, new: {note: %s, status: c}, old: {status: c}, changed: [note], omitted: [note]}\n"
+              "{op: delete, key: 1, old: {note: %s, status: c}}",
+              note, note));
+}
+
+// Each value is included, or `too_long` for the limit of 64 KiB. A `usual` one is rendered without rowbell.value_of.
+static const struct {
+    const char *type, *value;
+    bool usual, too_long;
+} long_values[] = {
+    {"text", "repeat(chr(1), 10000)", .usual = true},
+    {"char(200)", "'padded'::char(200)", .usual = true},
+    {"text", "repeat(chr(1), 10923)", .too_long = true},
+    {"jsonb", "jsonb_build_array(1.0, repeat('x', 600))", .usual = true},
+    {"jsonb", "'[1e70000]'", .too_long = true},
+    {"text[]", "array[repeat('x', 200), null]", .usual = true},
+    {"int[]", "array_fill(null::int, '{7000,1,1,1,1,1}')", .too_long = true},
+};
+
+START_TEST(only_a_value_that_may_be_too_long_is_measured) {
+    orders("`include`: [`note`]");
+    PGconn *writer = fixture_admin();
+    sql_run(writer, "insert into orders (id) values (1), (2)");
+    for (size_t i = 0; i < sizeof long_values / sizeof *long_values; i++) {
+        const char *value = long_values[i].value;
+        const char *calls = "select coalesce(pg_stat_get_xact_function_calls('rowbell.value_of'::regproc), 0)";
+        sql_run(writer,
+                text("begin; set local track_functions = 'all'; alter table orders alter note type %s using null",
+                     long_values[i].type));
+        const char *calls_before = sql_text(writer, calls);
+        sql_run(writer, text("update orders set note = %s; delete from rowbell.event_values;"
+                             "update orders set total = 1; update orders set total = 2 where id = 1",
+                             value));
+        ck_assert_msg(long_values[i].usual == (strcmp(sql_text(writer, calls), calls_before) == 0), "%s", value);
+        EXPECT(writer, "3",
+               "select count(*) from rowbell.event_values, cast(%s as text) expected"
+               " where new[1]::text is not distinct from expected"
+               "   and (rowbell.values_old(old, new, unchanged))[1]::text is not distinct from expected",
+               long_values[i].too_long ? "null" : text("to_jsonb(%s)", value));
+        sql_run(writer, "rollback");
+    }
+    sql_run(writer, "alter table orders alter note type jsonb using jsonb_build_array(1.0, repeat('x', 600));"
+                    "delete from rowbell.event_values; update orders set note = jsonb_set(note, '{0}', '1.00');"
+                    "update orders set note = jsonb_set(note, '{0}', '1.000') where id = 1");
+    EXPECT(writer, "1.0 1.0 1.00", "select string_agg(old[1] ->> 0, ' ' order by event_seq) from rowbell.event_values");
+}
+
 START_TEST(a_value_that_jsonb_cannot_hold_fails_no_write) {
     orders("`include`: [`note`]");
     worker("w", "a", "`include`: [`note`]");
@@ -239,6 +314,8 @@ void value_capture_tests(Suite *suite) {
     add_long_test(capture, soft_deletes_watched_columns_and_long_keys_work_as_without_values);
     add_long_test(capture, no_setting_of_the_writer_changes_a_value);
     tcase_add_test(capture, a_large_value_is_left_out_and_named);
+    add_long_test(capture, an_unchanged_long_value_is_stored_once_and_read_twice);
+    add_long_test(capture, only_a_value_that_may_be_too_long_is_measured);
     add_long_test(capture, a_value_that_jsonb_cannot_hold_fails_no_write);
     add_long_test(capture, a_table_without_values_runs_none_of_their_code);
     add_long_test(capture, include_names_existing_columns);

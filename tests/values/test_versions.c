@@ -158,7 +158,7 @@ static void twice_begin(void) {
         admin,
         "set client_min_messages = warning; drop table if exists names cascade;"
         "drop trigger if exists react on orders; drop rule if exists react on orders;"
-        "create table names (name text primary key); insert into names values ('x'), ('y'), ('z');"
+        "create table names (name text primary key); insert into names values ('x'), ('y'), ('z'), (repeat('n', 600));"
         "create or replace function run(command text) returns int language plpgsql as 'begin execute command; return 1; end';"
         "delete from orders; insert into orders select generate_series(1, 3), 'a', 'x', 0");
 }
@@ -168,7 +168,8 @@ static void history_check(const char *statement) {
     const char *wrong = sql_text(
         admin,
         "with history as ("
-        "  select e.key, to_jsonb(v.old) as old, to_jsonb(v.new) as new, rowbell.values_version(e.seq, v) collate \"C\" as version"
+        "  select e.key, to_jsonb(rowbell.values_old(v.old, v.new, v.unchanged)) as old, to_jsonb(v.new) as new,"
+        "         rowbell.values_version(e.seq, v) collate \"C\" as version"
         "    from rowbell.events e left join rowbell.event_values v on v.event_seq = e.seq"
         "  union all select k.key, (select jsonb_build_array(id, tenant, status, total, note) from orders where id::text = k.key), null, 'z'"
         "    from (select distinct key from rowbell.events) k)"
@@ -191,6 +192,7 @@ START_TEST(a_row_that_one_statement_changes_twice_has_its_versions_in_order) {
     orders(ALL);
     if (_i == 1) {
         partition_orders();
+        sql_run(admin, "alter table orders alter note set default repeat('n', 600)"); // updates store it once
     }
     for (size_t i = 0; i < sizeof twice / sizeof *twice; i++) {
         twice_begin();

@@ -78,7 +78,8 @@ export class Story {
     const { model } = this, before = this.rows;
     const columns = Object.keys(model.columns).map(name => `${column(model, name)} as ${name}`);
     this.rows = await this.world.read(`select ${columns.join(', ')} from ${table(model)} order by serial`);
-    const events = await this.world.read(`select e.seq, t.type, e.op, e.scope, e.key, e.subject, to_jsonb(v.old) as old, to_jsonb(v.new) as new
+    const events = await this.world.read(`select e.seq, t.type, e.op, e.scope, e.key, e.subject,
+             to_jsonb(rowbell.values_old(v.old, v.new, v.unchanged)) as old, to_jsonb(v.new) as new
       from rowbell.events e join rowbell.event_types t on t.id = e.type_id left join rowbell.event_values v on v.event_seq = e.seq where e.seq > ${this.seen ?? 0} order by e.seq`);
     this.seen = events.at(-1)?.seq ?? this.seen;
     this.#jobs.push(...events.filter(({ op, scope }) => !op || !model.index.scope || ['*', model.index.scope].includes(scope?.split('\x1f')[0])));
