@@ -1,6 +1,8 @@
 // The token, and requests to `rowbell console`. A call is { command, args, options }.
 import { element } from "./dom.js";
 
+const READ_TIMEOUT_MS = 70_000; // the server ends a read after 60 s, and says why
+
 let token = sessionStorage.getItem("token");
 let commands = null; // [{ command, options, allowed }]
 
@@ -10,21 +12,22 @@ export function setToken(text) {
 }
 
 async function post(path, body, signal) {
-  let response;
+  let response, text;
   try {
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
     response = await fetch(path, { method: "POST", signal, headers, body: JSON.stringify(body) });
-  } catch (error) {
-    throw error.name === "AbortError" ? error : new Error("The console does not answer. Is rowbell console still running?");
+    text = await response.text();
+  } catch {
+    throw new Error("The console does not answer. Is rowbell console still running?");
   }
   if (response.status === 401) {
     if (!element("login").open) element("login").showModal();
     throw new Error("The token is missing or wrong.");
   }
   if (response.headers.get("content-type") !== "application/json") throw new Error(`${response.status} ${response.statusText}`);
-  if (!response.ok) throw new Error((await response.json()).error);
+  if (!response.ok) throw new Error(JSON.parse(text).error);
   sessionStorage.setItem("token", token);
-  return response.text();
+  return text;
 }
 
 // Keeps a number as it was written if JavaScript would round it.
@@ -42,8 +45,17 @@ export async function run({ command, args = [], options = {} }, signal) {
   return answer;
 }
 
-export async function loadCommands() {
-  commands ??= JSON.parse(await post("/commands", {}));
+// Only reads have a time limit. An action may take long, and its answer may hold a secret that is shown only once.
+/** @param {AbortSignal} signal */
+const withTimeout = (signal) => AbortSignal.any([signal, AbortSignal.timeout(READ_TIMEOUT_MS)]);
+
+/** Returns the function read(command, args, options), with which a view gets its data. @param {AbortSignal} signal */
+export const reader = (signal) => async (command, args, options) =>
+  (await run({ command, args, options }, withTimeout(signal))).output;
+
+/** @param {AbortSignal} signal */
+export async function loadCommands(signal) {
+  commands ??= JSON.parse(await post("/commands", {}, withTimeout(signal)));
 }
 
 // These only decide which buttons are shown. The server checks every request.

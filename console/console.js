@@ -2,10 +2,11 @@
 //   title(ids)                 its heading
 //   filters                    optional: fields (form.js), whose values are kept in the address
 //   load(read, filters, ids)   gets its data with read(command, args, options)
+//   loadSlow(read)             optional: gets data that the view does not wait for; it must not fail
 //   tools(data, filters)       optional: buttons beside the heading
-//   draw(data, filters)        its content; called again only if the data has changed
+//   draw(data, filters, slow)  its content; called again only if the data has changed. `slow` is undefined at first
 import { address, currentAddress } from "./address.js";
-import { loadCommands, run, setToken } from "./api.js";
+import { loadCommands, reader, setToken } from "./api.js";
 import { attemptList, failureList } from "./attempts.js";
 import { tableList, typeList } from "./catalog.js";
 import { element, fill, make } from "./dom.js";
@@ -18,6 +19,7 @@ import { subscriptionDetail, subscriptionList } from "./subscriptions.js";
 import { timerDetail, timerList } from "./timers.js";
 
 const REFRESH_MS = 3000;
+const LONGEST_REST_MS = 60_000;
 
 const views = new Map([
   ["subscriptions", subscriptionList],
@@ -34,8 +36,10 @@ const views = new Map([
   ["types", typeList],
 ]);
 
-let current = null; // { view, ids, filters, drawn: the data on the screen, as JSON }
+let current = null; // { view, ids, filters, data, slow, drawn: the data on the screen, as JSON }
 let loading = new AbortController();
+let loadingSlow = new AbortController();
+let slowDueAt = 0; // by performance.now()
 let timer;
 let paused = false;
 
@@ -45,14 +49,14 @@ function indicate(tone, text) {
 }
 
 // Redraws without losing the focus or closing what the user has opened.
-function redraw(data) {
+function redraw({ view, data, filters, slow }) {
   const keyOf = (node) => node.dataset.key ?? node.getAttribute("href") ?? node.getAttribute("aria-label") ?? node.textContent;
   const focused = document.activeElement;
   const alike = () => [...document.querySelectorAll(`main ${focused.tagName}`)].filter((node) => keyOf(node) === keyOf(focused));
   const place = alike().indexOf(focused);
   const opened = [...document.querySelectorAll("details[open]")];
-  fill(element("tools"), current.view.tools?.(data, current.filters));
-  fill(element("view"), current.view.draw(data, current.filters));
+  fill(element("tools"), view.tools?.(data, filters));
+  fill(element("view"), view.draw(data, filters, slow));
   for (const { id } of opened) element(id)?.setAttribute("open", "");
   if (!focused.isConnected) (alike()[place] ?? element("heading")).focus({ preventScroll: true });
 }
@@ -60,22 +64,48 @@ function redraw(data) {
 // Rows must not move while the user works with them.
 const isHeld = () => paused || document.hidden || !getSelection().isCollapsed || document.querySelector("dialog[open], #view :checked");
 
+/** @param {boolean} background  true if the user did not ask for the data */
+function drawIfChanged(background) {
+  const json = JSON.stringify([current.data, current.slow]);
+  if (json === current.drawn || (background && isHeld())) return;
+  redraw(current);
+  current.drawn = json;
+}
+
+/** Returns the wait after a load. What is slow is loaded less often. @param {number} began */
+const restMs = (began) => Math.min(Math.max(REFRESH_MS, 4 * (performance.now() - began)), LONGEST_REST_MS);
+
+/** @param {boolean} background */
+async function showSlow(background) {
+  const { signal } = loadingSlow;
+  const began = performance.now();
+  if (!current.view.loadSlow || began < slowDueAt) return;
+  slowDueAt = Infinity;
+  const slow = await current.view.loadSlow(reader(signal));
+  if (signal.aborted) return;
+  slowDueAt = performance.now() + restMs(began);
+  current.slow = slow;
+  drawIfChanged(background);
+}
+
 async function show({ background = false } = {}) {
   clearTimeout(timer);
   loading.abort();
   loading = new AbortController();
+  if (!background) { // after an action or in another view, a slow answer that is under way is out of date
+    loadingSlow.abort();
+    loadingSlow = new AbortController();
+    slowDueAt = 0;
+  }
   const { signal } = loading;
-  const read = async (command, args, options) => (await run({ command, args, options }, signal)).output;
   const began = performance.now();
   try {
-    await loadCommands();
-    const data = await current.view.load(read, current.filters, current.ids);
+    await loadCommands(signal);
+    const data = await current.view.load(reader(signal), current.filters, current.ids);
     signal.throwIfAborted();
-    const json = JSON.stringify(data);
-    if (json !== current.drawn && !(background && isHeld())) {
-      redraw(data);
-      current.drawn = json;
-    }
+    current.data = data;
+    drawIfChanged(background);
+    showSlow(background);
     element("problem").hidden = true;
     indicate(paused ? "" : "good", paused ? "Paused" : "Live");
   } catch (error) {
@@ -85,7 +115,7 @@ async function show({ background = false } = {}) {
     element("problem").hidden = false;
     indicate("bad", "Not up to date");
   }
-  timer = setTimeout(refresh, Math.max(REFRESH_MS, 4 * (performance.now() - began))); // a slow view is loaded less often
+  timer = setTimeout(refresh, restMs(began));
 }
 
 function refresh() {
@@ -127,7 +157,7 @@ function navigate() {
   const { path: [name, ...ids], filters } = currentAddress();
   const view = views.get(name + "/*".repeat(ids.length)) ?? overview;
   const previous = current?.view;
-  current = { view, ids, filters };
+  current = { view, ids, filters, slow: view === previous ? current.slow : undefined };
 
   element("heading").textContent = view.title(ids);
   document.title = `${view.title(ids)} · Rowbell`;

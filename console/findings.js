@@ -43,7 +43,9 @@ const finding = (it) => make("li", { className: "finding" },
     small(withCode(it.advice)),
     it.remedy && snippet(it.remedy, remedyButton(it))));
 
+// `all` is undefined until doctor has answered.
 export function findings(all) {
+  if (!all) return make("p", { id: "problems", className: "notice loading", role: "status" }, "Looking for problems…");
   if (all.length === 0) return make("p", { id: "problems", className: "notice good" }, "No problems found.");
   const list = (some) => make("ol", { className: "plain" }, some.map(finding));
   const rest = all.slice(SHOWN);

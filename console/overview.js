@@ -51,9 +51,10 @@ export const overview = {
   load(read, filters) {
     const range = rangeOf(filters).value;
     const lastHour = read("history");
-    return Promise.all([read("status"), read("doctor").catch(asFinding), range === "1h" ? lastHour : read("history", [], { range }), lastHour]);
+    return Promise.all([read("status"), range === "1h" ? lastHour : read("history", [], { range }), lastHour]);
   },
-  draw: ([status, problems, history, lastHour], filters) => [
+  loadSlow: (read) => read("doctor").catch(asFinding),
+  draw: ([status, history, lastHour], filters, problems) => [
     findings(problems),
     overTime(history, lastHour, status, rangeOf(filters)),
     div("cards",

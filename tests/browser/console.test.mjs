@@ -234,6 +234,29 @@ test('the old view is gone while the next one loads', async () => {
     await has('#events', 'order/42');
 });
 
+test('the overview does not wait for doctor', async () => {
+    const release = await hold('"doctor"');
+    await page.getByRole('link', { name: 'Overview', exact: true }).click();
+    await has('#subscriptions', 'partner');
+    assert.equal(await page.locator('#problems').innerText(), 'Looking for problems…');
+    release();
+    await page.locator('#problems:not(.loading)').waitFor();
+});
+
+test('a request that hangs is given up, and the page goes on', async () => {
+    const other = await browser.newPage();
+    await other.clock.install();
+    let hangs = true;
+    await other.route('**/run', (route) => hangs || route.continue());
+    await Promise.all([other.waitForRequest('**/run'), other.goto(`${url}#token=${token}`)]);
+    await other.clock.fastForward('01:10');
+    await other.getByText('The console does not answer.').waitFor();
+    hangs = false;
+    await other.clock.fastForward('01:00');
+    await other.locator('#subscriptions').waitFor();
+    await other.close();
+});
+
 const shopJobs = (state) => `select count(*) from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
                               where s.name = 'shop' and j.state like '${state}'`;
 const recordOrders = (prefix, count) => psql(`select rowbell.record('order.paid', '${prefix}/' || n, '{"amount": 1}') from generate_series(1, ${count}) n`);
