@@ -1,4 +1,5 @@
 // doctor: lists the problems of this installation, the worst first, with remedies. Exits with 5 if there are any.
+#include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/databases.h"
@@ -12,6 +13,7 @@
 #include <string.h>
 
 enum { SUBJECT_BYTES = 400, DETAIL_BYTES = 1000 };
+enum { BRIEF_SUBJECT_BYTES = 150, BRIEF_DETAIL_BYTES = 400, BRIEF_FINDINGS = 5 };
 
 // Prints nothing if the column is NULL or empty.
 static void print_column(const PGresult *problems, int row, const char *before, const char *column, const char *after) {
@@ -23,11 +25,16 @@ static void print_column(const PGresult *problems, int row, const char *before, 
     }
 }
 
-// Prints a subject or a detail, which may list thousands of names, up to the last blank within most_bytes.
+// A subject or a detail may list thousands of names. Returns the last blank within most_bytes, or NULL if it is short.
+static const char *find_cut(const char *text, size_t most_bytes) {
+    return text && strlen(text) > most_bytes ? memrchr(text, ' ', most_bytes) : NULL;
+}
+
+// Prints the beginning of a subject or a detail.
 static void print_list(const PGresult *problems, int row, const char *before, const char *column, const char *after,
                        size_t most_bytes) {
     const char *text = PQgetvalue(problems, row, PQfnumber(problems, column));
-    const char *blank = strlen(text) > most_bytes ? memrchr(text, ' ', most_bytes) : NULL;
+    const char *blank = find_cut(text, most_bytes);
     if (!blank) {
         print_column(problems, row, before, column, after);
         return;
@@ -51,8 +58,47 @@ static void print_problems(const PGresult *problems) {
     }
 }
 
-static void print_json(const PGresult *schema, const PGresult *problems) {
-    json_object *rows = output_json_rows(schema), *more = problems ? output_json_rows(problems) : NULL;
+// Shortens the text under `key`, and says under `flag_key` whether that was needed.
+static void cut_member(json_object *finding, const char *key, size_t bytes, const char *flag_key) {
+    const char *text = json_object_get_string(json_object_object_get(finding, key)), *blank = find_cut(text, bytes);
+    if (blank) {
+        json_object_object_add(finding, key, json_object_new_string_len(text, (int)(blank - text)));
+    }
+    json_object_object_add(finding, flag_key, json_object_new_boolean(blank != NULL));
+}
+
+// Returns the row after the last one that has the same problem as `first`. Equal problems are adjacent.
+static int problem_end(const PGresult *problems, int first) {
+    int column = PQfnumber(problems, "problem"), end = first + 1;
+    while (end < PQntuples(problems) &&
+           strcmp(PQgetvalue(problems, end, column), PQgetvalue(problems, first, column)) == 0) {
+        end++;
+    }
+    return end;
+}
+
+// Returns an owned array with the first findings of each problem. The last of them counts the others in `omitted`.
+static json_object *brief_rows(const PGresult *problems) {
+    json_object *rows = json_object_new_array();
+    for (int first = 0, end; first < PQntuples(problems); first = end) {
+        end = problem_end(problems, first);
+        int last = first + BRIEF_FINDINGS - 1;
+        for (int row = first; row < end && row <= last; row++) {
+            json_object *finding = output_json_row(problems, row);
+            cut_member(finding, "subject", BRIEF_SUBJECT_BYTES, "subject_is_cut");
+            cut_member(finding, "detail", BRIEF_DETAIL_BYTES, "detail_is_cut");
+            json_object_object_add(finding, "omitted", json_object_new_int(row == last ? end - last - 1 : 0));
+            json_object_array_add(rows, finding);
+        }
+    }
+    return rows;
+}
+
+static void print_json(const PGresult *schema, const PGresult *problems, bool brief) {
+    json_object *rows = output_json_rows(schema), *more = NULL;
+    if (problems) {
+        more = brief ? brief_rows(problems) : output_json_rows(problems);
+    }
     for (size_t i = 0; more && i < json_object_array_length(more); i++) {
         json_object_array_add(rows, json_object_get(json_object_array_get_idx(more, i)));
     }
@@ -90,7 +136,7 @@ static bool examine(struct cli *cli, void *arg, struct error *ret_error) {
     }
     count += PQntuples(problems);
     if (cli->json) {
-        print_json(schema, problems);
+        print_json(schema, problems, option_given(cli, "brief"));
     } else if (count == 0) {
         puts("nothing is wrong");
     }

@@ -44,7 +44,7 @@ static bool report_read(struct report *report, struct cli *cli, struct error *re
            cli_query(cli, &sql_status_failing, 1, &limit, &lists[FAILING], ret_error) &&
            cli_query(cli, &sql_status_backlog, 0, NULL, &lists[BACKLOG], ret_error) &&
            cli_query(cli, &sql_status_processes, 0, NULL, &lists[PROCESSES], ret_error) &&
-           (report->is_cut
+           (report->is_cut || option_given(cli, "brief")
                 ? cli_query(cli, &sql_status_worst, 1, &limit, &lists[SUBSCRIPTIONS], ret_error)
                 : cli_query(cli, &sql_subscription_list, 1, &any_customer, &lists[SUBSCRIPTIONS], ret_error)) &&
            cli_query(cli, &sql_status_tables, 0, NULL, &lists[TABLES], ret_error) &&

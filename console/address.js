@@ -31,3 +31,6 @@ export const eventLink = (row) => link(row.seq, ["events", row.seq]);
 // Commands print a removed subscription as #ID.
 export const exists = (subscription) => Boolean(subscription) && !subscription.startsWith("#");
 export const subscriptionLink = (name) => (exists(name) ? link(name, ["subscriptions", name]) : name);
+
+/** Links to all endpoints of a customer, if there is one. @param {?string} [customer] */
+export const customerLink = (customer) => customer && link(make("bdi", {}, customer), ["subscriptions"], { customer });

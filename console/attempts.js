@@ -1,11 +1,12 @@
 // The delivery log, and its failures grouped by error.
 import { sendNow } from "./actions.js";
-import { choices, eventLink, exists, link, subscriptionLink } from "./address.js";
+import { choices, customerLink, eventLink, exists, link, subscriptionLink } from "./address.js";
 import { div, make, section, small, snippet, table } from "./dom.js";
 import { code, milliseconds, number, state, when } from "./format.js";
 import { filter, listView, ranges } from "./list.js";
 
-export const subscriptionColumn = ["Subscription", (row) => subscriptionLink(row.subscription)];
+export const subscriptionColumn = ["Subscription", (row) =>
+  [subscriptionLink(row.subscription), row.customer && small(customerLink(row.customer))]];
 export const attemptColumns = [
   ["Result", (row) => state(row.class)],
   ["Status", (row) => row.status, "number"],
@@ -28,7 +29,7 @@ export const bodySection = (shown) => shown && section(`Body for ${shown.subscri
 
 export const attemptList = listView("attempt", {
   title: "Attempts",
-  filters: [filter.subscription, filter.class, filter.code],
+  filters: [filter.subscription, filter.class, filter.code, filter.event],
   columns: [["Event", eventLink], subscriptionColumn, ["Type", (row) => row.type], ...attemptColumns],
   name: (row) => `attempt ${row.attempt} of event ${row.seq} for ${row.subscription}`,
   buttons: (rows) => [sendNow(rows)],

@@ -84,6 +84,10 @@ export function subscriptionBackfills({ name, backfills }) {
 /** @type {Column} */
 const subscriptionColumn = ["Name", (it) => make("b", {}, subscriptionLink(it.subscription)), "text"];
 
-/** Shows the backfills of all subscriptions, if any is under way. @param {Backfill[]} backfills */
-export const openBackfills = (backfills) =>
-  backfills.length > 0 && section("Backfills", table("backfills", backfills, [subscriptionColumn, ...columns]));
+/**
+ * Shows the first `most` backfills of all subscriptions, if any is under way.
+ * @param {Backfill[]} backfills @param {number} most
+ */
+export const openBackfills = (backfills, most) => backfills.length > 0 && section("Backfills",
+  table("backfills", backfills.slice(0, most), [subscriptionColumn, ...columns]),
+  backfills.length > most && small("More are under way. The page of each subscription shows its own."));

@@ -1,6 +1,7 @@
 // Shows the view that the address names, and keeps it up to date. A view has:
 //   title(ids)                 its heading
-//   filters                    optional: fields (form.js), whose values are kept in the address
+//   filters                    optional: fields (form.js), whose values are kept in the address. One that has
+//                              `onlyIfSet` is for links, and is shown only if the address has a value for it
 //   load(read, filters, ids)   gets its data with read(command, args, options)
 //   loadSlow(read)             optional: gets data that the view does not wait for; it must not fail
 //   tools(data, filters)       optional: buttons beside the heading
@@ -130,15 +131,16 @@ function refresh() {
 }
 
 // The form is kept while it agrees with the address, so that typing is not interrupted.
-function drawFilters(name, viewChanged) {
+function drawFilters(path, viewChanged) {
   const form = element("filters");
-  const set = current.view.filters?.filter((it) => current.filters[it.name]).length;
-  element("show-filters").hidden = !current.view.filters;
+  const fields = current.view.filters?.filter((it) => !it.onlyIfSet || current.filters[it.name]);
+  const set = fields?.filter((it) => current.filters[it.name]).length;
+  element("show-filters").hidden = !fields;
   element("show-filters").textContent = set > 0 ? `Filters (${set})` : "Filters";
-  const formAddress = () => address([name], formValues(form));
+  const formAddress = () => address(path, formValues(form));
   if (!viewChanged && formAddress() === location.hash) return;
-  fill(form, current.view.filters?.map((it) => field(it, current.filters[it.name])), make("button", {}, "Apply"));
-  form.hidden = !current.view.filters;
+  fill(form, fields?.map((it) => field(it, current.filters[it.name])), make("button", {}, "Apply"));
+  form.hidden = !fields;
   form.onsubmit = (event) => {
     event.preventDefault();
     location.hash = formAddress();
@@ -162,7 +164,7 @@ function navigate() {
   element("heading").textContent = view.title(ids);
   document.title = `${view.title(ids)} · Rowbell`;
   for (const item of document.querySelectorAll("nav a")) item.ariaCurrent = item.hash === `#/${name}` ? "page" : null;
-  drawFilters(name, view !== previous);
+  drawFilters([name, ...ids], view !== previous);
   element("problem").hidden = true;
   fill(element("tools"));
   fill(element("view"), make("p", { className: "empty loading", role: "status" }, "Loading…"));

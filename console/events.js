@@ -8,6 +8,8 @@ import { jobButtons, jobColumns } from "./jobs.js";
 import { filter, listView } from "./list.js";
 import { eventStates, kindOf } from "./rules.js";
 
+const SHOWN = 20; // rows in each list of an event's page
+
 export const eventList = listView("event", {
   title: "Events",
   filters: [{ name: "state", label: "State", choices: Object.keys(eventStates) }, filter.scope],
@@ -43,31 +45,44 @@ const facts = (event) => record([
 const kindColumn = ["Kind", (row) => row.kind && words(row.kind)];
 const detailColumn = ["Detail", (row) => row.detail && div("", row.detail, row.inferred && small("inferred, not recorded")), "text"];
 
-function destinations({ seq, fanout, fanned_out_at }) {
+/** @param {unknown[]} rows @param {number} total @param {unknown} [hint] */
+const andMore = (rows, total, hint) =>
+  total > rows.length && small(`and ${number(total - rows.length)} more. Filter by subscription to see one. `, hint);
+
+function destinations({ seq, fanout, fanout_total, fanned_out_at }, { subscription }) {
   const buttons = (row) => kindOf(row.kind).repairs && div("actions", jobButtons([{ ...row, seq }]));
   const body = (row) => hasBody(row) && link("Show body", ["jobs", row.subscription, seq]);
   const columns = [subscriptionColumn, kindColumn, ...jobColumns, detailColumn, ["Body", body], ["Actions", buttons, "buttons"]];
-  return table("fanout", fanout, columns, fanned_out_at ? "No subscription matched it." : "It is not fanned out.");
+  const unmatched = subscription ? "It did not go to this subscription." : "No subscription matched it.";
+  return [
+    table("fanout", fanout, columns, fanned_out_at ? unmatched : "It is not fanned out."),
+    andMore(fanout, fanout_total, link("All undelivered jobs", ["jobs"], { id: seq })),
+  ];
 }
 
 export const eventDetail = {
   title: ([id]) => `Event ${id}`,
-  async load(read, _, ids) {
-    const event = await read("event show", ids);
+  filters: [filter.subscription],
+  async load(read, { subscription }, ids) {
+    const options = { subscription: subscription?.trim() || undefined, brief: true, limit: String(SHOWN) };
+    const event = await read("event show", ids, options);
     const jobs = event.fanout.filter(hasBody); // several have a link each, because their bodies may differ
     return { ...event, body: jobs.length === 1 && await readBody(read, event.seq, jobs[0]) };
   },
   tools: (event) => poisonedEventButtons([event]),
-  draw: (event) => [
+  draw: (event, filters) => [
     div("columns",
       section(null, facts(event)),
       event.data !== null && section("Data", make("pre", { id: "data" }, JSON.stringify(event.data, null, 2)))),
     bodySection(event.body),
-    section("Fanned out to", destinations(event)),
+    section("Fanned out to", destinations(event, filters)),
     section("Attempts",
-      table("attempts", event.attempts, [subscriptionColumn, ...attemptColumns, ...responseColumns], "No attempts are logged.")),
+      table("attempts", event.attempts, [subscriptionColumn, ...attemptColumns, ...responseColumns],
+        "No attempts are logged."),
+      event.attempts.length === SHOWN && small(`These are the newest ${SHOWN}. `,
+        link("All attempts", ["attempts"], { id: event.seq, subscription: filters.subscription }))),
     event.skipped.length > 0 && section("Not sent to",
       table("skipped", event.skipped, [subscriptionColumn, kindColumn, ["Reason", (row) => state(row.reason)], detailColumn]),
-      event.skipped_total > event.skipped.length && small(`and ${number(event.skipped_total - event.skipped.length)} more`)),
+      andMore(event.skipped, event.skipped_total)),
   ],
 };

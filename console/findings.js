@@ -1,17 +1,26 @@
 // The findings of `rowbell doctor`, worst first. Each remedy has a button that runs it, shows its view, or copies it.
 import { testSteps } from "./actions.js";
-import { address } from "./address.js";
+import { address, link } from "./address.js";
 import { allowedCommands } from "./api.js";
 import { actionButton } from "./dialog.js";
 import { div, make, section, small, snippet } from "./dom.js";
-import { code, plural, state } from "./format.js";
+import { code, number, plural, state } from "./format.js";
 import { parseWords } from "./shell.js";
 
 const SHOWN = 5;
 const viewOfCommand = { "job list": "jobs", "attempt list": "attempts", "attempt errors": "failures", "subscription show": "subscriptions",
   "backfill status": "subscriptions" };
 
+// The result of `subscription mend`.
+const mended = ({ mended: count, failed }) => [
+  make("p", {}, `${plural(count, "subscription")} mended.`),
+  make("ul", { className: "plain" }, failed.slice(0, SHOWN).map((it) => make("li", {},
+    it.name, it.customer && [" of ", make("bdi", {}, it.customer)], `: ${it.action} failed: ${it.error}`))),
+  failed.length > SHOWN && small(`and ${number(failed.length - SHOWN)} more`),
+];
+
 function describe(output) {
+  if (output.mended !== undefined) return mended(output);
   if (output.steps) return testSteps(output.steps);
   return make("p", {}, output.requeued === undefined ? "Done." : `${output.requeued} requeued.`);
 }
@@ -35,11 +44,22 @@ function remedyButton({ commands, problem, subject, advice }) {
 
 const withCode = (text) => text?.split("`").map((part, i) => (i % 2 === 1 ? code(part) : part));
 
+// Says where to find what `doctor --brief` has left out.
+function leftOut({ problem, subject, subject_is_cut, detail_is_cut, omitted }) {
+  const isListed = (subject_is_cut || omitted > 0) && /^(subscriptions?|jobs of|webhook|index) /.test(subject);
+  return (subject_is_cut || detail_is_cut || omitted > 0) && small(
+    omitted > 0 && `${plural(omitted, "more finding")} of this kind. `,
+    isListed ? link("List these subscriptions", ["subscriptions"], { finding: problem })
+      : withCode("`rowbell doctor --json` prints all."));
+}
+
 const finding = (it) => make("li", { className: "finding" },
   state(it.severity),
   div("",
-    make("h3", {}, `${it.problem}: ${it.subject}`),
+    make("h3", {}, `${it.problem}: ${it.subject}`, it.subject_is_cut && " …"),
     it.detail,
+    it.detail_is_cut && " …",
+    leftOut(it),
     small(withCode(it.advice)),
     it.remedy && snippet(it.remedy, remedyButton(it))));
 

@@ -1,6 +1,6 @@
 // Undelivered jobs, and one job with its attempts.
 import { cancelJobs, requeue, sendNow } from "./actions.js";
-import { choices, eventLink, exists, link, subscriptionLink } from "./address.js";
+import { choices, customerLink, eventLink, exists, link, subscriptionLink } from "./address.js";
 import { attemptColumns, bodySection, readBody, responseColumns, subscriptionColumn } from "./attempts.js";
 import { div, make, record, section, small, table } from "./dom.js";
 import { number, state, when } from "./format.js";
@@ -26,7 +26,8 @@ const stateTabs = {
 
 export const jobList = listView("job", {
   title: "Jobs",
-  filters: [{ name: "state", label: "State", choices: Object.keys(jobStates) }, filter.subscription, filter.class, filter.code],
+  filters: [{ name: "state", label: "State", choices: Object.keys(jobStates) }, filter.subscription,
+    filter.class, filter.code, filter.event],
   columns: [
     ["Event", (row) => (exists(row.subscription) ? link(row.seq, ["jobs", row.subscription, row.seq]) : eventLink(row))],
     subscriptionColumn,
@@ -54,6 +55,7 @@ export const jobDetail = {
     section(null, record([
       ["State", [state(job.state), small(job.detail)]],
       ["Subscription", subscriptionLink(job.subscription)],
+      ["Customer", customerLink(job.customer)],
       ["Event", eventLink(job)],
       ["Type", job.type],
       ["Subject", job.subject],

@@ -7,6 +7,7 @@ import { selectableTable } from "./selection.js";
 export const filter = {
   search: { name: "search", label: "Search" },
   subscription: { name: "subscription", label: "Subscription" },
+  event: { name: "id", label: "Event", onlyIfSet: true },
   class: { name: "class", label: "Result", choices: Object.keys(attemptClasses) },
   code: { name: "code", label: "Error code" },
   type: { name: "type", label: "Type", example: "posts.*" },
@@ -21,6 +22,13 @@ export const ranges = [["15m", "15 min"], ["1h", "1 hour"], ["6h", "6 hours"], [
 
 // The filters without those that only affect the display. An action on all matching rows takes these.
 const criteria = ({ after, limit, ...others }) => others;
+
+/** Links to other pages. @param {string} view @param {Record<string, string>} filters @param {?string} next */
+export function pageLinks(view, filters, next) {
+  const page = (label, after) =>
+    make("a", { className: "button", href: address([view], { ...filters, after }) }, label);
+  return div("actions", filters.after && page("First page"), next && page("Next page", next));
+}
 
 // Returns a view. `noun` is "event", "job" or "attempt"; `name` and `buttons` are those of selectableTable.
 // `tabs` is optional: { load(read, filters), draw(data, filters) } for more choices above the list.
@@ -37,11 +45,10 @@ export function listView(noun, { title, filters: fields, columns, tools, name, b
     draw({ rows, next, tabData }, filters) {
       // A search stops after a few seconds, so an empty page is not always the last one.
       const empty = next ? "Nothing found yet. The next page continues the search." : `No ${id} match.`;
-      const page = (label, after) => make("a", { className: "button", href: address([id], { ...filters, after }) }, label);
       return [
         div("above", tabs?.draw(tabData, filters), choices("Time range", [id], filters, "since", [[undefined, "Any time"], ...ranges])),
         section(null, selectableTable(id, rows, columns, { empty, name, buttons })),
-        div("actions", filters.after && page("First page"), next && page("Next page", next)),
+        pageLinks(id, filters, next),
       ];
     },
   };

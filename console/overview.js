@@ -1,12 +1,14 @@
 // The first view: what needs attention, the charts, the queues, and the processes.
-import { address } from "./address.js";
+import { address, link } from "./address.js";
 import { openBackfills } from "./backfills.js";
 import { GAP_SECONDS } from "./chart.js";
 import { div, make, section, small, table } from "./dom.js";
 import { findings } from "./findings.js";
-import { bytes, count, number, when } from "./format.js";
+import { bytes, count, number, state, when } from "./format.js";
 import { installationCharts, rangeOf } from "./history.js";
-import { subscriptionTable } from "./subscriptions.js";
+import { worstSubscriptions } from "./subscriptions.js";
+
+const SHOWN = 10; // subscriptions, and backfills
 
 function overTime(history, lastHour, status, range) {
   // The gauges come from status, so they are current even when no dispatcher takes samples.
@@ -27,6 +29,18 @@ function cards(status, view, states) {
     const className = state === "poisoned" && value > 0 ? "card bad" : "card";
     return make("a", { className, href, data: { card: name } }, make("b", {}, count(value)), small(name));
   });
+}
+
+/** The totals by health, each of which leads to its list, and the worst few. @param {any} status */
+function subscriptions({ health, subscriptions: rows }) {
+  const total = health.reduce((sum, it) => sum + it.subscriptions, 0);
+  const totalLink = (it) =>
+    link([make("b", {}, number(it.subscriptions)), " ", state(it.health)], ["subscriptions"], { health: it.health });
+  return section("Subscriptions",
+    make("div", { id: "health", className: "choices" }, health.map(totalLink)),
+    worstSubscriptions(rows, SHOWN),
+    total > SHOWN && small(`The worst ${SHOWN} of ${number(total)} are shown. `,
+      link("Search", ["subscriptions"]), " to find others."));
 }
 
 const shards = (process) => Object.entries(process.shards ?? {}).map(([lane, owned]) => `${owned} ${lane}`).join(", ") || null;
@@ -51,17 +65,18 @@ export const overview = {
   load(read, filters) {
     const range = rangeOf(filters).value;
     const lastHour = read("history");
-    return Promise.all([read("status"), range === "1h" ? lastHour : read("history", [], { range }), lastHour]);
+    const status = read("status", [], { brief: true });
+    return Promise.all([status, range === "1h" ? lastHour : read("history", [], { range }), lastHour]);
   },
-  loadSlow: (read) => read("doctor").catch(asFinding),
+  loadSlow: (read) => read("doctor", [], { brief: true }).catch(asFinding),
   draw: ([status, history, lastHour], filters, problems) => [
     findings(problems),
     overTime(history, lastHour, status, rangeOf(filters)),
     div("cards",
       cards(status, "events", ["pending", "retrying", "poisoned"]),
       cards(status, "jobs", ["open", "waiting", "held", "poisoned"])),
-    section("Subscriptions", subscriptionTable(status.subscriptions, 10)),
-    openBackfills(status.backfills),
+    subscriptions(status),
+    openBackfills(status.backfills, SHOWN),
     div("columns",
       section("Processes", table("processes", status.processes, processColumns, "No process is running.")),
       section("Largest tables", table("tables", status.tables, tableColumns))),

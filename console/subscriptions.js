@@ -1,12 +1,12 @@
 // All subscriptions, and one with its settings and latest attempts.
 import { pause, replay, requeue, resume, sendTest } from "./actions.js";
-import { eventLink, link, subscriptionLink } from "./address.js";
+import { customerLink, eventLink, link, subscriptionLink } from "./address.js";
 import { attemptColumns } from "./attempts.js";
 import { startBackfill, subscriptionBackfills } from "./backfills.js";
 import { div, make, record, section, small, table } from "./dom.js";
 import { count, duration, number, state, when, words } from "./format.js";
 import { rangeOf, subscriptionCharts } from "./history.js";
-import { filter } from "./list.js";
+import { filter, pageLinks } from "./list.js";
 import { kindOf } from "./rules.js";
 import { chosenOptions, defaultOptions } from "./settings.js";
 import { addBroker, addWebhook, changeSubscription, rotateSecret } from "./webhook.js";
@@ -24,6 +24,7 @@ function jobCount(it, key) {
 const countColumns = ["Open", "Waiting", "Held", "Poisoned"].map((name) => [name, (it) => jobCount(it, name.toLowerCase()), "number"]);
 const columns = [
   ["Name", (it) => div("", make("b", {}, subscriptionLink(it.name)), small(it.url)), "text"],
+  ["Customer", (it) => customerLink(it.customer), "text"],
   ["Kind", (it) => words(it.kind)],
   ["Health", health, "text"],
   ["Types", (it) => div("", it.types.join(", "), it.scope && small(`scope ${it.scope}`)), "text"],
@@ -31,26 +32,36 @@ const columns = [
   ["Oldest", (it) => duration(it.oldest_seconds), "number"],
 ];
 
-// Shows at most `most` subscriptions, those in trouble first.
-export function subscriptionTable(rows, most) {
+function subscriptionTable(rows, empty) {
+  const hasCustomers = rows.some((it) => it.customer);
+  return table("subscriptions", rows, columns.filter(([name]) => hasCustomers || name !== "Customer"), empty);
+}
+
+/** Shows at most `most` of the rows, those in trouble first. @param {any[]} rows @param {number} most */
+export function worstSubscriptions(rows, most) {
   const rank = (it) => WORST_FIRST.indexOf(it.health);
   const sorted = [...rows].sort((a, b) => rank(a) - rank(b) || b.poisoned - a.poisoned);
-  return [
-    table("subscriptions", sorted.slice(0, most), columns, "No subscriptions match."),
-    rows.length > most && small(`${most} of ${number(rows.length)} are shown. `, link("Search", ["subscriptions"]), " to find others."),
-  ];
+  return subscriptionTable(sorted.slice(0, most), "There are no subscriptions.");
 }
 
 export const subscriptionList = {
   title: () => "Subscriptions",
-  filters: [filter.search, { name: "customer", label: "Customer" }, { name: "health", label: "Health", choices: WORST_FIRST }],
-  load: (read, { customer }) => read("subscription list", [], customer ? { customer } : {}),
-  tools: () => [addBroker(), addWebhook()],
-  draw(rows, { search = "", health: only }) {
-    const text = (it) => [it.name, it.kind, it.url, it.scope, it.types].join(" ").toLowerCase();
-    const matches = (it) => (!only || it.health === only) && text(it).includes(search.toLowerCase());
-    return section(null, subscriptionTable(rows.filter(matches), 200));
+  filters: [
+    { ...filter.search, example: "customer, name or URL" },
+    { name: "customer", label: "Customer (whole name)", onlyIfSet: true },
+    { name: "finding", label: "Finding", onlyIfSet: true },
+    { name: "health", label: "Health", choices: WORST_FIRST },
+    filter.limit,
+  ],
+  load(read, { search, customer, finding, health, limit, after }) {
+    const options = { search: search?.trim(), customer, finding, health, limit, after, page: true };
+    return read("subscription list", [], Object.fromEntries(Object.entries(options).filter(([, value]) => value)));
   },
+  tools: () => [addBroker(), addWebhook()],
+  draw: ({ rows, next }, filters) => [
+    section(null, subscriptionTable(rows, filters.after ? "There are no more." : "No subscriptions match.")),
+    pageLinks("subscriptions", filters, next),
+  ],
 };
 
 const delivery = (it) => record([
@@ -62,7 +73,7 @@ const delivery = (it) => record([
 
 const settings = (it) => record([
   ["Kind", words(it.kind)],
-  ["Customer", it.customer && link(it.customer, ["subscriptions"], { customer: it.customer })],
+  ["Customer", customerLink(it.customer)],
   ["Managed by", it.file && `rowbell.yaml (name: '${it.file}')`],
   ...chosenOptions(it.options),
   ["Types", it.options.length === 0 && it.types.join(", ")], // the stream has no options

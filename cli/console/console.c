@@ -39,6 +39,7 @@ enum {
 
 // A recent answer of a command that counts rows. All open pages share it.
 struct cached_answer {
+    struct buffer line; // of the request, as in struct run
     struct buffer body;
     uint64_t until_ms;
 };
@@ -87,16 +88,28 @@ static void respond_error(struct http_exchange *exchange, int status, const char
 
 // ---- the cache
 
-static void cache_store(struct console *console, const struct runnable *runnable, const struct buffer *body) {
-    struct cached_answer *cached = &console->cache[runnable - runnables];
+static void cache_forget(struct cached_answer *cached) {
+    buffer_free(&cached->line);
     buffer_free(&cached->body);
-    buffer_append(&cached->body, body->bytes, body->length);
-    cached->until_ms = uv_now(&console->loop) + runnable->cache_ms;
+    cached->until_ms = 0;
 }
 
-static bool cache_respond(struct console *console, const struct runnable *runnable, struct http_exchange *exchange) {
+static void cache_store(const struct run *run, const struct buffer *body) {
+    struct cached_answer *cached = &run->console->cache[run->cache_as - runnables];
+    cache_forget(cached);
+    buffer_append(&cached->line, run->line.bytes, run->line.length);
+    buffer_append(&cached->body, body->bytes, body->length);
+    cached->until_ms = uv_now(&run->console->loop) + run->cache_as->cache_ms;
+}
+
+static bool cache_respond(struct console *console, const struct runnable *runnable, const struct command_line *line,
+                          struct http_exchange *exchange) {
     const struct cached_answer *cached = &console->cache[runnable - runnables];
-    if (uv_now(&console->loop) >= cached->until_ms) {
+    struct buffer asked = {0};
+    command_line_show(line, &asked);
+    bool found = uv_now(&console->loop) < cached->until_ms && strcmp(cached->line.bytes, asked.bytes) == 0;
+    buffer_free(&asked);
+    if (!found) {
         return false;
     }
     http_exchange_respond(exchange, 200, "application/json", page_headers, cached->body.bytes, cached->body.length);
@@ -106,8 +119,7 @@ static bool cache_respond(struct console *console, const struct runnable *runnab
 // Reads that are still running may have seen the old state, so their answers are not cached either.
 static void cache_clear(struct console *console) {
     for (size_t i = 0; i < runnables_count; i++) {
-        buffer_free(&console->cache[i].body);
-        console->cache[i].until_ms = 0;
+        cache_forget(&console->cache[i]);
     }
     for (size_t i = 0; i < MAX_CHILDREN; i++) {
         if (console->runs[i]) {
@@ -158,7 +170,7 @@ static void on_end(void *arg, const struct console_outcome *outcome, const struc
     }
     buffer_text(&body, "}\n");
     if (run->cache_as && outcome->output.length > 0) {
-        cache_store(run->console, run->cache_as, &body);
+        cache_store(run, &body);
     }
     respond_json(run->exchange, 200, &body);
     run_end(run);
@@ -197,9 +209,15 @@ static void run_start(struct console *console, struct http_exchange *exchange, c
     }
 }
 
-static bool has_items(const struct json_value *request, const char *member) {
-    const struct json_value *items = json_member(request, member);
-    return items && items->first;
+// True if the request has an argument, or an option such as a filter that is more than a switch.
+static bool has_values(const struct json_value *request) {
+    const struct json_value *arguments = json_member(request, "arguments"), *options = json_member(request, "options");
+    for (const struct json_value *option = options ? options->first : NULL; option; option = option->next) {
+        if (!json_is(option, JSON_TRUE)) {
+            return true;
+        }
+    }
+    return arguments && arguments->first;
 }
 
 static void handle_run(struct console *console, struct http_exchange *exchange, const struct http_request *request) {
@@ -209,7 +227,7 @@ static void handle_run(struct console *console, struct http_exchange *exchange, 
     const struct json_value *root = document ? json_root(document) : NULL;
     const struct runnable *runnable = runnable_find(json_member_text(root, "command"));
     bool dry = json_is(json_member(json_member(root, "options"), "dry-run"), JSON_TRUE);
-    bool cached = runnable && runnable->cache_ms > 0 && !has_items(root, "options") && !has_items(root, "arguments");
+    bool cached = runnable && runnable->cache_ms > 0 && !has_values(root);
     if (!document) {
         respond_error(exchange, 400, error.text);
     } else if (!runnable) {
@@ -222,7 +240,7 @@ static void handle_run(struct console *console, struct http_exchange *exchange, 
         respond_error(exchange, 400,
                       "expected \"arguments\": [text, ...] and \"options\": {name: text, true or a list of "
                       "texts}, with options that the console allows for this command");
-    } else if (!cached || !cache_respond(console, runnable, exchange)) {
+    } else if (!cached || !cache_respond(console, runnable, &line, exchange)) {
         run_start(console, exchange, &line, runnable->access > CONSOLE_READ && !dry, cached ? runnable : NULL);
     }
     command_line_free(&line);

@@ -6,6 +6,7 @@
 #define EVENT_FILTERS "id= since= until= type= subject= scope= search= subscription= state="
 #define JOB_FILTERS EVENT_FILTERS " class= code="
 #define TIMER_FILTERS "key= type= scope= owner= failing limit="
+#define SELECTION "customer= search= health= finding= subscription="
 #define PAGING " limit= after= page"
 // Not --header: its value may be a credential, and other users of the machine can see command lines.
 // clang-format off
@@ -18,17 +19,17 @@
 
 // No row may read a local file, print a stored secret, delete a subscription, change the schema or run without end.
 const struct runnable runnables[] = {
-    {"status", "", CONSOLE_READ, 3000},
-    {"doctor", "", CONSOLE_READ, 15000},
+    {"status", "brief", CONSOLE_READ, 3000},
+    {"doctor", "brief", CONSOLE_READ, 15000},
     {"history", "range= subscription=", CONSOLE_READ, 10000},
     {"event list", EVENT_FILTERS PAGING, CONSOLE_READ, 0},
-    {"event show", "body", CONSOLE_READ, 0},
+    {"event show", "body subscription= limit= brief", CONSOLE_READ, 0},
     {"job list", JOB_FILTERS PAGING, CONSOLE_READ, 0},
     {"job count", "subscription=", CONSOLE_READ, 3000},
     {"job show", "body", CONSOLE_READ, 0},
     {"attempt list", JOB_FILTERS PAGING, CONSOLE_READ, 0},
     {"attempt errors", JOB_FILTERS, CONSOLE_READ, 10000},
-    {"subscription list", "customer=", CONSOLE_READ, 3000},
+    {"subscription list", SELECTION PAGING, CONSOLE_READ, 3000},
     {"subscription show", "", CONSOLE_READ, 0},
     {"index status", "", CONSOLE_READ, 0},
     {"backfill status", "", CONSOLE_READ, 0},
@@ -52,6 +53,7 @@ const struct runnable runnables[] = {
     {"subscription pause", "", CONSOLE_OPERATE, 0},
     {"subscription resume", "rate=", CONSOLE_OPERATE, 0},
     {"subscription enable", "rate=", CONSOLE_OPERATE, 0},
+    {"subscription mend", SELECTION " all dry-run", CONSOLE_OPERATE, 0},
     {"subscription test", "scope=", CONSOLE_OPERATE, 0},
     {"subscription add webhook", WEBHOOK_OPTIONS, CONSOLE_EDIT, 0},
     {"subscription add kafka", BROKER_OPTIONS, CONSOLE_EDIT, 0},

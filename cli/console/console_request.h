@@ -14,7 +14,7 @@ struct runnable {
     const char *path;
     const char *options;        // allowed options, separated by spaces; name= takes a value
     enum console_access access; // needed except for a dry run
-    unsigned cache_ms;          // how long the answer to a request without options is reused
+    unsigned cache_ms;          // how long the answer to a request without values is reused
 };
 
 extern const struct runnable runnables[];

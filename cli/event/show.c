@@ -32,13 +32,14 @@ static bool event_read(struct history *history, struct cli *cli, const char *id,
                      "there is no event %s: it was never committed, or pruned after its retention", id);
 }
 
-// subscription may be NULL. limit applies to the subscriptions that did not get the event.
+// subscription may be NULL. limit applies to the subscriptions that did not get the event; if brief, to all lists.
 static bool history_read(struct history *history, struct cli *cli, const char *id, const char *subscription,
-                         int64_t limit, struct error *ret_error) {
+                         int64_t limit, bool brief, struct error *ret_error) {
     if (!event_read(history, cli, id, ret_error)) {
         return false;
     }
     const char *values[] = {field(history->event, "seq"), subscription, DB_INT(limit)};
+    const char *whole_or_brief[] = {values[0], subscription, brief ? values[2] : NULL};
     if (!cli_query(cli, &sql_event_skipped_count, 2, values, &history->skipped_count, ret_error)) {
         return false;
     }
@@ -46,9 +47,9 @@ static bool history_read(struct history *history, struct cli *cli, const char *i
         return error_set(ret_error, ERROR_SQL, "there is no subscription named '%s': see rowbell subscription list",
                          subscription);
     }
-    return cli_query(cli, &sql_event_fanout, 2, values, &history->fanout, ret_error) &&
+    return cli_query(cli, &sql_event_fanout, 3, whole_or_brief, &history->fanout, ret_error) &&
            cli_query(cli, &sql_event_skipped, 3, values, &history->skipped, ret_error) &&
-           cli_query(cli, &sql_event_attempts, 2, values, &history->attempts, ret_error) &&
+           cli_query(cli, &sql_event_attempts, 3, whole_or_brief, &history->attempts, ret_error) &&
            cli_script(cli, "commit", ret_error);
 }
 
@@ -60,11 +61,19 @@ static void history_close(struct history *history) {
     PQclear(history->attempts);
 }
 
+static void print_first(const PGresult *subscriptions, int64_t total) {
+    output_table(subscriptions);
+    if (total > PQntuples(subscriptions)) {
+        printf("and %lld more: use --subscription or --limit\n", (long long)(total - PQntuples(subscriptions)));
+    }
+}
+
 static void print_event(const struct history *history, bool as_json) {
-    int64_t skipped = db_int64(history->skipped_count, 0, 0);
+    int64_t skipped = db_int64(history->skipped_count, 0, 0), fanned_out = db_int64(history->skipped_count, 0, 2);
     if (as_json) {
         json_object *json = output_json_row(history->event, 0);
         json_object_object_add(json, "fanout", output_json_rows(history->fanout));
+        json_object_object_add(json, "fanout_total", json_object_new_int64(fanned_out));
         json_object_object_add(json, "skipped", output_json_rows(history->skipped));
         json_object_object_add(json, "skipped_total", json_object_new_int64(skipped));
         json_object_object_add(json, "attempts", output_json_rows(history->attempts));
@@ -73,13 +82,10 @@ static void print_event(const struct history *history, bool as_json) {
     }
     output_record(history->event, 0);
     puts("\nfanned out to");
-    output_table(history->fanout);
+    print_first(history->fanout, fanned_out);
     if (skipped > 0) {
         puts("\nnot sent to (an inferred reason comes from the present settings, which may have changed)");
-        output_table(history->skipped);
-    }
-    if (skipped > PQntuples(history->skipped)) {
-        printf("and %lld more: use --subscription or --limit\n", (long long)(skipped - PQntuples(history->skipped)));
+        print_first(history->skipped, skipped);
     }
     puts("\nattempts");
     output_table(history->attempts);
@@ -176,7 +182,7 @@ bool run_event_show(struct cli *cli, struct error *ret_error) {
     struct history history = {0};
     int64_t limit = 50;
     bool ok = option_integer(cli, "limit", 1, 100000, &limit, ret_error) &&
-              history_read(&history, cli, id, subscription, limit, ret_error);
+              history_read(&history, cli, id, subscription, limit, option_given(cli, "brief"), ret_error);
     if (ok) {
         print_event(&history, cli->json);
     }
@@ -216,7 +222,7 @@ bool run_job_show(struct cli *cli, struct error *ret_error) {
         return error_set(ret_error, ERROR_USAGE, "--attempt needs --body");
     }
     struct history history = {0};
-    bool ok = history_read(&history, cli, id, subscription, 1, ret_error);
+    bool ok = history_read(&history, cli, id, subscription, 1, false, ret_error);
     if (ok && PQntuples(history.fanout) == 0) {
         ok = error_set(ret_error, ERROR_SQL, "event %s has no job for %s: see rowbell event show %s --subscription %s",
                        id, subscription, id, subscription);

@@ -78,7 +78,7 @@ static const struct command_option published_set_options[] = {
 static const char *const health_names[] = {"ok", "failing", "paused", "disabled", NULL};
 #define SELECTION_OPTIONS                                                                                              \
     FLAG("customer", "NAME", "only the webhooks that this customer manages in the portal"),                            \
-        FLAG("search", "TEXT", "only if the name, customer, scope or URL contains this text, in any case"),            \
+        FLAG("search", "TEXT", "only if the name, customer, kind, types, scope or URL have this text, in any case"),   \
         FLAG("health", "HEALTH,...", "only subscriptions in these states", health_names),                              \
         FLAG("finding", "NAME", "only those for which doctor has this finding: disabled, 'copy is out of date'"),      \
         FLAG("subscription", "NAME,...", "only these subscriptions")
@@ -192,6 +192,7 @@ static const struct command_option event_list_options[] = {
 static const struct command_option event_show_options[] = {
     FLAG("subscription", "NAME", "only this subscription"),
     FLAG("limit", "N", "maximum number of subscriptions that did not get the event (50)"),
+    FLAG("brief", NULL, "apply --limit also to those that got it, the undelivered first, and to the newest attempts"),
     FLAG("body", NULL, "print only the body that --subscription got; without it, the default body, with no values"),
     {0},
 };
@@ -321,6 +322,7 @@ static const struct command_option status_options[] = {
     {0},
 };
 static const struct command_option doctor_options[] = {
+    FLAG("brief", NULL, "with --json: only the first 5 findings of each problem, and the beginning of long lists"),
     DATABASES_OPTIONS("1m"),
     {0},
 };

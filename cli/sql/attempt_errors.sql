@@ -26,6 +26,6 @@ select coalesce((select s.name from rowbell.subscriptions s where s.id = g.subsc
          where a.event_seq = g.last_seq and a.subscription_id = g.subscription_id
            and rowbell.attempt_code(a.code, a.class, a.status, a.error) = g.code
          order by a.attempt desc limit 1),
-       null as cursor
+       (select s.customer from rowbell.subscriptions s where s.id = g.subscription_id), null as cursor
   from groups g
  order by g.attempts desc, g.last_at desc;

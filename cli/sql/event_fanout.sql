@@ -2,9 +2,18 @@
 -- Parameters:
 --   @seq
 --   @subscription  or NULL
+--   @row_limit     or NULL; the subscriptions whose job is not ready or delivered are chosen first
 -- Rows: one for each subscription that got a job, with the job's present state.
 -- `inferred` is true if no record proves that state.
--- Locks: none. Indexes: events_pkey, jobs_pkey, jobs_waiting_pkey, attempts_event.
+-- Locks: none. Indexes: events_pkey, jobs_pkey, jobs_waiting_pkey, jobs_waiting_event, attempts_event.
+with chosen as materialized (
+  select f.id
+    from rowbell.events e cross join unnest(e.fanout) as f (id)
+   where e.seq = @seq::bigint
+     and (@subscription::text is null or f.id = (select s.id from rowbell.subscriptions s where s.name = @subscription))
+   order by f.id in (select w.subscription_id from rowbell.jobs_waiting w where w.event_seq = @seq) desc, f.id
+   limit @row_limit::int
+)
 select coalesce(s.name, '#' || f.id) as subscription, s.kind,
        case when j.state is not null then j.state
             when s.id is null and not a.delivered then 'removed'
@@ -19,9 +28,11 @@ select coalesce(s.name, '#' || f.id) as subscription, s.kind,
             when w.blocked then 'it waits for an earlier event of its subject'
             when j.state in ('ready', 'waiting', 'held') and s.state <> 'active' then 'the subscription is ' || s.state
             when j.state = 'held' then 'it waits to be released'
-            when j.state is not null and a.delivered then 'it was delivered before, and then queued again' end as detail
-  from rowbell.events e cross join unnest(e.fanout) as f (id)
-  left join rowbell.subscriptions s on s.id = f.id
+            when j.state is not null and a.delivered then 'it was delivered before, and then queued again'
+       end as detail, s.customer
+  from rowbell.events e cross join chosen f
+  left join lateral (select k.id, k.name, k.kind, k.state, k.customer from rowbell.subscriptions k
+                      where k.id = f.id limit 1) s on true
   left join lateral (select * from rowbell.job_states k
                       where k.subscription_id = f.id and k.event_seq = e.seq limit 1) j on true
   left join lateral (select k.blocked from rowbell.jobs_waiting k
@@ -29,5 +40,5 @@ select coalesce(s.name, '#' || f.id) as subscription, s.kind,
  cross join lateral (
    select max(k.attempt) as attempts, coalesce(bool_or(k.class = 'delivered'), false) as delivered
      from rowbell.attempts_of(e.seq) k where k.subscription_id = f.id) a
- where e.seq = @seq::bigint and (@subscription::text is null or s.name = @subscription)
+ where e.seq = @seq
  order by f.id;

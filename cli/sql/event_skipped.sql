@@ -9,14 +9,16 @@
 -- Locks: none. Indexes: events_pkey, routes_pkey.
 with skipped as materialized (
   select s.id, s.name, s.kind, s.types, s.scope, s.condition, s.condition_aside, s."coalesce", s.created_at,
+         s.customer,
          exists (select from rowbell.routes r where r.type_id = e.type_id and r.subscription_id = s.id) as routed,
          s.scope is null or split_part(coalesce(e.scope, ''), chr(31), 1) in (s.scope, '*') as in_scope
     from rowbell.events e, rowbell.subscriptions s
-   where e.seq = @seq::bigint and e.fanned_out_at is not null and (s.id = any (e.fanout)) is not true
+   where e.seq = @seq::bigint and e.fanned_out_at is not null
+     and s.id not in (select unnest(k.fanout) from rowbell.events k where k.seq = @seq) -- hashed, unlike = any
      and (@subscription::text is null or s.name = @subscription)
    order by in_scope desc, routed desc, s.name limit @row_limit::int
 )
-select s.name as subscription, s.kind, r.reason, r.inferred, r.detail
+select s.name as subscription, s.kind, r.reason, r.inferred, r.detail, s.customer
   from rowbell.events e
   join rowbell.event_types t on t.id = e.type_id
  cross join skipped s

@@ -5,6 +5,7 @@
 select (select s.name from rowbell.subscriptions s where s.id = j.subscription_id) as subscription,
        j.event_seq as seq, j.state,
        (select t.type from rowbell.event_types t where t.id = j.type_id), j.subject,
-       j.attempts, j.run_at, j.lease_until, j.last_class, j.code, j.error, n.cursor
+       j.attempts, j.run_at, j.lease_until, j.last_class, j.code, j.error,
+       (select s.customer from rowbell.subscriptions s where s.id = j.subscription_id), n.cursor
   from next n left join found j on true
  order by j.subscription_id, j.event_seq;

@@ -1,6 +1,6 @@
 -- The subscriptions that most need attention, as subscription_find.sql shows them.
 -- Parameters:
---   @row_limit
+--   @row_limit  or NULL
 -- Rows: first the application's own that are unhealthy or late, then those with the most undelivered jobs. Locks: none.
 select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url,
        b.ready as open, b.oldest_due_seconds as oldest_seconds, b.waiting, b.held, b.poisoned,

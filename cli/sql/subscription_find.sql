@@ -2,7 +2,7 @@
 -- Parameters:
 --   @names      NULL means no filter, here and below
 --   @customer
---   @search     a part of the name, customer, scope or URL, in any case
+--   @search     a part of the name, customer, kind, types, scope or URL, in any case
 --   @healths
 --   @finding    a problem that doctor reports
 --   @after      the last name of the page before
@@ -21,5 +21,7 @@ select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url
  cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.settings ->> 'url' as url
                        from rowbell.subscription_health k where k.id = b.id limit 1) h
  where (@customer::text is null or h.customer = @customer)
-   and (@search::text is null or strpos(lower(concat_ws(' ', b.name, h.customer, h.scope, h.url)), lower(@search)) > 0)
+   and (@search::text is null
+        or strpos(lower(concat_ws(' ', b.name, h.customer, b.kind, array_to_string(h.types, ' '), h.scope, h.url)),
+                  lower(@search)) > 0)
  order by b.name limit @row_limit::int;

@@ -455,6 +455,66 @@ test('an endpoint names its customer, and leads to the list of that customer', a
     await psql(`select rowbell.remove_subscription('theirs')`);
 });
 
+test('of many endpoints the overview has totals and the worst few, and the rest is paged and searched', async (t) => {
+    await psql(`insert into rowbell.subscriptions (name, kind, types, scope, customer, state, settings)
+                select 'ep_' || to_char(i, 'FM000'), 'webhook', '{posts.*}', 'many' || i,
+                       case i when 77 then '${MARKUP} 100%_' else 'Customer ' || i end,
+                       case when i > 90 then 'disabled' else 'active' end,
+                       '{"url": "http://127.0.0.1:${receiver.address().port}/", "allow_http": true}'
+                  from generate_series(1, 120) i`);
+    t.after(() => psql(`delete from rowbell.subscriptions where starts_with(name, 'ep_')`));
+    const names = () => page.locator('#subscriptions td[data-label=Name] b').allInnerTexts();
+    await open('subscriptions/ep_120');
+    await button('Resume').click();
+    await confirm('It is active.'); // an action also empties the console's cache
+    const answer = page.waitForResponse((it) => it.request().postData()?.includes('"command":"status"'));
+    await open('');
+    assert.equal((await (await answer).json()).output.subscriptions.length, 10);
+    await has('#health', '29 disabled');
+    assert.equal((await names()).length, 10);
+
+    const disabled = page.locator('.finding', { hasText: 'ep_091' });
+    assert.doesNotMatch(await disabled.locator('h3').innerText(), /ep_119/);
+    await disabled.getByRole('button', { name: 'Run remedy' }).click();
+    assert.match(await confirm('ep_091 of Customer 91: test failed'), /0 subscriptions mended[^]*and 24 more/);
+    await disabled.getByRole('link', { name: 'List these subscriptions' }).click();
+    await has('h1', 'Subscriptions');
+    await has('#subscriptions', 'ep_119');
+    assert.equal((await names()).length, 29);
+
+    await open('subscriptions?search=customer+');
+    assert.equal((await names()).length, 50);
+    await page.getByRole('link', { name: 'Next page' }).click();
+    await page.getByRole('link', { name: 'First page' }).waitFor();
+    assert.equal((await names())[0], 'ep_051');
+    for (const [search, found] of [['TOMER 118', ['ep_118']], ['%25_', ['ep_077']], ['ep_0.1', []], ['--all', []]]) {
+        await open(`subscriptions?search=${search}`);
+        assert.deepEqual(await names(), found, search);
+    }
+    await open('subscriptions?search=onerror');
+    assert.equal(await page.locator('td[data-label=Customer]').innerText(), `${MARKUP} 100%_`);
+
+    const seq = (await psql(`
+        with event as (
+            insert into rowbell.events (occurred_at, xact, type_id, subject, data, fanned_out_at, fanout)
+            select now(), pg_current_xact_id(), id, 'for/all', '{}', now(),
+                   array(select id from rowbell.subscriptions where starts_with(name, 'ep_'))
+              from rowbell.event_types where type = 'order.paid' returning seq)
+        insert into rowbell.jobs_waiting (subscription_id, event_seq, state)
+        select id, seq, 'held' from event, rowbell.subscriptions where name = 'ep_119' returning event_seq`)).trim();
+    await open(`events/${seq}`);
+    assert.equal(await page.locator('#fanout tbody tr').count(), 20);
+    await has('#fanout + small', 'and 100 more');
+    await has('#fanout', 'Customer 119');
+    await page.getByLabel('Subscription', { exact: true }).fill('ep_100');
+    await page.keyboard.press('Enter');
+    await has('#fanout', 'Customer 100');
+    await open(`events/${seq}`);
+    await page.getByRole('link', { name: 'All undelivered jobs' }).click();
+    await has('#jobs', 'Customer 119');
+    await psql(`delete from rowbell.jobs_waiting where event_seq = ${seq}`);
+});
+
 test('a subscription has charts of its own', async () => {
     await psql(`update rowbell.subscriptions set created_at = now() - interval '1 day' where name in ('copier', 'mailer');
                 insert into rowbell.history values (now() - interval '3 hours', 0, 0, 0, 0, 0, 1, 1, 0, true);

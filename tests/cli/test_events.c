@@ -30,6 +30,18 @@ START_TEST(test_event_list_and_show) {
         "j -> 'attempts' -> 0 -> 'total_ms' = '12.3' and j -> 'attempts' -> 0 ->> 'response_head' = 'no \"luck\"' and "
         "j ->> 'occurred_at' like '20__-__-__T%Z'");
 
+    // A brief report prefers the job that failed.
+    sql_run(conn, "update rowbell.subscriptions set customer = 'Acme' where name = 'b'");
+    expect_status(RUN("event", "show", "1", "--brief", "--limit", "1", "--json"), 0);
+    expect_json("jsonb_path_query_array(j, '$.fanout[*].customer') = '[\"Acme\"]' and j -> 'fanout_total' = '2' and "
+                "jsonb_array_length(j -> 'attempts') = 1");
+    expect_status(RUN("event", "show", "1", "--limit", "1", "--json"), 0);
+    expect_json("jsonb_array_length(j -> 'fanout') = 2 and j -> 'attempts' -> 1 ->> 'customer' = 'Acme'");
+    for (const char *const *verb = (const char *const[]){"list", "errors", NULL}; *verb; verb++) {
+        expect_status(RUN("attempt", *verb, "--subscription", "b", "--since", "100d", "--json"), 0);
+        expect_json("j -> 0 ->> 'customer' = 'Acme'");
+    }
+
     // Nothing stored can drive the terminal.
     expect_status(RUN("event", "show", "2"), 0);
     expect_text(out, "bad \\x1b[31m row");

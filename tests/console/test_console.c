@@ -363,6 +363,29 @@ START_TEST(test_console_caches_until_an_action) {
     expect_run("{\"command\":\"attempt errors\"}", 200);
     expect_run("{\"command\":\"attempt errors\",\"options\":{\"class\":\"dns\"}}", 200);
     expect_text(answer, "--class=dns");
+
+    // Nor does one with other switches.
+    expect_run("{\"command\":\"status\",\"options\":{\"brief\":true}}", 200);
+    expect_text(answer, "\"rowbell status --brief\"");
+    expect_run("{\"command\":\"status\"}", 200);
+    expect_text(answer, "\"rowbell status\"");
+}
+END_TEST
+
+START_TEST(a_brief_doctor_has_five_findings_of_a_kind) {
+    set_up();
+    // Each has an error of its own, so the findings are not merged.
+    sql_run(conn, "select rowbell.add_webhook('w' || i, 'https://w.example/', '{*}') from generate_series(1, 8) i;"
+                  "update rowbell.subscriptions set state = 'disabled' where name like 'w_';"
+                  "insert into rowbell.subscription_state (subscription_id, last_error)"
+                  "  select id, name || repeat(' long', 100) from rowbell.subscriptions where name like 'w_'"
+                  "  on conflict (subscription_id) do update set last_error = excluded.last_error");
+    expect_status(RUN("doctor", "--json", "--brief"), 5);
+    expect_json("jsonb_path_query_array(j, '$[*] ? (@.problem == \"disabled\" && @.detail_is_cut == true).omitted')"
+                " = '[0, 0, 0, 0, 3]'");
+    expect_json("(select max(length(f ->> 'detail')) <= 400 from jsonb_array_elements(j) f)");
+    expect_status(RUN("doctor", "--json"), 5);
+    expect_json("jsonb_array_length(jsonb_path_query_array(j, '$[*] ? (@.problem == \"disabled\")')) = 8");
 }
 END_TEST
 
@@ -478,6 +501,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tests, test_console_ends_with_what_runs);
     add_long_test(tests, test_console_edits_webhooks_without_local_files);
     add_long_test(tests, test_console_caches_until_an_action);
+    add_long_test(tests, a_brief_doctor_has_five_findings_of_a_kind);
     add_long_test(tests, test_history_samples_the_last_minute);
     add_long_test(tests, a_longer_history_is_kept_and_merged);
     add_long_test(tests, the_console_does_not_wait_for_a_backfill);

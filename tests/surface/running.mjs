@@ -156,6 +156,7 @@ async function readingCommands({ command, lines }, database, seq) {
   await command('index status', ['search']);
   await command('event show', [seq]);
   await command('event show --body', [seq]);
+  await command('doctor --brief', [], { status: 5 });
   await command('job show', ['hook', seq]);
   await command('job show --body', ['hook', seq]);
   lines.push(`exit rowbell with an unknown subscription: ${(await run(['rowbell', 'subscription', 'show', 'x'], database.variables)).status}`);
