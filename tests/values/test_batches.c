@@ -162,7 +162,7 @@ static const char *verdicts(void) {
 START_TEST(a_pass_judges_each_condition_by_its_own_columns_and_rights) {
     orders("`include`: [`status`, `total`]");
     worker("paid", "a", "`condition`: `$.new.status == \\`paid\\``");
-    worker("star", "a", "`include`: [`status`, `total`], `condition`: `$.new.status != null && $.new.* == 5`");
+    worker("star", "a", "`include`: [`status`, `total`], `condition`: `$.new.status != null && $[*].*.total == 5`");
     worker("filter", "a", STATUS ", `condition`: `exists($.new ? (@.status == \\`paid\\`))`");
     worker("bare", "a", "`condition`: `$.new.status`");
     worker("changed", "a", "`condition`: `$.new.status == \\`open\\``");
