@@ -97,8 +97,8 @@ declare
   -- The job's subscription, and what it wants.
   target          rowbell.subscriptions;
   included        jsonb;
-  includes        text[] := '{}';
-  columns         text[] := '{}';
+  includes        text[] := array[]::text[];
+  columns         text[] := array[]::text[];
   shown           text[];
   -- The last check of rights, and what it was for.
   rights          record := rowbell.values_rights(null, null, null);

@@ -164,16 +164,17 @@ START_TEST(a_pass_judges_each_condition_by_its_own_columns_and_rights) {
     worker("paid", "a", "`condition`: `$.new.status == \\`paid\\``");
     worker("star", "a", "`include`: [`status`, `total`], `condition`: `$.new.status != null && $[*].*.total == 5`");
     worker("filter", "a", STATUS ", `condition`: `exists($.new ? (@.status == \\`paid\\`))`");
+    worker("gaps", "a", STATUS ", `condition`: `$.omitted[*] == \\`total\\``");
     worker("bare", "a", "`condition`: `$.new.status`");
     worker("changed", "a", "`condition`: `$.new.status == \\`open\\``");
     sql_run(one, text("select rowbell.set_worker('changed', %s)",
                       json("`condition`: `$.new.total == 5 || $.old.total == 5`")));
     sql_run(admin, "insert into orders values (1, 'a', 'paid', 5)");
-    ck_assert_str_eq(verdicts(), "paid true, star true, filter true, bare -, changed true");
+    ck_assert_str_eq(verdicts(), "paid true, star true, filter true, gaps false, bare -, changed true");
     sql_run(admin, text("revoke select on orders from %1$s; grant select (status) on orders to %1$s", PQuser(one)));
-    ck_assert_str_eq(verdicts(), "paid true, star -, filter true, bare -, changed -");
+    ck_assert_str_eq(verdicts(), "paid true, star -, filter true, gaps false, bare -, changed -");
     sql_run(admin, "truncate orders");
-    ck_assert_str_eq(verdicts(), "paid false, star false, filter false, bare -, changed -");
+    ck_assert_str_eq(verdicts(), "paid false, star false, filter false, gaps false, bare -, changed -");
 }
 
 void value_batch_tests(Suite *suite) {
