@@ -63,8 +63,10 @@ foreach name, row : test_programs
   if row.get('sql_only', false) and get_option('b_sanitize') != 'none'
     continue
   endif
-  program = executable('test-' + name, row['sources'], dependencies: [support, common] + row.get('links', []), c_args: strict)
   suites = [name.split('-')[1], name.split('-')[0]] + row.get('suites', [])
+  # Tests with a server wait for it. Without optimization they compile in half the time.
+  program = executable('test-' + name, row['sources'], dependencies: [support, common] + row.get('links', []), c_args: strict,
+    override_options: suites.contains('unit') ? [] : ['optimization=0'])
   guest_suites = suites + (suites.contains('guest') ? [] : ['guest'])
   # For each way to run it: its suites, its needs and its variables.
   ways = {'': [suites, suites.contains('unit') ? '' : 'server', []]}

@@ -7,7 +7,7 @@
 
 // Two schemas with the same tables: told is published, plain is not.
 static const char *const schemas[] = {"plain", "told"};
-static const char *const tables =
+static const char tables[] =
     "create schema %1$s; set search_path = %1$s;"
     "create table orders (id bigint generated always as identity primary key, tenant text, n int);"
     "create table items (id bigserial primary key, parent bigint references orders on delete cascade, n int);"

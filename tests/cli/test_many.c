@@ -108,7 +108,7 @@ START_TEST(publishing_reads_no_more_rows_beside_many_tables) {
         "select rowbell.set_published('x1', '{\"watch\": [\"id\"]}')",
         "select rowbell.publish_table('t2.notes', '{\"schema_scope\": true}')",
     };
-    static const char *const add =
+    static const char add[] =
         "do $$ begin for i in %d..%d loop execute format('create table x%%s (id int primary key); create schema s%%1$s "
         "create table notes (id int primary key)', i); perform rowbell.publish(('x' || i)::regclass), "
         "rowbell.publish_table(('s' || i || '.notes')::regclass, '{\"schema_scope\": true}'); commit; end loop; end $$";
