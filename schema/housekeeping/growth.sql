@@ -43,7 +43,8 @@ begin
     on conflict on constraint growth_pkey do update
       set keep_ms = keep_ms, sampled_at = now(), inserted = inserted, first_at = least(g.first_at, now()),
           rows_per_second = coalesce(rate, g.rows_per_second),
-          expected_bytes = coalesce(least(rate * width * keep_ms / 1000, 9e18), g.expected_bytes);
+          expected_bytes = case when rate is null then g.expected_bytes
+                                else least(rate * width * keep_ms / 1000, 1e18) end;   -- status adds three
 end $$;
 
 -- Reports an installation that will grow by more than 10 GB, attempts that will take more than 1 GB and are not

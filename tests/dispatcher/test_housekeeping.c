@@ -220,6 +220,10 @@ END_TEST
 START_TEST(status_and_doctor_forecast_the_size_from_rate_and_retention) {
     PGconn *conn = fresh();
     sql_run(conn, "select rowbell.sample_growth('attempts_stored', 1)");
+    // A crash or a failover resets the statistics, and then no rate is known.
+    sql_run(conn, "update rowbell.growth set inserted = 1000, sampled_at = now() - interval '10 min';"
+                  "select rowbell.sample_growth('attempts_stored', 1)");
+    ck_assert_int_eq(sql_int(conn, "select count(expected_bytes) from rowbell.growth"), 0);
     sql_run(conn, "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class, peer)"
                   "  select 1, i, 1, now(), 'delivered', '192.0.2.1:443' from generate_series(1, 60000) i");
     sql_wait(conn, HANG_MS, "select pg_stat_get_tuples_inserted('rowbell.attempts_stored'::regclass) >= 60000");
