@@ -195,11 +195,12 @@ START_TEST(the_relay_sees_no_culprit_if_no_job_can_be_created) {
 END_TEST
 
 // Five jobs with values for a webhook or a worker. The third has a value that the stack of new sessions cannot hold.
+// The webhook converts numbers, because a value that is only printed needs no stack.
 static PGconn *stored_deep_value(struct receiver *receiver) {
     PGconn *conn = fresh();
     sql_run(conn, "select rowbell.set_published('posts', '{\"include\": [\"title\"]}')");
     if (receiver) {
-        webhook(conn, "w", receiver, ", \"include\": [\"title\"]");
+        webhook(conn, "w", receiver, ", \"include\": [\"title\"], \"numbers\": \"strings\"");
     } else {
         sql_run(conn, "select rowbell.add_worker('w', '{posts.*}', null, '{\"include\": [\"title\"]}')");
     }
