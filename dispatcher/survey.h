@@ -6,4 +6,4 @@
 
 // Replaces the gauges by the rows of sql/survey.sql. Returns the number of failing and disabled subscriptions.
 uint64_t survey_export(const PGresult *rows);
-void survey_withdraw(void);                   // removes them: a stale value would look like a current one
+void survey_withdraw(void); // removes them: a stale value would look like a current one

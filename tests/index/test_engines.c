@@ -28,8 +28,7 @@ END_TEST
 
 START_TEST(what_is_too_much_for_one_reading_comes_with_the_next) { // a walk, and then a batch
     PGconn *conn = fresh();
-    static const char rows[] =
-        "insert into posts select '%s' || i, repeat('x', 600000) from generate_series(1, 60) i";
+    static const char rows[] = "insert into posts select '%s' || i, repeat('x', 600000) from generate_series(1, 60) i";
     char sql[200];
     snprintf(sql, sizeof sql, rows, "walk");
     sql_run(conn, sql);
