@@ -4,24 +4,28 @@
 
 -- Returns what an answer may quote, for each of these subscriptions that keeps answers. Its earlier columns count too,
 -- because they may have changed while a request was under way. A pattern can also match a stranger's table, of which
--- the subscription gets no values. Subscriptions that are alike share the check of rights.
+-- the subscription gets no values. Rights are checked once for each owner and table.
 create or replace function rowbell.answers_may_quote(subscriptions int[])
 returns table (subscription int, published_ids int[], columns text[])
 language sql stable
 begin atomic
-  with keeping as (
-    select s.id, s.owner, n.names,
-           array(select p.id from rowbell.values_tables(s) p where rowbell.included_names(p) && n.names) as tables
+  with keeping as materialized (
+    select s.id, s.owner, s.scope,
+           s.once_included || array(select jsonb_array_elements_text(s.settings -> 'include')) as names
       from rowbell.subscriptions s
-     cross join lateral (select s.once_included || array(select jsonb_array_elements_text(s.settings -> 'include'))
-                         offset 0) as n (names)   -- computed once
-     where s.id = any (subscriptions) and s.settings ? 'include' and s.settings -> 'keep_answers' = 'true')
-  select unnest(alike.ids), alike.tables, alike.names
-    from (select array_agg(k.id) as ids, k.names,
-                 array(select id from unnest(k.tables) as id
-                        where has_any_column_privilege(to_regrole(quote_ident(k.owner))::oid,
-                                                       rowbell.values_relation(id), 'select')) as tables
-            from keeping k group by k.owner, k.names, k.tables) alike;
+     where s.id = any (subscriptions) and s.settings ? 'include' and s.settings -> 'keep_answers' = 'true'),
+  sources as materialized (
+    select k.id, k.owner, k.names, t.id as published_id
+      from keeping k left join lateral (
+        select p.id from rowbell.routed_tables(k.id, k.scope) p
+         where rowbell.included_names(p) && k.names offset 0) t on true),
+  readable as materialized (
+    select * from (select distinct s.owner, s.published_id from sources s where s.published_id is not null offset 0) d
+     where has_any_column_privilege(to_regrole(quote_ident(d.owner))::oid, rowbell.values_relation(d.published_id),
+                                    'select'))
+  select s.id, array_remove(array_agg(r.published_id), null), s.names
+    from sources s left join readable r on r.owner = s.owner and r.published_id = s.published_id
+   group by s.id, s.names;
 end;
 
 -- Keeps the answers of attempts that were just logged. The arrays have an element for each. A job keeps its last ten.

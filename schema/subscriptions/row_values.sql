@@ -38,25 +38,33 @@ begin
                union select r.name from rowbell.condition_reads(target.condition) r where r.name is not null);
 end $$;
 
--- Returns the publications whose events a subscription gets.
+-- Returns the publications whose events the subscription with this id and scope gets. PostgreSQL inlines it, so one
+-- query can ask for many subscriptions.
+create or replace function rowbell.routed_tables(subscription int, its_scope text) returns setof rowbell.published
+language sql stable
+begin atomic
+  select p.*
+    from (select distinct left(t.type, -length('.create')) as name
+            from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
+           where r.subscription_id = subscription
+             and right(t.type, length('.create')) in ('.create', '.update', '.delete')) n
+   -- Each tenant may have a table of this name. The index finds the tenant's, unless its scope is stored as a digest.
+   cross join lateral (
+     select k.* from rowbell.published k
+      where k.name = n.name and coalesce(k.tenant, '') = any (array['', its_scope]::name[])
+        and not starts_with(its_scope, 'sha256:')
+     union all
+     select k.* from rowbell.published k
+      where k.name = n.name and starts_with(its_scope, 'sha256:') is not false) p
+   where p.tenant is null or its_scope is null or rowbell.scope_of(p.tenant::text) = its_scope;
+end;
+
+-- The same, with a plan that does not depend on the caller's query.
 create or replace function rowbell.values_tables(target rowbell.subscriptions) returns setof rowbell.published
 language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp
 set plan_cache_mode = force_generic_plan set enable_seqscan = off set jit = off as $$
 begin
-  return query
-  select p.*
-    from (select distinct regexp_replace(t.type, '[.][a-z]+$', '') as name
-            from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
-           where r.subscription_id = target.id and t.type ~ '[.](create|update|delete)$') n
-   -- Each tenant may have a table of this name. The index finds the tenant's, unless its scope is stored as a digest.
-   cross join lateral (
-     select k.* from rowbell.published k
-      where k.name = n.name and coalesce(k.tenant, '') = any (array['', target.scope]::name[])
-        and not starts_with(target.scope, 'sha256:')
-     union all
-     select k.* from rowbell.published k
-      where k.name = n.name and starts_with(target.scope, 'sha256:') is not false) p
-   where p.tenant is null or target.scope is null or rowbell.scope_of(p.tenant::text) = target.scope;
+  return query select * from rowbell.routed_tables(target.id, target.scope);
 end $$;
 
 -- Returns the table of a publication, or NULL if it is gone. As in capture_covers, the stored OID is tried first.
