@@ -21,7 +21,7 @@ enum {
 
 // Each line names the members of the request, then those of the answer. "ids" are items with a subscription_id.
 enum store_operation {
-    STORE_LOAD,           // ids with version -> changes: subscriptions that are new, changed or removed
+    STORE_LOAD,           // shards, ids with version -> changes: their subscriptions that are new, changed or gone
     STORE_LOAD_CHANGES,   // -> changes since this last ran, or since the session's first load; some may repeat
     STORE_SURVEY,         // -> dispatchers, and the shards that any session holds
     STORE_TAKE_SHARDS,    // shards -> shards that were taken

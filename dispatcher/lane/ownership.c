@@ -11,6 +11,7 @@ enum {
     // Between two comparisons of all subscriptions. They find what fires no trigger, such as a rewrite of the table.
     COMPARE_MS = 10000,
     COMPARE_EACH_MS = 30, // more for each subscription, so that the cost of a second does not grow
+    LOAD_SHARDS = 8,      // in one load, because the process does nothing else while it reads their subscriptions
     FIND_HELD_MS = 5000,  // after a resume, relays with an older snapshot have committed by then
 };
 
@@ -53,19 +54,23 @@ void ownership_taken(struct lane *lane, const struct store_answer *answer) {
 
 // ---- subscriptions
 
+// Reads the subscriptions of the next shards that were taken, or else compares those of all its shards.
 void ownership_load(struct lane *lane) {
-    shard_move(&lane->shards, ALL_SHARDS, SHARD_TAKEN, SHARD_LOADING);
-    if (!lane->shards.in[SHARD_LOADING] && lane->now_ms < lane->compare_ms) {
+    for (int shard = 0; shard < SHARD_COUNT && shard_count(lane->shards.in[SHARD_LOADING]) < LOAD_SHARDS; shard++) {
+        shard_move(&lane->shards, shard_bit(shard), SHARD_TAKEN, SHARD_LOADING);
+    }
+    uint64_t loading = lane->shards.in[SHARD_LOADING], shards = loading ? loading : shard_set_owned(&lane->shards);
+    if (!loading && lane->now_ms < lane->compare_ms) {
         return;
     }
     QUEUE_FOREACH (&lane->queues, queue) {
         // No row has an empty version, so the store sends the row again, with what the former owner learned.
-        const char *version = queue_is_in(queue, lane->shards.in[SHARD_LOADING]) ? "" : queue->version->row_version;
-        if (!queue->removed) {
+        const char *version = loading ? "" : queue->version->row_version;
+        if (!queue->removed && queue_is_in(queue, shards)) {
             lane_add_item(lane, (struct store_item){.subscription_id = queue->id, .version = version});
         }
     }
-    lane_request(lane, (struct store_request){.operation = STORE_LOAD});
+    lane_request(lane, (struct store_request){.operation = STORE_LOAD, .shards = shards});
 }
 
 void ownership_load_changes(struct lane *lane) {
@@ -99,6 +104,9 @@ void ownership_loaded(struct lane *lane, const struct store_answer *answer) {
     lane->compare_ms = lane->now_ms + COMPARE_MS + (uint64_t)COMPARE_EACH_MS * HASH_COUNT(lane->queues.by_id);
     if (shard_move(&lane->shards, ALL_SHARDS, SHARD_LOADING, SHARD_LOADED)) {
         lane_schedule(lane, STORE_COUNT_LEASES, 0);
+    }
+    if (lane->shards.in[SHARD_TAKEN]) {
+        lane_schedule(lane, STORE_LOAD, 0);
     }
 }
 

@@ -19,7 +19,7 @@ enum {
     KEEPALIVE_MS = 3000,
     IDLE_SESSION_MS = 10000, // a process that is frozen for this long loses its shards
     STEP_ROWS = 100,         // of job_promote.sql
-    MOST_PARAMETERS = 3,
+    MOST_PARAMETERS = 4,
 };
 
 // A request in flight.
@@ -136,7 +136,7 @@ static const struct operation_sql {
     row_reader *read;
     const struct db_statement *cost; // runs before and after the statement, if the request is measured
 } operation_table[STORE_OPERATIONS] = {
-    [STORE_LOAD] = {false, &sql_subscription_compare, {IDS, VERSIONS, KINDS}, read_change, NULL},
+    [STORE_LOAD] = {false, &sql_subscription_compare, {IDS, VERSIONS, KINDS, SHARDS}, read_change, NULL},
     [STORE_LOAD_CHANGES] = {false, &sql_subscription_changes, {SNAPSHOT, KINDS}, read_change, NULL},
     [STORE_SURVEY] = {false, &sql_shard_survey, {LOCK_OFFSET}, read_survey, NULL},
     [STORE_TAKE_SHARDS] = {false, &sql_shard_take, {SHARDS, LOCK_OFFSET}, read_shard, NULL},

@@ -90,7 +90,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_shard_survey', 1, 0, '0'),
   ('dispatcher_subscription_changes', 0, 10, $$pg_current_snapshot(), '{webhook}'$$),
   ('dispatcher_subscription_changes', 100, 6 * subscriptions(), $$'3:3:', '{webhook}'$$),
-  ('dispatcher_subscription_compare', 100, 4 * subscriptions(), $$'{2}', '{1}', '{webhook}'$$),
+  ('dispatcher_subscription_compare', 100, 4 * subscriptions(), $$'{2}', '{1}', '{webhook}', '{2,3}'$$),
   ('dispatcher_subscription_snapshot', 1, 0, ''),
   ('dispatcher_subscription_disable', 2, 50, $$'{2}'$$),
 

@@ -1,8 +1,9 @@
--- Compares all subscriptions with those that the caller knows, and returns the new, changed and removed ones.
+-- Compares the subscriptions of some shards with those that the caller knows, and returns the new, changed and removed ones.
 -- Parameters:
 --   @known_ids
 --   @known_versions
 --   @kinds
+--   @shards
 -- Rows: id, name, kind, state, ordered, settings, secrets (JSON array), version, milliseconds that its endpoint still
 -- asked to be left alone, milliseconds since it fails (-1: it does not), milliseconds since its last attempt ended (-1:
 -- none), seal_id, the installation's id, owner, scope, order_by_scope; name is NULL when the subscription is gone.
@@ -10,7 +11,7 @@
 \ir subscription_row.sql
   from rowbell.subscriptions s
   left join lateral (select * from rowbell.subscription_state t where t.subscription_id = s.id limit 1) h on true
- where s.kind = any(@kinds::text[])
+ where s.kind = any(@kinds::text[]) and s.id % :SHARD_COUNT = any (@shards::int[])
    -- The subqueries hide the size of the arrays, so the planner always hashes them.
    and (s.id, s.xmin::text) not in (select k.id, coalesce(k.version, '')
                                       from unnest((select @known_ids::int[]), (select @known_versions::text[]))

@@ -529,7 +529,10 @@ END_TEST
 
 START_TEST(only_changed_subscriptions_are_read) {
     struct bench *bench = open_bench();
-    ASK(bench, STORE_LOAD);
+    ASK(bench, STORE_LOAD, .shards = shard_bit(shard_of(id_of(bench, "b"))));
+    ck_assert_int_eq(bench->change_count, 1);
+    ck_assert_int_eq(strncmp(bench->names[0], "b ", 2), 0);
+    ASK(bench, STORE_LOAD, .shards = ALL_SHARDS);
     ck_assert_int_eq(bench->change_count, 2); // the stream's subscription is not of this lane
     char versions[2][40];
     strcpy(versions[0], strchr(bench->names[0], ' ') + 1);
@@ -537,11 +540,11 @@ START_TEST(only_changed_subscriptions_are_read) {
     struct store_item known[] = {{.subscription_id = id_of(bench, "a"), .version = versions[0]},
                                  {.subscription_id = id_of(bench, "b"), .version = versions[1]},
                                  {.subscription_id = 4711, .version = "1"}};
-    ASK(bench, STORE_LOAD, .items = known, .item_count = 3);
+    ASK(bench, STORE_LOAD, .shards = ALL_SHARDS, .items = known, .item_count = 3);
     ck_assert_int_eq(bench->change_count, 1);
     ck_assert_str_eq(bench->names[0], "gone ");
     sql_run(bench->conn, "update rowbell.subscriptions set state = 'paused' where name = 'b'");
-    ASK(bench, STORE_LOAD, .items = known, .item_count = 2);
+    ASK(bench, STORE_LOAD, .shards = ALL_SHARDS, .items = known, .item_count = 2);
     ck_assert_int_eq(bench->change_count, 1);
     ck_assert_int_eq(strncmp(bench->names[0], "b ", 2), 0);
 

@@ -1,4 +1,5 @@
 #include "tests/sim/lane/database.h"
+#include "dispatcher/lane/shard.h"
 #include "tests/sim/sim.h"
 #include <string.h>
 #include <sys/param.h>
@@ -347,7 +348,9 @@ void database_execute(struct session *session, const struct store_request *reque
         for (int i = 0; i < SUBSCRIPTIONS; i++) {
             const struct store_item *known =
                 find_item(request->items, request->item_count, database.subscriptions[i].id, 0);
-            load(&database.subscriptions[i], known ? known->version : "", ret_reply);
+            if (request->shards & shard_bit(shard_of(database.subscriptions[i].id))) {
+                load(&database.subscriptions[i], known ? known->version : "", ret_reply);
+            }
         }
         break;
     case STORE_LOAD_CHANGES:

@@ -86,7 +86,9 @@ static void take_request(void *arg, const struct store_request *request) {
     if (request->operation == STORE_ROUND) {
         take_round(world, &request->round);
     } else if (request->operation == STORE_LOAD) {
-        world->reload = request->item_count == 0 || strcmp(request->items[0].version, "1") != 0;
+        bool is_known = request->item_count > 0 && strcmp(request->items[0].version, "1") == 0;
+        world->reload = (request->shards & shard_bit(shard_of(1))) && !is_known;
+        ck_assert(!world->reload || shard_count(request->shards) <= 8); // a large installation is loaded in steps
     } else if (request->operation == STORE_TAKE_SHARDS) {
         world->shards = request->shards;
     } else if (request->operation == STORE_CUT_LEASES) {
@@ -523,7 +525,9 @@ static void look_at_leases(struct world *world) {
 START_TEST(a_process_without_a_session_is_gone_after_a_while) {
     struct world *world = open_world();
     world->others = (struct store_item){.subscription_id = 1, .count = 4, .owner = 7};
-    for (int i = 0; i < 4; i++) {
+    now_ms += 1000;
+    settle(world); // it takes the shards
+    for (int i = 0; i < 3; i++) {
         look_at_leases(world);
     }
     ck_assert_int_eq(world->cuts, 0);
