@@ -83,12 +83,15 @@ end $$;
 create or replace function rowbell.worker_note_message(job rowbell.jobs, class text, message text) returns void
 language plpgsql as $$
 declare
-  options constant jsonb := (select s.settings from rowbell.subscriptions s where s.id = job.subscription_id);
+  worker  constant rowbell.subscriptions := (select s from rowbell.subscriptions s where s.id = job.subscription_id);
   outcome constant text := case class when 'failed' then 'the worker failed' else 'postponed' end;
+  -- The job has the values that were included when it was fetched.
+  had_values constant boolean := worker.settings ? 'include'
+    or worker.once_included <> '{}' and worker.body_changed_at >= to_timestamp(job.lease_token / 1e6);
 begin
-  if not options ? 'include' then
+  if had_values is not true then
     perform rowbell.worker_note_failure(job, class, message);
-  elsif options -> 'keep_answers' = 'true' then
+  elsif worker.settings ? 'include' and worker.settings -> 'keep_answers' = 'true' then
     perform rowbell.worker_note_failure(
       job, class, outcome || '; its message is kept apart, because it may quote row values: see rowbell job show');
     perform rowbell.answers_keep(job.subscription_id, array[job.event_seq], array[job.attempts], array[message]);

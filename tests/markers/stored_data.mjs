@@ -68,6 +68,17 @@ export const CASES = {
     assert.match(await read('op'), HIDDEN);
   },
 
+  async 'the message of a job that got values is withheld after include is removed'(as) {
+    const withheld = /its message is not kept/, errors = 'select error from rowbell.attempts order by started_at';
+    await failPayroll(as, call('set_worker', 'payroll', { include: null }));
+    await as('hr', write('pay', 2, 'later'));
+    await as('admin', FAN_OUT);
+    await failPayroll(as);
+    const [running, later] = await column(as('op', errors));
+    assert.match(running, withheld);
+    assert.match(later, /"table": ?"pay"/);
+  },
+
   async 'an answer may quote another table of its subscription'(as) {
     await as('hr', `grant select on pay to op; ${call('set_worker', 'payroll', { types: ['pay.*', 'staff.*'] })}`);
     assert.match(await (await failPayroll(as))('op'), /SELECT on table public.staff \(secret\)/);
