@@ -89,6 +89,7 @@ static const struct {
     {{"subscription", "test", "w"}, 1},
     {{"subscription", "resume", "w"}, 0},
     {{"subscription", "enable", "w"}, 0},
+    {{"subscription", "mend", "pause,resume,retry", "--subscription", "w"}, 0},
     {{"index", "rebuild", "i", "--no-wait"}, 0},
     {{"index", "status", "i"}, 0},
     {{"index", "verify", "i"}, 0},
