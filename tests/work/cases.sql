@@ -17,6 +17,7 @@ create function times(value anycompatible) returns anycompatiblearray language s
 -- For the jobs of 200 tenants, one each: their subscriptions' ids plus a number, and a value for each.
 create function tenants(plus bigint) returns int[] return array(select generate_series(plus + 9, plus + 208));
 create function each_tenant(value int) returns int[] return array_fill(value, array[200]);
+create function all_shards() returns int[] return array(select generate_series(0, 63));
 create function span(floor bigint, highest bigint) returns json
   return json_build_object('highest', highest, 'floors', json_build_object('1', floor));
 create function above_dead() returns json return span(unit(2), 9223372036854775807);
@@ -63,7 +64,7 @@ create view cases (statement, work, reads, arguments) as values
                                                   null, null, null, null, null, null, null, null, each_tenant(0)'),
   ('dispatcher_job_hold', 200, 500, $$'{4}', '{100}', array[unit(2)]$$),
   ('dispatcher_job_hold_waiting', 100, 500, $$'{4}', '{100}', array[unit(4) - 200]$$),
-  ('dispatcher_job_keep_answers', 1, 100, $$times(2), seqs(2), times(1), times('no')$$),
+  ('dispatcher_job_keep_answers', 1, 200, $$times(2), seqs(2), times(1), times('no')$$),
   ('dispatcher_job_share_answers', 1, 200, $$times(2), seqs(2), times(1), times('no')$$),
   ('dispatcher_job_mode', 1, 0, ''),
   ('dispatcher_job_poisoned', 1, 200, 'times(6), seqs(2), times(0)'),
@@ -90,7 +91,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_shard_survey', 1, 0, '0'),
   ('dispatcher_subscription_changes', 0, 10, $$pg_current_snapshot(), '{webhook}'$$),
   ('dispatcher_subscription_changes', 100, 6 * subscriptions(), $$'3:3:', '{webhook}'$$),
-  ('dispatcher_subscription_compare', 100, 4 * subscriptions(), $$'{2}', '{1}', '{webhook}', '{2,3}'$$),
+  ('dispatcher_subscription_compare', 100, 4 * subscriptions(), $$'{2}', '{1}', '{webhook}', all_shards()$$),
   ('dispatcher_subscription_snapshot', 1, 0, ''),
   ('dispatcher_subscription_disable', 2, 50, $$'{2}'$$),
 
