@@ -296,10 +296,9 @@ static void visit_rows(const struct session *session, struct model_subscription 
                    ((operation == STORE_HOLD_RETRIES && row->state == ROW_WAITING) ||
                     (operation == STORE_HOLD_READY && row->state == ROW_READY && !is_leased(row)))) {
             *row = (struct row){.state = ROW_HELD, .attempts = row->attempts, .uncounted = row->uncounted};
-        } else if (operation == STORE_FIND_HELD && row->state == ROW_HELD) {
-            count_item(reply, id, 0);
-        } else if (operation == STORE_FIND_READY && row->state == ROW_READY && !is_leased(row) &&
-                   !database.vacuum_is_held) {
+        } else if ((operation == STORE_FIND_HELD && row->state == ROW_HELD) ||
+                   (operation == STORE_FIND_READY && row->state == ROW_READY && !is_leased(row) &&
+                    !database.vacuum_is_held)) {
             count_item(reply, id, 0);
         } else if (operation == STORE_RELEASE_HELD && named && releasable) {
             row->state = ROW_READY;
