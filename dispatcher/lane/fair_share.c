@@ -160,7 +160,7 @@ static int rooms_leave(const int rooms[ROOMS], const struct slot_want *want) {
     if (want->class == SLOT_SLOW) {
         left = least(left, rooms[ROOM_SLOW]);
     }
-    if (want->class == SLOT_UNKNOWN) {
+    if (want->class != SLOT_QUICK) {
         left = least(left, rooms[first ? ROOM_UNKNOWN_FIRST : ROOM_UNKNOWN]);
     }
     return left;

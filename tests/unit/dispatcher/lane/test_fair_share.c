@@ -261,6 +261,16 @@ START_TEST(a_class_that_fills_its_memory_stops_only_itself) {
 }
 END_TEST
 
+START_TEST(slow_and_unknown_endpoints_share_three_quarters) {
+    struct slot_want want = {.class = SLOT_SLOW, .held_ms = 1001, .holds = 1, .wants = 4};
+    struct slot_pool pool = {.total = 100, .bytes_most = 1, .held = {[SLOT_SLOW] = 1, [SLOT_UNKNOWN] = 74}};
+    for (int i = 0; i < 2; i++, want.holds = 0) { // only a first slot has more room
+        fair_share(&pool, 25, &want, 1);
+        ck_assert_int_eq(want.granted, i);
+    }
+}
+END_TEST
+
 // Endpoints that were quick all their life, and then hold what they have, all at once.
 START_TEST(quick_endpoints_that_turn_slow_together_leave_room_for_others) {
     struct slot_want wants[24 + 1];
@@ -326,6 +336,7 @@ void add_fair_share_tests(Suite *suite) {
     tcase_add_test(tcase, slowness_is_measured_by_slot_time_not_by_count);
     tcase_add_loop_test(tcase, borrowing_is_bounded_and_ends_with_repeated_slow_answers, 0, 6);
     tcase_add_test(tcase, a_class_that_fills_its_memory_stops_only_itself);
+    tcase_add_test(tcase, slow_and_unknown_endpoints_share_three_quarters);
     tcase_add_test(tcase, quick_endpoints_that_turn_slow_together_leave_room_for_others);
     tcase_add_loop_test(tcase, the_room_is_never_passed, 0, 300);
 }
