@@ -1,4 +1,4 @@
--- Compares the subscriptions of some shards with those that the caller knows, and returns the new, changed and removed ones.
+-- Compares some shards' subscriptions with those that the caller knows, and returns the new, changed and removed ones.
 -- Parameters:
 --   @known_ids
 --   @known_versions
