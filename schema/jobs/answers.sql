@@ -45,7 +45,7 @@ begin
                    min(given.seq) as first_seq, array_agg(given.seq) as seqs, count(*) > 1 as is_shared
               from unnest(subscriptions, seqs, attempts, texts) as given (subscription, seq, attempt, answer)
              cross join lateral rowbell.attempt_start(given.subscription, given.seq, given.attempt) logged
-             where given.answer is not null
+             where given.answer is not null and given.subscription = any (array(select k.subscription from quotable k))
              group by given.subscription, logged.started_at, given.answer) r
       join quotable q on q.subscription = r.subscription),
   shared as (
