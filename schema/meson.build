@@ -63,6 +63,7 @@ function_files = files(
   'subscriptions/value_printing.sql',
   'subscriptions/value_reading.sql',
   'subscriptions/row_values.sql',
+  'subscriptions/verdicts.sql',
   'subscriptions/condition_types.sql',
   'subscriptions/flaws.sql',
   'subscriptions/backfill_topics.sql',

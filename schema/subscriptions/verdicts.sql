@@ -1,0 +1,133 @@
+-- What a condition sees of an event's row values, and its verdict. The values come from value_reading.sql, with the
+-- rights of the subscription's owner. No message of this file quotes a value.
+
+-- False if a condition cannot depend on event_values. It is a quick test of the text.
+create or replace function rowbell.condition_may_read_values(condition jsonpath) returns boolean
+language sql immutable
+return condition::text ~ '[.]"(old|new|changed|omitted|version|context|traceparent)"|[.][*]';
+
+-- Decides what a condition sees of a table's event whose data omits values; `data` and `unknown` come from
+-- rowbell.values_read. If the condition needs an omitted column, `missing` is its name and `data` is NULL.
+-- If neither the subscription nor the table includes columns, the condition sees only the row's address, because it
+-- may be meant for domain events that have a member `new`. A column that the table once had is meant, however.
+create or replace function rowbell.condition_despite_gaps(
+  target rowbell.subscriptions, seq bigint, unknown text[], inout data jsonb, out missing text)
+language plpgsql stable as $$
+#variable_conflict use_variable
+declare
+  side text;
+begin
+  if not target.settings ? 'include' then
+    if not exists (select from rowbell.published p
+                    where p.name = data ->> 'table'
+                      and (p.include is not null or p.renamed ?| target.condition_columns))
+       and not exists (select from rowbell.event_values v where v.event_seq = seq and v.columns is not null) then
+      data := data - '{version,old,new,omitted}'::text[];
+      return;
+    end if;
+  end if;
+  for nth in 1 .. cardinality(target.condition_sides) loop
+    side := target.condition_sides[nth];
+    continue when side in ('old', 'new') and not data ? side;
+    select o.name into missing from jsonb_array_elements_text(data -> 'omitted') as o (name)
+     where o.name = coalesce(target.condition_columns[nth], o.name)
+       and case side when 'any' then true
+                     when 'changed' then o.name = any (unknown)
+                     else not data -> side ? o.name end
+     limit 1;
+    if found then
+      data := null;
+      return;
+    end if;
+  end loop;
+end $$;
+
+-- Returns what conditions see of events. The arguments, `reader` and `denied` are those of rowbell.values_read. `data`
+-- is NULL if the condition cannot be evaluated: it is denied, or it needs the column `missing`.
+create or replace function rowbell.condition_inputs(targets rowbell.subscriptions[], ids int[], seqs bigint[])
+returns table (reader int, seq bigint, data jsonb, denied text, missing text)
+language plpgsql stable as $$
+declare
+  unknown text[];
+  has_gap boolean;
+begin
+  for reader, seq, data, denied, unknown, has_gap in
+      select v.reader, v.seq, coalesce(v.data, v.printed::jsonb), v.denied, v.unknown, v.of_table and v.data ? 'omitted'
+        from rowbell.values_read(targets, ids, seqs, true) v loop
+    missing := null;
+    if has_gap then
+      select * into data, missing from rowbell.condition_despite_gaps(targets[reader], seq, unknown, data);
+    end if;
+    return next;
+  end loop;
+end $$;
+
+-- The same for one subscription and one event. If data is NULL, problem says why.
+create or replace function rowbell.condition_input(
+  target rowbell.subscriptions, seq bigint, out data jsonb, out problem text)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  select i.data,
+         case when i.missing is null then i.denied
+              else format('the event lacks the value of %s, which the condition needs: %s',
+                          i.missing, rowbell.value_missing_cause(i.seq, i.missing)) end
+    from rowbell.condition_inputs(array[target], array[(target).id], array[seq]) i;
+end;
+
+-- True if an event only tells that columns were rewritten which a subscription's condition does not read.
+create or replace function rowbell.condition_is_spared(target rowbell.subscriptions, seq bigint) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return exists (
+    select from rowbell.rewrites w
+     where w.event_seq = seq and w.columns is not null
+       and not exists (select from unnest(target.condition_columns) as r (name)
+                        where coalesce(r.name = any (w.columns), rowbell.values_columns(target) && w.columns)));
+end $$;
+
+-- Returns the result of each subscription's condition for an event, as rowbell.condition_alone gives it. The arrays
+-- have an element for each such pair. The relay learns nothing else about the values.
+create or replace function rowbell.verdicts_of_pass(ids int[], seqs bigint[])
+returns table (subscription_id int, seq bigint, verdict jsonb)
+language plpgsql stable strict security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  step    constant int := 250;   -- values_read searches `targets` for each pair, and an event can have 100,000 pairs
+  high    int;
+  targets rowbell.subscriptions[];
+begin
+  for low in 1 .. cardinality(ids) by step loop
+    high := low + step - 1;
+    targets := rowbell.values_targets(ids[low:high]);
+    return query
+      select (targets[r.reader]).id, r.seq,
+             case when r.result in ('true', 'false', 'null') then r.result   -- a path alone would return a value
+                  when r.result is null and rowbell.condition_is_spared(targets[r.reader], r.seq) then 'false' end
+        from (select i.reader, i.seq, rowbell.condition_alone(i.data, (targets[i.reader]).condition) as result
+                from rowbell.condition_inputs(targets, ids[low:high], seqs[low:high]) i offset 0) r;
+  end loop;
+end $$;
+
+-- The same for one subscription.
+create or replace function rowbell.condition_verdicts(subscription_id int, seqs bigint[])
+returns table (seq bigint, verdict jsonb)
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select v.seq, v.verdict
+      from rowbell.verdicts_of_pass(rowbell.id_for_each(condition_verdicts.subscription_id, seqs), seqs) v;
+end $$;
+
+-- The same for one event.
+create or replace function rowbell.condition_on_values(subscription_id int, seq bigint) returns jsonb
+language sql stable security definer set search_path = pg_catalog, pg_temp
+return (select v.verdict from rowbell.condition_verdicts(subscription_id, array[seq]) v);
+
+-- Returns why a subscription's condition has no result for an event, if row values are the cause. The reason names only
+-- columns and roles.
+create or replace function rowbell.condition_lacks(subscription_id int, seq bigint) returns text
+language sql stable security definer set search_path = pg_catalog, pg_temp
+return (select (rowbell.condition_input(s, seq)).problem from rowbell.subscriptions s
+         where s.id = subscription_id and rowbell.condition_may_read_values(s.condition)
+           and exists (select from rowbell.jobs_waiting w
+                        where w.subscription_id = s.id and w.event_seq = seq and w.last_class = 'condition'));
