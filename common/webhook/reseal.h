@@ -1,4 +1,4 @@
-// reseal: seals the stored secrets of one subscription with the first key. No I/O; schema/subscriptions/reseal.sql
+// reseal: seals the stored secrets of one subscription with the first key. No I/O; schema/secrets/reseal.sql
 // reads and stores them.
 #pragma once
 #include "common/webhook/seal.h"

@@ -8,7 +8,7 @@ struct webhook_event {
     const char *source;             // the id of the installation; may be NULL
     const char *subject;            // may be NULL
     const char *data;               // JSON text, taken as it is
-    bool is_body;                   // data is the whole body already (schema/subscriptions/formats.sql)
+    bool is_body;                   // data is the whole body already (schema/values/formats.sql)
     const char *traceparent;        // checked; may be NULL
     const char *scope;              // the first column of its scope, as stored; "*": all scopes; NULL: none
     const char *subscription_scope; // NULL if the subscription spans tenants

@@ -1,5 +1,5 @@
 -- Captures row values (include) and the writer's context. They go to rowbell.event_values, which only Rowbell's own
--- functions read (subscriptions/row_values.sql). A table that has neither option runs nothing of this file.
+-- functions read (values/row_values.sql). A table that has neither option runs nothing of this file.
 -- schema/samples.md shows the SQL that these functions write.
 --
 -- The rules of capture_text.sql apply: the generated code uses no cast, operator or function that the owner of a type

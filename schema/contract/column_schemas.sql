@@ -1,5 +1,5 @@
 -- The schemas of row values. They describe what capture/capture_values.sql stores, after the options `shapes` and
--- `numbers` (subscriptions/value_delivery.sql). Only the catalog is read. `settings` are those of a subscription.
+-- `numbers` (values/value_delivery.sql). Only the catalog is read. `settings` are those of a subscription.
 
 -- Returns the schema of an integer, a float or a numeric. `modifier` has a numeric's precision and scale.
 create or replace function rowbell.number_schema(type regtype, modifier int, settings jsonb) returns jsonb

@@ -1,4 +1,4 @@
--- The schema and the example of each type's data, as subscriptions/value_reading.sql delivers it.
+-- The schema and the example of each type's data, as values/value_reading.sql delivers it.
 
 -- Returns the optional members that the option `context` adds.
 create or replace function rowbell.context_members(target rowbell.subscriptions) returns jsonb

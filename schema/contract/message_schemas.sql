@@ -1,5 +1,5 @@
 -- The schemas of bodies and headers. They describe what common/webhook, common/broker/broker_message.c and
--- subscriptions/formats.sql write.
+-- values/formats.sql write.
 
 -- Returns the schema of each member of rowbell.format_body, for one form of a row event's data.
 create or replace function rowbell.format_members(format text, data jsonb) returns jsonb
