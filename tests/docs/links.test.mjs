@@ -46,3 +46,8 @@ test('the index of docs/ links every page', () => {
   const index = prose('docs/README.md');
   assert.deepEqual(readdirSync('docs').filter(page => page.endsWith('.md') && page !== 'README.md' && !index.includes(`](${page}`)), []);
 });
+
+test('the map of tests/ names every folder, and no other', () => {
+  const named = new Set(prose('tests/README.md').match(/(?<=`)\w+(?=\/`)/g));
+  assert.deepEqual([...named].sort(), entries('tests').filter(entry => entry.isDirectory()).map(entry => entry.name).sort());
+});
