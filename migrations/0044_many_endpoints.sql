@@ -2,7 +2,7 @@
 -- compatible_from: 41
 -- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
 
--- Values. These internal functions are gone, or have other parameters. upgrade_after.sql drops them.
+-- These internal functions are gone, or have other parameters. upgrade_after.sql drops them.
 do $$
 declare
   earlier record;
@@ -10,8 +10,8 @@ begin
   for earlier in
       select f.oid::regprocedure as signature, f.proname from pg_proc f
        where f.pronamespace = 'rowbell'::regnamespace
-         and f.proname in ('condition_despite_gaps', 'condition_inputs', 'values_access', 'values_groups',
-                           'values_read', 'values_rows') loop
+         and f.proname in ('condition_despite_gaps', 'condition_inputs', 'remedies_joined', 'values_access',
+                           'values_groups', 'values_read', 'values_readers', 'values_rows') loop
     execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_44');
   end loop;
 end $$;
@@ -53,15 +53,3 @@ create index subscription_writes_removed on rowbell.subscription_writes (removed
 create index subscriptions_kind on rowbell.subscriptions ((kind || ''));
 create index subscriptions_disabled on rowbell.subscriptions (id) where state = 'disabled';
 create index subscriptions_ordered on rowbell.subscriptions (id) where ordered;
-
--- Reports. Moves aside the functions that are gone, and upgrade_after.sql drops them.
-do $$
-declare
-  earlier record;
-begin
-  for earlier in
-      select f.oid::regprocedure as signature, f.proname as name from pg_proc f
-       where f.pronamespace = 'rowbell'::regnamespace and f.proname in ('remedies_joined', 'values_readers') loop
-    execute format('alter function %s rename to %I', earlier.signature, earlier.name || '_before_44');
-  end loop;
-end $$;

@@ -43,6 +43,7 @@ table_migrations = [
   '0042_release.sql',
   '0043_caller.sql',
   '0044_many_endpoints.sql',
+  '0045_typed_facts.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

@@ -1,0 +1,56 @@
+-- Functions pass facts to each other as typed rows and arguments.
+-- compatible_from: 41
+-- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
+
+-- These internal functions are gone, or have other parameters or results. upgrade_after.sql drops them.
+do $$
+declare
+  earlier record;
+begin
+  for earlier in
+      select f.oid::regprocedure as signature, f.proname from pg_proc f
+       where f.pronamespace = 'rowbell'::regnamespace and f.proname in (
+         -- findings
+
+         -- plans
+
+         -- secrets
+
+         -- bodies
+
+         -- brokers
+
+         -- jobs
+
+         -- rights
+
+         -- others
+
+         null) loop
+    execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_45');
+  end loop;
+end $$;
+
+-- Findings.
+
+
+-- Plans.
+
+
+-- Secrets.
+
+
+-- Bodies.
+
+
+-- Brokers.
+
+
+-- Jobs.
+
+
+-- Rights.
+
+
+-- Others.
+
