@@ -193,6 +193,7 @@ function_files = files(
   'status/doctor_system.sql',
   'status/doctor_alike.sql',
   'status/doctor_limits.sql',
+  'status/doctor_timers.sql',
   'status/doctor_merged.sql',
   'status/file_remedies.sql',
   'status/doctor.sql',

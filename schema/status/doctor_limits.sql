@@ -1,4 +1,4 @@
--- The check of rowbell.doctor for the limits that an installation reaches by growing.
+-- The checks of rowbell.doctor for the limits that an installation reaches by growing.
 
 -- Reports each role that has 80 % of the subscriptions, declared types or schedules that it may have. The remedy
 -- leaves room for as many again.
@@ -19,4 +19,37 @@ begin atomic
          format('role %I', n.owner), format('it has %s %s, and may have %s', n.amount, n.things, n.most),
          format('update rowbell.installation set most_per_owner = %s', 2 * max(greatest(n.amount, n.most)) over ())
     from near n;
+end;
+
+-- Reports an installation that will grow by more than 10 GB, attempts that will take more than 1 GB and are not
+-- batched, and views or functions that would miss batched attempts.
+create or replace function rowbell.doctor_growth() returns table (problem text, subject text, detail text, remedy text)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  with large as (
+    select g.*, pg_total_relation_size(to_regclass('rowbell.' || g.name)) as bytes
+      from rowbell.growth g where g.expected_bytes > 0)
+  select 'will grow', 'rowbell',
+         format('from %s to %s at the present rate: %s',
+                pg_size_pretty(sum(l.bytes)), pg_size_pretty(sum(l.expected_bytes)),
+                string_agg(format('%s %s in %s', l.name, pg_size_pretty(l.expected_bytes),
+                                  justify_hours(l.keep_ms * interval '1 millisecond')),
+                           ', ' order by l.expected_bytes desc)),
+         'sudo editor /etc/rowbell/dispatcher.env'
+    from large l having sum(l.expected_bytes - l.bytes) > pg_size_bytes('10 GB')
+  union all
+  select 'attempts are not batched', 'rowbell.attempts', format('they will take %s', pg_size_pretty(l.expected_bytes)),
+         'update rowbell.installation set batch_attempts = true'
+    from large l, rowbell.installation i
+   where l.name = 'attempts_stored' and l.expected_bytes > pg_size_bytes('1 GB') and not i.batch_attempts
+  union all
+  select distinct 'attempts are missed', o.identity,
+         'it was made on the table rowbell.attempts, which is now attempts_stored and has batches',
+         'update rowbell.installation set batch_attempts = false'
+    from rowbell.installation i, pg_depend d
+    left join pg_rewrite w on d.classid = 'pg_rewrite'::regclass and w.oid = d.objid
+   cross join pg_identify_object(case when w.oid is null then d.classid else 'pg_class'::regclass end,
+                                 coalesce(w.ev_class, d.objid), 0) o
+   where i.batch_attempts and d.refclassid = 'pg_class'::regclass and d.refobjid = 'rowbell.attempts_stored'::regclass
+     and d.classid in ('pg_rewrite'::regclass, 'pg_proc'::regclass) and o.schema <> 'rowbell';
 end;

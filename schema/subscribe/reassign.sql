@@ -1,5 +1,5 @@
 -- Subscriptions, event types, timers and schedules name their owner. After a restore under another login, or after a
--- role was renamed or dropped, that name is no role. These functions find such objects, and hand them over.
+-- role was renamed or dropped, that name is no role. These functions hand such objects over.
 
 -- Moves the timers and schedules of one role to another, and returns their number.
 create or replace function rowbell.reassign_timers(caller name, old_owner name, new_owner name) returns bigint
@@ -84,30 +84,3 @@ begin
   end if;
   return moved;
 end $$;
-
--- The checks of rowbell.doctor for owners. Of the timers that are no schedules, it reads the next 100,000.
-create or replace function rowbell.doctor_owners() returns table (problem text, subject text, detail text, remedy text)
-language sql stable set search_path = pg_catalog, pg_temp
-begin atomic
-  with timer_owners as materialized (
-    select t.owner from rowbell.timers t where t.cron is not null
-    union
-    (select t.owner from rowbell.timers t order by t.due_second limit 100000)),
-  owned (subject, owner, effect) as (
-    select 'subscription ' || s.name, s.owner, 'only operators may change it' from rowbell.subscriptions s
-    union all
-    select 'subscription ' || s.name, s.chosen_by, 'the worker gets no further private types'
-      from rowbell.subscriptions s where s.chosen_by <> s.owner
-    union all
-    select distinct 'types of ' || t.owner, t.owner, 'only operators may change them' from rowbell.event_types t
-    union all
-    select 'timers of ' || t.owner, t.owner, 'its timers and schedules do not fire' from timer_owners t)
-  select 'owner is gone', o.subject, format('role %I does not exist: %s', o.owner, o.effect),
-         format('select rowbell.reassign_owned(%L, current_user)', o.owner)
-    from owned o where not exists (select from pg_roles r where r.rolname = o.owner)
-  union all
-  select 'owner may not record', 'timers of ' || t.owner, 'its timers and schedules do not fire',
-         format('grant execute on function rowbell.record to %I', t.owner)
-    from timer_owners t join pg_roles r on r.rolname = t.owner
-   where not has_function_privilege(r.oid, 'rowbell.record(text, text, jsonb, text, bigint)'::text, 'execute');
-end;

@@ -270,23 +270,3 @@ begin
   select count(*) into failing
     from (select from rowbell.timers t where t.error is not null order by t.planned_at limit most) f;
 end $$;
-
--- Returns the findings of rowbell.doctor about timers.
-create or replace function rowbell.doctor_timers()
-returns table (problem text, subject text, detail text, remedy text, advice text)
-language sql stable set search_path = pg_catalog, pg_temp
-begin atomic
-  with backlog as materialized (select * from rowbell.timer_backlog(100000))
-  select 'backlog', 'timers', format('%s s overdue, %s due', b.oldest_due_seconds, b.due), 'rowbell timer list',
-         'The relays are stopped, older than 0.2 or too few, or an open transaction has changed these timers.'
-    from backlog b where b.oldest_due_seconds > 60
-  union all
-  select 'timers cannot fire', 'timers',
-         b.failing || ', the first because '
-           || (select t.error from rowbell.timers t where t.error is not null order by t.planned_at limit 1),
-         'rowbell timer list --failing',
-         'Fix the cause, or cancel them. They are tried again within an hour: see docs/timers.md.'
-    from backlog b where b.failing > 0
-  union all
-  select * from rowbell.doctor_team_keys();
-end;

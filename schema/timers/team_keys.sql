@@ -42,33 +42,3 @@ begin
     perform rowbell.timer_warn(called, rowbell.timer_team_warning(role, key, scope));
   end if;
 end $$;
-
--- Returns the findings of rowbell.doctor about keys under which two roles of a team record the same type: one for
--- schedules and one for timers. Of the timers that are no schedules, it reads the next 100,000.
-create or replace function rowbell.doctor_team_keys()
-returns table (problem text, subject text, detail text, remedy text, advice text)
-language sql stable set search_path = pg_catalog, pg_temp
-begin atomic
-  with keyed as (
-    select 'schedule' as kind, t.key, t.scope, t.type, t.owner from rowbell.timers t where t.cron is not null
-    union all
-    select 'timer', t.key, t.scope, t.type, t.owner
-      from (select t.key, t.scope, t.type, t.owner, t.cron from rowbell.timers t order by t.due_second limit 100000) t
-     where t.cron is null and t.key is not null),
-  shared as materialized (
-    select k.kind, k.key, k.scope, array_agg(k.owner) as owners
-      from keyed k group by k.kind, k.key, k.scope, k.type having count(*) > 1),
-  teams as materialized (
-    select o.owner, rowbell.team_of(o.owner) as roles from (select distinct unnest(s.owners) as owner from shared s) o),
-  doubled as (
-    select s.kind, format('%L%s of %s', s.key, ' in scope ' || quote_literal(s.scope),
-                          array_to_string((array_agg(quote_ident(t.owner) order by t.owner))[1:3], ' and ')) as words
-      from shared s cross join unnest(s.owners) as o (owner) join teams t on t.owner = o.owner
-     where t.roles && s.owners group by s.kind, s.key, s.scope, s.owners)
-  select 'set by two roles', d.kind || 's',
-         format('%s will fire twice, such as %s', count(*),
-                array_to_string((array_agg(d.words order by d.words))[1:5], ', ')),
-         format('rowbell %s list', d.kind),
-         'Cancel one of each, or give it another name if both are meant: see docs/timers.md, "Several logins".'
-    from doubled d group by d.kind;
-end;
