@@ -51,6 +51,7 @@ update rowbell.streams set timeline = rowbell.timeline() where timeline = '';
 update rowbell.installation set timeline = rowbell.timeline() where timeline = '';
 
 -- From a version on, those who call one function need another too. Logins that were granted their rights by hand get it here.
+-- Those of grant_group need no line, so the list ends with version 45.
 do $$
 declare
   needed record;
@@ -64,7 +65,8 @@ begin
                      (40, 'condition_alone', 'runs_supersede'),
                      (44, 'values_of_jobs', 'values_of_claim'),
                      (44, 'hold_jobs', 'answers_keep_all'), (44, 'hold_jobs', 'answers_share'),
-                     (44, 'hold_jobs', 'overrun_counts'),
+                     (44, 'hold_jobs', 'overrun_counts'), (44, 'hold_jobs', 'subscriptions_written'),
+                     (44, 'subscription_backlog', 'backlog_rows'), (44, 'doctor', 'subscriptions_with_finding'),
                      (44, 'condition_on_values', 'verdicts_of_pass'),
                      (44, 'condition_put_aside', 'conditions_alert_poisoned'),
                      (41, 'prune_orphans', 'prune_portal'),

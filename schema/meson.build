@@ -19,6 +19,8 @@ function_files = files(
   'access/owners.sql',
   'access/teams.sql',
   'access/unowned.sql',
+  'access/group_rights.sql',
+  'access/groups.sql',
 
   'options/kinds.sql',
   'options/option_table.sql',

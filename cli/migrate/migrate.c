@@ -233,11 +233,11 @@ static void print_status(const struct migration_plan *plan, bool json) {
 }
 
 // Prints the names of the steps that run.
-static void print_steps(const struct migration_plan *plan, bool roles, bool json, const char *verb) {
+static void print_steps(const struct migration_plan *plan, bool json, const char *verb) {
     json_object *names = json_object_new_array();
     for (size_t i = 0; i < plan->count; i++) {
         const struct migration_step *step = &plan->steps[i];
-        if (!migration_plan_runs(plan, step, roles)) {
+        if (!migration_plan_runs(plan, step)) {
             continue;
         }
         if (json) {
@@ -256,10 +256,10 @@ static void print_steps(const struct migration_plan *plan, bool roles, bool json
     }
 }
 
-static void print_summary(const struct migration_plan *plan, bool roles, bool changes) {
+static void print_summary(const struct migration_plan *plan, bool changes) {
     int steps = 0, tables = 0;
     for (size_t i = 0; i < plan->count; i++) {
-        bool runs = migration_plan_runs(plan, &plan->steps[i], roles);
+        bool runs = migration_plan_runs(plan, &plan->steps[i]);
         steps += runs;
         tables += runs && plan->steps[i].kind == MIGRATION_TABLES;
     }
@@ -400,10 +400,10 @@ static bool migrate_once(struct cli *cli, struct error *ret_error) {
             stderr);
     }
     if (ok && (cli->json || !changes || option_given(cli, "verbose"))) {
-        print_steps(&plan, roles, cli->json, changes ? "applied" : "pending");
+        print_steps(&plan, cli->json, changes ? "applied" : "pending");
     }
     if (ok && !cli->json) {
-        print_summary(&plan, roles, changes);
+        print_summary(&plan, changes);
         if (!roles && !option_given(cli, "no-roles")) {
             puts("this installation does not use Rowbell's roles; docs/roles.md says how to change that");
         }

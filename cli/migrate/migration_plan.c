@@ -140,7 +140,7 @@ bool migration_plan_check(const struct migration_plan *plan, struct error *ret_e
     return true;
 }
 
-bool migration_plan_runs(const struct migration_plan *plan, const struct migration_step *step, bool roles) {
+bool migration_plan_runs(const struct migration_plan *plan, const struct migration_step *step) {
     if (step->state == MIGRATION_UNKNOWN || !migration_step_is_recorded(step)) {
         return false;
     }
@@ -148,7 +148,7 @@ bool migration_plan_runs(const struct migration_plan *plan, const struct migrati
         return plan->functions_pending;
     }
     if (step->kind == MIGRATION_GRANTS) {
-        return roles && (plan->functions_pending || plan->grants_pending);
+        return plan->functions_pending || plan->grants_pending;
     }
     return step->state == MIGRATION_PENDING;
 }
@@ -157,8 +157,8 @@ bool migration_plan_executes(const struct migration_plan *plan, const struct mig
     if (step->kind == MIGRATION_ROLES) {
         return roles;
     }
-    return !migration_step_is_recorded(step) || migration_plan_runs(plan, step, roles) ||
+    return !migration_step_is_recorded(step) || migration_plan_runs(plan, step) ||
            // Restores revoked rights, even if the file was applied before.
-           (step->kind == MIGRATION_GRANTS && roles) ||
+           step->kind == MIGRATION_GRANTS ||
            (step->state == MIGRATION_UNKNOWN && step->kind == MIGRATION_FUNCTIONS && plan->functions_pending);
 }

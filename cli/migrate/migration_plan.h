@@ -58,7 +58,7 @@ bool migration_plan_check(const struct migration_plan *plan, struct error *ret_e
 // False for the steps that run every time: they have no row in rowbell.migrations.
 bool migration_step_is_recorded(const struct migration_step *step);
 // True if this step runs.
-bool migration_plan_runs(const struct migration_plan *plan, const struct migration_step *step, bool roles);
+bool migration_plan_runs(const struct migration_plan *plan, const struct migration_step *step);
 // True if the step's file is executed, also if it runs every time, or if the record of a removed function file is
 // deleted.
 bool migration_plan_executes(const struct migration_plan *plan, const struct migration_step *step, bool roles);

@@ -7,11 +7,6 @@
 // A script is written without a database, so it learns only when it runs whether the installation has roles.
 static const char has_roles[] = "current_setting('rowbell.no_roles') = 'off'";
 
-// True for the steps that an installation without roles leaves out.
-static bool needs_roles(const struct migration_step *step) {
-    return step->kind == MIGRATION_ROLES || step->kind == MIGRATION_GRANTS;
-}
-
 // What follows the advisory lock: the flags, the installation's own --no-roles, and verify.sql as an error.
 static void append_verify(struct buffer *sql, const struct cli *cli, bool roles) {
     buffer_text(sql, migration_sql_lock_timeout);
@@ -90,11 +85,11 @@ void migration_script_psql(struct buffer *sql, const struct cli *cli, const stru
                           "select not exists (select from rowbell.migrations where name = '%s') as pending \\gset\n"
                           "\\if :pending\n",
                           step->name);
-        } else if (needs_roles(step)) {
+        } else if (step->kind == MIGRATION_ROLES) {
             buffer_format(sql, "select %s as has_roles \\gset\n\\if :has_roles\n", has_roles);
         }
         append_step(sql, plan, step);
-        if (step->kind == MIGRATION_TABLES || needs_roles(step)) {
+        if (step->kind == MIGRATION_TABLES || step->kind == MIGRATION_ROLES) {
             buffer_text(sql, "\\endif\n");
         }
     }
@@ -147,13 +142,13 @@ static void append_plain_step(struct buffer *block, const struct migration_plan 
         buffer_format(block, "if not exists (select from rowbell.migrations where name = '%s') then\n", step->name);
     } else if (step->kind == MIGRATION_FUNCTIONS) {
         buffer_text(block, "if functions_pending then\n");
-    } else if (needs_roles(step)) {
+    } else if (step->kind == MIGRATION_ROLES) {
         buffer_format(block, "if %s then\n", has_roles);
     }
     struct buffer statements = {0};
     append_step(&statements, plan, step);
     append_execute(block, &statements);
-    if (step->kind == MIGRATION_TABLES || step->kind == MIGRATION_FUNCTIONS || needs_roles(step)) {
+    if (step->kind == MIGRATION_TABLES || step->kind == MIGRATION_FUNCTIONS || step->kind == MIGRATION_ROLES) {
         buffer_text(block, "end if;\n");
     } else if (step->kind == MIGRATION_BOOTSTRAP) {
         append_functions_pending(block, plan);

@@ -1,5 +1,5 @@
 -- The last function file; it also runs with --no-roles. PostgreSQL grants EXECUTE on new functions to PUBLIC, so this file revokes
--- everything and then grants the public parts. Other privileges come from grants.sql or, with --no-roles, from the owner.
+-- everything and then grants the public parts. Other privileges come from group_rights.sql.
 revoke all on all tables in schema rowbell from public;
 revoke all on all sequences in schema rowbell from public;
 revoke create on schema rowbell from public;

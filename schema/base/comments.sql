@@ -607,6 +607,8 @@ begin
       ('set_wake', 'Chooses how writers wake the relays.'),
       ('set_webhook_default', 'Chooses whether the events of a newly published table may go to webhooks.'),
       ('rotate_stream_key', 'Replaces the key that signs the messages of the stream on Redis.'),
+      ('grant_group', 'Gives a login the rights of one of Rowbell''s groups, also after each upgrade.'),
+      ('revoke_group', 'Takes back what grant_group gave.'),
       ('structure', 'Returns the SQL that publishes the tables and declares the types of this database again.'),
       ('raise_sequences', 'Raises each sequence of Rowbell above the values that its table holds.')
     ) as v (name, comment)

@@ -1,4 +1,4 @@
-// The operators' pages: their grants are complete, and their procedures end in a delivered webhook.
+// The operators' pages: their procedures end in a delivered webhook.
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,25 +13,7 @@ import { blocks, psql, world } from './world.mjs';
 
 const HANG = { timeout: 300_000 };
 const POSTS = 'create table posts (id int primary key, tenant text)';
-const [, GRANTS, MOVE_TO_ROLES] = blocks('docs/roles.md', 'sql');
-
-/** @param {string} role */
-const privilegesOf = role => `
-  select o.name || ' ' || a.privilege_type
-    from (select oid::regprocedure::text, proacl from pg_proc
-          union all select oid::regclass::text, relacl from pg_class
-          union all select attrelid::regclass || '.' || attname, attacl from pg_attribute) o (name, acl), aclexplode(o.acl) a
-   where a.grantee = '${role}'::regrole order by 1`;
-
-test('docs/roles.md: the grants without roles equal those of the groups', HANG, async t => {
-  const { superuserUrl } = await world(t, 'select');
-  for (const group of ['record', 'publish', 'subscribe', 'index', 'app', 'gateway'].map(name => `rowbell_${name}`)) {
-    const login = `like_${group}`;
-    const parts = GRANTS.split('\n\n').filter(part => part.split(':')[0].includes(group));
-    psql(superuserUrl, `create role ${login};\n${parts.join('\n').replace(/ to \w+;/g, ` to ${login};`)}`);
-    assert.deepEqual(psql(superuserUrl, privilegesOf(login)).split('\n'), psql(superuserUrl, privilegesOf(group)).split('\n'));
-  }
-});
+const [, , MOVE_TO_ROLES] = blocks('docs/roles.md', 'sql');
 
 test('docs/production.md, backup.md, roles.md: a sealed webhook arrives from production, its restore, and after a move to roles', HANG, async t => {
   /** @type {{headers: any, body: string}[]} */

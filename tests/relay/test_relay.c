@@ -249,7 +249,7 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) { // G3: 
     PGconn *other = fixture_connect();
     bool conditions = _i == 1;
     // A policy that waits when the claim reads row 2: after its snapshot, before its lock. It applies to who is no
-    // owner, so the relay runs with the least rights that grants.sql gives it. It is there already: it would not start.
+    // owner, so the relay runs with the least rights that its group has. It is there already: it would not start.
     const char *url = fixture_login("rowbell_relay");
     struct daemon *daemon =
         daemon_start("rowbell-relay", (const char *const[]){"--poll", "20ms", "--database-url", url, NULL});

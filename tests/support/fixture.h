@@ -26,7 +26,7 @@ PGconn *fixture_admin(void);     // the same, but always as a superuser
 bool fixture_is_superuser(void); // whether fixture_connect logs in as a superuser
 bool fixture_has_roles(void);    // false: the schema was made with --no-roles
 // A URL of the newest fixture_database for a login of its own that has this role's rights and no others
-// ("rowbell_relay"). Without roles these rights are granted to it by hand.
+// ("rowbell_relay"). Without roles it gets these rights from rowbell.grant_group.
 const char *fixture_login(const char *role);
 void fixture_close(void); // teardown: kills daemons, closes connections, drops databases
 

@@ -153,53 +153,19 @@ PGconn *fixture_admin(void) {
     return conn;
 }
 
-// What schema/access/grants.sql grants to a group, granted to a login: as docs/roles.md says for --no-roles.
-static void grant_by_hand(const char *role, const char *login) {
-    enum { MOST_BYTES = 65536 };
-    char *grants = calloc(1, MOST_BYTES), *rest = grants, *statement;
-    FILE *file = fopen(SOURCE_ROOT "/schema/access/grants.sql", "r");
-    ck_assert(grants && file && fread(grants, 1, MOST_BYTES - 1, file) > 0);
-    fclose(file);
-    for (char *comment = grants; (comment = strstr(comment, "--"));) {
-        memset(comment, ' ', strcspn(comment, "\n"));
-    }
-    while ((statement = strsep(&rest, ";"))) {
-        statement += strspn(statement, " \n");
-        char *to = NULL;
-        for (char *next = statement; (next = strstr(next, " to ")); next += 4) {
-            to = next;
-        }
-        bool everybody = to && strcmp(to, " to public") == 0;
-        if (strncmp(statement, "grant ", 6) != 0 || !to || (!everybody && !strstr(to, role))) {
-            continue;
-        }
-        char *sql = NULL;
-        ck_assert_int_gt(asprintf(&sql, "%.*s to %s", (int)(to - statement), statement, login), 0);
-        PGconn *owner = connect_to(support_database_url());
-        sql_run(owner, sql);
-        PQfinish(owner);
-        free(sql);
-    }
-    free(grants);
-}
-
 const char *fixture_login(const char *role) {
     ck_assert_int_lt(login_count, MAX_LOGINS);
     PGconn *conn = fixture_admin();
     char *login = logins[login_count++];
     snprintf(login, sizeof logins[0], "t_%d_%d_login_%d", (int)getppid(), (int)getpid(), ++serial);
     char sql[200];
-    bool by_hand = !fixture_has_roles() && strncmp(role, "rowbell_", 8) == 0;
-    snprintf(sql, sizeof sql, "create role %s login password 'x'%s%s", login, by_hand ? "" : " in role ",
-             by_hand ? "" : role);
+    bool without_group = !fixture_has_roles() && strncmp(role, "rowbell_", 8) == 0;
+    snprintf(sql, sizeof sql, "create role %s login password 'x'%s%s", login, without_group ? "" : " in role ",
+             without_group ? "" : role);
     sql_run(conn, sql);
-    if (by_hand) {
-        // rowbell_app is the usual rights of an application in one group (migrations/roles.sql).
-        bool all = strcmp(role, "rowbell_app") == 0;
-        static const char *const parts[] = {"rowbell_app", "rowbell_record", "rowbell_subscribe"};
-        for (size_t i = 0; i < (all ? 3 : 1); i++) {
-            grant_by_hand(all ? parts[i] : role, login);
-        }
+    if (without_group && strcmp(role, "rowbell_trusted") != 0) { // that role has no privileges
+        snprintf(sql, sizeof sql, "select rowbell.grant_group('%s', '%s')", role, login);
+        sql_run(conn, sql);
     }
     char *url = NULL;
     ck_assert_int_gt(asprintf(&url, "postgres://%s:x@%s:%s/%s", login, PQhost(conn), PQport(conn), PQdb(conn)), 0);

@@ -22,13 +22,13 @@ static const struct migration_record all[] = {
 };
 enum { ALL = sizeof all / sizeof *all };
 
-static const char *runs(const struct migration_record *records, size_t count, bool roles) {
+static const char *runs(const struct migration_record *records, size_t count) {
     static struct buffer names;
     struct migration_plan plan;
     migration_plan_init(&plan, files, FILE_COUNT, records, count);
     buffer_clear(&names);
     for (size_t i = 0; i < plan.count; i++) {
-        if (migration_plan_runs(&plan, &plan.steps[i], roles)) {
+        if (migration_plan_runs(&plan, &plan.steps[i])) {
             buffer_format(&names, "%s ", plan.steps[i].name);
         }
     }
@@ -47,14 +47,13 @@ static enum error_code check_plan(const struct migration_record *records, size_t
 }
 
 START_TEST(test_empty_database_gets_everything_in_order) {
-    ck_assert_str_eq(runs(NULL, 0, true), "0001_first 0002_second functions/publish functions/views grants ");
-    ck_assert_str_eq(runs(NULL, 0, false), "0001_first 0002_second functions/publish functions/views ");
+    ck_assert_str_eq(runs(NULL, 0), "0001_first 0002_second functions/publish functions/views grants ");
 }
 END_TEST
 
 START_TEST(test_current_database_gets_nothing) {
     struct error error;
-    ck_assert_str_eq(runs(all, ALL, true), "");
+    ck_assert_str_eq(runs(all, ALL), "");
     ck_assert_int_eq(check_plan(all, ALL, &error), ERROR_NONE);
 }
 END_TEST
@@ -63,8 +62,7 @@ START_TEST(test_changed_function_brings_all_functions_and_grants) {
     struct migration_record records[ALL];
     memcpy(records, all, sizeof all);
     records[3].checksum = "old";
-    ck_assert_str_eq(runs(records, ALL, true), "functions/publish functions/views grants ");
-    ck_assert_str_eq(runs(records, ALL, false), "functions/publish functions/views ");
+    ck_assert_str_eq(runs(records, ALL), "functions/publish functions/views grants ");
 }
 END_TEST
 
@@ -72,13 +70,13 @@ START_TEST(test_changed_grants_alone) {
     struct migration_record records[ALL];
     memcpy(records, all, sizeof all);
     records[4].checksum = "old";
-    ck_assert_str_eq(runs(records, ALL, true), "grants ");
+    ck_assert_str_eq(runs(records, ALL), "grants ");
 }
 END_TEST
 
 START_TEST(test_new_tables_need_functions_and_grants) {
     const struct migration_record records[] = {all[0], all[2], all[3], all[4]};
-    ck_assert_str_eq(runs(records, 4, true), "0002_second functions/publish functions/views grants ");
+    ck_assert_str_eq(runs(records, 4), "0002_second functions/publish functions/views grants ");
 }
 END_TEST
 
