@@ -35,6 +35,13 @@ end $$;
 
 
 -- Plans.
+create type rowbell.plan_step as (
+  caller text, file text, object text, name text, entry text,
+  action text, changes text[], effects text[], problem text, denied text, options jsonb, together boolean,
+  relation oid, published int, unique_name text, leaves text, locks boolean,
+  sets_schema boolean,
+  kind text, stored_name text, rotation text, owner text, seals boolean,
+  timer uuid);
 
 
 -- Secrets.

@@ -1,5 +1,5 @@
--- The present tables, for reading. dev/generate writes this file from a migrated database, and nothing loads it.
--- To change a table, add a migration. To change a comment, edit schema/base/comments.sql.
+-- The present tables and types, for reading. dev/generate writes this file from a migrated database, and nothing loads it.
+-- To change one, add a migration. To change a comment, edit schema/base/comments.sql.
 -- docs/reference/sql.md says which tables are public.
 
 -- One row: settings and identity of this installation.
@@ -675,4 +675,32 @@ create table rowbell.migrations (
   compatible_from int,                                  -- Programs built for this schema version or a later one can run on it.
   checksum        text not null,                        -- SHA-256 of the file.
   applied_at      timestamptz not null default now()    -- When it was last applied.
+);
+
+-- What rowbell.apply does to one object. The CLI gets these rows as JSON.
+create type rowbell.plan_step as (
+  caller      text,                                     -- The role that plans. The collation of a name would defeat indexes.
+  file        text,                                     -- The name of the document.
+  object      text,                                     -- table, type, subscription or schedule.
+  name        text,                                     -- The object's name.
+  entry       text,                                     -- The key of the document that asks for it.
+  action      text,                                     -- add, change, replace, remove; keep: prune would remove it; none: not shown.
+  changes     text[],                                   -- A line for each option that changes.
+  effects     text[],                                   -- A line for each side effect.
+  problem     text,                                     -- Why it cannot be applied.
+  denied      text,                                     -- Why the caller, who may plan it, cannot apply it.
+  options     jsonb,                                    -- What apply passes on. It has no stored value that the caller did not give.
+  together    boolean,                                  -- Whether it shares a transaction with its neighbours.
+  relation    oid,                                      -- The table.
+  published   int,                                      -- The id of a dropped table's publication.
+  unique_name text,                                     -- The name that a table will be published as, unless tables share it.
+  leaves      text,                                     -- A table's present name, if its events change so that subscriptions must follow.
+  locks       boolean,                                  -- Whether a table needs new triggers.
+  sets_schema boolean,                                  -- Whether a type's schema or example changes.
+  kind        text,                                     -- A subscription's kind.
+  stored_name text,                                     -- A subscription's present name.
+  rotation    text,                                     -- The secret that a subscription rotates to.
+  owner       text,                                     -- A subscription's new owner.
+  seals       boolean,                                  -- Whether the caller will pass sealed secrets in place of the stand-ins.
+  timer       uuid                                      -- A schedule to cancel: it is removed, or gets another owner or scope.
 );

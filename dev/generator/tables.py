@@ -6,8 +6,8 @@ import textwrap
 from database import Row, rows
 
 HEADER = """\
--- The present tables, for reading. dev/generate writes this file from a migrated database, and nothing loads it.
--- To change a table, add a migration. To change a comment, edit schema/base/comments.sql.
+-- The present tables and types, for reading. dev/generate writes this file from a migrated database, and nothing loads it.
+-- To change one, add a migration. To change a comment, edit schema/base/comments.sql.
 -- docs/reference/sql.md says which tables are public.
 """
 # The table's comment in the database holds data.
@@ -16,10 +16,10 @@ LINE_WIDTH = 140
 CODE_WIDTH = 54  # a longer column has its comment on the next line
 
 TABLES = """
-  select c.oid, c.relname as name, obj_description(c.oid, 'pg_class') as comment, c.reloptions as options,
-         c.relreplident = 'f' as identity_full
-    from pg_class c where c.relnamespace = 'rowbell'::regnamespace and c.relkind in ('r', 'p')
-   order by c.relname = 'migrations', c.oid"""
+  select c.oid, c.relname as name, c.relkind = 'c' as is_type, c.reloptions as options, c.relreplident = 'f' as identity_full,
+         coalesce(obj_description(c.oid, 'pg_class'), obj_description(c.reltype, 'pg_type')) as comment
+    from pg_class c where c.relnamespace = 'rowbell'::regnamespace and c.relkind in ('r', 'p', 'c')
+   order by is_type, c.relname = 'migrations', c.oid"""
 COLUMNS = """
   select a.attrelid as table, a.attnum as number, quote_ident(a.attname) as name, a.attnotnull as not_null,
          format_type(a.atttypid, a.atttypmod) as type, a.attidentity as identity,
@@ -81,7 +81,8 @@ def table_definition(table: Row, columns: list[Row], constraints: list[Row], ind
     items = [(f"  {c['name']:{name_width}} {column_definition(c, constraints)}", c["comment"]) for c in columns]
     items += [(f"  {tidy(k['definition'])}{storage(k)}", "") for k in constraints if len(k["columns"] or []) != 1]
 
-    lines = [f"-- {line}" for line in textwrap.wrap(comment, LINE_WIDTH - 3)] + [f"create table {name} ("]
+    lines = [f"-- {line}" for line in textwrap.wrap(comment, LINE_WIDTH - 3)]
+    lines.append(f"create type {name} as (" if table["is_type"] else f"create table {name} (")
     for number, (code, note) in enumerate(items, 1):
         code += "," if number < len(items) else ""
         if len(code) > CODE_WIDTH:

@@ -1,4 +1,4 @@
--- The comments of tables and columns. psql's \d+ shows them, and dev/generate copies them to schema/tables.sql.
+-- The comments of tables, types and columns. psql's \d+ shows them, and dev/generate copies them to schema/tables.sql.
 --
 -- COMMENT takes the same lock as vacuum and index builds, which may run for hours. So only comments that differ are
 -- set, and a table that is busy is skipped. It gets its comments when the schema files are next applied.
@@ -7,9 +7,9 @@ declare
   wanted record;
 begin
   for wanted in
-    select c.oid::regclass as relation,
+    select c.oid::regclass as relation, k.kind,
            string_agg(case when v.column_name is null
-                           then format('comment on table %s is %L', c.oid::regclass, v.comment)
+                           then format('comment on %s %s is %L', k.kind, c.oid::regclass, v.comment)
                            else format('comment on column %s.%I is %L', c.oid::regclass, v.column_name, v.comment) end,
                       ';') as commands
     from (values
@@ -26,6 +26,32 @@ begin
        'How many subscriptions, and how many types, a role other than an operator may own.'),
       ('installation', 'batch_attempts',
        'Whether successful attempts share rows. An upgrade from schema 24 or older leaves it off.'),
+
+      ('plan_step', null, 'What rowbell.apply does to one object. The CLI gets these rows as JSON.'),
+      ('plan_step', 'caller', 'The role that plans. The collation of a name would defeat indexes.'),
+      ('plan_step', 'file', 'The name of the document.'),
+      ('plan_step', 'object', 'table, type, subscription or schedule.'),
+      ('plan_step', 'name', 'The object''s name.'),
+      ('plan_step', 'entry', 'The key of the document that asks for it.'),
+      ('plan_step', 'action', 'add, change, replace, remove; keep: prune would remove it; none: not shown.'),
+      ('plan_step', 'changes', 'A line for each option that changes.'),
+      ('plan_step', 'effects', 'A line for each side effect.'),
+      ('plan_step', 'problem', 'Why it cannot be applied.'),
+      ('plan_step', 'denied', 'Why the caller, who may plan it, cannot apply it.'),
+      ('plan_step', 'options', 'What apply passes on. It has no stored value that the caller did not give.'),
+      ('plan_step', 'together', 'Whether it shares a transaction with its neighbours.'),
+      ('plan_step', 'relation', 'The table.'),
+      ('plan_step', 'published', 'The id of a dropped table''s publication.'),
+      ('plan_step', 'unique_name', 'The name that a table will be published as, unless tables share it.'),
+      ('plan_step', 'leaves', 'A table''s present name, if its events change so that subscriptions must follow.'),
+      ('plan_step', 'locks', 'Whether a table needs new triggers.'),
+      ('plan_step', 'sets_schema', 'Whether a type''s schema or example changes.'),
+      ('plan_step', 'kind', 'A subscription''s kind.'),
+      ('plan_step', 'stored_name', 'A subscription''s present name.'),
+      ('plan_step', 'rotation', 'The secret that a subscription rotates to.'),
+      ('plan_step', 'owner', 'A subscription''s new owner.'),
+      ('plan_step', 'seals', 'Whether the caller will pass sealed secrets in place of the stand-ins.'),
+      ('plan_step', 'timer', 'A schedule to cancel: it is removed, or gets another owner or scope.'),
 
       ('managed', null, 'The tables and subscriptions that a rowbell.yaml manages, and may prune.'),
       ('managed', 'file', 'The key `name` of that file.'),
@@ -510,14 +536,17 @@ begin
       ('migrations', 'applied_at', 'When it was last applied.')
     ) as v(table_name, column_name, comment)
     join pg_class c on c.relnamespace = 'rowbell'::regnamespace and c.relname = v.table_name
+   cross join lateral (select case c.relkind when 'c' then 'type' else 'table' end) as k (kind)
     left join pg_attribute a on a.attrelid = c.oid and a.attname = v.column_name
    where v.comment is distinct from
-         case when v.column_name is null then obj_description(c.oid, 'pg_class')
-              else col_description(c.oid, a.attnum) end
-   group by c.oid
+         case when v.column_name is not null then col_description(c.oid, a.attnum)
+              else coalesce(obj_description(c.oid, 'pg_class'), obj_description(c.reltype, 'pg_type')) end
+   group by c.oid, k.kind
   loop
     begin
-      execute format('lock table %s in share update exclusive mode nowait', wanted.relation);
+      if wanted.kind = 'table' then
+        execute format('lock table %s in share update exclusive mode nowait', wanted.relation);
+      end if;
       execute wanted.commands;
     exception when lock_not_available then
       null;
