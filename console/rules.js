@@ -23,6 +23,14 @@ const kinds = new Map([
 ]);
 // end
 
+// generated from common/rules/brokers.def: console
+const brokers = [
+  { name: "kafka", title: "Kafka", scheme: "kafka", tlsScheme: "kafkas", port: 9092 },
+  { name: "nats", title: "NATS", scheme: "nats", tlsScheme: "tls", port: 4222 },
+  { name: "redis", title: "Redis", scheme: "redis", tlsScheme: "rediss", port: 6379 },
+];
+// end
+
 // The fields of the forms. Each name is a flag.
 // generated from common/rules/options.def: forms
 const formFields = {
@@ -40,7 +48,7 @@ const formFields = {
     { name: "allow-http", key: "allow_http", holds: "boolean", label: "Allow an http: URL" },
   ],
   broker: [
-    { name: "url", key: "url", holds: "text", required: true, label: "URL", example: "kafka://host:9092", hint: "Or nats://host:4222, or redis://host:6379." },
+    { name: "url", key: "url", holds: "text", required: true, label: "URL" },
     { name: "type", key: "types", holds: "patterns", required: true, label: "Event types", example: "posts.*, order.paid" },
     { name: "scope", key: "scope", holds: "text", label: "Scope", hint: "If empty, it gets the events of all tenants." },
     { name: "condition", key: "condition", holds: "text", label: "Condition", example: '$.plan == "pro"' },
@@ -57,4 +65,4 @@ const formFields = {
  */
 const kindOf = (name) => kinds.get(name) ?? { repairs: true, replays: true };
 
-export { attemptClasses, eventStates, formFields, jobStates, kindOf };
+export { attemptClasses, brokers, eventStates, formFields, jobStates, kindOf };

@@ -2,12 +2,14 @@
 import { actionButton } from "./dialog.js";
 import { make, snippet } from "./dom.js";
 import { managedWarning } from "./managed.js";
-import { formFields } from "./rules.js";
+import { brokers, formFields } from "./rules.js";
 
 // Check boxes come last.
 const formOf = (kind) => formFields[kind].map((field) => ({ ...field, check: field.holds === "boolean" })).sort((a, b) => a.check - b.check);
 const fields = formOf("webhook");
-const brokerFields = formOf("broker");
+const [example, ...otherExamples] = brokers.map(({ scheme, port }) => `${scheme}://host:${port}`);
+const brokerFields = formOf("broker").map((field) =>
+  (field.key === "url" ? { ...field, example, hint: `Or ${otherExamples.join(", or ")}.` } : field));
 
 // The present value of a field, as its flag takes it.
 function stored(subscription, { key, holds }) {
@@ -40,15 +42,17 @@ export const addWebhook = () => actionButton({
   result: newSecret,
 }, "main");
 
-const brokerOf = (url) => (/^\s*redis/i.test(url) ? "redis" : /^\s*(nats|tls):/i.test(url) ? "nats" : "kafka");
+const brokerOf = (url) =>
+  brokers.find(({ scheme, tlsScheme }) => new RegExp(`^\\s*(${scheme}|${tlsScheme}:)`, "i").test(url)) ?? brokers[0];
+const brokerTitles = new Intl.ListFormat("en-GB", { type: "disjunction" }).format(brokers.map(({ title }) => title));
 
 export const addBroker = () => actionButton({
   label: "Add broker",
-  says: "Matching events are written to Kafka, NATS or Redis from now on. Use the command line for a login.",
-  command: "subscription add kafka",
+  says: `Matching events are written to ${brokerTitles} from now on. Use the command line for a login.`,
+  command: `subscription add ${brokers[0].name}`,
   fields: [{ name: "name", label: "Name", required: true }, ...brokerFields],
   calls: ({ name = "NAME", url = "URL", ...options }) =>
-    [{ command: `subscription add ${brokerOf(url)}`, args: [name, url], options: withTypeList(options) }],
+    [{ command: `subscription add ${brokerOf(url).name}`, args: [name, url], options: withTypeList(options) }],
   result: () => "It is added.",
 });
 

@@ -19,6 +19,7 @@ begin
          -- bodies
 
          -- brokers
+         'scope_topic_problem',
 
          -- jobs
 

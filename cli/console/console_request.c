@@ -56,9 +56,8 @@ const struct runnable runnables[] = {
     {"subscription mend", SELECTION " all dry-run", CONSOLE_OPERATE, 0},
     {"subscription test", "scope=", CONSOLE_OPERATE, 0},
     {"subscription add webhook", WEBHOOK_OPTIONS, CONSOLE_EDIT, 0},
-    {"subscription add kafka", BROKER_OPTIONS, CONSOLE_EDIT, 0},
-    {"subscription add nats", BROKER_OPTIONS, CONSOLE_EDIT, 0},
-    {"subscription add redis", BROKER_OPTIONS, CONSOLE_EDIT, 0},
+#define BROKER(id, name, ...) {"subscription add " #name, BROKER_OPTIONS, CONSOLE_EDIT, 0},
+#include "common/rules/brokers.def"
     {"subscription set", SET_OPTIONS " unset=", CONSOLE_EDIT, 0},
     {"subscription rotate-secret", "grace= ed25519", CONSOLE_EDIT, 0},
     // What the page of an earlier release sends, if it stays open during an upgrade.

@@ -445,12 +445,9 @@ const struct command commands[] = {
     {"subscription add index", "NAME", 1, 1, "Keep a search index of tables, including their existing rows", NULL,
      run_subscription_add},
     {"subscription add worker", "NAME", 1, 1, "Queue events for your own code", NULL, run_subscription_add},
-    {"subscription add kafka", "NAME URL", 2, 2, "Send events to Kafka: kafka://host:port,... or kafkas:// with TLS",
-     NULL, run_subscription_add},
-    {"subscription add nats", "NAME URL", 2, 2, "Send events to NATS JetStream: nats://host:port,... or tls://", NULL,
-     run_subscription_add},
-    {"subscription add redis", "NAME URL", 2, 2,
-     "Send events to Redis streams: redis://host:port/0 or rediss:// with TLS", NULL, run_subscription_add},
+#define BROKER(id, name, sentence, ...)                                                                                \
+    {"subscription add " #name, "NAME URL", 2, 2, sentence, NULL, run_subscription_add},
+#include "common/rules/brokers.def"
     {"subscription list", "", 0, 0, "List subscriptions with their open work", subscription_list_options,
      run_subscription_list},
     {"subscription show", "NAME", 1, 1, "Show one subscription in full", NULL, run_subscription_show},

@@ -11,7 +11,8 @@ static const char *member_text(json_object *object, const char *key) {
     return json_object_get_string(json_object_object_get(object, key));
 }
 
-// Returns the FOR_ bit of a subscription, or 0 if its kind has no options.
+// Returns the FOR_ bit of a subscription, or 0 if its kind has no options. A URL that this release cannot read counts
+// as that of the first broker, as in rowbell.option_kind.
 static unsigned kind_of(json_object *subscription) {
     const char *kind = member_text(subscription, "kind");
     const char *address = member_text(json_object_object_get(subscription, "settings"), "url");
@@ -19,7 +20,7 @@ static unsigned kind_of(json_object *subscription) {
     if (strcmp(kind, "broker") != 0) {
         return option_kind_find(kind);
     }
-    return address && broker_url_parse(address, &url, NULL) ? option_kind_find(broker_kind_name(url.kind)) : FOR_KAFKA;
+    return option_kind_find(broker_table[broker_url_parse(address, &url, NULL) ? url.kind : 0].name);
 }
 
 // Appends a value that is no list or object.

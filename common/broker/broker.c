@@ -5,14 +5,10 @@
 
 enum { TIME_LEAST_MS = 1000 }; // with less, a time-out would say nothing about the broker
 
+// meson.build defines each BUILT_ID.
 static const struct broker_driver *const drivers[] = {
-#ifdef ROWBELL_KAFKA
-    [BROKER_KAFKA] = &kafka_driver,
-#endif
-#ifdef ROWBELL_NATS
-    [BROKER_NATS] = &nats_driver,
-#endif
-    [BROKER_REDIS] = &redis_driver,
+#define BROKER(id, name, ...) BUILT_##id ? &name##_driver : NULL,
+#include "common/rules/brokers.def"
 };
 
 bool broker_is_built(enum broker_kind kind, struct error *ret_error) {

@@ -1,4 +1,4 @@
-// broker: writes a batch of messages to Kafka, NATS JetStream or a Redis stream, and waits for each acknowledgement.
+// broker: writes a batch of messages to a broker of common/rules/brokers.def, and waits for each acknowledgement.
 // Calls block, so the dispatcher makes them on threads. `rowbell subscription test` makes the same calls.
 #pragma once
 #include "common/broker/broker_message.h"
@@ -13,7 +13,7 @@ struct broker {
 
 // Connects if needed, and sets the result of each open message. Their order in the broker is not defined. Nothing is
 // written after deadline_ms (clock_ms), so a process that was frozen sends nothing old. Messages for which no time was
-// left stay open. A name server, or a NATS server in a TLS handshake, can make the call take longer.
+// left stay open. A name server, or a TLS handshake within a library, can make the call take longer.
 void broker_publish(struct broker *broker, struct broker_message **messages, size_t count, uint64_t deadline_ms);
 void broker_disconnect(struct broker *broker);
 // ERROR_USAGE if this program was built without that client.

@@ -25,7 +25,8 @@ struct broker_driver {
     void (*close)(void *client);
 };
 
-extern const struct broker_driver kafka_driver, nats_driver, redis_driver;
+#define BROKER(id, name, ...) extern const struct broker_driver name##_driver;
+#include "common/rules/brokers.def"
 
 int broker_left_ms(const struct broker_batch *batch); // 0 after the deadline
 // Leaves only the open messages in the batch, in their order. False if all were open.

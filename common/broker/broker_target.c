@@ -1,43 +1,62 @@
 #include "common/broker/broker_target.h"
 #include "common/base/text_file.h"
 #include "common/http/http_target.h"
+#include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/x509.h>
+#include <regex.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 enum { AUTHORITIES_MOST_BYTES = 4 << 20 };
 
-static const struct {
-    const char *name, *scheme, *tls_scheme, *port;
-} kinds[] = {
-    [BROKER_KAFKA] = {"kafka", "kafka://", "kafkas://", "9092"},
-    [BROKER_NATS] = {"nats", "nats://", "tls://", "4222"},
-    [BROKER_REDIS] = {"redis", "redis://", "rediss://", "6379"},
-};
-
-const char *broker_kind_name(enum broker_kind kind) {
-    return kinds[kind].name;
+static bool has_scheme(const char *text, const char *scheme) {
+    return strncasecmp(text, scheme, strlen(scheme)) == 0 && strncmp(text + strlen(scheme), "://", 3) == 0;
 }
 
 // Returns what follows the scheme, or NULL.
 static const char *read_scheme(const char *text, struct broker_url *url) {
-    for (url->kind = BROKER_KAFKA; url->kind <= BROKER_REDIS; url->kind++) {
-        url->tls = strncasecmp(text, kinds[url->kind].tls_scheme, strlen(kinds[url->kind].tls_scheme)) == 0;
-        if (url->tls || strncasecmp(text, kinds[url->kind].scheme, strlen(kinds[url->kind].scheme)) == 0) {
+    for (enum broker_kind kind = 0; kind < BROKER_COUNT; kind++) {
+        url->tls = has_scheme(text, broker_table[kind].tls_scheme);
+        if (url->tls || has_scheme(text, broker_table[kind].scheme)) {
+            url->kind = kind;
             return strstr(text, "://") + 3;
         }
     }
     return NULL;
 }
 
+static bool refuse_scheme(struct error *ret_error) {
+    struct buffer schemes = {0};
+    for (int i = 0; i < BROKER_COUNT; i++) {
+        buffer_format(&schemes, "%s%s://", i == 0 ? "" : i + 1 < BROKER_COUNT ? ", " : " or ", broker_table[i].scheme);
+    }
+    error_set(ret_error, ERROR_USAGE, "the URL must begin with %s", schemes.bytes);
+    buffer_free(&schemes);
+    return false;
+}
+
+static bool path_is_allowed(const struct broker_url *url) {
+    const char *pattern = broker_table[url->kind].path_pattern;
+    if (!pattern) {
+        return *url->path == '\0';
+    }
+    regex_t compiled;
+    int failure = regcomp(&compiled, pattern, REG_EXTENDED | REG_NOSUB);
+    assert(failure == 0);
+    bool matches = regexec(&compiled, url->path, 0, NULL, 0) == 0;
+    regfree(&compiled);
+    return matches;
+}
+
 // A host is written as in the URL of a webhook.
 static bool read_host(const char *text, int length, struct broker_url *url, struct error *ret_error) {
+    const struct broker_protocol *protocol = &broker_table[url->kind];
     char as_http[300];
     struct http_target http;
     snprintf(as_http, sizeof as_http, "https://%.*s", length, text);
-    if (url->host_count == (url->kind == BROKER_REDIS ? 1 : BROKER_HOSTS_MOST)) {
+    if (url->host_count == (protocol->several_hosts ? BROKER_HOSTS_MOST : 1)) {
         return error_set(ret_error, ERROR_USAGE, "the URL has too many hosts");
     }
     if (length > 280 || strpbrk(as_http, "?#") || !http_target_parse(as_http, false, &http, NULL)) {
@@ -46,7 +65,7 @@ static bool read_host(const char *text, int length, struct broker_url *url, stru
     const char *colon = strrchr(as_http + strlen("https://"), ':');
     struct broker_host *host = &url->hosts[url->host_count++];
     snprintf(host->name, sizeof host->name, "%s", http.host);
-    snprintf(host->port, sizeof host->port, "%s", colon && !strchr(colon, ']') ? http.port : kinds[url->kind].port);
+    snprintf(host->port, sizeof host->port, "%s", colon && !strchr(colon, ']') ? http.port : protocol->port);
     return true;
 }
 
@@ -54,7 +73,7 @@ bool broker_url_parse(const char *text, struct broker_url *ret_url, struct error
     *ret_url = (struct broker_url){0};
     const char *at = text ? read_scheme(text, ret_url) : NULL;
     if (!at) {
-        return error_set(ret_error, ERROR_USAGE, "the URL must begin with kafka://, nats:// or redis://");
+        return refuse_scheme(ret_error);
     }
     do {
         int length = (int)strcspn(at, ",/");
@@ -63,10 +82,8 @@ bool broker_url_parse(const char *text, struct broker_url *ret_url, struct error
         }
         at += length;
     } while (*at == ',' && at++);
-    at += *at == '/';
-    size_t digits = ret_url->kind == BROKER_REDIS ? strspn(at, "0123456789") : 0;
-    snprintf(ret_url->database, sizeof ret_url->database, "%.*s", (int)digits, at);
-    return (digits <= 4 && at[digits] == '\0') || error_set(ret_error, ERROR_USAGE, "the URL has a path");
+    ret_url->path = at + (*at == '/');
+    return path_is_allowed(ret_url) || error_set(ret_error, ERROR_USAGE, "the URL has a path");
 }
 
 static bool append_file(struct buffer *text, const char *path, struct error *ret_error) {

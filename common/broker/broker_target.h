@@ -1,15 +1,13 @@
 // broker_target: a broker subscription's checked settings and opened secrets. Pure, but it reads the authorities' file.
 //
-//   url = scheme "://" host[":" port] {"," host[":" port]} ["/" database]
+//   url = scheme "://" host[":" port] {"," host[":" port]} ["/" path]
 //
 // rowbell.broker_url_problem has the same rules in SQL. Both are tested with tests/broker/test_settings.c.
 #pragma once
 #include "common/net/egress.h"
+#include "common/rules/brokers.h"
 #include "common/rules/settings.h"
 #include "common/webhook/seal.h"
-
-enum { BROKER_HOSTS_MOST = 16 };
-enum broker_kind { BROKER_KAFKA, BROKER_NATS, BROKER_REDIS };
 
 struct broker_url {
     enum broker_kind kind;
@@ -19,12 +17,11 @@ struct broker_url {
         char name[256]; // without brackets
         char port[8];
     } hosts[BROKER_HOSTS_MOST];
-    char database[8]; // of Redis; "" if the URL has none
+    const char *path; // view of the text, without the first slash; "" if the URL has none
 };
 
 // The error never quotes the URL, which may hold a password by mistake.
 bool broker_url_parse(const char *text, struct broker_url *ret_url, struct error *ret_error);
-const char *broker_kind_name(enum broker_kind kind); // "kafka"; static
 
 // What a process offers to all its brokers.
 struct broker_rules {

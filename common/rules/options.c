@@ -4,7 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *const option_kinds[] = {"webhook", "index", "worker", "kafka", "nats", "redis", NULL};
+const char *const option_kinds[] = {
+    "webhook",
+    "index",
+    "worker",
+#define BROKER(id, name, ...) #name,
+#include "common/rules/brokers.def"
+    NULL,
+};
 
 const struct option_rule option_rules[] = {
 #define OPTION(name, value, of, ...) {.key = #name, .type = VALUE_##value, .kinds = (of), __VA_ARGS__},

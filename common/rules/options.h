@@ -1,21 +1,22 @@
 // options: the rule of each option of a subscription, from options.def. Pure.
 #pragma once
 #include "common/base/buffer.h"
+#include "common/rules/brokers.h"
 #include <stdbool.h>
 
 // The most items of a value of the types DELAYS, NAMES and LIST.
 enum { OPTION_DELAYS_MOST = 50, OPTION_NAMES_MOST = 100, OPTION_LIST_MOST = 200 };
 enum { SETTINGS_DEADLINE_MS = 20000, SETTINGS_BATCH_MOST = 1000 };
 
-// The kinds as users name them. The three brokers share one row of kinds.def.
+// The kinds as users name them. All brokers share one row of kinds.def.
+enum { OPTION_FIRST_BROKER = 3 }; // the number of its bit
 enum {
     FOR_WEBHOOK = 1 << 0,
     FOR_INDEX = 1 << 1,
     FOR_WORKER = 1 << 2,
-    FOR_KAFKA = 1 << 3,
-    FOR_NATS = 1 << 4,
-    FOR_REDIS = 1 << 5,
-    FOR_BROKERS = FOR_KAFKA | FOR_NATS | FOR_REDIS,
+#define BROKER(id, ...) FOR_##id = 1 << (OPTION_FIRST_BROKER + BROKER_##id),
+#include "common/rules/brokers.def"
+    FOR_BROKERS = ((1 << BROKER_COUNT) - 1) << OPTION_FIRST_BROKER,
     FOR_SENDERS = FOR_WEBHOOK | FOR_BROKERS,
     FOR_CONSUMERS = FOR_SENDERS | FOR_WORKER, // they get events, where an index reads rows
     FOR_ALL = FOR_CONSUMERS | FOR_INDEX,

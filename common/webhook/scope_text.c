@@ -23,8 +23,8 @@ void scope_text_write_header(struct buffer *text, const char *scope) {
 
 // A hyphen stays only before a letter or digit, so two hyphens always begin something of ours. Kafka takes `_` and `.`
 // for the same character when it creates a topic.
-static bool stays_in_topic(const char *at, bool for_kafka) {
-    return is_alphanumeric(*at) || (*at == '-' && is_alphanumeric(at[1])) || (*at == '_' && !for_kafka);
+static bool stays_in_topic(const char *at, bool plain) {
+    return is_alphanumeric(*at) || (*at == '-' && is_alphanumeric(at[1])) || (*at == '_' && !plain);
 }
 
 static void write_digest(struct buffer *text, const char *scope) {
@@ -36,17 +36,17 @@ static void write_digest(struct buffer *text, const char *scope) {
     }
 }
 
-void scope_text_write_topic(struct buffer *text, const char *scope, bool for_kafka) {
+void scope_text_write_topic(struct buffer *text, const char *scope, bool plain) {
     if (!scope || scope_text_is_all(scope)) {
         buffer_text(text, scope ? "--all" : "--none");
         return;
     }
     size_t start = text->length;
     for (const char *at = scope; *at; at++) {
-        if (stays_in_topic(at, for_kafka)) {
+        if (stays_in_topic(at, plain)) {
             buffer_char(text, *at);
         } else {
-            buffer_format(text, "%s%02X", for_kafka ? "--" : "%", (unsigned char)*at);
+            buffer_format(text, "%s%02X", plain ? "--" : "%", (unsigned char)*at);
         }
     }
     if (text->length - start > SCOPE_TOPIC_MOST_BYTES) {

@@ -1,6 +1,6 @@
 // scope_text: the scope of an event as a header and as a part of a topic. Different scopes have different texts. Pure.
 //
-//   scope       header     topic of NATS and Redis   topic of Kafka
+//   scope       header     topic                     plain topic (common/rules/brokers.h)
 //   acme-1      acme-1     acme-1                    acme-1
 //   a_b.c       a_b.c      a_b%2Ec                   a--5Fb--2Ec
 //   all ("*")   *          --all                     --all
@@ -16,4 +16,4 @@ bool scope_text_is_all(const char *scope);
 void scope_text_write_header(struct buffer *text, const char *scope);
 // Appends what {scope} stands for. A text that would be too long becomes --sha256-HEX. rowbell.scope_topic_problem
 // relies on the characters that it can have. `scope` may be NULL.
-void scope_text_write_topic(struct buffer *text, const char *scope, bool for_kafka);
+void scope_text_write_topic(struct buffer *text, const char *scope, bool plain);

@@ -169,11 +169,11 @@ void option_parts_limits(struct buffer *text, const void *rows) {
 
 // ---- the console
 
-// The three brokers share one form.
+// All brokers share one form.
 static const struct form {
     const char *name, *macro;
     unsigned kind;
-} forms[] = {{"webhook", "WEBHOOK_OPTIONS", FOR_WEBHOOK}, {"broker", "BROKER_OPTIONS", FOR_NATS}, {0}};
+} forms[] = {{"webhook", "WEBHOOK_OPTIONS", FOR_WEBHOOK}, {"broker", "BROKER_OPTIONS", FOR_BROKERS}, {0}};
 
 static void write_member(struct buffer *text, const char *name, const char *value) {
     if (value) {

@@ -3,6 +3,7 @@
 #include "common/base/buffer.h"
 #include "common/rules/kinds.h"
 #include "common/rules/settings.h"
+#include "dev/generator/broker_parts.h"
 #include "dev/generator/command_parts.h"
 #include "dev/generator/option_parts.h"
 #include "dev/generator/yaml_parts.h"
@@ -242,6 +243,9 @@ static const struct part {
     {"generated from common/rules/options.h and common/webhook", option_parts_limits, NULL},
     {"generated from common/rules/options.def: forms", option_parts_forms, NULL},
     {"generated from common/rules/options.def: flags of forms", option_parts_form_flags, NULL},
+    {"generated from common/rules/brokers.def", broker_parts_table, NULL},
+    {"generated from common/rules/brokers.def: lists", broker_parts_lists, NULL},
+    {"generated from common/rules/brokers.def: console", broker_parts_console, NULL},
     {"event states", states_markdown, event_states},
     {"job states", states_markdown, job_states},
     {"attempt classes", states_markdown, attempt_classes},

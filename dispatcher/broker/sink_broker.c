@@ -1,4 +1,4 @@
-// sink_broker: sends deliveries to Kafka, NATS and Redis (common/broker/broker.h). The deliveries of a subscription
+// sink_broker: sends deliveries to any kind of broker (common/broker/broker.h). The deliveries of a subscription
 // that arrive in one turn of the loop, or while its previous batch runs, become one batch. Each batch runs on a thread,
 // so a slow broker delays neither the loop nor another broker. Silent destinations have a line of their own
 // (destinations.h), except with a fence, which admits one writer.

@@ -1,4 +1,4 @@
--- The columns of common/rules/kinds.def that SQL needs. common/rules/kinds.h explains their values.
+-- The columns of common/rules/kinds.def and brokers.def that SQL needs. kinds.h and brokers.h explain their values.
 
 -- Which event types a kind can receive: exported, rows or granted.
 create or replace function rowbell.kind_events(kind text) returns text
@@ -21,5 +21,38 @@ return case kind
   when 'webhook' then 'signing'
   when 'index' then 'authorization'
   when 'broker' then 'authorization'
+  -- end
+end;
+
+-- Returns a row for each broker.
+create or replace function rowbell.broker_table() returns table (
+  name text, title text, url_pattern text, tls_pattern text, several_hosts boolean, path_pattern text,
+  password_needs_user boolean, costly_topics boolean, plain_topics boolean, topic_pattern text, topic_rule text)
+language sql immutable parallel safe
+begin atomic
+  values
+    -- generated from common/rules/brokers.def
+    ('kafka', 'Kafka', '^(kafka|kafkas)://', '^kafkas://', true, '^$', true, true, true,
+     '^(?![.]{1,2}$)[A-Za-z0-9._-]+$',
+     'a Kafka topic has letters, digits, . _ and -'),
+    ('nats', 'NATS', '^(nats|tls)://', '^tls://', true, '^$', false, false, false,
+     '^[A-Za-z0-9_/=-]+([.][A-Za-z0-9_/=-]+)*$',
+     'a NATS subject has letters, digits, _ - / and = between single dots, and no wildcard'),
+    ('redis', 'Redis', '^(redis|rediss)://', '^rediss://', false, '^[0-9]{0,4}$', false, false, false, null, null)
+    -- end
+  ;
+end;
+
+-- Returns a list for a message, or the first broker, whose options apply to an unknown URL.
+create or replace function rowbell.broker_list(what text) returns text
+language sql immutable parallel safe
+return case what
+  -- generated from common/rules/brokers.def: lists
+  when 'kinds' then 'webhook, index, worker, kafka, nats or redis'
+  when 'schemes' then 'kafka://, nats:// or redis://'
+  when 'tls_schemes' then 'kafkas://, tls:// or rediss://'
+  when 'paths' then 'a Redis database''s number'
+  when 'several_hosts' then 'Kafka and NATS'
+  when 'first' then 'kafka'
   -- end
 end;

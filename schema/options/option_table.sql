@@ -1,5 +1,5 @@
 -- The options of subscriptions. common/rules/options.def is their home, and options.h explains types and traits.
--- Here a kind is what users call one: webhook, index, worker, kafka, nats or redis.
+-- Here a kind is what users call one: webhook, index, worker, or the name of a broker.
 
 -- Returns each option with its rule. An option has several rows if its rule differs between kinds.
 create or replace function rowbell.option_table() returns table (key text, kinds text[], rule jsonb)
@@ -195,14 +195,13 @@ create or replace function rowbell.settings_without(settings jsonb, keys text[])
 language sql immutable
 return settings - keys - array(select p.key from jsonb_each_text(rowbell.option_parts()) p where p.value = any (keys));
 
--- Returns kafka, nats or redis, or NULL if the URL is not that of a broker.
+-- Returns the name of the URL's broker, or NULL.
 create or replace function rowbell.broker_of(url text) returns text
-language sql immutable parallel safe set search_path = pg_catalog, pg_temp
-return case when url ~* '^kafkas?://' then 'kafka'
-            when url ~* '^(nats|tls)://' then 'nats'
-            when url ~* '^rediss?://' then 'redis' end;
+language sql immutable parallel safe
+return (select b.name from rowbell.broker_table() b where url ~* b.url_pattern);
 
 -- Returns the kind as users name it. All brokers are stored as the kind broker, and the URL says which one it is.
 create or replace function rowbell.option_kind(stored_kind text, url text) returns text
 language sql immutable
-return case stored_kind when 'broker' then coalesce(rowbell.broker_of(url), 'kafka') else stored_kind end;
+return case stored_kind when 'broker' then coalesce(rowbell.broker_of(url), rowbell.broker_list('first'))
+            else stored_kind end;

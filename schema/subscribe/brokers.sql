@@ -1,62 +1,54 @@
--- Adds and changes subscriptions that send events to Kafka, NATS or Redis. subscription_check.sql explains `was`,
--- `changes` and `wanted`.
+-- Adds and changes subscriptions to brokers. subscription_check.sql explains `was`, `changes` and `wanted`.
 
 -- Checks the URL of a broker. common/broker/broker_target.c has the same rules.
 create or replace function rowbell.broker_url_problem(url text) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 declare
-  broker constant text := rowbell.broker_of(url);
+  broker record;
   hosts  constant text[] := string_to_array(substring(url from '://([^/]*)'), ',');
   path   constant text := substring(url from '://[^/]*/?(.*)');
 begin
+  select * into broker from rowbell.broker_table() b where url ~* b.url_pattern;
   return case
-    when broker is null then
-      'it must begin with kafka://, nats:// or redis://, or for TLS with kafkas://, tls:// or rediss://'
+    when not found then format('it must begin with %s, or for TLS with %s',
+                               rowbell.broker_list('schemes'), rowbell.broker_list('tls_schemes'))
     when url ~ '@' then
       'it has a user or a password; give them as --user and --password-file, or as the options user and password'
-    when url ~ '[?#]' or path !~ case broker when 'redis' then '^[0-9]{0,4}$' else '^$' end then
-      'nothing may follow its hosts, except a Redis database''s number; the topic is an option'
-    when cardinality(hosts) not between 1 and case broker when 'redis' then 1 else 16 end then
-      'it needs one host, or for Kafka and NATS up to 16'
+    when url ~ '[?#]' or path !~ broker.path_pattern then
+      format('nothing may follow its hosts, except %s; the topic is an option', rowbell.broker_list('paths'))
+    when cardinality(hosts) not between 1 and case when broker.several_hosts then 16 else 1 end then
+      format('it needs one host, or for %s up to 16', rowbell.broker_list('several_hosts'))
     else (select case when host collate "C" !~ '^[!-~]+$' or strpos(host, chr(92)) > 0
                       then 'list its hosts as host:port,host:port, without spaces' else problem end
             from unnest(hosts) host cross join rowbell.url_problem('https://' || host) problem
            where problem is not null limit 1) end;
 end $$;
 
--- Checks that two scopes cannot share a topic. With {scope}-{table}, a-b-c could be of the scope a or a-b. The text of
--- a scope has no separator (common/webhook/scope_text.h). So it can be found by counting separators from one end of the
--- topic, if no placeholder on that side can add one.
-create or replace function rowbell.scope_topic_problem(broker text, topic text) returns text
+-- Checks the template of a topic, subject or stream. Two scopes must not share a topic: with {scope}-{table}, a-b-c
+-- could be of the scope a or a-b. The text of a scope has no separator (common/webhook/scope_text.h). So it can be
+-- found by counting separators from one end of the topic, if no placeholder on that side can add one.
+create or replace function rowbell.broker_topic_problem(broker text, topic text) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 declare
-  no_separator constant text := case broker when 'kafka' then '[A-Za-z0-9-]*' else '[A-Za-z0-9_%-]*' end;
-  dotted       constant text := case broker when 'kafka' then '(table|type|aggregate)' else '(table|type)' end;
+  sample       constant text := regexp_replace(topic, '[{](scope|table|type|aggregate|key)[}]', 'x', 'g');
+  rule         record;
+  no_separator text;
+  dotted       text;
 begin
+  select * into rule from rowbell.broker_table() b where b.name = broker;
+  no_separator := case when rule.plain_topics then '[A-Za-z0-9-]*' else '[A-Za-z0-9_%-]*' end;
+  dotted := case when rule.plain_topics then '(table|type|aggregate)' else '(table|type)' end;
   return case
+    when sample ~ '[{}]' then 'the placeholders of a topic are {scope}, {table}, {type}, {aggregate} and {key}'
+    when length(topic) not between 1 and 200 then 'a topic has 1 to 200 characters'
+    when rule.costly_topics and strpos(topic, '{key}') > 0 then
+      format('{key} would make a %s topic for each row; each message has its key already', rule.title)
+    when sample collate "C" !~ rule.topic_pattern then rule.topic_rule
+    when sample collate "C" !~ '^[!-~]+$' then 'a topic has printable ASCII without spaces'
     when topic collate "C" ~ format('[}]%1$s[{]scope[}]|[{]scope[}]%1$s[{]', no_separator) then
       'two scopes could share a topic: put a dot between {scope} and other placeholders, as in app.{scope}.{table}'
     when topic ~ format('[{]%1$s[}].*[{]scope[}].*[{]%1$s[}]', dotted) then
       'two scopes could share a topic: make {scope} the first or the last placeholder, as in app.{scope}.{table}' end;
-end $$;
-
--- Checks the template of a topic, subject or stream.
-create or replace function rowbell.broker_topic_problem(broker text, topic text) returns text
-language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
-declare
-  sample constant text := regexp_replace(topic, '[{](scope|table|type|aggregate|key)[}]', 'x', 'g');
-begin
-  return case
-    when sample ~ '[{}]' then 'the placeholders of a topic are {scope}, {table}, {type}, {aggregate} and {key}'
-    when length(topic) not between 1 and 200 then 'a topic has 1 to 200 characters'
-    when broker = 'kafka' and strpos(topic, '{key}') > 0 then
-      '{key} would make a Kafka topic for each row; each message has its key already'
-    when broker = 'kafka' and (sample collate "C" !~ '^[A-Za-z0-9._-]+$' or sample in ('.', '..')) then
-      'a Kafka topic has letters, digits, . _ and -'
-    when broker = 'nats' and sample collate "C" !~ '^[A-Za-z0-9_/=-]+([.][A-Za-z0-9_/=-]+)*$' then
-      'a NATS subject has letters, digits, _ - / and = between single dots, and no wildcard'
-    when sample collate "C" !~ '^[!-~]+$' then 'a topic has printable ASCII without spaces'
-    else rowbell.scope_topic_problem(broker, topic) end;
 end $$;
 
 -- Makes the checks that only a broker has.
@@ -67,23 +59,25 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   settings     constant jsonb := wanted.settings;
   url          constant text := settings ->> 'url';
-  broker       constant text := rowbell.broker_of(url);
   has_password constant boolean := wanted.secrets <> '{}';
+  broker       record;
 begin
   if not planning and was.id is not null and changes - rowbell.option_keys('tuning') <> '{}'
      and not has_function_privilege(caller, 'rowbell.add_broker'::regproc::oid, 'execute') then
     raise exception '%: changing a broker needs the right to add one', called using errcode = 'insufficient_privilege',
       hint = format('The schema''s owner gives it: grant execute on function rowbell.add_broker to %I', caller);
   end if;
+  select * into broker from rowbell.broker_table() b where url ~* b.url_pattern;
   perform rowbell.refuse(called, coalesce(
     case when settings ? 'mechanism' and not settings ? 'user' then 'a mechanism needs a user'
          when settings ->> 'user' !~ '^[^[:cntrl:]]+$' or length(settings ->> 'user') > 16384 then
            'user must be one line of at most 16384 characters'
          when settings ? 'user' and not has_password then
            'a user needs a password: give it with --password-file, or as the option password'
-         when broker = 'kafka' and has_password and not settings ? 'user' then 'a password for Kafka needs a user'
-         when settings ?| '{ca,client_certificate}' and url !~* '^(kafkas|tls|rediss):' then
-           'ca and client_certificate need TLS: begin the URL with kafkas://, tls:// or rediss://'
+         when broker.password_needs_user and has_password and not settings ? 'user' then
+           format('a password for %s needs a user', broker.title)
+         when settings ?| '{ca,client_certificate}' and url !~* broker.tls_pattern then
+           'ca and client_certificate need TLS: begin the URL with ' || rowbell.broker_list('tls_schemes')
          when settings -> 'fence' = 'true' and settings -> 'properties' ->> 'enable.idempotence' = 'false' then
            'fence needs enable.idempotence'
          when jsonb_typeof(changes -> 'backfill_with_creates') not in ('boolean', 'null') then
@@ -92,7 +86,7 @@ begin
          when was.secrets <> '{}' and not changes ?| '{secret,password}'
               and rowbell.url_origin(was.settings ->> 'url') <> rowbell.url_origin(url) then
            'the URL leads to another host, which would be sent the password: give the password again, or unset it' end,
-    rowbell.broker_topic_problem(broker, settings ->> 'topic'),
+    rowbell.broker_topic_problem(broker.name, settings ->> 'topic'),
     rowbell.redirect_problem(was.settings, settings, changes)));
 end $$;
 

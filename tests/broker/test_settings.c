@@ -41,7 +41,7 @@ START_TEST(sql_and_the_dispatcher_read_a_url_alike) {
             for (int h = 0; h < url.host_count; h++) {
                 buffer_format(&read, " %s:%s", url.hosts[h].name, url.hosts[h].port);
             }
-            buffer_format(&read, "%s%s", *url.database ? " " : "", url.database);
+            buffer_format(&read, "%s%s", *url.path ? " " : "", url.path);
             ck_assert_str_eq(read.bytes, urls[i].read);
         }
         buffer_free(&read);
@@ -56,6 +56,7 @@ START_TEST(a_wrong_setting_is_refused_with_its_reason) {
         {"kafka", "a", "--property", "compression.type=brotli", "matches none|gzip"},
         {"kafka", "a", "--property", "linger.ms", "expected name=value"},
         {"kafka", "a", "--topic", "a b", "a Kafka topic has letters"},
+        {"kafka", "a", "--topic", "..", "a Kafka topic has letters"},
         {"kafka", "a", "--topic", "{tabel}", "the placeholders of a topic are"},
         {"kafka", "a", "--topic", "rows.{key}", "a Kafka topic for each row"},
         {"kafka", "a", "--user", "app", "a user needs a password"},
@@ -68,6 +69,9 @@ START_TEST(a_wrong_setting_is_refused_with_its_reason) {
         {"nats", "a", "--tombstones", "--json", "no option 'tombstones' for nats"},
         {"nats", "a", "--credentials-file", "/dev/null", "expected a user's JWT and seed"},
         {"redis", "redis://:hunter2@a", "--json", "--json", "give them as --user and --password-file"},
+        {"redis", "http://a", "--json", "--json", "nats:// or redis://, or for TLS with kafkas://, tls://"},
+        {"redis", "a/x", "--json", "--json", "except a Redis database's number;"},
+        {"redis", "a,b", "--json", "--json", "one host, or for Kafka and NATS up to 16"},
         {"webhook", "https://a.example", "--format", "debezium", "--format debezium: expected one of rowbell"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

@@ -83,8 +83,8 @@ static void *redis_open(struct broker_batch *batch) {
     const struct broker_target *target = batch->target;
     struct redis redis = {.link = broker_dial(batch, redis_link_connect)};
     bool ok = redis.link && greet(redis.link, batch);
-    if (ok && strspn(target->url.database, "0") < strlen(target->url.database)) {
-        QUEUE(redis.link, "SELECT", target->url.database);
+    if (ok && strspn(target->url.path, "0") < strlen(target->url.path)) {
+        QUEUE(redis.link, "SELECT", target->url.path);
         ok = expect_success(redis.link, batch, "the database's number");
     }
     ok = ok && (!target->values.fence || detect_cluster(&redis, batch));
