@@ -13,6 +13,12 @@ begin
          -- findings
 
          -- plans
+         'apply_schedule_as', 'apply_subscription_as', 'apply_table_as', 'plan_checked_call', 'plan_dropped_tables',
+         'plan_is_review', 'plan_loss', 'plan_lost_subscribers', 'plan_one', 'plan_ordered', 'plan_pruned',
+         'plan_schedule', 'plan_subscription', 'plan_subscription_step', 'plan_table', 'plan_table_leaves',
+         'plan_table_unchanged', 'plan_table_wider', 'plan_type', 'plan_warn_former', 'plan_with_followers',
+         'plan_with_neighbours', 'plan_with_twins', 'rehearsal_begin', 'rehearse_step', 'rehearse_subscription',
+         'rehearse_table', 'step_ticket',
 
          -- secrets
 

@@ -200,9 +200,8 @@ static bool locks_last(json_object *step) {
 
 static bool apply_options(struct applying *applying, json_object *step, struct error *ret_error) {
     applying->holds_table = true;
-    return cli_query(applying->cli, &sql_apply_options,
-                     DB_VALUES(text_at(step, "relation"), text_at(step, "options"), text_at(step, "followers")), NULL,
-                     ret_error) ||
+    return cli_query(applying->cli, &sql_apply_options, DB_VALUES(text_at(step, "relation"), text_at(step, "options")),
+                     NULL, ret_error) ||
            locate(applying, step, ret_error);
 }
 

@@ -23,7 +23,7 @@ begin
 end $$;
 -- A role can make only its own tickets.
 grant execute on function rowbell.ticket_of, rowbell.ticket_query, rowbell.ticket_check,
-  rowbell.caller_first_ticket, rowbell.step_ticket to public;
+  rowbell.caller_first_ticket to public;
 -- These, and the view, only pass arguments on with the caller's rights.
 grant execute on function rowbell.subscription_arguments, rowbell.refuse, rowbell.apply_note, rowbell.calls_by_name to public;
 grant insert (name, arguments), select (result) on rowbell.calls to public;
@@ -74,8 +74,9 @@ grant execute on function rowbell.managing_file to public;
 grant execute on function rowbell.value_is_small, rowbell.value_is_simple, rowbell.json_is_deep, rowbell.json_digits,
   rowbell.type_contains, rowbell.type_has_numbers, rowbell.value_least_bytes, rowbell.money_locale,
   rowbell.money_spelling, rowbell.value_with_money, rowbell.value_of_array to public;
--- One passes a step on with the caller's rights, and the other reads the catalog.
-grant execute on function rowbell.apply_step, rowbell.publish_warn_foreign to public;
+-- These pass a step on with the caller's rights, and the last reads the catalog.
+grant execute on function rowbell.step_apply, rowbell.step_apply_subscription, rowbell.step_apply_schedule,
+  rowbell.apply_step, rowbell.publish_warn_foreign to public;
 -- These run with the caller's rights, so they work only for those who may publish.
 grant execute on function rowbell.set_published, rowbell.publish_table, rowbell.publish_or_set to public;
 grant execute on procedure rowbell.publish_tables to public;

@@ -15,32 +15,33 @@ begin atomic
      and rowbell.may_manage(caller, (select t.owner from rowbell.event_types t where t.type = p.name || '.update'));
 end;
 
--- Returns their steps. `section` has the document's tables, and `steps` their steps: a table that takes over the
--- published name replaces the publication by itself. `prune` is as in rowbell.plan_steps.
+-- Returns their steps. `steps` has those of the document's tables: a table that takes over the published name replaces
+-- the publication by itself. `prune` is as in rowbell.plan_of.
 create or replace function rowbell.plan_dropped_tables(
-  caller name, file text, section jsonb, steps jsonb[], prune boolean, schemas name[])
-returns jsonb[]
+  caller name, document jsonb, steps rowbell.plan_step[], prune boolean, schemas name[])
+returns setof rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-#variable_conflict use_variable
 declare
   removed constant text[] := array(
-    select e.key from jsonb_each(section) e
+    select e.key from jsonb_each(document -> 'tables') e
      where e.value = '{"remove": true}' and rowbell.plan_table_named(e.key, schemas) is null);
+  step     rowbell.plan_step := rowbell.plan_step_new(caller, document ->> 'name', 'table', null);
+  is_named boolean;
 begin
-  if prune is null and removed = '{}' then
-    return '{}'::jsonb[];
-  end if;
-  return array(
-    select rowbell.plan_pruned('{"action": "remove", "object": "table", "effects": []}' || jsonb_build_object(
-             'name', d.name, 'published', d.id, 'changes', array['the table has been dropped']), prune or n.is_named)
-      from rowbell.dropped_tables(caller) d
-     cross join lateral (
-       select removed && array[d.name, d.relation_schema || '.' || d.relation_name]
-              or d.relation_schema = any (schemas)
-                 and removed && array[d.relation_name::text, quote_ident(d.relation_name)]) as n (is_named)
-     where d.file = file and (prune is not null or n.is_named)
-       and not exists (select from unnest(steps) s where s ->> 'unique_name' = d.published_name)
-     order by d.name);
+  step.action := 'remove';
+  step.changes := array['the table has been dropped'];
+  for step.name, step.published, is_named in
+      select d.name, d.id,
+             removed && array[d.name, d.relation_schema || '.' || d.relation_name]
+             or d.relation_schema = any (schemas)
+                and removed && array[d.relation_name::text, quote_ident(d.relation_name)]
+        from rowbell.dropped_tables(caller) d
+       where (prune is not null or removed <> '{}') and d.file = step.file
+         and not exists (select from unnest(steps) s where s.unique_name = d.published_name)
+       order by d.name loop
+    continue when prune is null and not is_named;
+    return next case when prune or is_named then step else rowbell.plan_kept(step, document) end;
+  end loop;
 end $$;
 
 -- Deletes the publication of one of the caller's dropped tables, with its functions.

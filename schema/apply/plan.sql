@@ -1,95 +1,75 @@
 -- Compares a document with the database and its catalog. It writes nothing, and locks no table of the application.
 -- plan_rehearsal.sql then tries the steps out.
 
--- Returns the step for one object, or NULL if there is nothing to do. If a check raises an error, the message becomes
--- the step's problem.
+-- Fills in the step for one entry. If a check raises an error, the message becomes the step's problem.
 create or replace function rowbell.plan_one(
-  caller name, file text, object text, entry text, relation oid, options jsonb, prune boolean, adopt boolean)
-returns jsonb
+  step rowbell.plan_step, options jsonb, document jsonb, prune boolean, adopt boolean)
+returns rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  about constant jsonb := jsonb_build_object(
-    'object', object, 'entry', entry, 'name', coalesce(relation::regclass::text, entry),
-    'relation', relation::bigint, 'changes', '[]'::jsonb, 'effects', '[]'::jsonb);
-  hint  text;
+  hint text;
 begin
-  return about || case object
-    when 'table' then rowbell.plan_table(caller, file, relation, options - 'exclude', prune, adopt)
-    when 'type' then rowbell.plan_type(caller, entry, options)
-    when 'schedule' then rowbell.plan_schedule(caller, file, entry, options, adopt)
-    else rowbell.plan_subscription(caller, file, entry, options, prune is true, adopt) end;
+  return case step.object
+    when 'table' then rowbell.plan_table(step, options - 'exclude', document, prune, adopt)
+    when 'type' then rowbell.plan_type(step, options)
+    when 'schedule' then rowbell.plan_schedule(step, options, document, adopt)
+    else rowbell.plan_subscription(step, options, prune is true, adopt) end;
 exception when data_exception or syntax_error_or_access_rule_violation or program_limit_exceeded
                or feature_not_supported or integrity_constraint_violation then
   get stacked diagnostics hint = pg_exception_hint;
-  return about || jsonb_build_object('problem', rowbell.plan_problem(sqlerrm, hint));
+  step.problem := rowbell.plan_problem(sqlerrm, hint);
+  return step;
 end $$;
 
--- Returns the steps of a plan, in the order in which they are applied.
--- prune: with NULL, the function does not even look for what the document has dropped.
-create or replace function rowbell.plan_steps(
-  document jsonb, prune boolean, adopt boolean, schemas name[] default current_schemas(false),
-  ticket text default rowbell.caller_ticket())
-returns jsonb
-language plpgsql stable security definer set search_path = pg_catalog, pg_temp
-set jit = off set client_min_messages = error set plan_cache_mode = force_generic_plan as $$
+-- Returns a step for each table that the document chooses, and for each entry that chooses badly.
+create or replace function rowbell.plan_tables(
+  caller name, document jsonb, prune boolean, adopt boolean, schemas name[])
+returns setof rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  caller constant name := rowbell.caller_of(ticket);
-  manager text;
-  steps  jsonb[] := '{}'::jsonb[];
-  chosen oid[] := '{}'::oid[];
-  item   record;
+  section constant jsonb := document -> 'tables';
+  chosen  record;
+  step    rowbell.plan_step;
 begin
-  document := document - 'name' || jsonb_strip_nulls(jsonb_build_object('name', document -> 'name'));
-  perform rowbell.plan_check_keys(
-    document,
-    '{"name": "string", "tables": "object", "types": "object", "subscriptions": "object", "schedules": "object"}');
-  manager := coalesce(document ->> 'name', 'default');
-  adopt := coalesce(adopt, false);
-  perform rowbell.plan_refuse('the name of a file has 1 to 100 characters') where length(manager) not between 1 and 100;
-
-  document := document || jsonb_build_object(
-    'subscriptions', rowbell.plan_renames_undone(caller, manager, coalesce(document -> 'subscriptions', '{}')));
-
-  steps := array(select rowbell.plan_one(caller, manager, 'type', t.key, null, t.value, prune, adopt)
-                   from jsonb_each(document -> 'types') t order by t.key);
-  for item in
+  for chosen in
       select c.relation, c.problem, min(c.entry) as entry, max(c.entry) as other,
-             count(distinct (document -> 'tables' -> c.entry) - 'exclude')
-               filter (where c.problem is null) > 1 as differs
+             count(distinct (section -> c.entry) - 'exclude') filter (where c.problem is null) > 1 as differs
         from (select k.*, rank() over (partition by k.relation order by k.by_name desc) as rank
-                from rowbell.plan_tables_chosen(document -> 'tables', schemas) k) c
+                from rowbell.plan_tables_chosen(section, schemas) k) c
        where c.rank = 1 or c.problem is not null
        group by c.relation, c.problem, case when c.relation is null then c.entry end
        order by c.relation::regclass::text loop
-    chosen := chosen || item.relation;
-    steps := steps || case
-      when item.problem is not null or item.differs then jsonb_build_object(
-        'object', 'table', 'entry', item.entry, 'name', coalesce(item.relation::regclass::text, item.entry),
-        'problem', coalesce(item.problem,
-                            format('%s and %s give it different options: exclude it from one', item.entry, item.other)))
-      else rowbell.plan_one(caller, manager, 'table', item.entry, item.relation,
-                            document -> 'tables' -> item.entry, prune, adopt) end;
+    step := rowbell.plan_step_new(caller, document ->> 'name', 'table', chosen.entry, chosen.relation);
+    step.problem := case when chosen.differs
+      then format('%s and %s give it different options: exclude it from one', chosen.entry, chosen.other)
+      else chosen.problem end;
+    return next case when step.problem is not null then step
+                     else rowbell.plan_one(step, section -> chosen.entry, document, prune, adopt) end;
   end loop;
-  steps := steps || rowbell.plan_dropped_tables(caller, manager, document -> 'tables', steps, prune, schemas);
-  steps := steps || array(select rowbell.plan_one(caller, manager, 'subscription', s.key, null, s.value, prune, adopt)
-                            from jsonb_each(document -> 'subscriptions') s order by s.key);
-  steps := steps || array(
-    select p.step - case when p.step ? 'missing_type' and document -> 'types' ? (s.value ->> 'type')
-                         then 'problem' else '' end
-      from jsonb_each(document -> 'schedules') s,
-           rowbell.plan_one(caller, manager, 'schedule', s.key, null, s.value, prune, adopt) as p (step)
-     order by s.key);
+end $$;
 
+-- Returns the steps that remove what the file manages and no longer has, or without `prune` those that keep it.
+-- `steps` has those of the document's entries.
+create or replace function rowbell.plan_leftovers(
+  caller name, document jsonb, steps rowbell.plan_step[], prune boolean, adopt boolean)
+returns setof rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  manager constant text := document ->> 'name';
+  chosen  constant oid[] := array(select s.relation from unnest(steps) s where s.object = 'table');
+  item    record;
+  step    rowbell.plan_step;
+begin
   for item in
       -- A table that was made again has no triggers, so it is only a candidate.
       select 'table' as object, null as name, c.relation, '{}'::jsonb as options
         from rowbell.published p cross join rowbell.published_candidates(p) c
-       where prune is not null and p.id in (select m.published_id from rowbell.managed m where m.file = manager)
+       where p.id in (select m.published_id from rowbell.managed m where m.file = manager)
          and case when c.relation = any (chosen) then false else (rowbell.published_of(c.relation)).id = p.id end
          and (rowbell.is_operator(caller) or rowbell.owns(caller, c.relation))
       union all
       select 'subscription', s.name, null, '{}' from rowbell.subscriptions s
-       where prune is not null and s.id in (select m.subscription_id from rowbell.managed m where m.file = manager)
+       where s.id in (select m.subscription_id from rowbell.managed m where m.file = manager)
          and rowbell.may_manage(caller, s.owner)
          and s.name not in (select n
                               from jsonb_each(document -> 'subscriptions') d,
@@ -97,37 +77,88 @@ begin
                              where n is not null)
       union all
       select 'schedule', t.key, null, jsonb_build_object('owner', t.owner) from rowbell.timers t
-       where prune is not null and t.cron is not null and t.file = manager and rowbell.may_manage(caller, t.owner)
+       where t.cron is not null and t.file = manager and rowbell.may_manage(caller, t.owner)
          and (document -> 'schedules' ? t.key) is not true
        order by 1, 2, 3 loop
-    steps := steps || rowbell.plan_pruned(
-      rowbell.plan_one(caller, manager, item.object, item.name, item.relation, item.options || '{"remove": true}',
-                       prune, adopt),
-      prune);
+    step := rowbell.plan_one(rowbell.plan_step_new(caller, manager, item.object, item.name, item.relation),
+                             item.options || '{"remove": true}', document, prune, adopt);
+    return next case when prune then step else rowbell.plan_kept(step, document) end;
   end loop;
-
-  return (select rowbell.plan_ordered(
-                   jsonb_agg(rowbell.plan_with_neighbours(caller, s.step, document -> 'subscriptions')
-                             || jsonb_strip_nulls(jsonb_build_object('problem', s.clash)) order by s.place))
-            from (select u.step, u.place, case
-                           when count(u.step ->> 'unique_name') over (partition by u.step ->> 'unique_name') > 1
-                           then format('another table would also have the name %L: '
-                                       'give each a name, or both schema_scope', u.step ->> 'unique_name')
-                           when count(u.step ->> 'stored_name') over (partition by u.step ->> 'stored_name') > 1
-                           then format('two entries stand for the subscription %s', u.step ->> 'stored_name')
-                         end as clash
-                    from unnest(steps) with ordinality as u (step, place) where u.step is not null) s);
 end $$;
 
--- Returns the steps unchanged if none has a problem. Otherwise it raises an error that names the first five problems.
-create or replace function rowbell.plan_checked(steps jsonb) returns jsonb
-language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+-- Returns the steps that have an action or a problem. Two that claim the same name get a problem.
+create or replace function rowbell.plan_with_clashes(steps rowbell.plan_step[]) returns setof rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  problems constant text := (select string_agg(format('%s %s: %s', s ->> 'object', s ->> 'name', s ->> 'problem'), '; ')
-                               from (select s from jsonb_array_elements(steps) s where s ? 'problem' limit 5) few);
+  tables constant text[] := array(select s.unique_name from unnest(steps) s group by 1 having count(*) > 1);
+  stored constant text[] := array(select s.stored_name from unnest(steps) s group by 1 having count(*) > 1);
+  step   rowbell.plan_step;
 begin
-  if problems is not null then
-    raise exception 'rowbell: %', problems using errcode = 'invalid_parameter_value';
+  for step in select * from unnest(steps) s where s.action is not null or s.problem is not null loop
+    if step.unique_name = any (tables) then
+      step.problem := format('another table would also have the name %L: give each a name, or both schema_scope',
+                             step.unique_name);
+    elsif step.stored_name = any (stored) then
+      step.problem := format('two entries stand for the subscription %s', step.stored_name);
+    end if;
+    return next step;
+  end loop;
+end $$;
+
+-- Returns the steps of a plan, in the order in which they are applied.
+-- prune: with NULL, the function does not even look for what the document has dropped.
+create or replace function rowbell.plan_of(caller name, document jsonb, prune boolean, adopt boolean, schemas name[])
+returns rowbell.plan_step[]
+language plpgsql stable set search_path = pg_catalog, pg_temp set client_min_messages = error as $$
+declare
+  file   constant text := coalesce(document ->> 'name', 'default');
+  object text;
+  steps  rowbell.plan_step[] := '{}'::rowbell.plan_step[];
+begin
+  perform rowbell.plan_check_keys(
+    document - 'name' || jsonb_strip_nulls(jsonb_build_object('name', document -> 'name')),
+    '{"name": "string", "tables": "object", "types": "object", "subscriptions": "object", "schedules": "object"}');
+  perform rowbell.plan_refuse('the name of a file has 1 to 100 characters') where length(file) not between 1 and 100;
+  adopt := coalesce(adopt, false);
+  document := document || jsonb_build_object(
+    'name', file,
+    'subscriptions', rowbell.plan_renames_undone(caller, file, coalesce(document -> 'subscriptions', '{}')));
+
+  foreach object in array '{type,table,subscription,schedule}'::text[] loop
+    if object = 'table' then
+      steps := steps || array(select rowbell.plan_tables(caller, document, prune, adopt, schemas));
+      steps := steps || array(select rowbell.plan_dropped_tables(caller, document, steps, prune, schemas));
+    else
+      steps := steps || array(
+        select rowbell.plan_one(rowbell.plan_step_new(caller, file, object, e.key), e.value, document, prune, adopt)
+          from jsonb_each(document -> (object || 's')) e order by e.key);
+    end if;
+  end loop;
+  steps := steps || array(select rowbell.plan_leftovers(caller, document, steps, prune, adopt) where prune is not null);
+  return array(select rowbell.plan_ordered(array(select rowbell.plan_with_clashes(steps))));
+end $$;
+
+-- Returns the caller's plan as JSON, in which it leaves the functions of the schema's owner.
+create or replace function rowbell.plan_steps(
+  document jsonb, prune boolean, adopt boolean, schemas name[] default current_schemas(false),
+  ticket text default rowbell.caller_ticket())
+returns jsonb
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set jit = off set plan_cache_mode = force_generic_plan as $$
+begin
+  return to_jsonb(rowbell.plan_of(rowbell.caller_of(ticket), document, prune, adopt, schemas));
+end $$;
+
+-- Returns such a plan unchanged if no step has a problem. Otherwise it raises an error that names the first five.
+create or replace function rowbell.plan_checked(steps jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  problems constant text[] := array(
+    select format('%s %s: %s', s.object, s.name, s.problem)
+      from jsonb_populate_recordset(null::rowbell.plan_step, steps) s where s.problem is not null limit 5);
+begin
+  if problems <> '{}' then
+    raise exception 'rowbell: %', array_to_string(problems, '; ') using errcode = 'invalid_parameter_value';
   end if;
   return steps;
 end $$;

@@ -1,5 +1,5 @@
--- The lines that a plan shows for a subscription. plan_subscription.sql explains `stored`, `before` and `after`.
--- `passed` has the options that add_KIND or set_KIND gets.
+-- The lines that a plan shows. They are worded last, from the facts of a step, and no code reads them.
+-- plan_subscription.sql explains `stored`, `before` and `after`; `passed` has what add_KIND or set_KIND gets.
 
 -- Returns a line for each option that changes. It shows no secret, and no value that may be one. `referenced` names the
 -- options that come from a variable or a file.
@@ -80,4 +80,75 @@ begin
                            where not rowbell.index_covers(rowbell.call_texts(after, 'types'), p.name)) then null
          when after ->> 'target' = 'postgres' then 'deletes the documents of the tables that it loses'
          else 'the engine keeps the documents of the tables that it loses' end], null);
+end $$;
+
+-- Returns one effect for each way in which `wanted` gives wider access than the stored publication `was`.
+create or replace function rowbell.plan_table_wider(was rowbell.published, wanted rowbell.published) returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array_remove(array[
+    case when coalesce(was.scope, was.tenant) is not null and coalesce(wanted.scope, wanted.tenant) is null
+         then 'wider access: without a scope, its changes reach subscribers of all tenants'
+         when cardinality(was.subscope) > coalesce(cardinality(wanted.subscope), 0)
+         then 'wider access: its scope has fewer columns' end,
+    case when was.id is not null and exists (
+                select rowbell.included_column(wanted, c) from unnest(wanted.include) c
+                except select rowbell.included_column(was, c) from unnest(was.include) c)
+         then 'wider access: its events carry the values of more columns' end,
+    case when wanted.webhook and not was.webhook then 'wider access: its events may be sent to webhooks' end], null);
+end $$;
+
+-- Returns the step of a table with its side effects. `wanted` is NULL if the table is unpublished.
+create or replace function rowbell.plan_table_effects(
+  step rowbell.plan_step, was rowbell.published, wanted rowbell.published)
+returns rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  silenced constant int := (
+    select count(*) from rowbell.subscriptions s
+     where was.id is not null and s.id = any (rowbell.published_subscribers(was)) and s.kind <> 'sse'
+       and (step.options -> 'followers' ? s.name) is not true
+       and s.id not in (select j.id from rowbell.join_indexes(wanted.name) j)
+       and not exists (select from unnest(s.types) t, unnest('{.create,.update,.delete}'::text[]) op
+                        where rowbell.type_matches(t, wanted.name || op)
+                          and (s.scope is null or coalesce(wanted.scope, wanted.tenant) is not null)
+                          and (wanted.webhook or rowbell.kind_events(s.kind) <> 'exported')));
+begin
+  if wanted.name is null then
+    step.effects := array['reads and writes wait while its triggers are dropped'];
+  else
+    step.effects := array(select 'writes wait while its triggers are created' where step.locks)
+      || rowbell.plan_table_wider(was, wanted)
+      || array(select format('rebuilds the index %s', s.name)
+                 from (select * from rowbell.published_indexes(was)
+                       union all select * from rowbell.join_indexes(was.name)) s
+                where was.id is not null and rowbell.may_manage(step.caller, s.owner)
+                  and rowbell.publish_needs_walk(was, wanted));
+  end if;
+  step.denied := case when not rowbell.owns(step.caller, step.relation)
+                      then format('role %I does not own it, and cannot apply this', step.caller) end;
+  step.effects := step.effects || array_remove(array[
+    case when silenced = 1 then '1 subscription gets no more of its events'
+         when silenced > 1 then format('%s subscriptions get no more of its events', silenced) end,
+    step.denied], null);
+  return step;
+end $$;
+
+-- Returns the step that keeps an object which only prune would remove. A subscription gets an effect for each entry of
+-- the document that sends the same events to its receiver.
+create or replace function rowbell.plan_kept(step rowbell.plan_step, document jsonb) returns rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  step.action := 'keep';
+  step.denied := null;
+  step.effects := array['the file no longer has it: prune removes it'] || array(
+    select format('its receiver also gets events from %s, so they arrive twice', e.key)
+      from rowbell.subscriptions s
+      join jsonb_each(document -> 'subscriptions') e on e.value -> 'url' = s.settings -> 'url'
+     where step.object = 'subscription' and s.name = step.name and s.kind <> 'index'
+       and (e.value ->> 'scope' <> s.scope) is not true
+       and e.value -> 'topic' is not distinct from s.settings -> 'topic'
+       and exists (select from unnest(s.types) ours, unnest(rowbell.call_texts(e.value, 'types')) theirs
+                    where rowbell.type_matches(ours, theirs) or rowbell.type_matches(theirs, ours)));
+  return step;
 end $$;

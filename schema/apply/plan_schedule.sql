@@ -52,55 +52,55 @@ begin
       or rowbell.acts_as(caller, stored.owner) and not (select r.rolsuper from pg_roles r where r.rolname = caller);
 end $$;
 
--- Returns the step for a schedule, or NULL if there is nothing to do. The step has missing_type if its only problem is
--- that the schedule's type is not declared yet.
-create or replace function rowbell.plan_schedule(caller name, file text, name text, options jsonb, adopt boolean)
-returns jsonb
+-- Returns the step for a schedule. Its type may be one that `document` has yet to declare.
+create or replace function rowbell.plan_schedule(step rowbell.plan_step, options jsonb, document jsonb, adopt boolean)
+returns rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-#variable_conflict use_variable
 declare
-  stored  rowbell.timers;
-  wanted  rowbell.timers;
-  changes text[];
-  step    jsonb;
+  caller constant name := step.caller;
+  stored rowbell.timers;
+  wanted rowbell.timers;
 begin
-  perform rowbell.plan_check_keys(options, '{"cron": "string", "type": "string", "zone": "string", '
-                                           '"data": "object", "scope": "string",
-                                            "subject": "string", "catch_up": "number", "owner": "string", '
-                                           '"latest_only": "boolean", "remove": "boolean"}');
+  perform rowbell.plan_check_keys(options, '{
+    "cron": "string", "type": "string", "zone": "string", "data": "object", "scope": "string", "subject": "string",
+    "catch_up": "number", "owner": "string", "latest_only": "boolean", "remove": "boolean"}');
   if options -> 'remove' = 'true' then
     wanted.scope := rowbell.scope_named(options ->> 'scope');
   else
     perform rowbell.plan_refuse('a schedule needs the keys cron and type') where not options ?& '{cron,type}'::text[];
     wanted := rowbell.schedule_read(
-      name, options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
+      step.name, options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
       options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int);
     wanted.latest_only := options -> 'latest_only' = 'true';
   end if;
   select * into stored from rowbell.timers t
-   where t.key = name and rowbell.may_manage(caller, t.owner)
-     and (t.file = file or t.scope is not distinct from wanted.scope
-                           and (t.owner = coalesce(options ->> 'owner', caller)
-                                or not options ? 'owner' and t.file is not null))
+   where t.key = step.name and rowbell.may_manage(caller, t.owner)
+     and (t.file = step.file or t.scope is not distinct from wanted.scope
+                                and (t.owner = coalesce(options ->> 'owner', caller)
+                                     or not options ? 'owner' and t.file is not null))
      and (options ? 'owner' or options -> 'remove' = 'true' or rowbell.schedule_is_meant(caller, t, wanted))
-   order by t.file = file desc nulls last, t.owner <> coalesce(options ->> 'owner', caller), t.owner <> caller limit 1;
+   order by t.file = step.file desc nulls last, t.owner <> coalesce(options ->> 'owner', caller), t.owner <> caller
+   limit 1;
   perform rowbell.plan_refuse('a timer has this key: choose another name')
     where stored.id is not null and stored.cron is null;
-  perform rowbell.plan_check_manager(stored.file, file, adopt);
+  perform rowbell.plan_check_manager(stored.file, step.file, adopt);
   if options -> 'remove' = 'true' then
-    return case when stored.id is not null then jsonb_build_object('action', 'remove', 'timer', stored.id) end;
+    step.action := case when stored.id is not null then 'remove' end;
+    step.timer := stored.id;
+    return step;
   end if;
 
   wanted.owner := coalesce(options ->> 'owner', stored.owner, caller);
   perform rowbell.record_check_data('rowbell', wanted.type, wanted.data)   -- before the changes print it
     where wanted.data is distinct from stored.data;
-  changes := rowbell.plan_changes(
+  step.options := options || jsonb_build_object('owner', wanted.owner);
+  step.changes := rowbell.plan_changes(
     case when stored.id is not null
          then rowbell.schedule_declared(stored) || jsonb_build_object('owner', stored.owner) end,
     rowbell.schedule_declared(wanted) || jsonb_build_object('owner', wanted.owner));
-  step := jsonb_build_object('options', options || jsonb_build_object('owner', wanted.owner));
-  if changes = '{}' then
-    return case when stored.file is distinct from file then step || '{"action": "none"}' end;
+  if step.changes = '{}' then
+    step.action := case when stored.file is distinct from step.file then 'none' end;
+    return step;
   end if;
 
   perform rowbell.acts_as_check('rowbell.add_schedule', caller, wanted.owner, 'the schedule will fire');
@@ -108,35 +108,34 @@ begin
   if exists (select from rowbell.event_types t where t.type = wanted.type) then
     perform rowbell.record_check('rowbell', wanted.type, wanted.subject,
                                  rowbell.schedule_data(wanted.data, now(), now()));
-  else
-    step := step || jsonb_build_object(
-      'missing_type', true, 'problem', format('the type %L is not declared: add it to types', wanted.type));
+  elsif document #> array['types', wanted.type] is null then
+    perform rowbell.plan_refuse(format('the type %L is not declared: add it to types', wanted.type));
   end if;
-  return step || jsonb_build_object(
-    'action', case when stored.id is null then 'add' else 'change' end, 'changes', changes,
-    'timer', case when (stored.owner, stored.scope) is distinct from (wanted.owner, wanted.scope) then stored.id end,
-    'effects', array(select 'it fires at '
-                            || string_agg(to_char(t at time zone wanted.zone, 'YYYY-MM-DD HH24:MI'), ', ' order by t)
-                            || ', ... in ' || wanted.zone
-                       from unnest(rowbell.cron_search(wanted.cron, wanted.zone, now(), 1, 3)) t));
+  step.action := case when stored.id is null then 'add' else 'change' end;
+  step.timer := case when (stored.owner, stored.scope) is distinct from (wanted.owner, wanted.scope) then stored.id end;
+  step.effects := array(
+    select format('it fires at %s, ... in %s',
+                  string_agg(to_char(t at time zone wanted.zone, 'YYYY-MM-DD HH24:MI'), ', ' order by t), wanted.zone)
+      from unnest(rowbell.cron_search(wanted.cron, wanted.zone, now(), 1, 3)) t);
+  return step;
 end $$;
 
--- Carries out the step of a schedule. The step's `timer` is a stored schedule to cancel first, because it is removed or
--- gets another owner or scope.
-create or replace function rowbell.apply_schedule(step jsonb) returns void
+-- Carries out the step of a schedule.
+create or replace function rowbell.step_apply_schedule(step rowbell.plan_step) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  options constant jsonb := step -> 'options';
+  options constant jsonb := step.options;
 begin
-  if step ->> 'timer' is not null then
-    perform rowbell.cancel_timer((step ->> 'timer')::uuid, ticket => rowbell.step_ticket(step));
+  if step.timer is not null then
+    perform rowbell.cancel_timer(step.timer, ticket => rowbell.ticket_of(step.caller));
   end if;
-  if step ->> 'action' in ('add', 'change') then
+  if step.action in ('add', 'change') then
     perform rowbell.add_schedule(
-      step ->> 'name', options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
+      step.name, options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
       options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int, (options ->> 'owner')::name,
-      ticket => rowbell.step_ticket(step));
-    perform rowbell.set_schedule(step ->> 'name', jsonb_build_object('latest_only', options -> 'latest_only'),
-                                 options ->> 'scope', (options ->> 'owner')::name, ticket => rowbell.step_ticket(step));
+      ticket => rowbell.ticket_of(step.caller));
+    perform rowbell.set_schedule(
+      step.name, jsonb_build_object('latest_only', options -> 'latest_only'), options ->> 'scope',
+      (options ->> 'owner')::name, ticket => rowbell.ticket_of(step.caller));
   end if;
 end $$;

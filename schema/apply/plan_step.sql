@@ -1,30 +1,23 @@
--- A plan is a JSON array of steps. A step has:
---   action   add, change, replace, remove; keep: it would be removed with prune; none: it is not shown, because only
---            rowbell.managed changes, or a table gets the triggers that an upgrade could not create
---   object   table, type, subscription or schedule
---   name     its name; entry: the key of the document that asks for it
---   changes  one line for each option; effects: what else happens
---   problem  why it cannot be applied
---   options  what rowbell.apply passes on. It has only what the caller gave: nothing that is stored
---   stored_name, rotation, owner  a subscription's present name, the secret to rotate to, and its new owner
---   seals    the caller will pass sealed secrets in place of the stand-ins
---   denied   why the caller, who may plan it, cannot apply it
---   locks    a table needs new triggers; published: the id of a dropped table's publication
---   leaves   a table's present name, if its events change so that subscriptions must follow; together: plan_order.sql
---   sets_schema  a type's schema or example changes
---   caller   the role that plans, in a rehearsal
+-- A plan is a list of rows of the type rowbell.plan_step (schema/tables.sql).
+--
+-- The function for each kind of object gets a new step and the object's entry, and returns the step filled in. It
+-- leaves `action` NULL if there is nothing to do, and raises an error if the entry cannot be applied. The action `none`
+-- only changes rowbell.managed, or gives a table the triggers that an upgrade could not create.
+
+-- Returns a step that only says what it is about.
+create or replace function rowbell.plan_step_new(
+  caller name, file text, object text, entry text, relation oid default null, out step rowbell.plan_step)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  select caller, file, object, entry, relation, coalesce(relation::regclass::text, entry),
+         '{}'::text[], '{}'::text[]
+    into step.caller, step.file, step.object, step.entry, step.relation, step.name, step.changes, step.effects;
+end $$;
 
 -- Returns an error as the problem of a step.
 create or replace function rowbell.plan_problem(message text, hint text) returns text
 language sql stable
 return concat_ws(': ', regexp_replace(message, '^rowbell[a-z_.]*: ', ''), nullif(hint, ''));
-
--- Returns the step that removes what a file no longer has, or without `prune` the one that keeps it.
-create or replace function rowbell.plan_pruned(step jsonb, prune boolean) returns jsonb
-language sql immutable
-return case when prune then step
-            else step - 'denied'
-                 || '{"action": "keep", "effects": ["the file no longer has it: prune removes it"]}' end;
 
 -- Returns one line for each option that differs. The values of the options in `hidden` are not shown.
 create or replace function rowbell.plan_changes(before jsonb, after jsonb, hidden text[] default '{}') returns text[]
@@ -73,8 +66,8 @@ begin
                      manager) end);
 end $$;
 
--- Returns the step for an event type, or NULL if the type is already declared with these options.
-create or replace function rowbell.plan_type(caller name, type text, options jsonb) returns jsonb
+-- Returns the step for an event type.
+create or replace function rowbell.plan_type(step rowbell.plan_step, options jsonb) returns rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   stored rowbell.event_types;
@@ -84,25 +77,21 @@ begin
   perform rowbell.plan_check_keys(
     options, '{"description": "string", "webhook": "boolean", "schema": "object", "example": "object"}');
   after := '{"description": "", "webhook": false}' || options;
-  perform rowbell.declare_type_check(type, after ->> 'description');
+  perform rowbell.declare_type_check(step.name, after ->> 'description');
   perform rowbell.type_schema_check(after -> 'schema', after -> 'example');
-  select * into stored from rowbell.event_types e where e.type = plan_type.type;
+  select * into stored from rowbell.event_types e where e.type = step.name;
   before := case when stored.id is not null
                  then jsonb_build_object('description', stored.description, 'webhook', stored.webhook)
-                      || rowbell.type_schema_options(type) end;
+                      || rowbell.type_schema_options(step.name) end;
   perform rowbell.plan_refuse(case
     when stored.published_id is not null then 'it is a row change of a published table: choose another name'
-    when before <> after and not rowbell.may_manage(caller, stored.owner) then 'another role has declared it' end);
-  return case when before is distinct from after then jsonb_build_object(
-    'action', case when stored.id is null then 'add' else 'change' end, 'options', after,
-    'changes', rowbell.plan_changes(before, case when stored.id is null then options else after end,
-                                    '{schema,example}'),
-    'sets_schema', (before -> 'schema', before -> 'example') is distinct from (after -> 'schema', after -> 'example'),
-    'effects', array(select 'wider access: its events may be sent to webhooks'
-                      where not stored.webhook and after -> 'webhook' = 'true')) end;
+    when before <> after and not rowbell.may_manage(step.caller, stored.owner) then 'another role has declared it' end);
+  step.action := case when stored.id is null then 'add' when before <> after then 'change' end;
+  step.options := after;
+  step.sets_schema := rowbell.options_differing(before, after) && '{schema,example}';
+  step.changes := rowbell.plan_changes(before, case when stored.id is null then options else after end,
+                                       '{schema,example}');
+  step.effects := array(select 'wider access: its events may be sent to webhooks'
+                         where not stored.webhook and after -> 'webhook' = 'true');
+  return step;
 end $$;
-
--- Returns a new ticket of the role for which a step is carried out.
-create or replace function rowbell.step_ticket(step jsonb) returns text
-language sql
-return rowbell.ticket_of(coalesce(step ->> 'caller', current_user)::name);

@@ -160,113 +160,110 @@ begin
   return passed;
 end $$;
 
--- Returns the members `options`, `rotation` and `owner` of a step, after the checks that applying them will make.
--- `was` is the row to change, or else a new one.
-create or replace function rowbell.plan_checked_call(
-  caller name, was rowbell.subscriptions, passed jsonb, new_owner name)
-returns jsonb
+-- Returns a step with `options` and `rotation`, after the checks that applying it will make. `was` is the row to
+-- change, or else a new one.
+create or replace function rowbell.plan_checked_call(step rowbell.plan_step, was rowbell.subscriptions, passed jsonb)
+returns rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  rotation text;
-  wanted   rowbell.subscriptions;
+  wanted rowbell.subscriptions;
 begin
-  if new_owner is not null then
+  if step.owner is not null then
     perform rowbell.plan_refuse(case
-      when to_regrole(quote_ident(new_owner)) is null then format('there is no role %I', new_owner)
-      when not rowbell.may_manage(caller, new_owner) then 'its owner must be one of your roles' end);
+      when to_regrole(quote_ident(step.owner)) is null then format('there is no role %I', step.owner)
+      when not rowbell.may_manage(step.caller, step.owner) then 'its owner must be one of your roles' end);
   end if;
   -- set_webhook and set_index take no secret, so rotate_secret gets it.
   if was.id is not null and 'secret' = any (rowbell.option_keys('add_only', was.kind)) then
-    rotation := passed ->> 'secret';
+    step.rotation := passed ->> 'secret';
     passed := passed - 'secret';
   end if;
-  wanted := rowbell.subscription_checked(caller, was, passed, planning => true);
+  wanted := rowbell.subscription_checked(step.caller, was, passed, planning => true);
   perform rowbell.plan_refuse(case
-    when rotation is not null and wanted.settings ->> 'target' = 'postgres' then 'it takes no secret'
-    else rowbell.given_secret_problem(wanted, nullif(rotation, 'sealed:')) end);
-  return jsonb_build_object('options', passed, 'rotation', rotation, 'owner', new_owner);
+    when step.rotation is not null and wanted.settings ->> 'target' = 'postgres' then 'it takes no secret'
+    else rowbell.given_secret_problem(wanted, nullif(step.rotation, 'sealed:')) end);
+  step.options := passed;
+  return step;
 end $$;
 
--- Returns the step that adds, replaces or changes a subscription, or NULL if it equals its entry.
+-- Returns the step that adds, replaces or changes a subscription. It has no action if that equals its entry.
 create or replace function rowbell.plan_subscription_step(
-  caller name, name text, stored rowbell.subscriptions, managed rowbell.managed, options jsonb)
-returns jsonb
+  step rowbell.plan_step, stored rowbell.subscriptions, managed rowbell.managed, options jsonb)
+returns rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   secrets constant text[] := rowbell.plan_new_secrets(stored, managed.fingerprints, options);
   before  jsonb;
   after   jsonb;
-  action  text;
   was     rowbell.subscriptions := stored;
   passed  jsonb;
-  step    jsonb;
 begin
   select * into before, after from rowbell.plan_compared(stored, options);
-  if before = after and secrets = '{}' and stored.name = name then
-    return null;
+  if before = after and secrets = '{}' and stored.name = step.name then
+    return step;
   end if;
-  action := case
+  step.action := case
     when stored.id is null then 'add'
     when stored.kind <> after ->> 'kind' then 'replace'
     when rowbell.options_differing(before, after) && rowbell.option_keys('fixed', stored.kind) then 'replace'
     else 'change' end;
-  if action = 'change' then
-    was.name := name;
+  if step.action = 'change' then
+    was.name := step.name;
     passed := rowbell.plan_passed_options(options, before, after, secrets);
   else
-    was := rowbell.subscription_new(name, after ->> 'kind', caller);
+    was := rowbell.subscription_new(step.name, after ->> 'kind', step.caller);
     passed := rowbell.plan_passed_options(options, null, after, rowbell.plan_new_secrets(was, null, options));
   end if;
-  step := rowbell.plan_checked_call(caller, was, passed, case
-            when action <> 'change' or before -> 'owner' <> after -> 'owner' then after ->> 'owner' end);
-  return step || jsonb_build_object(
-         'action', action, 'stored_name', stored.name, 'kind', was.kind,
-         'changes', array(select format('name: %s -> %s', stored.name, name) where stored.name <> name)
-                    || rowbell.plan_option_lines(action, before, after, passed, array(select jsonb_object_keys(
-                         coalesce(options -> 'references', '{}') || coalesce(managed.sources, '{}')))),
-         'effects', rowbell.plan_wider_access(before, after)
-                    || case action when 'change' then rowbell.plan_change_effects(stored, after, passed)
-                                   else rowbell.plan_add_effects(stored, was.kind, passed) end);
+  step.kind := was.kind;
+  step.stored_name := stored.name;
+  step.owner := case when step.action <> 'change' or before -> 'owner' <> after -> 'owner' then after ->> 'owner' end;
+  step := rowbell.plan_checked_call(step, was, passed);
+  step.changes := array(select format('name: %s -> %s', stored.name, step.name) where stored.name <> step.name)
+    || rowbell.plan_option_lines(step.action, before, after, passed, array(select jsonb_object_keys(
+         coalesce(options -> 'references', '{}') || coalesce(managed.sources, '{}'))));
+  step.effects := rowbell.plan_wider_access(before, after)
+    || case step.action when 'change' then rowbell.plan_change_effects(stored, after, passed)
+                        else rowbell.plan_add_effects(stored, was.kind, passed) end;
+  return step;
 end $$;
 
--- Returns the step for one entry of a document's subscriptions, or NULL if there is nothing to do. Raises an error if
--- the entry cannot be applied.
---   file   the name of the document, which will manage the subscription
---   given  the entry, or {"remove": true} for a subscription that the document no longer has
+-- Returns the step for a subscription.
+--   given  its entry, or {"remove": true} for a subscription that the document no longer has
 --   prune  allows a change that removes the subscription and adds it again
 --   adopt  allows taking it from another file, or from the application
-create or replace function rowbell.plan_subscription(
-  caller name, file text, name text, given jsonb, prune boolean, adopt boolean)
-returns jsonb
+create or replace function rowbell.plan_subscription(step rowbell.plan_step, given jsonb, prune boolean, adopt boolean)
+returns rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  stored  constant rowbell.subscriptions := rowbell.plan_find_subscription(caller, name, given ->> 'renamed_from');
+  stored  constant rowbell.subscriptions :=
+    rowbell.plan_find_subscription(step.caller, step.name, given ->> 'renamed_from');
   managed rowbell.managed;
   options jsonb;
-  step    jsonb;
 begin
   select * into managed from rowbell.managed m where m.subscription_id = stored.id;
-  perform rowbell.plan_check_manager(managed.file, file, adopt);
+  perform rowbell.plan_check_manager(managed.file, step.file, adopt);
   if given = '{"remove": true}' then
-    return case when managed.file is not null
-                then jsonb_build_object('action', 'remove', 'kind', stored.kind,
-                                        'effects', rowbell.plan_dropped_jobs(stored)) end;
-  elsif not adopt and rowbell.subscription_is_customers(caller, stored) then
+    step.action := case when managed.file is not null then 'remove' end;
+    step.kind := stored.kind;
+    step.effects := rowbell.plan_dropped_jobs(stored);
+    return step;
+  elsif not adopt and rowbell.subscription_is_customers(step.caller, stored) then
     perform rowbell.plan_refuse(format('role %I added it for the scope %L: choose another name, or apply with adopt',
                                        stored.owner, stored.scope));
   end if;
 
   options := rowbell.plan_read_subscription(rowbell.references_filled(stored, given));
-  step := rowbell.plan_subscription_step(caller, name, stored, managed, options);
+  step := rowbell.plan_subscription_step(step, stored, managed, options);
   -- The CLI applies one entry at a time, without prune, and sets `replace` instead.
-  if step ->> 'action' = 'replace' and not prune and given -> 'replace' is distinct from 'true' then
+  if step.action = 'replace' and not prune and given -> 'replace' is distinct from 'true' then
     perform rowbell.plan_refuse('this change removes it with its jobs, and adds it again: allow that with prune');
+  elsif step.action is not null then
+    step.seals := given ? 'fingerprints';
+  elsif (managed.file, managed.sources, managed.fingerprints) is distinct from
+        (step.file, options -> 'references', rowbell.apply_fingerprints(managed.fingerprints, options))
+        or rowbell.references_doubt(step.caller, stored, managed) is not null then
+    step.action := 'none';   -- only its row of rowbell.managed is missing or outdated
+    step.stored_name := step.name;
   end if;
-  -- The subscription is as it should be, but its row of rowbell.managed is missing or outdated.
-  if step is null and ((managed.file, managed.sources, managed.fingerprints) is distinct from
-                       (file, options -> 'references', rowbell.apply_fingerprints(managed.fingerprints, options))
-                       or rowbell.references_doubt(caller, stored, managed) is not null) then
-    return jsonb_build_object('action', 'none', 'stored_name', name);
-  end if;
-  return step || jsonb_build_object('seals', given ? 'fingerprints');
+  return step;
 end $$;

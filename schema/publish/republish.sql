@@ -94,8 +94,7 @@ begin
                    nullif(count(*) filter (where not rowbell.may_manage(caller, s.owner)), 0) || ' of other owners')
     into silenced from rowbell.subscriptions s
    where s.id in (select unnest(subscribers) except select unnest(rowbell.published_subscribers(publication)))
-     -- apply names those whose types it changes next.
-     and s.name <> all (string_to_array(coalesce(current_setting('rowbell.followers', true), ''), ','));
+     and (arguments -> 'followers' ? s.name) is not true;   -- apply names those whose types it changes next
   if silenced <> '' then
     raise warning 'rowbell.publish: these subscriptions get no more events of table %: %',
       publication.relation, silenced;

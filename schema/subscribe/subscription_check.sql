@@ -44,7 +44,7 @@ begin
     select t.type into refused from rowbell.event_types t where t.type = any (types) and not t.webhook limit 1;
     if found then
       raise exception 'rowbell: events of type % may not leave by %', quote_literal(refused), kind
-        using errcode = 'insufficient_privilege',
+        using errcode = 'insufficient_privilege', constraint = 'exported_types',   -- see rehearse_step
               hint = format('Allow it: rowbell.set_published(..., ''{"webhook": true}'') '
                             'or select rowbell.declare_type(%L, webhook => true).', refused);
     end if;

@@ -194,7 +194,8 @@ test('apply: a role sees and changes only its own', { ...HANG, ...LONG }, async 
     [{ subscriptions: { mine: { kind: 'worker', types: ['*'] } } }, /may not subscribe to all scopes/],
     [{ subscriptions: { mine: { kind: 'worker', types: ['*'], scope: null } } }, /scope must be a JSON string/],
   ]) assert.throws(() => as(`select rowbell.apply('${JSON.stringify(document)}', adopt => true)`), message);
-  for (const call of [`apply_rename_as('hook', 'mine')`, `apply_subscription_as('x', 'hook', '{}')`]) {
+  const step = `jsonb_populate_record(null::rowbell.plan_step, '{"file": "x", "object": "subscription", "name": "hook"}')`;
+  for (const call of [`apply_rename_as('hook', 'mine')`, `apply_note_as(${step}, '{}')`]) {
     assert.throws(() => as(`select rowbell.${call}`), /no subscription named/);
   }
   assert.equal(as('select action from rowbell.apply(\'{"subscriptions": {"mine": {"kind": "worker", "types": ["*"], "scope": "t"}}}\')'), 'add');

@@ -83,6 +83,9 @@ test('deploy: a rehearsal has the rights of its caller, and an operator may revi
   assert.match(out, /reviewer cannot apply or fully check this/);
   assert.match(error, /did you mean orders.create/);
   assert.equal((await p.exits(2, 'apply')).out, '');
+  // No login could apply this one.
+  p.write(`types: {a.b: }\n${file('', 'a: {kind: webhook, url: "https://127.0.0.1:1/", types: a.b}')}`);
+  assert.match((await p.exits(2, 'plan')).error, /subscription a: events of type 'a.b' may not leave/);
 });
 
 test('deploy: the stand-in for a sealed secret is not taken in silence', SLOW, async t => {
@@ -127,6 +130,13 @@ test('deploy: a table and its subscriptions change together, or not at all', SLO
   }
   assert.match((await p.exits(0, 'apply', '--prune')).out, /1 subscription gets no more[^]*4 changes made/);
   assert.deepEqual(await p.plan('--prune'), []);
+
+  // In SQL too, a subscription that follows its table is not warned of.
+  let said = '';
+  holder.on('notice', notice => { said += `${notice.message}\n`; });
+  await holder.query('select rowbell.apply($1)', [{ tables: { orders: { include: ['status'] } },
+    subscriptions: { a: { kind: 'worker', types: ['orders.*'] }, b: { kind: 'worker', types: ['sales.*'] } } }]);
+  assert.deepEqual(said.match(/get no more events.*/g), ['get no more events of table public.orders: b']);
 });
 
 test('deploy: going back undoes a rename', SLOW, async t => {

@@ -56,6 +56,14 @@ export function documentOf(story, login) {
   return { subscriptions: { [name]: { kind, types: [`${table}.*`], scope: 'a', ...place, ...owner, ...optionsOf(story, kind, login) } } };
 }
 
+// The SQL for a step of a plan, about an object of the scene.
+function stepOf({ dice, scene, cast }, login) {
+  const object = dice.pick(['table', scene.kind === 'schedule' ? 'schedule' : 'subscription']);
+  const step = { file: 'default', object, name: scene.name, options: { owner: dice.pick([login, ...cast]) } };
+  return `jsonb_populate_record(null::rowbell.plan_step,
+    ${literal(step)}::jsonb || jsonb_build_object('relation', ${literal(scene.table)}::regclass::oid))`;
+}
+
 // The SQL for one argument, or undefined for its default.
 function argumentOf(story, login, called, { name, type, optional }) {
   const { dice, scene } = story;
@@ -81,6 +89,7 @@ function argumentOf(story, login, called, { name, type, optional }) {
     [/^query /, () => anyOf('-nothing', 'z')],
     [/^table_name | regclass$/, () => literal(scene.table)],
     [/^document /, () => literal(documentOf(story, login))],
+    [/^step rowbell/, () => stepOf(story, login)],
     [/^data /, () => literal({ note: story.ledger.data(login) })],
     [/ jsonb$/, () => /publish/.test(called) ? anyOf({}, { include: ['title'] }, { include: ['secret'] }, { name: 'later' })
       : literal({ ...called === 'add_index' && { target: 'postgres' }, ...optionsOf(story, kind, login) })],
