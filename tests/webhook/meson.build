@@ -2,7 +2,13 @@
 
 test_programs += {'sink_webhook-integration': {
   'sources': files(
-    'test_sink_webhook.c',
+    'sink/main.c',
+    'sink/test_answers.c',
+    'sink/test_certificates.c',
+    'sink/test_in_flight.c',
+    'sink/test_requests.c',
+    'sink/test_settings.c',
+    'sink/world.c',
     '../../dispatcher/sink/outcome.c',
     '../../dispatcher/webhook/sink_webhook.c',
   ),
