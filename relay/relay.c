@@ -358,7 +358,7 @@ void relay_on_pass(struct relay *relay, const struct relay_pass *done, const str
         } else {
             rest(relay);
         }
-    } else if (!may_be_bad_event(error) && !(is_timeout(error) && done->conditions)) {
+    } else if (!may_be_bad_event(error) && !is_timeout(error)) {
         back_off(relay, error);
     } else {
         log_warn("batch_failed", LOG_TEXT("error", error->text), LOG_TEXT("sqlstate", error->sqlstate));

@@ -83,7 +83,6 @@ void relay_on_timer(struct relay *relay);
 void relay_on_wake(struct relay *relay); // a NOTIFY
 void relay_on_duty(struct relay *relay, bool in_reserve);
 void relay_on_asleep(struct relay *relay);
-// After an error, only pass->conditions is valid.
 void relay_on_pass(struct relay *relay, const struct relay_pass *pass, const struct error *error);
 void relay_on_list(struct relay *relay, const struct relay_suspect *suspects, size_t count, const struct error *error);
 void relay_on_examine(struct relay *relay, const struct relay_examined *examined, const struct error *error);

@@ -23,7 +23,6 @@ struct relay_pass {
     struct low_water_claim claim;
     struct low_water_sample sample; // xid 0: no sample was taken
     bool deferred;                  // it left claimed events for the next pass on purpose
-    bool conditions;                // set only after an error: the pass evaluated conditions
 };
 
 // The result of an examination. An empty key means that no condition was slow.

@@ -19,7 +19,7 @@
 #include <stdlib.h>
 
 enum {
-    OPERATION_DEADLINE_MS = 30000,
+    OPERATION_DEADLINE_MS = 0, // outlasts the statement's timeout, so that a slow event fails, and not the session
     // The time limit for evaluating conditions, because other events wait meanwhile.
     CONDITIONS_PASS_MS = 2000,
     GAUGES_EVERY_MS = 5000,
@@ -93,7 +93,7 @@ static struct relay_pass read_pass(const PGresult *row) {
 static void on_pass(void *arg, const struct db_reply *reply, const struct error *error) {
     struct relay_store_pg *store = arg;
     if (error) {
-        relay_on_pass(store->options.relay, &(struct relay_pass){.conditions = store->special_passes > 0}, error);
+        relay_on_pass(store->options.relay, &(struct relay_pass){0}, error);
         return;
     }
     const PGresult *row = reply->results[reply->count - 1 - store->measuring];

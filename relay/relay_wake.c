@@ -74,7 +74,7 @@ static void probe(struct relay_wake *wake) {
     }
     snprintf(wake->nonce, sizeof wake->nonce, "probe %d.%llu.%06x", db_conn_backend_pid(wake->conn), ++probes,
              (unsigned)(random_unit() * 0xffffff));
-    db_query(wake->sender, &sql_probe, DB_VALUES(wake->nonce), DEADLINE_MS, NULL, NULL);
+    db_query(wake->sender, &sql_probe, DB_VALUES(wake->nonce), 0, NULL, NULL); // it may wait behind a long pass
     uv_timer_start(&wake->probe_timer, on_probe_timer, PROBE_ANSWER_MS, 0);
 }
 

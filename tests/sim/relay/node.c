@@ -68,7 +68,6 @@ static void commit(struct node *node) {
     for (int i = 0; i < operation->claimed_count && !operation->error; i++) {
         operation->error = error_of(node, &outbox.events[operation->claimed[i]]);
     }
-    operation->pass.conditions = true;
     for (int i = 0; i < operation->claimed_count && !operation->error; i++) {
         struct event *event = &outbox.events[operation->claimed[i]];
         if (event->kind == EVENT_SPECIAL && operation->window && sim_chance(0.5)) {

@@ -27,7 +27,6 @@ static struct {
     char skip[200], aside[200]; // keys, each with a space behind it
     bool patient;
     int put_aside;
-    bool simple; // passes evaluate no conditions
 } fake;
 
 static void begin(enum operation operation) {
@@ -138,7 +137,6 @@ static void pass_ends(int64_t events, const char *sqlstate) {
         .events = events,
         .jobs = events,
         .claim = {.full = events == RELAY_BATCH_SIZE},
-        .conditions = !fake.simple,
         .put_aside = fake.put_aside,
     };
     relay_on_pass(&relay, &pass, sqlstate ? &error : NULL);
@@ -337,8 +335,7 @@ START_TEST(one_bad_row_leaves_the_others_in_the_same_pass) {
 }
 END_TEST
 
-// A pass that evaluates conditions and takes too long is done again event by event, each after its conditions were
-// examined.
+// A pass that takes too long is done again event by event, each after its conditions were examined.
 START_TEST(a_slow_condition_counts_against_its_own_subscription) {
     start(false);
     pass_ends(0, "57014");
@@ -466,9 +463,8 @@ START_TEST(more_slow_conditions_than_there_is_room_for_are_forgotten_oldest_firs
 END_TEST
 
 START_TEST(faults_of_the_system_never_count) {
-    static const char *const faults[] = {"53100", "55P03", "57P01", "57014", "58030", "XX000", "40001", "25006"};
+    static const char *const faults[] = {"53100", "55P03", "57P01", "58030", "XX000", "40001", "25006"};
     start(false);
-    fake.simple = true; // else a time-out may be a condition's
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         pass_ends(0, faults[i]);
         ck_assert_int_eq(relay.state, RELAY_BACKING_OFF);
