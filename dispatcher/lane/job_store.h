@@ -26,7 +26,7 @@ enum store_operation {
     STORE_SURVEY,         // -> dispatchers, and the shards that any session holds
     STORE_TAKE_SHARDS,    // shards -> shards that were taken
     STORE_RELEASE_SHARDS, // shards -> shards that were released
-    STORE_COUNT_LEASES,   // ids -> ids with count, owner, present, start: running leases of other processes
+    STORE_COUNT_LEASES,   // ids -> ids that have jobs, with count, owner, present, start: leases of other processes
     STORE_CUT_LEASES,     // ids with owner -> (ends the leases of dead processes)
     STORE_PROMOTE,        // due -> ids whose due retries are ready now, more, next_due_ms, due_from
     STORE_HOLD_READY,     // inactive ids with count and seq -> ids that may have more, with the seq to continue after

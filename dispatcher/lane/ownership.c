@@ -135,20 +135,22 @@ static void settle(struct lane *lane) {
     }
 }
 
-static void stir_counting(struct lane *lane) {
+// The count also names the subscriptions that have jobs. The others need no claim, however many they are.
+static void begin_counting(struct lane *lane) {
     if (!lane->shards.in[SHARD_COUNTING]) {
         return;
     }
     QUEUE_FOREACH (&lane->queues, queue) {
         if (queue_is_in(queue, lane->shards.in[SHARD_COUNTING])) {
             queue_stir(queue);
+            queue->may_have_jobs = queue->may_have_held = false;
         }
     }
 }
 
 void ownership_count(struct lane *lane) {
     shard_move(&lane->shards, ALL_SHARDS, SHARD_LOADED, SHARD_COUNTING);
-    stir_counting(lane);
+    begin_counting(lane);
     QUEUE_FOREACH_AWAKE (&lane->queues, queue) {
         if (queue->foreign_leases > 0 || queue_is_in(queue, lane->shards.in[SHARD_COUNTING])) {
             lane_add_item(lane, (struct store_item){.subscription_id = queue->id});
@@ -180,6 +182,9 @@ void ownership_counted(struct lane *lane, const struct store_answer *answer) {
         queue_stir(queue);
         queue->foreign_leases += leases->count;
         bool taken = queue_is_in(queue, lane->shards.in[SHARD_COUNTING]);
+        if (taken) {
+            queue_recheck(queue);
+        }
         if (taken && leases->count > 0) {
             rate_limit_continue(&queue->rate_limit, lane->now_ms, 0); // they may have been sent just now
         }
@@ -203,6 +208,7 @@ void ownership_not_counted(struct lane *lane, const struct store_answer *answer)
     QUEUE_FOREACH (&lane->queues, queue) {
         if (queue->foreign_leases > 0 || queue_is_in(queue, lane->shards.in[SHARD_COUNTING])) {
             queue->foreign_leases = 0;
+            queue_recheck(queue);
             queue_watch(queue, lane->now_ms + 2 * (uint64_t)lane->options.lease_ms);
             queue_rest(queue, lane->now_ms + queue->version->deadline_ms);
             rate_limit_continue(&queue->rate_limit, lane->now_ms, 0);

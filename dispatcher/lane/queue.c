@@ -76,9 +76,7 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     subscription_version_unref(queue->version);
     const struct subscription_version *version = queue->version = subscription_version_new(table->sink, change);
     batcher_set(&queue->batcher, version->prepared ? version->batch_size : 0, version->batch_bytes);
-    queue_stir(queue);
-    queue_wake(queue, 0);
-    queue->may_have_held = true;
+    queue_recheck(queue);
     queue_scan_recheck(&queue->scan);
     queue->check_ms = 0;
     queue->quiet_until_ms = now_ms + change->pause_ms;
@@ -166,6 +164,12 @@ void queue_wake(struct queue *queue, int64_t lowest) {
     }
     queue->may_have_jobs = true;
     queue_scan_hint(&queue->scan, lowest);
+}
+
+void queue_recheck(struct queue *queue) {
+    queue_stir(queue);
+    queue_wake(queue, 0);
+    queue->may_have_held = true;
 }
 
 void queue_notice_jobs(struct queue *queue) {

@@ -132,7 +132,7 @@ static void on_answer(void *arg, const struct store_answer *answer) {
     keep_round(bench, &answer->round);
     bench->dispatchers = answer->dispatchers;
     bench->shards = answer->shards;
-    bench->promoted = (int)answer->item_count;
+    bench->item_count = (int)answer->item_count;
     bench->next_due_ms = answer->next_due_ms;
     bench->leases = 0;
     for (size_t i = 0; i < answer->item_count; i++) {

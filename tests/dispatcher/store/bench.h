@@ -24,7 +24,7 @@ struct bench {
     uint64_t shards;
     uint64_t heard; // shards that hints named, one by one
     int hints;      // how many
-    int promoted;
+    int item_count;
     int64_t next_due_ms;
     int leases;
     char names[MOST][40];

@@ -411,7 +411,7 @@ START_TEST(due_jobs_return_and_inactive_ones_are_held) {
     uint64_t before = clock_ms();
     sql_run(bench->conn, sql);
     ASK(bench, STORE_PROMOTE, .due = {0, INT64_MAX});
-    ck_assert_int_eq(bench->promoted, 1);
+    ck_assert_int_eq(bench->item_count, 1);
     ck_assert_int_le(bench->next_due_ms, 1000000);
     ck_assert_int_ge(bench->next_due_ms, 999998 - (int64_t)(clock_ms() - before));
     ck_assert_int_eq(
@@ -491,9 +491,17 @@ END_TEST
 START_TEST(running_leases_of_others_are_counted) {
     struct bench *bench = open_bench();
     queue(bench, "a", 10);
+    int id = id_of(bench, "a");
+    // Only a subscription with jobs is named, also if they are all held.
+    struct store_item both[] = {{.subscription_id = id}, {.subscription_id = id_of(bench, "b")}};
+    ASK(bench, STORE_COUNT_LEASES, .items = both, .item_count = 2);
+    ck_assert_int_eq(bench->item_count, 1);
+    sql_run(bench->conn, "insert into rowbell.jobs_waiting (subscription_id, event_seq, state) "
+                         "select id, 1, 'held' from rowbell.subscriptions where name = 'b'");
+    ASK(bench, STORE_COUNT_LEASES, .items = both, .item_count = 2);
+    ck_assert_int_eq(bench->item_count, 2);
     claim(bench, "a", 3, ((int64_t)7 << 24) + 1);
     claim(bench, "a", 2, ((int64_t)8 << 24) + 1);
-    int id = id_of(bench, "a");
     claim(bench, "a", 4, (bench->store.owner << 24) + 2);
     ASK(bench, STORE_COUNT_LEASES, .items = &(struct store_item){.subscription_id = id}, .item_count = 1);
     ck_assert_int_eq(bench->leases, 5); // not our own

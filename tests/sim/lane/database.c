@@ -234,14 +234,14 @@ static const struct store_item *find_item(const struct store_item *items, size_t
 }
 
 // GROUP BY subscription and owner.
-static void count_item(struct reply *reply, int id, int64_t owner) {
+static struct store_item *group_of(struct reply *reply, int id, int64_t owner) {
     const struct store_item *item = find_item(reply->items, reply->answer.item_count, id, owner);
     if (item) {
-        reply->items[item - reply->items].count++;
-    } else {
-        reply->items[reply->answer.item_count++] =
-            (struct store_item){.subscription_id = id, .count = 1, .owner = owner, .present = is_present(owner)};
+        return &reply->items[item - reply->items];
     }
+    struct store_item *added = &reply->items[reply->answer.item_count++];
+    *added = (struct store_item){.subscription_id = id, .owner = owner, .present = is_present(owner)};
+    return added;
 }
 
 static void load(const struct model_subscription *subscription, const char *known_version, struct reply *reply) {
@@ -265,7 +265,7 @@ static void promote(const struct model_subscription *subscription, struct row *r
     int64_t due_ms = (int64_t)(row->run_at_ms - sim_now());
     if (due_ms <= 0 && !subscription->paused) {
         row->state = ROW_READY;
-        count_item(reply, subscription->id, 0);
+        group_of(reply, subscription->id, 0)->count++;
         database.notify(subscription->id, row - subscription->rows);
     } else if (due_ms <= 0) {
         row->state = ROW_HELD;
@@ -287,7 +287,9 @@ static void visit_rows(const struct session *session, struct model_subscription 
         if (operation == STORE_PROMOTE && row->state == ROW_WAITING && in_range) {
             promote(subscription, row, reply);
         } else if (operation == STORE_COUNT_LEASES && named && is_leased(row) && owner != session->owner) {
-            count_item(reply, id, owner);
+            group_of(reply, id, owner)->count++;
+        } else if (operation == STORE_COUNT_LEASES && named && (row->state == ROW_READY || row->state == ROW_HELD)) {
+            group_of(reply, id, 0);
         } else if (operation == STORE_CUT_LEASES && is_leased(row) &&
                    find_item(request->items, request->item_count, id, owner)) {
             row->lease_until_ms = 0;
@@ -299,10 +301,10 @@ static void visit_rows(const struct session *session, struct model_subscription 
         } else if ((operation == STORE_FIND_HELD && row->state == ROW_HELD) ||
                    (operation == STORE_FIND_READY && row->state == ROW_READY && !is_leased(row) &&
                     !database.vacuum_is_held)) {
-            count_item(reply, id, 0);
+            group_of(reply, id, 0)->count++;
         } else if (operation == STORE_RELEASE_HELD && named && releasable) {
             row->state = ROW_READY;
-            count_item(reply, id, 0);
+            group_of(reply, id, 0)->count++;
         }
     }
 }

@@ -44,7 +44,7 @@ extern struct database {
 // An answer, with the memory that it points to.
 struct reply {
     struct store_answer answer;
-    struct store_item items[SUBSCRIPTIONS * 4];
+    struct store_item items[SUBSCRIPTIONS * 5];
     struct subscription_change changes[SUBSCRIPTIONS];
     char versions[SUBSCRIPTIONS][2];
     struct job_ref ended[SUBSCRIPTIONS * SEQS], renewed[SUBSCRIPTIONS * SEQS];

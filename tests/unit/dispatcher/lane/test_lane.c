@@ -128,19 +128,19 @@ static uint64_t settle(struct world *world) {
         world->finds += operation == STORE_FIND_HELD;
         now_ms += operation == STORE_FIND_HELD ? world->find_ms : 0;
         static const struct store_item ready = {.subscription_id = 1};
-        bool finds = operation == STORE_FIND_READY && !world->is_empty && !world->vacuum_is_behind;
+        bool counts = operation == STORE_COUNT_LEASES, has_others = counts && world->others.count > 0;
+        bool finds = !world->is_empty && (counts || (operation == STORE_FIND_READY && !world->vacuum_is_behind));
         static const struct error timeout = {.code = ERROR_SQL, .sqlstate = "57014"};
-        reply(world,
-              (struct store_answer){.operation = operation,
-                                    .error = operation == STORE_COUNT_LEASES && world->looks_time_out ? &timeout : NULL,
-                                    .dispatchers = 1,
-                                    .shards = operation == STORE_TAKE_SHARDS ? world->shards : 0,
-                                    .changes = &one,
-                                    .change_count = operation == STORE_LOAD && world->reload,
-                                    .items = finds ? &ready : &world->others,
-                                    .unsearched = world->vacuum_is_behind,
-                                    .item_count = finds || (operation == STORE_COUNT_LEASES && world->others.count > 0),
-                                    .next_due_ms = -1});
+        reply(world, (struct store_answer){.operation = operation,
+                                           .error = counts && world->looks_time_out ? &timeout : NULL,
+                                           .dispatchers = 1,
+                                           .shards = operation == STORE_TAKE_SHARDS ? world->shards : 0,
+                                           .changes = &one,
+                                           .change_count = operation == STORE_LOAD && world->reload,
+                                           .items = has_others ? &world->others : &ready,
+                                           .unsearched = world->vacuum_is_behind,
+                                           .item_count = finds || has_others,
+                                           .next_due_ms = -1});
     }
 }
 
@@ -680,8 +680,7 @@ static int rounds_within(struct world *world, uint64_t ms) {
 START_TEST(an_empty_queue_gets_no_claim_and_a_lost_hint_costs_a_second) {
     struct world *world = open_world();
     world->is_empty = true;
-    ck_assert_int_gt(rounds_within(world, 1000), 0);
-    ck_assert_int_eq(rounds_within(world, 60000), 0);
+    ck_assert_int_eq(rounds_within(world, 60000), 0); // not even when its shard is taken
     lane_on_jobs_of(world->lane, 1 + SHARD_COUNT, 0, now_ms);
     ck_assert_int_eq(rounds_within(world, 1000), 0);
     lane_on_jobs_of(world->lane, 1, 0, now_ms);
