@@ -68,7 +68,8 @@ begin atomic
             (select w.subscription_id, w.state, w.last_class, null, null from rowbell.jobs_waiting w where w.state = 'poisoned' limit most)) f
      group by 1, 2, 3
   ),
-  with_jobs as materialized (select unnest(rowbell.subscriptions_with_jobs()) as id),
+  -- Without the subquery, the planner would call the function for an estimate, even if this is never read.
+  with_jobs as materialized (select unnest((select rowbell.subscriptions_with_jobs())) as id),
   share as materialized (select greatest(most / greatest(count(*), 1), 10) as jobs from with_jobs),
   by_subscription as (
     select s.id, f.state, f.class, count(*) as jobs, min(f.untried) as first_untried, min(f.run_at) as first_run_at
@@ -113,7 +114,7 @@ begin atomic
                           where s.kind || '' > k.kind order by s.kind || '' limit 1) n   -- subscriptions_kind
   ),
   listed (id) as (
-    select s.id from rowbell.subscriptions s where with_idle
+    select s.id from rowbell.subscriptions s where with_idle and s.state <> 'active'
     union all
     select s.id from rowbell.subscriptions s where not with_idle and s.state = 'disabled'
     union all
@@ -150,7 +151,11 @@ begin atomic
                  -- One topic can fail while others succeed.
                  when s.kind = 'broker' and c.waiting > 0 and h.last_failure_at > now() - interval '1 minute'
                  then 'failing'
-                 else 'ok' end as health) v;
+                 else 'ok' end as health) v
+  union all
+  -- The others are active and have no jobs, so there is nothing to look up.
+  select s.id, s.name, s.kind, 'ok', 0, 0, 0, 0, null, null, null, null, null
+    from rowbell.subscriptions s where with_idle and s.id not in (select c.subscription_id from counts c);
 end;
 
 -- The backlog of every subscription. backlog_rows explains the columns.
