@@ -26,11 +26,6 @@ begin
       return;
     end if;
   end if;
-  -- A TRUNCATE has no row, so it has no old values to lack. Other deletes of a whole collection look the same.
-  if data @> '{"op": "delete", "key": ""}' then
-    data := data - 'old';
-    return;
-  end if;
   for nth in 1 .. cardinality(target.condition_sides) loop
     side := target.condition_sides[nth];
     continue when side in ('old', 'new') and not data ? side;

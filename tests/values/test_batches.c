@@ -174,7 +174,7 @@ START_TEST(a_pass_judges_each_condition_by_its_own_columns_and_rights) {
     sql_run(admin, text("revoke select on orders from %1$s; grant select (status) on orders to %1$s", PQuser(one)));
     ck_assert_str_eq(verdicts(), "paid true, star -, filter true, gaps false, bare -, changed -");
     sql_run(admin, "truncate orders");
-    ck_assert_str_eq(verdicts(), "paid false, star false, filter false, gaps false, bare -, changed false");
+    ck_assert_str_eq(verdicts(), "paid false, star false, filter false, gaps false, bare -, changed -");
 }
 
 void value_batch_tests(Suite *suite) {

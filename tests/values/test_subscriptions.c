@@ -82,17 +82,14 @@ START_TEST(a_condition_that_lacks_its_value_poisons_its_job) {
     const char *seq = sql_text(admin, "select min(seq) from rowbell.events");
     ck_assert_ptr_nonnull(strstr(rowbell(WITH("job", "show", "note", seq)), "lacks the value of note"));
     sql_run(admin, "set local rowbell.capture = 'collection'; update orders set status = 'paid'");
+    sql_run(admin, "truncate orders");
     JOBS("paid", "");
-    worker("copy", "a", "`include`: [`status`], `condition`: `$.old.status == \\`paid\\` || $.key == \\`\\``");
-    sql_run(admin, "truncate orders"); // it poisons nothing
-    JOBS("paid", "");
-    EXPECT(admin, "poisoned condition", STATES_OF("paid"));
+    EXPECT(admin, "poisoned condition, poisoned condition", STATES_OF("paid"));
     EXPECT(admin, "t",
            "select count(*) > 0 from rowbell.doctor() where problem = 'poisoned' and subject = 'jobs of note, paid'");
     sql_run(one, "select rowbell.requeue_jobs('paid')");
-    JOBS("paid", "{op: update, key: , new: {}, old: {}, omitted: [note]}");
-    JOBS("copy", "{op: delete, key: , old: {}, omitted: [status]}");
-    EXPECT(admin, "poisoned condition, poisoned condition", STATES_OF("note"));
+    JOBS("paid",
+         "{op: update, key: , new: {}, old: {}, omitted: [note]}\n{op: delete, key: , old: {}, omitted: [note]}");
 }
 
 START_TEST(a_condition_for_domain_events_ignores_tables_without_values) {

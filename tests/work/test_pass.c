@@ -83,8 +83,9 @@ START_TEST(a_pass_costs_what_its_events_cost) {
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs_waiting"), 0);
 
     // These conditions have no result for a TRUNCATE. The pass leaves most alerts to the housekeeper.
-    sql_run(conn, "update rowbell.subscriptions set condition = '$.new.total' where scope like '1_' or scope like '2_' "
-                  "or scope like '3_'");
+    sql_run(conn,
+            "update rowbell.subscriptions set condition = '$.old.total > 0' where scope like '1_' or scope like '2_' "
+            "or scope like '3_'");
     ck_assert_int_eq(counted(conn, CALLS("alert_record"), PASS), 20);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs_waiting"), 30);
     ck_assert_int_eq(sql_int(conn, "select rowbell.alert_pending()"), 10);
