@@ -5,6 +5,7 @@ import { allowedCommands } from "./api.js";
 import { actionButton } from "./dialog.js";
 import { div, make, section, small, snippet } from "./dom.js";
 import { code, number, plural, state } from "./format.js";
+import { findingsOfSubscriptions } from "./rules.js";
 import { parseWords } from "./shell.js";
 
 const SHOWN = 5;
@@ -45,8 +46,8 @@ function remedyButton({ commands, problem, subject, advice }) {
 const withCode = (text) => text?.split("`").map((part, i) => (i % 2 === 1 ? code(part) : part));
 
 // Says where to find what `doctor --brief` has left out.
-function leftOut({ problem, subject, subject_is_cut, detail_is_cut, omitted }) {
-  const isListed = (subject_is_cut || omitted > 0) && /^(subscriptions?|jobs of|webhook|index) /.test(subject);
+function leftOut({ problem, subject_is_cut, detail_is_cut, omitted }) {
+  const isListed = (subject_is_cut || omitted > 0) && findingsOfSubscriptions.has(problem);
   return (subject_is_cut || detail_is_cut || omitted > 0) && small(
     omitted > 0 && `${plural(omitted, "more finding")} of this kind. `,
     isListed ? link("List these subscriptions", ["subscriptions"], { finding: problem })

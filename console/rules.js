@@ -1,4 +1,4 @@
-// The names of states and classes, each with its colour, the kinds of subscription, and their forms.
+// The names of states and classes, each with its colour, the kinds of subscription, their forms and their findings.
 // generated from common/rules
 const eventStates = {
   "pending": "busy", "retrying": "warn", "poisoned": "bad", "cancelled": "", "fanned-out": "good",
@@ -29,6 +29,15 @@ const brokers = [
   { name: "nats", title: "NATS", scheme: "nats", tlsScheme: "tls", port: 4222 },
   { name: "redis", title: "Redis", scheme: "redis", tlsScheme: "rediss", port: 6379 },
 ];
+// end
+
+// generated from common/rules/findings.def: subscriptions
+const findingsOfSubscriptions = new Set([
+  "backlog", "failing", "disabled", "customer has paused", "poisoned",
+  "backfill is stuck", "condition put aside", "condition cannot match", "values are not read", "column is not included",
+  "table has no scope", "column is not watched", "copy is out of date", "secret has blanks", "index is not read",
+  "index cannot work", "index mapping", "owner is gone",
+]);
 // end
 
 // The fields of the forms. Each name is a flag.
@@ -65,4 +74,4 @@ const formFields = {
  */
 const kindOf = (name) => kinds.get(name) ?? { repairs: true, replays: true };
 
-export { attemptClasses, brokers, eventStates, formFields, jobStates, kindOf };
+export { attemptClasses, brokers, eventStates, findingsOfSubscriptions, formFields, jobStates, kindOf };

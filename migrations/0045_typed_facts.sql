@@ -11,6 +11,11 @@ begin
       select f.oid::regprocedure as signature, f.proname from pg_proc f
        where f.pronamespace = 'rowbell'::regnamespace and f.proname in (
          -- findings
+         'condition_remedy', 'doctor_columns', 'doctor_copies', 'doctor_events', 'doctor_flaws', 'doctor_growth',
+         'doctor_in_file', 'doctor_jobs', 'doctor_limits', 'doctor_merged', 'doctor_owners', 'doctor_processes',
+         'doctor_publications', 'doctor_replication', 'doctor_server', 'doctor_subscriptions', 'doctor_team_keys',
+         'doctor_timers', 'doctor_writes', 'finding_file', 'index_unusable', 'join_unusable', 'mend_actions',
+         'remedy_as_entry', 'remedy_merged', 'remedy_only_shows', 'requeue_command',
 
          -- plans
          'apply_schedule_as', 'apply_subscription_as', 'apply_table_as', 'plan_checked_call', 'plan_dropped_tables',
@@ -39,6 +44,10 @@ begin
 end $$;
 
 -- Findings.
+create type rowbell.remedy as (
+  sql text, shell text, command text[], test text, subscription text, relation regclass, options jsonb, deletes int,
+  shared text[], mend text[], variant text, quote text);
+create type rowbell.finding as (problem text, kind text, name text, detail text, remedy rowbell.remedy);
 
 
 -- Plans.

@@ -188,6 +188,7 @@ function_files = files(
 
   'status/receipt.sql',
   'status/snapshots.sql',
+  'status/remedies.sql',
   'status/doctor_columns.sql',
   'status/doctor_capture.sql',
   'status/doctor_delivery.sql',
@@ -197,7 +198,6 @@ function_files = files(
   'status/doctor_limits.sql',
   'status/doctor_timers.sql',
   'status/doctor_merged.sql',
-  'status/file_remedies.sql',
   'status/doctor.sql',
 
   'apply/references.sql',

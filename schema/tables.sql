@@ -677,6 +677,33 @@ create table rowbell.migrations (
   applied_at      timestamptz not null default now()    -- When it was last applied.
 );
 
+-- What to do about a finding. It has one of sql, shell and command.
+create type rowbell.remedy as (
+  sql          text,                                    -- A statement.
+  shell        text,                                    -- A command of another program.
+  command      text[],                                  -- The arguments of a command of rowbell.
+  test         text,                                    -- A webhook that is tested before the command.
+  subscription text,                                    -- A subscription that gets the condition in `options` before the command.
+  relation     regclass,                                -- The table that the statement publishes again.
+  options      jsonb,                                   -- The options that change, of that subscription or table.
+  deletes      int,                                     -- The id of the publication that the statement deletes.
+  shared       text[],                                  -- The command for several subscriptions, with {names} for them.
+  mend         text[],                                  -- The actions of `rowbell subscription mend` that do the same for several
+                                                        -- subscriptions.
+  variant      text,                                    -- Which of the finding's advices applies; empty for the usual one.
+  quote        text                                     -- A condition or an error that the advice quotes.
+);
+
+-- What a check of rowbell.doctor returns.
+create type rowbell.finding as (
+  problem text,                                         -- Its name in common/rules/findings.def.
+  kind    text,                                         -- The kind of its object, such as table, subscription or jobs; NULL if the name
+                                                        -- says enough.
+  name    text,                                         -- The name of its object. For jobs, that of their subscription.
+  detail  text,                                         -- What was found, for people.
+  remedy  rowbell.remedy                                -- What to do.
+);
+
 -- What rowbell.apply does to one object. The CLI gets these rows as JSON.
 create type rowbell.plan_step as (
   caller      text,                                     -- The role that plans. The collation of a name would defeat indexes.

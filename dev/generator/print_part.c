@@ -5,6 +5,7 @@
 #include "common/rules/settings.h"
 #include "dev/generator/broker_parts.h"
 #include "dev/generator/command_parts.h"
+#include "dev/generator/finding_parts.h"
 #include "dev/generator/option_parts.h"
 #include "dev/generator/yaml_parts.h"
 #include "dispatcher/lane_texts.h"
@@ -246,6 +247,18 @@ static const struct part {
     {"generated from common/rules/brokers.def", broker_parts_table, NULL},
     {"generated from common/rules/brokers.def: lists", broker_parts_lists, NULL},
     {"generated from common/rules/brokers.def: console", broker_parts_console, NULL},
+    {"findings about processes", finding_parts_reference, "processes"},
+    {"findings about deliveries", finding_parts_reference, "deliveries"},
+    {"findings about subscriptions", finding_parts_reference, "subscriptions"},
+    {"findings about indexes", finding_parts_reference, "indexes"},
+    {"findings about timers and owners", finding_parts_reference, "timers and owners"},
+    {"findings about tables", finding_parts_reference, "tables"},
+    {"findings about the server", finding_parts_reference, "the server"},
+    {"findings about replication", finding_parts_reference, "replication"},
+    {"findings about our tables", finding_parts_reference, "our tables"},
+    {"findings about databases", finding_parts_reference, "databases"},
+    {"generated from common/rules/findings.def", finding_parts_sql, NULL},
+    {"generated from common/rules/findings.def: subscriptions", finding_parts_javascript, NULL},
     {"event states", states_markdown, event_states},
     {"job states", states_markdown, job_states},
     {"attempt classes", states_markdown, attempt_classes},

@@ -131,7 +131,7 @@ begin atomic values
   ('{operator}', 'select (last_run_at, last_seq) on rowbell.timers'),
   ('{dispatcher}', 'execute on function rowbell.sample_history, rowbell.sample_growth'),
   ('{dispatcher, operator}', 'execute on function rowbell.backlog_rows'),
-  ('{operator}', 'execute on function rowbell.subscriptions_with_finding'),
+  ('{operator}', 'execute on function rowbell.subscriptions_with_finding, rowbell.doctor_report'),
   ('{dispatcher, operator}', 'execute on function rowbell.event_backlog, rowbell.subscription_backlog,
     rowbell.lane_backlog'),
   ('{dispatcher}', 'execute on function rowbell.old_snapshots, rowbell.inactive_slots'),

@@ -10,3 +10,8 @@ declare
 begin
   return case when substr(ticket, 65) = current_user then rowbell.ticket_cursor(ticket) is not null else false end;
 end $$;
+
+-- Returns what a plan adds to a hint that advises a command: the next apply would undo that command. Otherwise NULL.
+create or replace function rowbell.rehearsal_hint() returns text
+language sql stable
+return case when rowbell.is_rehearsal() then ' If a file declares it, change its entry there instead.' end;

@@ -97,7 +97,7 @@ exception
                             rowbell.plan_problem(sqlerrm, null));
       step.effects := step.effects || step.denied;
     else
-      step.problem := rowbell.remedy_as_entry(rowbell.plan_problem(sqlerrm, hint));
+      step.problem := rowbell.plan_problem(sqlerrm, hint);
     end if;
     return step;
 end $$;

@@ -1,13 +1,15 @@
 -- Finds the reasons why an index cannot do its work, for add_index, index verify, doctor and an upgrade.
 
 -- Returns the reason why the joins of an index cannot work, or cannot find the parents of each change. Returns NULL if
--- the joins are usable.
-create or replace function rowbell.join_unusable(publication rowbell.published, settings jsonb) returns text
+-- the joins are usable. For the tables in `managed`, it advises a change of their file instead of a command.
+create or replace function rowbell.join_unusable(
+  publication rowbell.published, settings jsonb, managed rowbell.managed[]) returns text
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with sources as materialized (select j.* from rowbell.join_sources(publication, settings) j)
   select f.fault
     from sources j left join rowbell.join_nodes(settings) n on n.id = j.node
+    left join unnest(managed) e on e.published_id = (j.source).id
    cross join lateral (select array(
      select unnest(rowbell.columns_to_read(j.source, n.theirs))
      except select unnest(rowbell.columns_to_read(j.source, (j.source).key || rowbell.published_sources(j.source)))
@@ -19,9 +21,10 @@ begin atomic
                       (j.source).name, (publication).name) end,
      case when lacks.columns <> '{}' and (j.source).capture = 'rows'
           then format('the events of table %s do not tell which parent a row had: '
-                      'run rowbell table set %s --include %s',
+                      || case when e.file is null then 'run rowbell table set %s --include %s'
+                              else 'in rowbell.yaml (name: %4$L), give table %2$s `include: [%3$s]`' end,
                       (j.source).name, (j.source).relation,
-                      array_to_string(rowbell.published_include(j.source, false) || lacks.columns, ',')) end,
+                      array_to_string(rowbell.published_include(j.source, false) || lacks.columns, ','), e.file) end,
      (select format('table %s does not watch its column %I, by which it is joined', (j.source).name, c)
         from rowbell.join_nodes(settings) m
        cross join unnest(case j.node when m.id then m.theirs when m.parent then m.ours end) as c
@@ -40,7 +43,8 @@ begin atomic
 end;
 
 -- Returns the reason why an index with these settings can never hold a table, whatever the rights, or NULL if it can.
-create or replace function rowbell.index_unusable(publication rowbell.published, settings jsonb) returns text
+create or replace function rowbell.index_unusable(
+  publication rowbell.published, settings jsonb, managed rowbell.managed[] default '{}') returns text
 language sql stable set search_path = pg_catalog, pg_temp
 return coalesce(
   (select format('table %s has no column %I', (publication).relation, c) from unnest(rowbell.index_columns(settings)) c
@@ -57,7 +61,7 @@ return coalesce(
             when 'meilisearch' then name !~ '^[A-Za-z0-9_-]+$' or length(name) > 400
             else name <> lower(name) or name ~ '^[-_+]|^[.][.]?$|[/?"<>|,#:]' or strpos(name, chr(92)) > 0
                  or octet_length(name) > 255 end),
-  case when settings ? 'joined' then rowbell.join_unusable(publication, settings) end);
+  case when settings ? 'joined' then rowbell.join_unusable(publication, settings, managed) end);
 
 -- Returns the reasons why indexes may not read their tables: a row for each missing right, and for each object whose
 -- owner (`untrusted`) is not trusted.

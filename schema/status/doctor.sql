@@ -1,4 +1,124 @@
--- rowbell.doctor ranks the findings of the checks in doctor_*.sql.
+-- rowbell.doctor ranks and words the findings of the checks in doctor_*.sql. common/rules/findings.def defines them.
+
+-- Returns the rows of rowbell.doctor, and for the CLI two more columns. run_in: shell or sql. commands: if the remedy runs rowbell, the
+-- arguments of each command.
+-- JIT is off because compiling the checks takes longer than running them. Sequential scans are off because the checks of each
+-- table would read a small catalog whole.
+create or replace function rowbell.doctor_report()
+returns table (severity text, problem text, subject text, detail text, advice text, remedy text, run_in text, commands jsonb)
+language sql stable security definer set search_path = pg_catalog, pg_temp set jit = off set enable_seqscan = off
+begin atomic
+  with findings as (
+    select * from rowbell.doctor_merged()
+    union all
+    select f.problem, f.kind, f.name, f.detail, array[f.remedy], null, null
+      from (select * from rowbell.doctor_events()
+            union all select * from rowbell.doctor_timers()
+            union all select * from rowbell.doctor_publications()
+            union all select * from rowbell.doctor_writes()
+            union all select * from rowbell.doctor_processes()
+            union all select * from rowbell.doctor_server()
+            union all select * from rowbell.doctor_replication()
+            union all select * from rowbell.doctor_growth()
+            union all select * from rowbell.doctor_limits()) f
+  ),
+  -- A finding that is not listed is a warning without advice.
+  defined (problem, variant, severity, advises_options, advice) as (values
+    -- generated from common/rules/findings.def
+    ('no process', '', 'critical', false, 'Nothing is lost; the work waits. In containers, start its service or Deployment instead.'),
+    ('process is too old', '', 'critical', false, 'Install this release on its host first. In containers, deploy the new image instead.'),
+    ('not connected', '', 'warning', false, 'Streams are complete but late. Run this on the machine of Redis, or correct REDIS_URL.'),
+    ('clock is wrong', '', 'warning', false, 'Run this on that machine. Deliveries use the database''s time, but gateways check tokens by their own.'),
+    ('option is ignored', '', 'warning', false, 'Upgrade or stop that dispatcher. Then resume the subscription, and requeue its poisoned jobs.'),
+    ('housekeeping fails', '', 'warning', false, 'Fix the cause of the error. A dispatcher retries within a minute.'),
+    ('pooler blocks LISTEN', '', 'notice', false, 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.'),
+    ('backlog', '', 'warning', true, 'Check its rate and max_in_flight, and the speed of its receiver. If many subscriptions are late, start more dispatchers.'),
+    ('backlog', 'worker', 'warning', false, 'Start its workers, or more of them.'),
+    ('backlog', 'broker', 'warning', false, 'If the dispatchers have --lanes, it must include broker. One subject gets one message at a time.'),
+    ('backlog', 'events', 'warning', false, 'The relays are stopped, blocked or too few. Their logs say which.'),
+    ('backlog', 'timers', 'warning', false, 'The relays are stopped, older than 0.2 or too few, or an open transaction has changed these timers.'),
+    ('failing', '', 'warning', false, 'Rowbell keeps retrying. Once the cause of the last error is fixed, this sends the waiting jobs at once.'),
+    ('disabled', '', 'warning', false, null),
+    ('customer has paused', '', 'notice', false, 'Its events are kept beyond the retention. Ask the customer to resume it, or run `rowbell subscription remove`.'),
+    ('poisoned', '', 'warning', false, 'These jobs have used up their attempts.'),
+    ('poisoned', 'egress', 'warning', true, 'The address is private or reserved. First correct the URL, or add the address to ROWBELL_ALLOW_EGRESS of the dispatchers and of this shell.'),
+    ('poisoned', 'credentials', 'warning', false, 'The receiver refuses the signature or the credentials. First give it the right secret; `rowbell subscription rotate-secret` makes a new one or takes the receiver''s.'),
+    ('poisoned', 'rejected', 'warning', false, 'These jobs were rejected. First fix the cause that `rowbell attempt list --subscription {name}` shows.'),
+    ('poisoned', 'condition', 'warning', true, 'The condition {quote} had no result for these events. Correct it with `rowbell subscription set`, and then run `rowbell job requeue --matching --subscription {names} --class condition`.'),
+    ('poisoned', 'member', 'warning', false, 'The condition {quote} had no result for these events. This command skips every event in which that member is not true.'),
+    ('poisoned', 'values', 'warning', false, 'The condition had no result for these events; `rowbell job show` says if a row value was missing, and why. Once that or the condition is mended, `rowbell job requeue --matching --subscription {names} --class condition` sends those that match. If the values are lost, `rowbell job cancel` gives the jobs up, and `rowbell backfill start` sends the rows that match now.'),
+    ('poisoned', 'events', 'warning', false, 'First fix the cause, or skip an event with `rowbell event cancel`.{quote}'),
+    ('backfill is stuck', '', 'warning', false, 'It continues when the cause is fixed: see docs/backfill.md.'),
+    ('condition put aside', '', 'warning', true, 'Set another condition, resume the subscription, and then run `rowbell job requeue --matching --subscription {names}`: see docs/conditions.md.'),
+    ('condition cannot match', '', 'warning', true, 'Set another condition: see docs/conditions.md. `rowbell subscription replay` then sends the skipped events that match.'),
+    ('values are not read', '', 'warning', true, 'Its jobs are poisoned. Give the right back or change the subscription, and then run `rowbell job requeue --matching --subscription {names}`: see docs/row-values.md.'),
+    ('column is not included', '', 'warning', true, 'Include it with `rowbell table set`, or change the subscription. The column may have been dropped, or the subscription''s types may match no table.'),
+    ('table has no scope', '', 'warning', true, 'Publish the table with a scope, or change the subscription''s types.'),
+    ('column is not watched', '', 'notice', true, 'Add it to the table''s option watch, which rebuilds its indexes. Alternatively, change the subscription.'),
+    ('copy is out of date', '', 'notice', false, 'Run this only if the receiver keeps a copy of the rows: it sends every row that the condition accepts.'),
+    ('secret has blanks', '', 'notice', false, 'Ignore this if the receiver verifies. To keep the secret without its blanks, add --secret-file.'),
+    ('index is not read', '', 'warning', false, 'See docs/indexing.md, "The right to read".'),
+    ('index cannot work', '', 'warning', true, 'Change the table, or remove the index and add it again.'),
+    ('index mapping', '', 'warning', false, 'If the index must be made again, first pause the subscription, delete the index in the engine, and resume.'),
+    ('timers cannot fire', '', 'warning', false, 'Fix the cause, or cancel them. They are tried again within an hour: see docs/timers.md.'),
+    ('set by two roles', '', 'warning', false, 'Cancel one of each, or give it another name if both are meant: see docs/timers.md, "Several logins".'),
+    ('limit is near', '', 'warning', false, 'At the limit it can add no more; its customers'' endpoints count too. Remove unused ones, or run this as the owner of the schema.'),
+    ('limit is reached', '', 'warning', false, 'It can add no more; its customers'' endpoints count too. Remove unused ones, or run this as the owner of the schema.'),
+    ('owner is gone', '', 'warning', false, 'This gives all that the role owned to your role. To give it to your application''s, name that instead.'),
+    ('owner may not record', '', 'warning', false, 'Run this as the owner of the schema. Alternatively, give them to another role with rowbell.reassign_owned.'),
+    ('no owner', '', 'warning', false, 'First check that this is your application''s role: see docs/upgrading.md.'),
+    ('not captured', '', 'critical', false, null),
+    ('not published', '', 'critical', false, null),
+    ('table was replaced', '', 'critical', true, 'If this table is unrelated, run `rowbell table set` on the renamed table instead.'),
+    ('column is gone', '', 'critical', false, null),
+    ('every row counts as deleted', '', 'critical', false, 'Its changes make no events. Alternatively, name another column.'),
+    ('scope is not its schema', '', 'critical', false, 'The schema was renamed, or the table moved. This gives its events to the tenant of the new name.'),
+    ('role writes without triggers', '', 'critical', false, null),
+    ('rows changed without events', '', 'warning', false, 'A running dispatcher does this within seconds.'),
+    ('partitions changed', '', 'warning', false, null),
+    ('some statements are captured in part', '', 'warning', false, null),
+    ('lastval() is not kept', '', 'warning', false, null),
+    ('key is not unique', '', 'warning', false, 'On a partitioned table, writes wait for this. Alternatively, publish it with another key.'),
+    ('key may be NULL', '', 'warning', false, 'This scans the table under a lock. Alternatively, publish it with another key.'),
+    ('table is gone', '', 'warning', false, 'Run this only if the table was dropped on purpose.'),
+    ('follows some changes only', '', 'warning', false, null),
+    ('column is not captured', '', 'notice', false, 'It was dropped, or renamed around a restore. This removes it from the options; to keep it, name it in them anew.'),
+    ('column was renamed', '', 'notice', false, 'Changes are still captured, but writes are slower until the capture function is renewed. A running dispatcher renews it within seconds.'),
+    ('captured as it was', '', 'notice', false, 'The table''s capture function is out of date, but changes are still captured. Publishing the table again renews the function.'),
+    ('triggers of a table that is not published', '', 'notice', false, null),
+    ('sequence is behind', '', 'critical', false, null),
+    ('lock in other hands', '', 'critical', false, 'End the session as its role or as an administrator, and ask its owner why it took the lock.'),
+    ('functions are open', '', 'critical', false, 'A restore without privileges leaves them so, and so does a grant of all functions to PUBLIC.'),
+    ('notification queue fills up', '', 'critical', false, 'Find and end the session that listens and stays in a transaction.'),
+    ('old snapshot', '', 'warning', false, 'Vacuum cannot remove what was delivered since. Let a dump finish; end other sessions as an administrator.'),
+    ('long worker transaction', '', 'warning', false, 'Other workers cannot take its jobs. Commit the fetch before long work: see docs/workers.md.'),
+    ('old prepared transaction', '', 'warning', false, 'It blocks vacuum. First ask its transaction manager whether it must be committed instead.'),
+    ('inactive replication slot', '', 'warning', false, 'It can fill the disk. Rowbell uses no slots. Drop it only if its consumer will not return.'),
+    ('bloat', '', 'warning', false, 'Check that autovacuum is on. Run this as the owner of the database.'),
+    ('attempts are missed', '', 'warning', false, 'Better: create it again on the view rowbell.attempts. That also shows it the batches that exist.'),
+    ('attempts are not batched', '', 'notice', false, 'Run this as the owner of the schema, after the steps in docs/upgrading.md, "Batches of attempts".'),
+    ('will grow', '', 'notice', false, 'If the disk has no room for that, lower ROWBELL_KEEP_EVENTS, ROWBELL_KEEP_ATTEMPTS or ROWBELL_KEEP_STREAM, and restart the dispatchers.'),
+    ('prepared transactions may fail', '', 'notice', false, 'Ignore this if no application uses two-phase commit.'),
+    ('stream index is missing', '', 'notice', false, 'Run this as the owner of the schema, outside a transaction. It does not stop the stream.'),
+    ('applied without triggers', '', 'critical', false, 'Publish the table where it is written. If this database will take over, keep it published and copy the schema rowbell too: see docs/backup.md.'),
+    ('half copied', '', 'critical', false, 'Do not switch over. Add missing tables to the publication; the server''s log says why a copy fails. See docs/backup.md.'),
+    ('process on a subscriber', '', 'critical', false, 'Start relays and dispatchers here only after the switch-over: see docs/backup.md.'),
+    ('logical subscriber', '', 'notice', false, 'Keep its tables published, and start no relay or dispatcher before the switch-over: see docs/backup.md.')
+    -- end
+  )
+  select coalesce(d.severity, 'warning') as severity, f.problem,
+         concat_ws(' ', case when f.kind in ('jobs', 'timers', 'types') then f.kind || ' of'
+                             when f.kind = 'subscription' and cardinality(f.names) > 1 then 'subscriptions'
+                             else nullif(f.kind, 'table') end, f.name) as subject,
+         f.detail, w.advice, w.remedy, w.run_in, w.commands
+    from findings f
+    left join defined d on d.problem = f.problem and d.variant = f.remedies[1].variant
+   cross join rowbell.remedies_worded(
+     f.remedies, f.file, d.advises_options,
+     replace(replace(replace(d.advice, '{names}', coalesce(rowbell.names_listed(f.names), 'NAME,...')), '{name}', coalesce(f.names[1], '')),
+             '{quote}', coalesce(f.remedies[1].quote, ''))) w
+   order by array_position('{critical,warning,notice}'::text[], coalesce(d.severity, 'warning')), f.problem, subject, f.detail;
+end;
 
 -- PUBLIC
 -- The problems of this installation that the database can see, one row each, the worst first. `rowbell doctor` prints them.
@@ -9,97 +129,9 @@
 --             shows what the decision needs.
 --             Neither it nor the advice sends an event that a condition might exclude.
 --   advice    what to know or do before running the remedy, or NULL
--- JIT is off because compiling the checks takes longer than running them. Sequential scans are off because the checks of each
--- table would read a small catalog whole.
 create or replace function rowbell.doctor()
 returns table (problem text, subject text, detail text, remedy text, severity text, advice text)
-language sql stable security definer set search_path = pg_catalog, pg_temp set jit = off set enable_seqscan = off
+language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
-  with findings as (
-    select * from rowbell.doctor_events()
-    union all select * from rowbell.doctor_timers()
-    union all select *, null from rowbell.doctor_publications()
-    union all select *, null from rowbell.doctor_writes()
-    union all select *, null from rowbell.doctor_processes()
-    union all select *, null from rowbell.doctor_server()
-    union all select *, null from rowbell.doctor_replication()
-    union all select *, null from rowbell.doctor_growth()
-    union all select *, null from rowbell.doctor_limits()
-  ),
-  -- A problem that is not listed is a warning. In an advice, {names} stands for the finding's subscriptions, and {name} for the first.
-  kinds (problem, severity, advice) as (values
-    ('no process', 'critical', 'Nothing is lost; the work waits. In containers, start its service or Deployment instead.'),
-    ('process is too old', 'critical', 'Install this release on its host first. In containers, deploy the new image instead.'),
-    ('sequence is behind', 'critical', null),
-    ('column is gone', 'critical', null),
-    ('not captured', 'critical', null),
-    ('scope is not its schema', 'critical', 'The schema was renamed, or the table moved. This gives its events to the tenant of the new name.'),
-    ('not published', 'critical', null),
-    ('table was replaced', 'critical', 'If this table is unrelated, run `rowbell table set` on the renamed table instead.'),
-    ('rows changed without events', 'warning', 'A running dispatcher does this within seconds.'),
-    ('every row counts as deleted', 'critical', 'Its changes make no events. Alternatively, name another column.'),
-    ('role writes without triggers', 'critical', null),
-    ('applied without triggers', 'critical', 'Publish the table where it is written. If this database will take over, keep it published and copy the schema rowbell too: see docs/backup.md.'),
-    ('half copied', 'critical', 'Do not switch over. Add missing tables to the publication; the server''s log says why a copy fails. See docs/backup.md.'),
-    ('process on a subscriber', 'critical', 'Start relays and dispatchers here only after the switch-over: see docs/backup.md.'),
-    ('lock in other hands', 'critical', 'End the session as its role or as an administrator, and ask its owner why it took the lock.'),
-    ('functions are open', 'critical', 'A restore without privileges leaves them so, and so does a grant of all functions to PUBLIC.'),
-    ('notification queue fills up', 'critical', 'Find and end the session that listens and stays in a transaction.'),
-    ('failing', 'warning', 'Rowbell keeps retrying. Once the cause of the last error is fixed, this sends the waiting jobs at once.'),
-    ('condition put aside', 'warning', 'Set another condition, resume the subscription, and then run `rowbell job requeue --matching --subscription {names}`: see docs/conditions.md.'),
-    ('values are not read', 'warning', 'Its jobs are poisoned. Give the right back or change the subscription, and then run `rowbell job requeue --matching --subscription {names}`: see docs/row-values.md.'),
-    ('column is not included', 'warning', 'Include it with `rowbell table set`, or change the subscription. The column may have been dropped, or the subscription''s types may match no table.'),
-    ('condition cannot match', 'warning', 'Set another condition: see docs/conditions.md. `rowbell subscription replay` then sends the skipped events that match.'),
-    ('column is not watched', 'notice', 'Add it to the table''s option watch, which rebuilds its indexes. Alternatively, change the subscription.'),
-    ('table has no scope', 'warning', 'Publish the table with a scope, or change the subscription''s types.'),
-    ('backfill is stuck', 'warning', 'It continues when the cause is fixed: see docs/backfill.md.'),
-    ('index is not read', 'warning', 'See docs/indexing.md, "The right to read".'),
-    ('index cannot work', 'warning', 'Change the table, or remove the index and add it again.'),
-    ('index mapping', 'warning', 'If the index must be made again, first pause the subscription, delete the index in the engine, and resume.'),
-    ('limit is near', 'warning', 'At the limit it can add no more; its customers'' endpoints count too. Remove unused ones, or run this as the owner of the schema.'),
-    ('limit is reached', 'warning', 'It can add no more; its customers'' endpoints count too. Remove unused ones, or run this as the owner of the schema.'),
-    ('owner is gone', 'warning', 'This gives all that the role owned to your role. To give it to your application''s, name that instead.'),
-    ('owner may not record', 'warning', 'Run this as the owner of the schema. Alternatively, give them to another role with rowbell.reassign_owned.'),
-    ('no owner', 'warning', 'First check that this is your application''s role: see docs/upgrading.md.'),
-    ('not connected', 'warning', 'Streams are complete but late. Run this on the machine of Redis, or correct REDIS_URL.'),
-    ('option is ignored', 'warning', 'Upgrade or stop that dispatcher. Then resume the subscription, and requeue its poisoned jobs.'),
-    ('clock is wrong', 'warning', 'Run this on that machine. Deliveries use the database''s time, but gateways check tokens by their own.'),
-    ('housekeeping fails', 'warning', 'Fix the cause of the error. A dispatcher retries within a minute.'),
-    ('old snapshot', 'warning', 'Vacuum cannot remove what was delivered since. Let a dump finish; end other sessions as an administrator.'),
-    ('long worker transaction', 'warning', 'Other workers cannot take its jobs. Commit the fetch before long work: see docs/workers.md.'),
-    ('old prepared transaction', 'warning', 'It blocks vacuum. First ask its transaction manager whether it must be committed instead.'),
-    ('inactive replication slot', 'warning', 'It can fill the disk. Rowbell uses no slots. Drop it only if its consumer will not return.'),
-    ('bloat', 'warning', 'Check that autovacuum is on. Run this as the owner of the database.'),
-    ('key is not unique', 'warning', 'On a partitioned table, writes wait for this. Alternatively, publish it with another key.'),
-    ('key may be NULL', 'warning', 'This scans the table under a lock. Alternatively, publish it with another key.'),
-    ('table is gone', 'warning', 'Run this only if the table was dropped on purpose.'),
-    ('attempts are missed', 'warning', 'Better: create it again on the view rowbell.attempts. That also shows it the batches that exist.'),
-    ('will grow', 'notice', 'If the disk has no room for that, lower ROWBELL_KEEP_EVENTS, ROWBELL_KEEP_ATTEMPTS or ROWBELL_KEEP_STREAM, and restart the dispatchers.'),
-    ('attempts are not batched', 'notice', 'Run this as the owner of the schema, after the steps in docs/upgrading.md, "Batches of attempts".'),
-    ('logical subscriber', 'notice', 'Keep its tables published, and start no relay or dispatcher before the switch-over: see docs/backup.md.'),
-    ('prepared transactions may fail', 'notice', 'Ignore this if no application uses two-phase commit.'),
-    ('pooler blocks LISTEN', 'notice', 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.'),
-    ('stream index is missing', 'notice', 'Run this as the owner of the schema, outside a transaction. It does not stop the stream.'),
-    ('customer has paused', 'notice', 'Its events are kept beyond the retention. Ask the customer to resume it, or run `rowbell subscription remove`.'),
-    ('secret has blanks', 'notice', 'Ignore this if the receiver verifies. To keep the secret without its blanks, add --secret-file.'),
-    ('column is not captured', 'notice', 'It was dropped, or renamed around a restore. This removes it from the options; to keep it, name it in them anew.'),
-    ('column was renamed', 'notice', 'Changes are still captured, but writes are slower until the capture function is renewed. A running dispatcher renews it within seconds.'),
-    ('copy is out of date', 'notice', 'Run this only if the receiver keeps a copy of the rows: it sends every row that the condition accepts.'),
-    ('captured as it was', 'notice', 'The table''s capture function is out of date, but changes are still captured. Publishing the table again renews the function.'),
-    ('triggers of a table that is not published', 'notice', null)
-  )
-  select f.problem, f.subject, m.detail, m.remedy, coalesce(k.severity, 'warning'),
-         case when starts_with(m.remedy, 'rowbell subscription test ') and (m.advice ~ 'ALLOW_EGRESS') is not true
-              then concat_ws(' ', m.advice, 'The test needs the dispatchers'' ROWBELL_ALLOW_EGRESS and ROWBELL_SECRET_KEY. '
-                                            'If this shell lacks them, run only the second command.')
-              when starts_with(m.remedy, 'rowbell subscription mend test,')
-              then concat_ws(' ', m.advice, 'The test needs the dispatchers'' ROWBELL_ALLOW_EGRESS and ROWBELL_SECRET_KEY. '
-                                            'If this shell lacks them, leave out the action `test`.')
-              else m.advice end
-    from (select * from rowbell.doctor_merged() union all select *, '{}' from findings) f
-    left join kinds k on k.problem = f.problem
-   cross join rowbell.doctor_in_file(
-     f.problem, f.subject, f.detail, f.remedy,
-     replace(replace(coalesce(f.advice, k.advice), '{names}', coalesce(rowbell.names_listed(f.names), 'NAME,...')), '{name}', coalesce(f.names[1], ''))) m
-   order by array_position('{critical,warning,notice}'::text[], coalesce(k.severity, 'warning')), f.problem, f.subject, f.detail;
+  select r.problem, r.subject, r.detail, r.remedy, r.severity, r.advice from rowbell.doctor_report() r;
 end;

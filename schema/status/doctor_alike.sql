@@ -58,11 +58,12 @@ begin
 end $$;
 
 -- Returns the flaws of all subscriptions, and the findings about their row values.
-create or replace function rowbell.doctor_flaws() returns table (problem text, subject text, detail text, remedy text)
+create or replace function rowbell.doctor_flaws() returns setof rowbell.finding
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-  select f.problem, 'subscription ' || s.name, f.detail, 'rowbell subscription show ' || s.name
+  select f.problem, 'subscription', s.name, f.detail,
+         rowbell.remedy_of(command => array['subscription', 'show', s.name])
     from rowbell.subscriptions_alike() g
    cross join lateral (select v.problem, v.detail, g.ids from rowbell.values_findings(g.sample) v
                        union all select * from rowbell.group_flaws(g.sample, g.ids)) f

@@ -1,27 +1,22 @@
 -- The checks of rowbell.doctor for published tables. Planning them takes longer than running them, and PL/pgSQL keeps its plans.
 
 -- Publications that no longer match their tables, after DDL or a restore.
-create or replace function rowbell.doctor_publications() returns table (problem text, subject text, detail text, remedy text)
+create or replace function rowbell.doctor_publications() returns setof rowbell.finding
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   return query
-  with findings (problem, subject, detail, remedy) as (
-  select 'table is gone', rowbell.published_subject(p), 'no table matches this publication', format('delete from rowbell.published where id = %s', p.id)
-    from rowbell.published_tables() p
-   where p.relation is null and not exists (select from rowbell.published_candidates(p)) and not exists (select from rowbell.published_carriers(p.id))
-     and not exists (select from rowbell.published_heirs(p))
-  union all
-  select 'not captured', r.relation::regclass::text, format('it has the triggers of %s, whose table is not found: it may be that table, by another name', p.name),
+  with findings (problem, relation, detail, sql) as (
+  select 'not captured', r.relation::regclass, format('it has the triggers of %s, whose table is not found: it may be that table, by another name', p.name),
          rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', r.relation::bigint)))
     from rowbell.published_tables() p cross join rowbell.published_carriers(p.id) r
    where p.relation is null and not exists (select from rowbell.published_candidates(p))
   union all
-  select 'not captured', c.relation::regclass::text, 'its triggers are missing, or those of another installation, as after a dump was restored in part',
+  select 'not captured', c.relation::regclass, 'its triggers are missing, or those of another installation, as after a dump was restored in part',
          rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', c.relation::bigint)))
     from rowbell.published_tables() p cross join rowbell.published_candidates(p) c where p.relation is null
   union all
   -- An online migration copies a table and swaps the names. The triggers stay with the old table.
-  select 'table was replaced', h::text,
+  select 'table was replaced', h,
          format('the triggers of %s %s, and this table has none', p.name, coalesce('are on ' || p.relation, 'were dropped with a table of this name')),
          -- One statement, so that a publish that fails undoes the unpublish. The old table's column numbers mean nothing in the new one.
          concat('select ', 'rowbell.unpublish(' || quote_literal(p.relation) || '), ',
@@ -31,19 +26,19 @@ begin
     from rowbell.published_tables() p cross join rowbell.published_heirs(p) h
    where p.relation is not null or h not in (select c.relation from rowbell.published_candidates(p) c)
   union all
-  select 'rows changed without events', p.relation::text,
+  select 'rows changed without events', p.relation,
          case when s.rewritten then 'the table was rewritten or made again, or a column has other values' else 'an index has its former columns' end,
          rowbell.publish_command(p)
     from rowbell.published_tables() p cross join rowbell.published_shape(p) as n (shape)
    cross join lateral (select rowbell.shape_rewrites(p, n.shape) is distinct from '{}' offset 0) as s (rewritten)
    where p.relation is not null and (s.rewritten or exists (select from rowbell.shape_stale_indexes(p, n.shape)))
   union all
-  select 'scope is not its schema', p.relation::text, format('its events still go to the scope %L', p.tenant), rowbell.publish_command(p)
+  select 'scope is not its schema', p.relation, format('its events still go to the scope %L', p.tenant), rowbell.publish_command(p)
     from rowbell.published_tables() p join pg_class c on c.oid = p.relation join pg_namespace n on n.oid = c.relnamespace where n.nspname <> p.tenant
   union all
   select * from rowbell.doctor_columns()
   union all
-  select distinct 'not captured', t.target::text,
+  select distinct 'not captured', t.target,
          case when t.target = p.relation and exists (select from jsonb_object_keys(rowbell.published_parts(p.relation)) k join pg_class c on c.oid = k::oid where c.relkind = 'f')
                 then 'it has a foreign table below, and a statement that reaches it fails'
               when t.target = p.relation then 'a trigger is missing, disabled or of an earlier version' else 'written directly, its changes are missed' end,
@@ -51,7 +46,7 @@ begin
     from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
    where p.relation is not null and not t.is_there and t.name !~ '^~rowbell($|_begin|_moves)'
   union all
-  select 'some statements are captured in part', p.relation::text,
+  select 'some statements are captured in part', p.relation,
          'a trigger is missing or disabled: a MERGE that moves a row to another partition may make no event, '
          'and a row that one statement changes twice may get wrong versions', rowbell.publish_command(p)
     from rowbell.published_tables() p
@@ -59,18 +54,18 @@ begin
      and (select bool_and(t.name ~ '^~rowbell_(begin|moves)')
             from rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t where not t.is_there)
   union all
-  select 'lastval() is not kept', t.target::text, 'a trigger is missing, disabled or of an earlier version: lastval() is an error after a write, also for drivers',
+  select 'lastval() is not kept', t.target, 'a trigger is missing, disabled or of an earlier version: lastval() is an error after a write, also for drivers',
          rowbell.publish_command(p)
     from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
    where p.relation is not null and not t.is_there and t.name = '~rowbell'
   union all
-  select 'partitions changed', p.relation::text,
+  select 'partitions changed', p.relation,
          concat_ws('; ', 'came: ' || string_agg(c.name, ', ' order by c.name) filter (where c.op = 'create'),
                          'gone: ' || string_agg(c.name, ', ' order by c.name) filter (where c.op = 'delete')) || ': subscribers were not told of their rows',
          rowbell.publish_command(p)
     from rowbell.published_tables() p cross join rowbell.published_parts_changed(p) c group by p.*, p.relation
   union all
-  select 'captured as it was', p.relation::text,
+  select 'captured as it was', p.relation,
          'a captured column has another type or has returned, or the table has another name, or a dump was restored, or an upgrade was interrupted', rowbell.publish_command(p)
     from rowbell.published_tables() p
    where p.relation is not null and (p.function_oid is null or not rowbell.capture_is_current(p))
@@ -78,7 +73,7 @@ begin
      and not exists (select from rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t where t.target = p.relation and not t.is_there)
   union all
   -- The function remembers how its table was published.
-  select 'not published', r.relation::regclass::text, 'it has the triggers of ' || coalesce(n.name, 'a table') || ', but rowbell.published was not restored',
+  select 'not published', r.relation::regclass, 'it has the triggers of ' || coalesce(n.name, 'a table') || ', but rowbell.published was not restored',
          -- If the table that the command names exists, this table was detached from it.
          case when n.command is null or n.name <> r.relation::regclass::text and exists (select from pg_class c where c.oid::regclass::text = n.name)
                 then format('select rowbell.unpublish(%L)', r.relation::regclass)
@@ -91,18 +86,24 @@ begin
    cross join rowbell.published_carriers(n.id) r
    where f.pronamespace = 'rowbell'::regnamespace and n.id is not null and not exists (select from rowbell.published p where p.id = n.id))
   -- Publishing the old table of a swap would declare the new one unrelated.
-  select f.* from findings f
-   where f.remedy not in (select rowbell.publish_command(p) from rowbell.published_tables() p cross join rowbell.published_heirs(p)
-                           where p.relation is not null);
+  select f.problem, 'table', f.relation::text, f.detail, rowbell.remedy_of(sql => f.sql, relation => f.relation) from findings f
+   where f.sql not in (select rowbell.publish_command(p) from rowbell.published_tables() p cross join rowbell.published_heirs(p)
+                        where p.relation is not null)
+  union all
+  select 'table is gone', 'table', rowbell.published_subject(p), 'no table matches this publication',
+         rowbell.remedy_of(sql => format('delete from rowbell.published where id = %s', p.id), deletes => p.id)
+    from rowbell.published_tables() p
+   where p.relation is null and not exists (select from rowbell.published_candidates(p)) and not exists (select from rowbell.published_carriers(p.id))
+     and not exists (select from rowbell.published_heirs(p));
 end $$;
 
 -- Triggers, keys and settings that make writes fail or go unnoticed.
-create or replace function rowbell.doctor_writes() returns table (problem text, subject text, detail text, remedy text)
+create or replace function rowbell.doctor_writes() returns setof rowbell.finding
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   return query
-  select 'triggers of a table that is not published', g.tgrelid::regclass::text, g.tgname || ' captures nothing here',
-         format('drop trigger %I on %s', g.tgname, g.tgrelid::regclass)
+  select 'triggers of a table that is not published', 'table', g.tgrelid::regclass::text, g.tgname || ' captures nothing here',
+         rowbell.remedy_of(sql => format('drop trigger %I on %s', g.tgname, g.tgrelid::regclass))
     from pg_trigger g join pg_proc f on f.oid = g.tgfoid
    where f.pronamespace = 'rowbell'::regnamespace and starts_with(f.proname, 'capture_') and not g.tgisinternal
      and case when f.proname = 'capture_moves' and g.tgparentid = 0   -- its argument is a rowbell.version_tag
@@ -111,9 +112,9 @@ begin
      and g.tgrelid not in (select r from rowbell.published p cross join rowbell.published_candidates(p) c
                             cross join rowbell.publish_relations(c.relation) r)
   union all
-  select 'key is not unique', p.relation::regclass::text, array_to_string(k.columns, ', '),
-         format('create unique index %son %s (%s)', (select 'concurrently ' from pg_class c where c.oid = p.relation and c.relkind <> 'p'), p.relation::regclass,
-                (select string_agg(quote_ident(c), ', ') from unnest(k.columns) c))
+  select 'key is not unique', 'table', p.relation::regclass::text, array_to_string(k.columns, ', '),
+         rowbell.remedy_of(sql => format('create unique index %son %s (%s)', (select 'concurrently ' from pg_class c where c.oid = p.relation and c.relkind <> 'p'),
+                                         p.relation::regclass, (select string_agg(quote_ident(c), ', ') from unnest(k.columns) c)))
     from rowbell.published_tables() p
    cross join lateral (select array_agg(c.now order by c.now) as columns from rowbell.published_columns(p) c
                         where c.was = any (p.key) having bool_and(c.now is not null)) k
@@ -122,33 +123,32 @@ begin
       and (select array_agg(a.attname order by a.attname) from unnest((i.indkey::int2[])[:i.indnkeyatts - 1]) n
              join pg_attribute a on a.attrelid = i.indrelid and a.attnum = n) = k.columns)
   union all
-  select 'key may be NULL', p.relation::regclass::text, string_agg(a.attname, ', ' order by a.attname),
-         format('alter table %s %s', p.relation::regclass, string_agg(format('alter %I set not null', a.attname), ', ' order by a.attname))
+  select 'key may be NULL', 'table', p.relation::regclass::text, string_agg(a.attname, ', ' order by a.attname),
+         rowbell.remedy_of(sql => format('alter table %s %s', p.relation::regclass, string_agg(format('alter %I set not null', a.attname), ', ' order by a.attname)))
     from rowbell.published_tables() p cross join rowbell.published_columns(p) c
     join pg_attribute a on a.attrelid = p.relation and a.attname = c.now and not a.attnotnull
    where c.was = any (p.key) group by p.id, p.relation
   union all
-  select 'every row counts as deleted', p.relation::regclass::text, format('its soft-delete column %I is NOT NULL and not a boolean', p.soft_delete),
-         format('select rowbell.set_published(%L, ''{"soft_delete": null}'')', p.relation::regclass)
-    from rowbell.published_tables() p where rowbell.capture_all_gone(p)
+  select 'every row counts as deleted', 'table', p.relation::regclass::text, format('its soft-delete column %I is NOT NULL and not a boolean', p.soft_delete),
+         rowbell.remedy_of(sql => format('select rowbell.set_published(%L, %L)', p.relation, o.options), relation => p.relation, options => o.options)
+    from rowbell.published_tables() p, jsonb_build_object('soft_delete', null) as o (options) where rowbell.capture_all_gone(p)
   union all
-  select 'follows some changes only', 'follow_ddl', 'it was switched on by an earlier version', 'select rowbell.follow_ddl()'
+  select 'follows some changes only', null, 'follow_ddl', 'it was switched on by an earlier version', rowbell.remedy_of(sql => 'select rowbell.follow_ddl()')
    where exists (select from pg_event_trigger e where e.evtname = 'rowbell_follow_ddl')
      and not exists (select from pg_event_trigger e where e.evtname = 'rowbell_follow_drop')
   union all
-  select 'role writes without triggers', case when s.setrole = 0 then '(all)' else s.setrole::regrole::text end, 'session_replication_role = replica',
-         'alter ' || case when s.setrole = 0 then format('database %I', current_database())
-                          else format('role %s', s.setrole::regrole) || case when s.setdatabase <> 0 then format(' in database %I', current_database()) else '' end
-                     end || ' reset session_replication_role'
+  select 'role writes without triggers', null, case when s.setrole = 0 then '(all)' else s.setrole::regrole::text end, 'session_replication_role = replica',
+         rowbell.remedy_of(sql => format('alter %s reset session_replication_role', case when s.setrole = 0 then format('database %I', current_database())
+           else format('role %s', s.setrole::regrole) || case when s.setdatabase <> 0 then format(' in database %I', current_database()) else '' end end))
     from pg_db_role_setting s
    where s.setdatabase in (0, (select d.oid from pg_database d where d.datname = current_database()))
      and 'session_replication_role=replica' = any (s.setconfig)
   union all
-  select 'prepared transactions may fail', 'wake', 'max_prepared_transactions is ' || current_setting('max_prepared_transactions')
-         || ' and writers may NOTIFY', 'select rowbell.set_wake(''poll'')'
+  select 'prepared transactions may fail', null, 'wake', 'max_prepared_transactions is ' || current_setting('max_prepared_transactions')
+         || ' and writers may NOTIFY', rowbell.remedy_of(sql => 'select rowbell.set_wake(''poll'')')
     from rowbell.installation i where i.wake = 'notify' and current_setting('max_prepared_transactions')::int > 0
   union all
-  select 'sequence is behind', b.sequence::text, format('its next number is %s, and numbers up to %s are in use: inserts fail', b.next, b.highest),
-         'select rowbell.raise_sequences()'
+  select 'sequence is behind', null, b.sequence::text, format('its next number is %s, and numbers up to %s are in use: inserts fail', b.next, b.highest),
+         rowbell.remedy_of(sql => 'select rowbell.raise_sequences()')
     from rowbell.sequences_behind() b;
 end $$;

@@ -9,14 +9,15 @@ return case when lost = (publication).scope
             when lost = any ((publication).subscope) then 'only streams of a wider scope get its changes'
             when lost = any ((publication).key || (publication).soft_delete) then 'its events name no row' end;
 
--- Returns the findings about captured columns that were lost or renamed.
-create or replace function rowbell.doctor_columns() returns table (problem text, subject text, detail text, remedy text)
+-- Returns the findings about captured columns that were lost or renamed, for rowbell.doctor_publications.
+create or replace function rowbell.doctor_columns()
+returns table (problem text, relation regclass, detail text, sql text)
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   return query
   select case when count(e.effect) > 0 then 'column is gone'
               when bool_or(c.now is null) then 'column is not captured' else 'column was renamed' end,
-         p.relation::text,
+         p.relation,
          string_agg(case when c.now is null then concat_ws(': ', c.was, e.effect)
                          else format('%s is now %s', c.was, c.now) end, '; ' order by c.was),
          -- publish_command would write NAME=COLUMN, after which no new column can take that name over.
@@ -31,7 +32,7 @@ end $$;
 
 -- Returns the subscriptions whose conditions kept a collection event from them: it told of a rewritten column that they
 -- receive, or its job is poisoned. A finding ends with a backfill, or when that event or job is gone.
-create or replace function rowbell.doctor_copies() returns table (problem text, subject text, detail text, remedy text)
+create or replace function rowbell.doctor_copies() returns setof rowbell.finding
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   return query
@@ -41,8 +42,9 @@ begin
     select j.event_seq, j.subscription_id, null, null, 'a change was not captured by row'
       from (select k.* from rowbell.jobs_waiting k where k.state = 'poisoned' limit 10000) j
      where j.last_class = 'condition' and not exists (select from rowbell.rewrites w where w.event_seq = j.event_seq))
-  select 'copy is out of date', 'subscription ' || s.name,
-         string_agg(distinct format('in table %s, %s', p.name, w.cause), '; '), 'rowbell backfill start ' || s.name
+  select 'copy is out of date', 'subscription', s.name,
+         string_agg(distinct format('in table %s, %s', p.name, w.cause), '; '),
+         rowbell.remedy_of(command => array['backfill', 'start', s.name], mend => '{backfill}')
     from news w
     -- `offset 0` keeps this a lookup by the event's seq.
    cross join lateral (select x.* from rowbell.events x where x.seq = w.event_seq and x.key is null offset 0) e

@@ -2,7 +2,7 @@
 
 -- Reports each role that has 80 % of the subscriptions, declared types or schedules that it may have. The remedy
 -- leaves room for as many again.
-create or replace function rowbell.doctor_limits() returns table (problem text, subject text, detail text, remedy text)
+create or replace function rowbell.doctor_limits() returns setof rowbell.finding
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with owned (owner, things, amount) as materialized (
@@ -16,36 +16,38 @@ begin atomic
      where o.amount >= 0.8 * i.most_per_owner
        and to_regrole(quote_ident(o.owner)) is not null and not rowbell.is_operator(o.owner))
   select case when n.amount < n.most then 'limit is near' else 'limit is reached' end,
-         format('role %I', n.owner), format('it has %s %s, and may have %s', n.amount, n.things, n.most),
-         format('update rowbell.installation set most_per_owner = %s', 2 * max(greatest(n.amount, n.most)) over ())
+         'role', quote_ident(n.owner), format('it has %s %s, and may have %s', n.amount, n.things, n.most),
+         rowbell.remedy_of(sql => format('update rowbell.installation set most_per_owner = %s',
+                                         2 * max(greatest(n.amount, n.most)) over ()))
     from near n;
 end;
 
 -- Reports an installation that will grow by more than 10 GB, attempts that will take more than 1 GB and are not
 -- batched, and views or functions that would miss batched attempts.
-create or replace function rowbell.doctor_growth() returns table (problem text, subject text, detail text, remedy text)
+create or replace function rowbell.doctor_growth() returns setof rowbell.finding
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with large as (
     select g.*, pg_total_relation_size(to_regclass('rowbell.' || g.name)) as bytes
       from rowbell.growth g where g.expected_bytes > 0)
-  select 'will grow', 'rowbell',
+  select 'will grow', null, 'rowbell',
          format('from %s to %s at the present rate: %s',
                 pg_size_pretty(sum(l.bytes)), pg_size_pretty(sum(l.expected_bytes)),
                 string_agg(format('%s %s in %s', l.name, pg_size_pretty(l.expected_bytes),
                                   justify_hours(l.keep_ms * interval '1 millisecond')),
                            ', ' order by l.expected_bytes desc)),
-         'sudo editor /etc/rowbell/dispatcher.env'
+         rowbell.remedy_of(shell => 'sudo editor /etc/rowbell/dispatcher.env')
     from large l having sum(l.expected_bytes - l.bytes) > pg_size_bytes('10 GB')
   union all
-  select 'attempts are not batched', 'rowbell.attempts', format('they will take %s', pg_size_pretty(l.expected_bytes)),
-         'update rowbell.installation set batch_attempts = true'
+  select 'attempts are not batched', null, 'rowbell.attempts',
+         format('they will take %s', pg_size_pretty(l.expected_bytes)),
+         rowbell.remedy_of(sql => 'update rowbell.installation set batch_attempts = true')
     from large l, rowbell.installation i
    where l.name = 'attempts_stored' and l.expected_bytes > pg_size_bytes('1 GB') and not i.batch_attempts
   union all
-  select distinct 'attempts are missed', o.identity,
+  select distinct 'attempts are missed', null, o.identity,
          'it was made on the table rowbell.attempts, which is now attempts_stored and has batches',
-         'update rowbell.installation set batch_attempts = false'
+         rowbell.remedy_of(sql => 'update rowbell.installation set batch_attempts = false')
     from rowbell.installation i, pg_depend d
     left join pg_rewrite w on d.classid = 'pg_rewrite'::regclass and w.oid = d.objid
    cross join pg_identify_object(case when w.oid is null then d.classid else 'pg_class'::regclass end,

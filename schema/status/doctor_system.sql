@@ -44,11 +44,11 @@ begin
 end $$;
 
 -- Missing processes, and what the running ones report.
-create or replace function rowbell.doctor_processes() returns table (problem text, subject text, detail text, remedy text)
+create or replace function rowbell.doctor_processes() returns setof rowbell.finding
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with running as materialized (select p.*, format('%s %s on %s', p.program, p.pid, p.host) as name from rowbell.processes p)
-  select 'no process', w.program, 'none is connected', format('sudo systemctl start %s@1', w.program)
+  select 'no process', null, w.program, 'none is connected', rowbell.remedy_of(shell => format('sudo systemctl start %s@1', w.program))
     from (values ('rowbell-relay'), ('rowbell-dispatcher')) w(program)
    where not exists (select from running r where r.program = w.program) and not rowbell.is_logical_copy()
      -- A process has no heartbeat in its first second, or if it is of an earlier version. Any login can choose such a name.
@@ -56,81 +56,81 @@ begin atomic
                       where a.datname = current_database() and starts_with(a.application_name, w.program)
                         and has_table_privilege(a.usesysid, 'rowbell.jobs', 'insert'))
   union all
-  select 'not connected', 'Redis', string_agg(r.name, ', ' order by r.name), 'sudo systemctl start redis-server'
+  select 'not connected', null, 'Redis', string_agg(r.name, ', ' order by r.name), rowbell.remedy_of(shell => 'sudo systemctl start redis-server')
     from running r where not r.redis having count(*) > 0
   union all
-  select 'clock is wrong', r.name, to_char(r.clock_offset_seconds, 'FMSG999999999990') || ' s from the database''s time',
-         'sudo timedatectl set-ntp true'
+  select 'clock is wrong', null, r.name, to_char(r.clock_offset_seconds, 'FMSG999999999990') || ' s from the database''s time',
+         rowbell.remedy_of(shell => 'sudo timedatectl set-ntp true')
     from running r where abs(r.clock_offset_seconds) > 60
   union all
-  select 'option is ignored', 'subscription ' || s.name,
+  select 'option is ignored', 'subscription', s.name,
          min(format('rowbell-dispatcher %s on %s is of version %s, which does not know %s', d.pid, d.host, d.version, d.key)),
-         'rowbell subscription pause ' || s.name
+         rowbell.remedy_of(command => array['subscription', 'pause', s.name])
     from rowbell.options_ignored() d, rowbell.subscriptions s
    where s.state = 'active' and s.settings ? d.key group by s.name
   union all
-  select 'process is too old', p.program, p.detail, format('sudo systemctl restart ''%s@*''', p.program)
+  select 'process is too old', null, p.program, p.detail, rowbell.remedy_of(shell => format('sudo systemctl restart ''%s@*''', p.program))
     from rowbell.programs_too_old() p
   union all
-  select 'pooler blocks LISTEN', r.name, 'it only polls for events', 'sudo editor /etc/rowbell/relay.env'
+  select 'pooler blocks LISTEN', null, r.name, 'it only polls for events', rowbell.remedy_of(shell => 'sudo editor /etc/rowbell/relay.env')
     from running r where r.pooled and not r.listens
   union all
-  select 'housekeeping fails', h.chore,
+  select 'housekeeping fails', null, h.chore,
          format('since %s, %s times, last at %s: %s', date_trunc('second', h.failing_since), h.failures, date_trunc('second', h.failed_at), h.error),
-         'sudo journalctl --unit ''rowbell-dispatcher@*'' --grep housekeeping_failed'
+         rowbell.remedy_of(shell => 'sudo journalctl --unit ''rowbell-dispatcher@*'' --grep housekeeping_failed')
     from rowbell.housekeeping h;
 end;
 
 -- What other users of the server do to Rowbell.
-create or replace function rowbell.doctor_server() returns table (problem text, subject text, detail text, remedy text)
+create or replace function rowbell.doctor_server() returns setof rowbell.finding
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
-  select 'lock in other hands', 'pid ' || f.pid, concat_ws(' ', f.holder, nullif(f.application, ''), 'stops', f.stops),
-         format('select pg_terminate_backend(%s)', f.pid)
+  select 'lock in other hands', 'pid', f.pid::text, concat_ws(' ', f.holder, nullif(f.application, ''), 'stops', f.stops),
+         rowbell.remedy_of(sql => format('select pg_terminate_backend(%s)', f.pid))
     from rowbell.foreign_locks() f
   union all
-  select 'functions are open', 'schema rowbell', 'every role that may use the schema can call its internal functions', 'rowbell migrate'
+  select 'functions are open', 'schema', 'rowbell', 'every role that may use the schema can call its internal functions', rowbell.remedy_of(command => '{migrate}')
     from pg_namespace n
    where n.nspname = 'rowbell' and has_function_privilege('public', 'rowbell.caller_of(text)', 'execute')
      and exists (select from aclexplode(n.nspacl) a where a.grantee <> n.nspowner)
   union all
-  select 'notification queue fills up', 'NOTIFY', round(pg_notification_queue_usage()::numeric * 100) || ' % used',
-         'select pid, usename, xact_start from pg_stat_activity order by xact_start limit 5'
+  select 'notification queue fills up', null, 'NOTIFY', round(pg_notification_queue_usage()::numeric * 100) || ' % used',
+         rowbell.remedy_of(sql => 'select pid, usename, xact_start from pg_stat_activity order by xact_start limit 5')
    where pg_notification_queue_usage() > 0.5
   union all
-  select 'old snapshot', 'pid ' || o.pid,
+  select 'old snapshot', 'pid', o.pid::text,
          concat_ws(' ', o.holder, nullif(o.application, '')) || ': open at least since ' || date_trunc('second', o.since),
-         format('select pg_terminate_backend(%s)', o.pid)
+         rowbell.remedy_of(sql => format('select pg_terminate_backend(%s)', o.pid))
     from rowbell.old_snapshots() o where o.since < now() - interval '1 hour'
   union all
-  select 'long worker transaction', 'pid ' || o.pid,
+  select 'long worker transaction', 'pid', o.pid::text,
          concat_ws(' ', o.holder, nullif(o.application, '')) || ': open at least since ' || date_trunc('second', o.since),
-         format('select pg_terminate_backend(%s)', o.pid)
+         rowbell.remedy_of(sql => format('select pg_terminate_backend(%s)', o.pid))
     from rowbell.old_snapshots() o
    where o.since < now() - interval '1 minute'
      and exists (select from pg_locks l where l.pid = o.pid and l.relation = 'rowbell.jobs'::regclass and l.mode = 'RowExclusiveLock')
      and exists (select from rowbell.subscriptions s where s.kind = 'worker')
   union all
-  select 'old prepared transaction', p.gid, format('%s prepared it at %s', p.owner, date_trunc('second', p.prepared)),
-         format('rollback prepared %L', p.gid)
+  select 'old prepared transaction', null, p.gid, format('%s prepared it at %s', p.owner, date_trunc('second', p.prepared)),
+         rowbell.remedy_of(sql => format('rollback prepared %L', p.gid))
     from pg_prepared_xacts p where p.database = current_database() and p.prepared < now() - interval '1 hour'
   union all
-  select 'inactive replication slot', s.slot::text, 'it holds ' || pg_size_pretty(s.wal_bytes) || ' of WAL',
-         format('select pg_drop_replication_slot(%L)', s.slot)
+  select 'inactive replication slot', null, s.slot::text, 'it holds ' || pg_size_pretty(s.wal_bytes) || ' of WAL',
+         rowbell.remedy_of(sql => format('select pg_drop_replication_slot(%L)', s.slot))
     from rowbell.inactive_slots() s where s.wal_bytes > least(pg_size_bytes('1 GB'), pg_size_bytes(current_setting('max_wal_size')))
   union all
   -- 0019_rows.sql does not build these on a large log. An interrupted build leaves an invalid index.
-  select 'stream index is missing', w.name, 'replays of single rows and of scope prefixes read more of the log',
-         format(case when i.indexrelid is null then 'create index concurrently %I on rowbell.stream_log %s'
-                     else 'reindex index concurrently rowbell.%I' end, w.name, w.definition)
+  select 'stream index is missing', null, w.name, 'replays of single rows and of scope prefixes read more of the log',
+         rowbell.remedy_of(sql => format(case when i.indexrelid is null then 'create index concurrently %I on rowbell.stream_log %s'
+                                              else 'reindex index concurrently rowbell.%I' end, w.name, w.definition))
     from (values ('stream_log_subject', $$((name || '/' || coalesce(key, '')) collate "C", (position + 0))$$),
                  ('stream_log_tenant', '(split_part(scope, chr(31), 1), (position + 0)) where strpos(scope, chr(31)) > 0')) as w (name, definition)
     left join pg_index i on i.indexrelid = to_regclass('rowbell.' || w.name)
    where i.indisvalid is not true
   union all
   -- A busy queue always has dead rows between two runs of autovacuum.
-  select 'bloat', t.relid::regclass::text, format('%s dead and %s live rows, and no vacuum for an hour', t.n_dead_tup, t.n_live_tup),
-         format('vacuum (analyze) %s', t.relid::regclass)
+  select 'bloat', 'table', t.relid::regclass::text, format('%s dead and %s live rows, and no vacuum for an hour', t.n_dead_tup, t.n_live_tup),
+         rowbell.remedy_of(sql => format('vacuum (analyze) %s', t.relid::regclass))
     from pg_stat_all_tables t
    where t.schemaname = 'rowbell' and t.n_dead_tup > greatest(t.n_live_tup, 100000)
      and greatest(t.last_vacuum, t.last_autovacuum, '-infinity') < now() - interval '1 hour';

@@ -69,7 +69,8 @@ begin
       raise exception '%: %', called, fault
         using errcode = 'insufficient_privilege', hint = 'An index reads what its owner may read.';
     elsif cardinality(source.key) > 0 then
-      perform rowbell.refuse(called, rowbell.index_unusable(source, wanted.settings));
+      perform rowbell.refuse(called, rowbell.index_unusable(
+        source, wanted.settings, array(select m from rowbell.managed m where (select rowbell.is_rehearsal()))));
     end if;
   end loop;
 end $$;

@@ -46,7 +46,8 @@ begin
       raise exception 'rowbell: events of type % may not leave by %', quote_literal(refused), kind
         using errcode = 'insufficient_privilege', constraint = 'exported_types',   -- see rehearse_step
               hint = format('Allow it: rowbell.set_published(..., ''{"webhook": true}'') '
-                            'or select rowbell.declare_type(%L, webhook => true).', refused);
+                            'or select rowbell.declare_type(%L, webhook => true).%s', refused,
+                            rowbell.rehearsal_hint());
     end if;
   end if;
   perform rowbell.warn_unknown_types(types, kind);

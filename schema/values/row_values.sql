@@ -149,7 +149,8 @@ begin
     raise exception 'rowbell: no table of subscription % includes the column %',
       subscription.name, array_to_string(unknown, ', ')
       using errcode = 'invalid_parameter_value',
-            hint = 'Its owner adds it first: rowbell table set TABLE --include COLUMN,...';
+            hint = concat('Its owner adds it first: rowbell table set TABLE --include COLUMN,...',
+                          rowbell.rehearsal_hint());
   end if;
   if subscription.condition::text is distinct from was.condition::text
      and rowbell.values_unknown(subscription) <> '{}'

@@ -185,9 +185,6 @@ test('deploy: doctor\'s remedy for an object of a file is a change of the file',
   }
   p.sql('alter table items rename title to label');
   assert.match(findings(), /rowbell apply\|.*public.items its present columns.*label/);
-  assert.match(p.sql(`select * from rowbell.doctor_in_file('poisoned', 'jobs of search', '',
-    $$rowbell subscription set search --condition 'a && b' && rowbell job requeue$$, null)`),
-  /\|rowbell apply\|.*--condition 'a && b'. After the apply, run `rowbell job requeue`/);
   p.sql('delete from rowbell.managed');
   assert.doesNotMatch(findings(), /rowbell.yaml/);
 });
@@ -200,6 +197,14 @@ test('deploy: doctor names a file only for the subscriptions that it manages', S
       select id, 1, 'poisoned', 'egress_denied' from rowbell.subscriptions where kind = 'webhook'`);
   assert.equal(p.sql(`select subject, advice ~ 'manages' from rowbell.doctor() where problem = 'poisoned'`),
     'jobs of ours|t\njobs of theirs|f');
+  p.sql(`update rowbell.subscriptions set condition = '$.vip' where kind = 'webhook';
+    update rowbell.subscription_state set last_success_at = now();
+    update rowbell.jobs_waiting set last_class = 'condition'`);
+  assert.equal(p.sql(`select commands from rowbell.doctor_report() where problem = 'poisoned'`),
+    '[["apply"]]\n[["subscription", "set", "theirs", "--condition", "$.\\"vip\\" == true"], ' +
+    '["job", "requeue", "--subscription", "theirs", "--class", "condition"]]');
+  assert.match(p.sql(`select advice from rowbell.doctor() where subject = 'jobs of ours'`),
+    /--condition '\$."vip" == true'. After the apply, run `rowbell job requeue --subscription ours --class condition`/);
 });
 
 test('deploy: a renamed column rebuilds no index, and a file that names a dropped one is refused', SLOW, async t => {

@@ -36,18 +36,13 @@ test('docs/reference/logs.md has each log event, with its levels', () => {
   ]);
 });
 
-test('docs/reference/doctor.md has each finding, with its severity', () => {
-  const ranked = new Map([...read('schema/status/doctor.sql').matchAll(/^ +\('([^']+)', '(critical|warning|notice)',/gm)]
-    .map(([, name, severity]) => [name, severity]));
-  // A check returns the finding's name as its first column. Its main query is indented by two; deeper ones have other columns.
-  const firstColumn = /^ {2}(?:return query |\()?select (?:distinct (?:on \(.*?\) )?)?'([^']+)'/gm;
-  const checks = sources(['schema'], /\.sql$/).split(/^create /m).filter(text => /returns table \(problem text,/.test(text));
-  const ofCommand = [
-    ...captures(read('cli/sql/doctor_schema.sql'), firstColumn),
-    ...captures(sources(['cli/sql'], /\.sql$/), /'critical'(?: as severity)?, '([^']+)'/g),
-  ];
-  expectRows('docs/reference/doctor.md', [
-    ...[...ranked.keys(), ...captures(checks.join('\n'), firstColumn)].map(name => `${name}: ${ranked.get(name) ?? 'warning'}`),
-    ...ofCommand.map(name => `${name}: critical`),
-  ]);
+test('common/rules/findings.def has the findings that the checks return', () => {
+  // A check returns the finding's name as its first column, or chooses it with `case`. Its main query is indented by two.
+  const firstColumn = /^(?: +return query | {2}\(?)select (?:distinct (?:on \(.*?\) )?)?('[^']+'|case [^]*? end,)/gm;
+  const checks = sources(['schema'], /\.sql$/).split(/^create /m)
+    .filter(text => /returns (setof rowbell.finding|table \(problem text,)/.test(text));
+  const found = captures([...checks, read('cli/sql/doctor_schema.sql')].join('\n'), firstColumn)
+    .flatMap(column => captures(column, /'([^']+)'/g));
+  found.push(...captures(sources(['cli/sql'], /\.sql$/), /'critical'(?: as severity)?, '([^']+)'/g));
+  assert.deepEqual(new Set(found), new Set(captures(read('common/rules/findings.def'), /^FINDING\("([^"]+)"/gm)));
 });

@@ -54,6 +54,14 @@ START_TEST(findings_are_ranked_and_remedies_fit_the_class) {
     ck_assert_str_eq(finding(conn, "poisoned", "remedy"),
                      "rowbell subscription test w && rowbell job requeue --subscription w --class egress_denied");
     ck_assert_ptr_nonnull(strstr(finding(conn, "poisoned", "advice"), "ROWBELL_ALLOW_EGRESS"));
+
+    sql_run(conn, "update rowbell.jobs_waiting set last_class = 'http_4xx';"
+                  "update rowbell.subscription_state set failing_since = now(), last_error = 'refused';"
+                  "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class, status,"
+                  "  error) values (2, 1, 1, now(), 'http_4xx', 401, 'refused')");
+    ck_assert_ptr_nonnull(strstr(finding(conn, "poisoned", "advice"), "rotate-secret"));
+    sql_run(conn, "update rowbell.attempts_stored set status = 404");
+    ck_assert_ptr_nonnull(strstr(finding(conn, "poisoned", "advice"), "rowbell attempt list --subscription w"));
 }
 END_TEST
 
@@ -68,6 +76,8 @@ START_TEST(a_remedy_changes_only_a_harmless_condition) {
     ck_assert_ptr_nonnull(strstr(finding(conn, "poisoned", "remedy"), "--condition '$.\"vip\" == true' &&"));
     sql_run(conn, "update rowbell.subscriptions set condition = '$.\"''; reboot; ''\"' where id = 2");
     ck_assert_str_eq(finding(conn, "poisoned", "remedy"), list);
+    ck_assert_str_eq(sql_text(conn, "select rowbell.shell_line('[[\"migrate\", \"--owner\", \"a'';b\"]]')"),
+                     "rowbell migrate --owner 'a'\\'';b'");
 }
 END_TEST
 
