@@ -169,7 +169,7 @@ bool secrets_check_stored(struct cli *cli, const struct seal_keys *keys, const c
         return true;
     }
     struct secret_place place;
-    if (!secret_place_read(cli, name, &place, ret_error)) {
+    if (!secret_place_read(cli, name, NULL, &place, ret_error)) {
         return false;
     }
     if (place.secret != KIND_SECRET_SIGNING) {
@@ -200,9 +200,11 @@ bool secrets_check_stored(struct cli *cli, const struct seal_keys *keys, const c
 
 // ---- sealed for a subscription
 
-bool secret_place_read(struct cli *cli, const char *name, struct secret_place *ret_place, struct error *ret_error) {
+bool secret_place_read(struct cli *cli, const char *name, const char *new_kind, struct secret_place *ret_place,
+                       struct error *ret_error) {
     PGresult *row;
-    if (!cli_query(cli, &sql_subscription_seal, 1, &name, &row, ret_error)) {
+    if (new_kind ? !cli_query(cli, &sql_subscription_seal_new, DB_VALUES(name, new_kind), &row, ret_error)
+                 : !cli_query(cli, &sql_subscription_seal, DB_VALUES(name), &row, ret_error)) {
         return false;
     }
     bool found = PQntuples(row) > 0;
@@ -224,18 +226,16 @@ struct seal_place secret_place_main(const struct secret_place *place) {
                                place->secret == KIND_SECRET_AUTHORIZATION ? SEAL_AUTHORIZATION : SEAL_SIGNING};
 }
 
-bool secret_store_sealed(struct cli *cli, const struct seal_keys *keys, const char *name, const char *text,
-                         struct error *ret_error) {
-    struct secret_place place;
-    if (!secret_place_read(cli, name, &place, ret_error)) {
-        return false;
+void secrets_seal(const struct seal_keys *keys, const struct secret_place *place, json_object *texts,
+                  json_object *options) {
+    json_object_object_foreach(texts, key, text) {
+        struct buffer form = {0};
+        bool is_main = strcmp(key, "secret") == 0;
+        seal_text(keys, is_main ? secret_place_main(place) : (struct seal_place){place->seal_id, key},
+                  json_object_get_string(text), &form);
+        json_object_object_add(options, key, json_object_new_string(form.bytes));
+        buffer_free(&form);
     }
-    struct buffer form = {0};
-    seal_text(keys, secret_place_main(&place), text, &form);
-    const char *values[] = {name, "0", form.bytes};
-    bool ok = cli_query(cli, &sql_subscription_rotate_secret, 3, values, NULL, ret_error);
-    buffer_free(&form);
-    return ok;
 }
 
 // ---- secrets rekey

@@ -32,16 +32,19 @@ bool secret_check(const char *kind, const char *signature, const char *text, str
 bool secrets_check_stored(struct cli *cli, const struct seal_keys *keys, const char *name, json_object *changes,
                           struct error *ret_error);
 
-// The place that a subscription's secrets are sealed for. An unknown subscription is ERROR_SQL.
+// The place that a subscription's secrets are sealed for.
 struct secret_place {
     char seal_id[40];
     const char *kind; // static; NULL if it is unknown
     enum kind_secret secret;
 };
-bool secret_place_read(struct cli *cli, const char *name, struct secret_place *ret_place, struct error *ret_error);
+// `new_kind` is the kind of a subscription that the open transaction is about to add, or NULL for one that exists. An
+// unknown subscription is ERROR_SQL.
+bool secret_place_read(struct cli *cli, const char *name, const char *new_kind, struct secret_place *ret_place,
+                       struct error *ret_error);
 // The place of the signing secret, or of a search engine's authorization.
 struct seal_place secret_place_main(const struct secret_place *place);
-// Seals the text for an existing subscription and stores it as its only secret.
-bool secret_store_sealed(struct cli *cli, const struct seal_keys *keys, const char *name, const char *text,
-                         struct error *ret_error);
+// Seals each member of `texts` into the option of the same key, which is `secret` or that of a secret setting.
+void secrets_seal(const struct seal_keys *keys, const struct secret_place *place, json_object *texts,
+                  json_object *options);
 void secret_generate(struct buffer *text); // appends a whsec_ secret

@@ -26,6 +26,7 @@ begin
          'rehearse_table', 'step_ticket',
 
          -- secrets
+         'apply_grace_as', 'given_form_problem', 'secret_setting_problem',
 
          -- bodies
 

@@ -728,6 +728,6 @@ create type rowbell.plan_step as (
   stored_name text,                                     -- A subscription's present name.
   rotation    text,                                     -- The secret that a subscription rotates to.
   owner       text,                                     -- A subscription's new owner.
-  seals       boolean,                                  -- Whether the caller will pass sealed secrets in place of the stand-ins.
+  seals       boolean,                                  -- Whether the entry comes from a CLI that seals its secrets.
   timer       uuid                                      -- A schedule to cancel: it is removed, or gets another owner or scope.
 );

@@ -11,7 +11,6 @@
 #include "cli/sql.h"
 #include "common/base/clock.h"
 #include "common/db/db_row.h"
-#include "common/rules/kinds.h"
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -161,33 +160,27 @@ static json_object *part_make(const struct applying *applying, json_object *step
     return options;
 }
 
+static bool is_addition(const char *action) {
+    return strcmp(action, "add") == 0 || strcmp(action, "replace") == 0;
+}
+
 // The database plans the part again, so what another deploy has done meanwhile is not done twice. Marks the
 // step as `done` if it has changed something.
 static bool apply_step(struct applying *applying, json_object *step, struct error *ret_error) {
-    struct cli *cli = applying->cli;
-    struct sealing *sealing = &applying->sealing;
-    const char *name = text_at(step, "name");
-    json_object *part, *options = part_make(applying, step, &part), *done = NULL, *again = NULL;
-    bool prune = false, seals = json_object_object_get(options, "fingerprints") != NULL;
-    bool is_new = is_action(step, "add") || is_action(step, "replace");
+    json_object *part, *options = part_make(applying, step, &part), *done = NULL;
+    bool seals = json_object_object_get(options, "fingerprints") != NULL;
+    bool is_new = is_addition(text_at(step, "action"));
     if (is_action(step, "replace")) {
         json_object_object_add(options, "replace", json_object_new_boolean(true));
     }
     const char *lock_timeout = applying->holds_table ? "800ms" : "10s";
-    bool ok = true;
-    if (seals && !is_new) {
-        ok = sealing_fill(sealing, cli, name, text_at(step, "stored_name"), options, ret_error);
+    bool ok = (!seals || sealing_fill(&applying->sealing, applying->cli, step, is_new, options, ret_error)) &&
+              ask(applying->cli, &sql_apply, part, false, lock_timeout, &done, ret_error);
+    const char *action = ok ? json_object_get_string(json_object_array_get_idx(done, 0)) : NULL;
+    if (seals && action && is_addition(action) != is_new) { // its secrets are sealed for the wrong place
+        ok = error_set(ret_error, ERROR_SQL, "it was changed meanwhile: run apply again");
     }
-    ok = ok && ask(cli, &sql_apply, part, prune, lock_timeout, &done, ret_error);
-    if (ok && seals && is_new && json_object_array_length(done) > 0) {
-        bool generates = kind_find(text_at(step, "kind"))->secret == KIND_SECRET_SIGNING &&
-                         !json_object_object_get(options, "secret");
-        ok = (!generates || sealing_generate(sealing, cli, name, ret_error)) &&
-             sealing_fill(sealing, cli, name, name, options, ret_error) &&
-             ask(cli, &sql_apply, part, prune, lock_timeout, &again, ret_error);
-    }
-    json_object_object_add(step, "done", json_object_new_boolean(ok && json_object_array_length(done) > 0));
-    json_object_put(again);
+    json_object_object_add(step, "done", json_object_new_boolean(action != NULL));
     json_object_put(done);
     json_object_put(part);
     return ok || locate(applying, step, ret_error);

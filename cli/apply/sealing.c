@@ -26,8 +26,6 @@ static json_object *fingerprints_of(const struct seal_keys *keys, const char *na
     return list;
 }
 
-static const char stand_in[] = "sealed:"; // see rowbell.subscription_secrets_problem
-
 // Returns the secret that a text stands for (owned). As in SQL, it may have the prefix of its stored form.
 static json_object *without_prefix(const char *text) {
     text += strncmp(text, "plain:", strlen("plain:")) == 0 ? strlen("plain:") : 0;
@@ -47,9 +45,9 @@ static void take_secrets(struct sealing *sealing, const char *name, json_object 
             json_object_object_add(texts, key, without_prefix(json_object_get_string(text)));
             json_object_object_add(fingerprints, key,
                                    fingerprints_of(&sealing->keys, key, json_object_get_string(text)));
-            json_object_object_add(options, key, json_object_new_string(stand_in));
         }
     }
+    secrets_seal(&sealing->keys, &(struct secret_place){.seal_id = "plan"}, texts, options);
 }
 
 static bool check_needs_no_key(const char *name, json_object *options, struct error *ret_error) {
@@ -106,28 +104,30 @@ bool sealing_check(struct sealing *sealing, struct cli *cli, json_object *step, 
            secrets_check_stored(cli, &sealing->keys, text_at(step, "stored_name"), changes, ret_error);
 }
 
-bool sealing_fill(struct sealing *sealing, struct cli *cli, const char *name, const char *stored_name,
-                  json_object *options, struct error *ret_error) {
-    json_object *texts = json_object_object_get(sealing->secrets, name);
-    struct secret_place place;
-    if (!secret_place_read(cli, stored_name, &place, ret_error)) {
-        return false;
-    }
-    json_object_object_foreach(texts, key, text) {
-        struct buffer form = {0};
-        bool is_main = strcmp(key, "secret") == 0;
-        seal_text(&sealing->keys, is_main ? secret_place_main(&place) : (struct seal_place){place.seal_id, key},
-                  json_object_get_string(text), &form);
-        json_object_object_add(options, key, json_object_new_string(form.bytes));
-        buffer_free(&form);
-    }
-    return true;
+// Its fingerprint is a constant, so a deploy that has lost the race to add the webhook sees no change.
+static void generate_secret(struct sealing *sealing, const struct secret_place *place, json_object *options) {
+    struct buffer secret = {0}, form = {0};
+    secret_generate(&secret);
+    seal_text(&sealing->keys, secret_place_main(place), secret.bytes, &form);
+    json_object_object_add(options, "secret", json_object_new_string(form.bytes));
+    json_object *fingerprints = NULL; // a copy, because the document is applied to further databases
+    json_object_deep_copy(json_object_object_get(options, "fingerprints"), &fingerprints, NULL);
+    json_object_object_add(fingerprints, "secret", json_tokener_parse("[\"generated\"]"));
+    json_object_object_add(options, "fingerprints", fingerprints);
+    seal_wipe(&secret);
+    buffer_free(&form);
 }
 
-bool sealing_generate(struct sealing *sealing, struct cli *cli, const char *name, struct error *ret_error) {
-    struct buffer secret = {0};
-    secret_generate(&secret);
-    bool ok = secret_store_sealed(cli, &sealing->keys, name, secret.bytes, ret_error);
-    seal_wipe(&secret);
-    return ok;
+bool sealing_fill(struct sealing *sealing, struct cli *cli, json_object *step, bool is_new, json_object *options,
+                  struct error *ret_error) {
+    struct secret_place place;
+    if (!secret_place_read(cli, text_at(step, is_new ? "name" : "stored_name"), is_new ? text_at(step, "kind") : NULL,
+                           &place, ret_error)) {
+        return false;
+    }
+    secrets_seal(&sealing->keys, &place, json_object_object_get(sealing->secrets, text_at(step, "name")), options);
+    if (is_new && place.secret == KIND_SECRET_SIGNING && !text_at(options, "secret")) {
+        generate_secret(sealing, &place, options);
+    }
+    return true;
 }

@@ -1,7 +1,7 @@
 // sealing: keeps the secrets of rowbell.yaml from the database if ROWBELL_SECRET_KEY is set.
 //
-// A secret can be sealed only for a subscription that exists. So the document gets a stand-in and fingerprints, by
-// which a plan sees a change, and the sealed secret takes the place of the stand-in when its subscription is applied.
+// A subscription's secrets are sealed in the transaction that applies it, because only then is their place known. Until
+// then the document has them sealed for no subscription, with fingerprints by which a plan sees a change.
 #pragma once
 #include "cli/line/command.h"
 #include "common/webhook/seal.h"
@@ -15,11 +15,10 @@ struct sealing {
 // Close it also after a failure.
 bool sealing_init(struct sealing *sealing, json_object *subscriptions, struct error *ret_error);
 void sealing_close(struct sealing *sealing);
-// Makes the checks that the plan could not make with stand-ins, for a step that is marked `seals` and its entry.
+// Makes the checks that the plan could not make on sealed secrets, for a step that is marked `seals` and its entry.
 bool sealing_check(struct sealing *sealing, struct cli *cli, json_object *step, json_object *entry,
                    struct error *ret_error);
-// Puts the sealed secrets into the options of a subscription that exists.
-bool sealing_fill(struct sealing *sealing, struct cli *cli, const char *name, const char *stored_name,
-                  json_object *options, struct error *ret_error);
-// Replaces the secret that the database has generated for a new webhook with a sealed one.
-bool sealing_generate(struct sealing *sealing, struct cli *cli, const char *name, struct error *ret_error);
+// Seals the secrets in `options`, a copy of the step's entry, for its subscription. Call it in the step's transaction.
+// `is_new`: the step adds or replaces it. A new webhook without a secret gets one.
+bool sealing_fill(struct sealing *sealing, struct cli *cli, json_object *step, bool is_new, json_object *options,
+                  struct error *ret_error);

@@ -45,19 +45,6 @@ static bool connect_with_types(struct cli *cli, json_object *options, struct err
     return true;
 }
 
-static bool store_changes(struct cli *cli, const struct credentials *credentials, json_object *changes,
-                          struct error *ret_error) {
-    const char *name = cli->arguments[0];
-    PGresult *found = NULL;
-    bool ok = credentials_seal(credentials, cli, changes, ret_error) &&
-              cli_query(cli, &sql_subscription_set, DB_VALUES(name, text_of(changes)), &found, ret_error) &&
-              (db_bool(found, 0, 0) ||
-               error_set(ret_error, ERROR_SQL,
-                         "there is no webhook, broker, worker or index %s: see rowbell subscription list", name));
-    PQclear(found);
-    return ok;
-}
-
 // ---- subscription add
 
 static bool check_url(struct cli *cli, const char *url, struct error *ret_error) {
@@ -101,19 +88,6 @@ static bool read_arguments(struct cli *cli, unsigned kind, json_object *options,
     return ok;
 }
 
-// A secret can be sealed only for a subscription that exists. So this follows the insert, in the same transaction.
-static bool store_sealed(struct cli *cli, const struct credentials *credentials, json_object *options,
-                         struct error *ret_error) {
-    if (credentials->keys.count > 0 && credentials->secret.text.length > 0 &&
-        !secret_store_sealed(cli, &credentials->keys, cli->arguments[0], credentials->secret.text.bytes, ret_error)) {
-        return false;
-    }
-    json_object *postponed = credentials_postponed(credentials, options);
-    bool ok = json_object_object_length(postponed) == 0 || store_changes(cli, credentials, postponed, ret_error);
-    json_object_put(postponed);
-    return ok;
-}
-
 static void print_added(const struct cli *cli, unsigned kind, const PGresult *added, const struct new_secret *secret) {
     const char *name = cli->arguments[0];
     json_object *json = cli->json ? output_json_row(added, 0) : NULL;
@@ -128,8 +102,8 @@ static void print_added(const struct cli *cli, unsigned kind, const PGresult *ad
     } else {
         printf("subscription %s was added; try it with: rowbell subscription test %s\n", name, name);
     }
-    if (kind == FOR_WEBHOOK) { // a secret of our own has replaced the one that the database made
-        new_secret_print(secret, secret->text.length > 0 ? "" : PQgetvalue(added, 0, 2), json);
+    if (kind == FOR_WEBHOOK) {
+        new_secret_print(secret, PQgetvalue(added, 0, 2), json);
     }
     if (json) {
         output_json(json);
@@ -145,9 +119,10 @@ bool run_subscription_add(struct cli *cli, struct error *ret_error) {
     bool ok = read_arguments(cli, kind, options, ret_error) && option_values_of_command(cli, options, ret_error) &&
               credentials_read(&credentials, cli, options, ret_error) && connect_with_types(cli, options, ret_error) &&
               cli_script(cli, "begin", ret_error) &&
+              credentials_seal(&credentials, cli, stored_kind, options, ret_error) &&
               cli_query(cli, &sql_subscription_add, DB_VALUES(stored_kind, cli->arguments[0], text_of(options)), &added,
                         ret_error) &&
-              store_sealed(cli, &credentials, options, ret_error) && cli_script(cli, "commit", ret_error);
+              cli_script(cli, "commit", ret_error);
     if (ok) {
         print_added(cli, kind, added, &credentials.secret);
     }
@@ -194,13 +169,27 @@ static bool read_unset(void *arg, const char *flag) {
     return true;
 }
 
+static bool store_changes(struct cli *cli, const struct credentials *credentials, json_object *changes,
+                          struct error *ret_error) {
+    const char *name = cli->arguments[0];
+    PGresult *found = NULL;
+    bool ok = credentials_seal(credentials, cli, NULL, changes, ret_error) &&
+              cli_query(cli, &sql_subscription_set, DB_VALUES(name, text_of(changes)), &found, ret_error) &&
+              (db_bool(found, 0, 0) ||
+               error_set(ret_error, ERROR_SQL,
+                         "there is no webhook, broker, worker or index %s: see rowbell subscription list", name));
+    PQclear(found);
+    return ok;
+}
+
 bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     json_object *changes = json_object_new_object();
     struct credentials credentials = {0};
     bool ok = option_values_of_command(cli, changes, ret_error) &&
               credentials_read(&credentials, cli, changes, ret_error) &&
               option_each(cli, "unset", ',', read_unset, &(struct unsetting){cli, changes, ret_error});
-    if (ok && json_object_object_length(changes) == 0 && !option_given(cli, "type")) {
+    if (ok && json_object_object_length(changes) + json_object_object_length(credentials.unsealed) == 0 &&
+        !option_given(cli, "type")) {
         ok = error_set(ret_error, ERROR_USAGE, "nothing to set: see rowbell subscription set --help");
     }
     ok = ok && connect_with_types(cli, changes, ret_error) &&
@@ -252,7 +241,7 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
     struct secret_place place;
     struct buffer form = {0};
     bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
-              secret_place_read(cli, cli->arguments[0], &place, ret_error) &&
+              secret_place_read(cli, cli->arguments[0], NULL, &place, ret_error) &&
               new_secret_make(cli, &keys, place.secret, &secret, ret_error);
     if (ok && place.secret == KIND_SECRET_AUTHORIZATION && !option_value(cli, "secret-file")) {
         ok = error_set(ret_error, ERROR_USAGE,

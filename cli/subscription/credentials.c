@@ -1,13 +1,11 @@
 #include "cli/subscription/credentials.h"
 #include "cli/line/arguments.h"
 #include "common/base/text_file.h"
+#include "common/rules/options.h"
 #include "common/webhook/pem.h"
-#include <assert.h>
 #include <string.h>
 
 enum { AUTHORIZATION_MOST_BYTES = 4096, CREDENTIALS_MOST_BYTES = 32768 };
-
-static const char stand_in[] = "sealed:";
 
 // NULL if the command has no such flag, or if it was not given.
 static const char *path_of(const struct cli *cli, const char *flag) {
@@ -71,18 +69,21 @@ static bool read_secret(struct credentials *credentials, struct cli *cli, json_o
     return read_nats_file(nats_path, options, text, ret_error);
 }
 
-// Gives the options a secret in its plain form, or the stand-in if it is to be sealed.
-static void add_form(const struct credentials *credentials, json_object *options, const char *key, const char *text) {
+// Keeps a secret for credentials_seal if there is a key, and else gives it to the options in its plain form.
+static void add_secret(const struct credentials *credentials, json_object *options, const char *key, const char *text) {
+    if (credentials->keys.count > 0) {
+        json_object_object_add(credentials->unsealed, key, json_object_new_string(text));
+        return;
+    }
     struct buffer form = {0};
     buffer_format(&form, "plain:%s", text);
-    json_object_object_add(options, key, json_object_new_string(credentials->keys.count > 0 ? stand_in : form.bytes));
+    json_object_object_add(options, key, json_object_new_string(form.bytes));
     seal_wipe(&form);
 }
 
 // The key must belong to the certificate that it is part of.
 static bool read_private_key(const struct credentials *credentials, const struct cli *cli, json_object *options,
-                             struct secret_setting *setting, struct error *ret_error) {
-    const struct option_rule *rule = setting->rule;
+                             const struct option_rule *rule, struct buffer *ret_text, struct error *ret_error) {
     const char *path = path_of(cli, rule->flag);
     const char *certificate = json_object_get_string(json_object_object_get(options, rule->part_of));
     if (!path || !certificate) {
@@ -94,10 +95,10 @@ static bool read_private_key(const struct credentials *credentials, const struct
                          "--%s: it is stored sealed only: set ROWBELL_SECRET_KEY, here and for the dispatchers",
                          rule->flag);
     }
-    if (!text_file_read(path, SEAL_TEXT_MAX_BYTES, &setting->text, ret_error)) {
+    if (!text_file_read(path, SEAL_TEXT_MAX_BYTES, ret_text, ret_error)) {
         return error_set(ret_error, ret_error->code, "--%s %s", rule->flag, ret_error->text);
     }
-    return pem_pair_check(certificate, buffer_cstr(&setting->text), ret_error);
+    return pem_pair_check(certificate, buffer_cstr(ret_text), ret_error);
 }
 
 static bool read_settings(struct credentials *credentials, const struct cli *cli, json_object *options,
@@ -106,28 +107,24 @@ static bool read_settings(struct credentials *credentials, const struct cli *cli
         if (!option_rule_is_secret_setting(rule)) {
             continue;
         }
-        struct secret_setting setting = {.rule = rule};
+        struct buffer text = {0};
         bool ok = rule->type == VALUE_SEALED
-                      ? read_private_key(credentials, cli, options, &setting, ret_error)
-                      : read_line(cli, rule->flag, "the secret", SEAL_TEXT_MAX_BYTES, &setting.text, ret_error);
-        if (ok && setting.text.length > 0 && !secret_check(NULL, NULL, setting.text.bytes, ret_error)) {
-            ok = error_wrap(ret_error, "--%s", rule->flag);
+                      ? read_private_key(credentials, cli, options, rule, &text, ret_error)
+                      : read_line(cli, rule->flag, "the secret", SEAL_TEXT_MAX_BYTES, &text, ret_error);
+        if (ok && text.length > 0) {
+            ok = secret_check(NULL, NULL, text.bytes, ret_error) || error_wrap(ret_error, "--%s", rule->flag);
+            add_secret(credentials, options, rule->key, text.bytes);
         }
+        seal_wipe(&text);
         if (!ok) {
-            seal_wipe(&setting.text);
             return false;
-        }
-        if (setting.text.length > 0) {
-            assert(credentials->setting_count < CREDENTIALS_SETTINGS_MOST);
-            credentials->settings[credentials->setting_count++] = setting;
-            add_form(credentials, options, rule->key, setting.text.bytes);
         }
     }
     return true;
 }
 
 bool credentials_read(struct credentials *credentials, struct cli *cli, json_object *options, struct error *ret_error) {
-    *credentials = (struct credentials){0};
+    *credentials = (struct credentials){.unsealed = json_object_new_object()};
     if (!option_find(cli, "client-key") && !option_find(cli, "authorization-file")) {
         return true; // a worker has none, so it needs no valid key
     }
@@ -143,55 +140,25 @@ bool credentials_read(struct credentials *credentials, struct cli *cli, json_obj
     if (!secret_check(kind, signature, credentials->secret.text.bytes, ret_error)) {
         return false;
     }
-    add_form(credentials, options, "secret", credentials->secret.text.bytes);
+    add_secret(credentials, options, "secret", credentials->secret.text.bytes);
     return true;
 }
 
-static void seal_into(json_object *value, const struct seal_keys *keys, struct seal_place place, const char *text) {
-    struct buffer form = {0};
-    if (value) {
-        seal_text(keys, place, text, &form);
-        json_object_set_string(value, form.bytes);
-    }
-    buffer_free(&form);
-}
-
-bool credentials_seal(const struct credentials *credentials, struct cli *cli, json_object *options,
-                      struct error *ret_error) {
-    json_object *secret = json_object_object_get(options, "secret");
+bool credentials_seal(const struct credentials *credentials, struct cli *cli, const char *new_kind,
+                      json_object *options, struct error *ret_error) {
     struct secret_place place;
-    if (credentials->keys.count == 0 || (!secret && credentials->setting_count == 0)) {
+    if (json_object_object_length(credentials->unsealed) == 0) {
         return true;
     }
-    if (!secret_place_read(cli, cli->arguments[0], &place, ret_error)) {
+    if (!secret_place_read(cli, cli->arguments[0], new_kind, &place, ret_error)) {
         return false;
     }
-    seal_into(secret, &credentials->keys, secret_place_main(&place), credentials->secret.text.bytes);
-    for (int i = 0; i < credentials->setting_count; i++) {
-        const char *key = credentials->settings[i].rule->key;
-        seal_into(json_object_object_get(options, key), &credentials->keys, (struct seal_place){place.seal_id, key},
-                  credentials->settings[i].text.bytes);
-    }
+    secrets_seal(&credentials->keys, &place, credentials->unsealed, options);
     return true;
-}
-
-json_object *credentials_postponed(const struct credentials *credentials, json_object *options) {
-    json_object *postponed = json_object_new_object();
-    for (int i = 0; i < credentials->setting_count && credentials->keys.count > 0; i++) {
-        json_object_object_foreach(options, key, value) {
-            const char *part_of = option_rule_find(key)->part_of;
-            if (strcmp(part_of ? part_of : key, credentials->settings[i].rule->part_of) == 0) {
-                json_object_object_add(postponed, key, json_object_get(value));
-            }
-        }
-    }
-    return postponed;
 }
 
 void credentials_close(struct credentials *credentials) {
     seal_keys_close(&credentials->keys);
     new_secret_wipe(&credentials->secret);
-    for (int i = 0; i < credentials->setting_count; i++) {
-        seal_wipe(&credentials->settings[i].text);
-    }
+    json_object_put(credentials->unsealed);
 }

@@ -60,19 +60,7 @@ begin
    where m.subscription_id = stored.id;
 end $$;
 
--- Returns how long the old secret of a subscription still signs after a rotation. A subscription that this transaction
--- has added gets no grace, because no receiver knows its first secret.
-create or replace function rowbell.apply_grace_as(name text, ticket text default rowbell.caller_ticket())
-returns interval
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-declare
-  caller constant name := rowbell.caller_of(ticket, 'rowbell.apply');
-begin
-  return case when (rowbell.apply_require(caller, name)).created_at = now() then interval '0' else '24 hours' end;
-end $$;
-
--- Carries out the step of a subscription. The CLI can seal a secret only for a subscription that exists, so it applies
--- a new one twice.
+-- Carries out the step of a subscription.
 create or replace function rowbell.step_apply_subscription(step rowbell.plan_step) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -88,7 +76,8 @@ begin
     perform rowbell.remove_subscription_as(stored_name, rowbell.ticket_of(step.caller));
   end if;
   if step.action in ('add', 'replace') then
-    perform rowbell.subscription_add_as(step.kind, step.name, step.options, rowbell.ticket_of(step.caller));
+    perform rowbell.subscription_add_as(step.kind, step.name, step.options || jsonb_build_object('seals', step.seals),
+                                        rowbell.ticket_of(step.caller));
   elsif step.action = 'change' then
     perform rowbell.apply_rename_as(stored_name, step.name, rowbell.ticket_of(step.caller))
       where stored_name <> step.name;
@@ -96,8 +85,7 @@ begin
       where step.options <> '{}';
   end if;
   if step.rotation <> 'sealed:' then
-    perform rowbell.rotate_secret_as(step.name, rowbell.apply_grace_as(step.name, rowbell.ticket_of(step.caller)),
-                                     step.rotation, rowbell.ticket_of(step.caller));
+    perform rowbell.rotate_secret_as(step.name, '24 hours', step.rotation, rowbell.ticket_of(step.caller));
   end if;
   if step.owner is not null then
     perform rowbell.set_subscription_owner_as(step.name, step.owner, rowbell.ticket_of(step.caller));

@@ -39,8 +39,6 @@ end $$;
 -- Rehearses the step of a subscription. Removing one would wait for its workers, so it is only moved out of the way.
 create or replace function rowbell.rehearse_subscription(step rowbell.plan_step) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  sample constant text := 'sealed:2:0000000000000000:AA==';
 begin
   if step.action in ('remove', 'replace') then
     perform rowbell.caller_granted(step.caller, 'rowbell.remove_subscription');
@@ -48,12 +46,9 @@ begin
      where s.name = coalesce(step.stored_name, step.name);
     step.action := case step.action when 'replace' then 'add' else 'none' end;
   end if;
-  if step.action = 'change' and step.seals then
-    step.rotation := case step.rotation when 'sealed:' then sample else step.rotation end;
-    select step.options || coalesce(jsonb_object_agg(key, sample), '{}') into step.options
-      from unnest(rowbell.option_keys('secret')) key where step.options ->> key = 'sealed:';
-  end if;
-  perform rowbell.step_apply_subscription(step);
+  -- The CLI of 0.3.0 plans a change with stand-ins, which set_KIND refuses, and applies it with the secrets.
+  perform rowbell.step_apply_subscription(step)
+    where not (step.action = 'change' and step.seals and step.options @? '$.* ? (@ == "sealed:")');
 end $$;
 
 -- True if the caller is an operator who looks at a step that another login will apply.

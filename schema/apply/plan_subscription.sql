@@ -4,8 +4,7 @@
 --   options  its entry in the document, as plan_read_subscription returns it
 --   before   the stored options and `after` those of the entry, both as rowbell.subscription_normal returns them
 --
--- Stored secrets may be sealed, so secrets are compared by the fingerprints that rowbell.managed keeps. The
--- secret `sealed:` is a stand-in for one that the CLI seals and passes later.
+-- Stored secrets may be sealed, so secrets are compared by the fingerprints that rowbell.managed keeps.
 
 -- Returns an entry with its kind, condition, references and secret as they are stored. Each secret gets a list of
 -- fingerprints; the CLI brings those of the secrets that it seals.
@@ -63,7 +62,7 @@ begin
             or s.key <> 'secret' and s.form is null));
 end $$;
 
--- Returns the fingerprints to keep after an entry is applied. A secret that the CLI passes later has none yet.
+-- Returns the fingerprints to keep after an entry is applied. The stand-in `sealed:` is no secret, and gets none.
 create or replace function rowbell.apply_fingerprints(applied jsonb, options jsonb) returns jsonb
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin

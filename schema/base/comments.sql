@@ -50,7 +50,7 @@ begin
       ('plan_step', 'stored_name', 'A subscription''s present name.'),
       ('plan_step', 'rotation', 'The secret that a subscription rotates to.'),
       ('plan_step', 'owner', 'A subscription''s new owner.'),
-      ('plan_step', 'seals', 'Whether the caller will pass sealed secrets in place of the stand-ins.'),
+      ('plan_step', 'seals', 'Whether the entry comes from a CLI that seals its secrets.'),
       ('plan_step', 'timer', 'A schedule to cancel: it is removed, or gets another owner or scope.'),
 
       ('managed', null, 'The tables and subscriptions that a rowbell.yaml manages, and may prune.'),

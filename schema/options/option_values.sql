@@ -162,7 +162,7 @@ begin
       expected := format('certificates in PEM, at most %s bytes', pem_bytes);
     end if;
   when 'sealed' then
-    if text !~ '^sealed:([12]:[0-9a-f]{16}:[A-Za-z0-9+/]+=*)?$' then
+    if not starts_with(text, 'sealed:') then   -- subscription_secrets_problem checks the rest
       expected := 'sealed: use rowbell subscription set, with ROWBELL_SECRET_KEY set';
     end if;
   end case;

@@ -2,6 +2,14 @@
 -- elsewhere. Callers may therefore pass sealed secrets for an existing subscription. The older form sealed:1 opens anywhere, and is not
 -- accepted from callers. Stored secrets of that form stay until `rowbell secrets rekey` seals them again.
 
+-- Returns the seal_id of a subscription that this transaction will add, so that the CLI can seal its secrets first.
+-- No other transaction gets the same id. An id from a value that the caller sends would not do: a reader of the
+-- server's log could send that value again, and have the secrets of a removed subscription opened for its own URL.
+create or replace function rowbell.seal_id_new(name text) returns uuid
+language sql volatile
+return left(encode(sha256(convert_to(format('%s %s %s', pg_current_xact_id(), extract(epoch from now()), name),
+                                     getdatabaseencoding())), 'hex'), 32)::uuid;
+
 -- The id and kind that a subscription's secrets are sealed for. Returns no row for an unknown name.
 create or replace function rowbell.seal_place(subscription text) returns table (seal_id uuid, kind text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -19,12 +27,6 @@ declare
 begin
   return query select s.seal_id, s.kind from rowbell.subscription_find(caller, subscription) as s where s.id is not null;
 end $$;
-
--- Returns what is wrong with a secret from a caller, or NULL. Never quotes the secret.
-create or replace function rowbell.given_form_problem(form text) returns text
-language sql immutable set search_path = pg_catalog, pg_temp
-return case when form like 'sealed:%' and form not like 'sealed:2:%' then
-  'the secret is sealed without a subscription, by an earlier version of rowbell: use this one, or give it unsealed' end;
 
 -- The scheme, host and port of a URL. A different spelling counts as a different origin.
 create or replace function rowbell.url_origin(url text) returns text

@@ -1,10 +1,12 @@
 -- The secrets of subscriptions: making, rotating and listing them. seal.sql has the rules for sealed ones.
 
--- Checks a stored secret for a signature style. Returns the problem, or NULL if it is valid. Never quotes the secret.
+-- Checks the form of a secret for a signature style. Returns the problem, or NULL. Never quotes the secret.
 create or replace function rowbell.secret_problem(secret text, signature text) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
 return case
-  when secret ~ '^sealed:[12]:[0-9a-f]{16}:[A-Za-z0-9+/]+=*$' and length(secret) <= 16384 then null
+  when starts_with(secret, 'sealed:1:') then
+    'the secret is sealed without a subscription, by an earlier version of rowbell: use this one, or give it unsealed'
+  when secret ~ '^sealed:2:[0-9a-f]{16}:[A-Za-z0-9+/]+=*$' and length(secret) <= 16384 then null
   -- The limit is what common/webhook/seal.h can seal.
   when signature = 'authorization' and secret ~ '^plain:.' then
     case when octet_length(convert_to(secret, 'UTF8')) > 8198
@@ -27,7 +29,6 @@ end;
 create or replace function rowbell.given_secret_problem(subscription rowbell.subscriptions, secret text) returns text
 language sql immutable
 return case when secret is not null then coalesce(
-  rowbell.given_form_problem(secret),
   case when (subscription).kind = 'index' and starts_with(secret, 'plain:')
         and substr(secret, 7) collate "C" !~ :AUTHORIZATION_PATTERN
        then 'authorization must be a header''s value, such as "ApiKey ..." or "Bearer ..."' end,
@@ -39,12 +40,6 @@ return case when secret is not null then coalesce(
 create or replace function rowbell.random_key() returns bytea
 language sql volatile
 return sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid()));
-
--- Checks the form that a caller gives for one of rowbell.secret_settings. Returns NULL if it is valid, or is NULL.
-create or replace function rowbell.secret_setting_problem(key text, form text) returns text
-language sql immutable
-return case when rowbell.secret_problem(form, 'authorization') is null then rowbell.given_form_problem(form)
-            else key || ' must be a text of 1 to 8192 bytes, or be sealed for the subscription' end;
 
 -- Returns a new signing secret.
 create or replace function rowbell.new_secret() returns text
@@ -77,9 +72,8 @@ declare
   kept       text[];
 begin
   secret := rowbell.secret_read(secret);
-  if grace_s is null or grace_s not between 0 and 604800 then
-    raise exception 'rowbell.rotate_secret: the grace must be 0 to 7 days' using errcode = 'invalid_parameter_value';
-  end if;
+  perform rowbell.refuse('rowbell.rotate_secret', 'the grace must be 0 to 7 days')
+    where grace_s is null or grace_s not between 0 and 604800;
   new_end_s := ceil(extract(epoch from clock_timestamp()) + grace_s);
   found_row := rowbell.subscription_find(caller, name, true);
   if found_row.id is null or rowbell.kind_secret(found_row.kind) is null
@@ -88,30 +82,24 @@ begin
       coalesce(quote_literal(name), 'NULL') using errcode = 'undefined_object';
   end if;
   if rowbell.kind_secret(found_row.kind) = 'authorization' then
-    if secret is null then
-      raise exception 'rowbell.rotate_secret: %',
-        case found_row.kind when 'index' then 'an index needs the authorization itself'
-                            else 'a broker needs the password itself' end
-        using errcode = 'invalid_parameter_value';
-    end if;
+    perform rowbell.refuse('rowbell.rotate_secret', case found_row.kind
+      when 'index' then 'an index needs the authorization itself' else 'a broker needs the password itself' end)
+      where secret is null;
     grace_s := 0;
-  end if;
-  if secret is null then
+  elsif secret is null then
     new_secret := rowbell.new_secret();
   end if;
   perform rowbell.refuse('rowbell.rotate_secret', rowbell.given_secret_problem(found_row, secret));
   -- A second rotation never extends a secret's expiry.
-  select array_agg(format('until=%s;%s', least(new_end_s, o.end_s), o.form) order by o.place) into kept
-    from (select u.place, regexp_replace(u.stored, '^until=[0-9]+;', '') as form,
-                 (substring(u.stored from '^until=([0-9]+);'))::bigint as end_s
-            from unnest(found_row.secrets) with ordinality as u (stored, place)) as o
-   where grace_s > 0 and (o.end_s is null or o.end_s > extract(epoch from clock_timestamp()));
+  kept := array(select format('until=%s;%s', least(new_end_s, extract(epoch from o.ends_at)::bigint), o.form)
+                  from unnest(found_row.secrets) with ordinality as u (stored, place), rowbell.secret_parts(u.stored) o
+                 where grace_s > 0 and (o.ends_at is null or o.ends_at > clock_timestamp()) order by u.place);
   if cardinality(kept) > 7 then
     raise exception 'rowbell.rotate_secret: % has 8 secrets that still sign', quote_literal(name)
       using errcode = 'object_not_in_prerequisite_state',
             hint = 'Wait for the end of their grace, or rotate with a grace of 0.';
   end if;
-  update rowbell.subscriptions s set secrets = coalesce(secret, 'plain:' || new_secret) || coalesce(kept, '{}')
+  update rowbell.subscriptions s set secrets = coalesce(secret, 'plain:' || new_secret) || kept
    where s.id = found_row.id;
   return new_secret;
 end $$;

@@ -1,6 +1,6 @@
 -- Checks a subscription of any kind. Adding one, changing one and planning either all go through subscription_checked.
 --
---   was      the stored row. For a new subscription it has only a name, a kind and an owner
+--   was      the stored row. For a new subscription it has only a name, a kind, an owner and perhaps a seal_id
 --   changes  options to set, with types, scope and all_scopes. A JSON null restores the default
 --   wanted   the row that would be stored
 --   called   the public function that errors name
@@ -66,32 +66,30 @@ create or replace function rowbell.subscription_keys_check(
 returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  change record;
+  is_new         constant boolean := was.id is null;
+  -- Programs may rely on it that a new subscription, set_webhook and set_broker take a null for any key.
+  takes_any_null constant boolean := is_new or was.kind in ('webhook', 'broker');
+  is_unknown     boolean;
+  change         record;
 begin
   for change in
-      select c.key, c.value, rowbell.option_rules() -> kind -> c.key -> 'traits' as traits,
-             rowbell.option_rules() -> kind -> c.key ->> 'type' as type
+      select c.key, c.value, rowbell.option_rules() -> kind -> c.key -> 'traits' as traits
         from jsonb_each(changes) c loop
-    if change.traits is null or change.traits ? 'derived' or change.traits ? 'set_only' and was.id is null then
-      -- Programs may rely on it that a new subscription, set_webhook and set_broker take a null for any key.
-      if change.value <> 'null' or was.id is not null and was.kind not in ('webhook', 'broker') then
+    is_unknown := change.traits is null or change.traits ? 'derived' or (is_new and change.traits ? 'set_only');
+    if is_unknown then
+      if change.value <> 'null' or not takes_any_null then
         perform rowbell.refuse(called, rowbell.option_unknown_problem(kind, change.key));
       elsif (was.settings ? change.key) is not true then
         raise warning '%: %', called, rowbell.option_unknown_problem(kind, change.key);
       end if;
-    elsif change.key = any (rowbell.secret_settings()) and was.id is null and change.value not in ('null', '"sealed:"')
-          and (change.type = 'sealed' or change.value #>> '{}' like 'sealed:%') then
-      perform rowbell.refuse(called, format(
-        '%s is given to set_%s, sealed for the subscription (rowbell.seal_place)', change.key, was.kind));
-    elsif change.traits ? 'add_only' and was.id is not null then
+    elsif change.traits ? 'add_only' and not is_new then
       perform rowbell.refuse(called, case
         when change.traits ? 'secret' then format('the %s is changed by rotate_secret', change.key)
         when change.value <> 'null' then format('%s is only an option of a new subscription', change.key) end);
     end if;
   end loop;
-  if changes -> 'all_scopes' <> 'true' and changes ->> 'scope' is null and was.id is not null then
-    perform rowbell.refuse(called, 'all_scopes must be true: name the scope instead');
-  end if;
+  perform rowbell.refuse(called, 'all_scopes must be true: name the scope instead')
+    where not is_new and changes -> 'all_scopes' <> 'true' and changes ->> 'scope' is null;
 end $$;
 
 -- Returns the subscription with the changes applied. Raises an error unless the table of options allows each value.
@@ -103,6 +101,8 @@ declare
   options jsonb := rowbell.settings_without(coalesce(was.settings, '{}'), removed) || changes;
   kind    constant text := rowbell.option_kind(was.kind, options ->> 'url');
   rules   constant jsonb := rowbell.option_rules() -> kind;
+  is_new  constant boolean := was.id is null;
+  sets_password constant boolean := rules ? 'password' and changes ?| '{secret,password}';
   wanted  rowbell.subscriptions := was;
 begin
   if was.kind = 'broker' then   -- the URL decides which options there are
@@ -110,7 +110,7 @@ begin
                                    || rowbell.broker_url_problem(options ->> 'url'));
   end if;
   perform rowbell.subscription_keys_check(called, kind, was, changes);
-  if rules ? 'headers' and was.id is not null then
+  if rules ? 'headers' and not is_new then
     options := options || jsonb_build_object('headers', rowbell.headers_changed(was.settings -> 'headers', changes));
   end if;
   options := jsonb_strip_nulls(options - rowbell.option_keys('set_only') - rowbell.option_keys('derived', kind));
@@ -129,13 +129,13 @@ begin
   if changes ? 'condition' then
     wanted.condition := rowbell.condition_check(changes ->> 'condition');
   end if;
-  if changes ? 'ordered' or was.id is null then
+  if is_new or changes ? 'ordered' then
     wanted.ordered := coalesce(options -> 'ordered', rules #> '{ordered,default}', 'false')::boolean;
   end if;
-  if changes ? 'coalesce' or was.id is null or was.settings ? 'join' then   -- a join has switched it off
+  if is_new or changes ? 'coalesce' or was.settings ? 'join' then   -- a join has switched it off
     wanted."coalesce" := coalesce(options -> 'coalesce', rules #> '{coalesce,default}', 'false')::boolean;
   end if;
-  if changes ?| '{secret,password}' and rules ? 'password' or was.id is null then
+  if is_new or sets_password then
     wanted.secrets := array_remove(array[coalesce('plain:' || (options ->> 'password'), options ->> 'secret',
                                                   'plain:' || (options ->> 'authorization'))], null);
   end if;
@@ -176,23 +176,28 @@ begin
            group by d.version limit 1);
 end $$;
 
--- Checks the secrets among the changes. A secret can be sealed only for a subscription that exists (seal.sql). So for a
--- new one, and in a plan, `sealed:` alone stands for a secret that the caller passes later.
+-- Checks the secrets among the changes. A sealed one needs the seal_id that it was sealed for (seal.sql). For a new
+-- subscription and in a plan, the stand-in `sealed:` is no secret (see subscription_add_as).
 create or replace function rowbell.subscription_secrets_problem(
   wanted rowbell.subscriptions, changes jsonb, planning boolean)
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  stand_in constant text := case when wanted.id is null or planning then 'sealed:' end;
-  secret   constant text := nullif(coalesce('plain:' || (changes ->> 'password'), changes ->> 'secret',
-                                            'plain:' || (changes ->> 'authorization')), stand_in);
+  takes_stand_in constant boolean := planning or wanted.id is null;
+  takes_sealed   constant boolean := planning or wanted.seal_id is not null;
 begin
-  if wanted.id is null and secret like 'sealed:%' then
-    return 'a sealed secret is given to rotate_secret, sealed for the subscription (rowbell.seal_place)';
-  end if;
-  return coalesce(rowbell.given_secret_problem(wanted, secret),
-                  (select min(rowbell.secret_setting_problem(key, nullif(changes ->> key, stand_in)))
-                     from unnest(rowbell.secret_settings()) key));
+  return (select min(case
+      when starts_with(given.form, 'sealed:') and not takes_sealed then format(
+        'a sealed %s is given to %s, sealed for the subscription (rowbell.seal_place)', given.key,
+        case given.key when 'secret' then 'rotate_secret' else 'set_' || wanted.kind end)
+      when given.key = 'secret' then rowbell.given_secret_problem(wanted, given.form)
+      when rowbell.secret_problem(given.form, 'authorization') is not null then
+        given.key || ' must be a text of 1 to 8192 bytes, or be sealed for the subscription' end)
+    from (select key, changes ->> key from unnest(rowbell.secret_settings()) key
+          union all
+          select 'secret', coalesce('plain:' || (changes ->> 'password'), changes ->> 'secret',
+                                    'plain:' || (changes ->> 'authorization'))) as given (key, form)
+   where not (takes_stand_in and given.form = 'sealed:'));
 end $$;
 
 -- Returns the subscription with the changes applied, without storing it. Raises an error if they are invalid, or if the

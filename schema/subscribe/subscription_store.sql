@@ -23,9 +23,10 @@ begin
   if was.id is null then
     perform rowbell.owner_limit_check(caller);
     insert into rowbell.subscriptions
-        (name, kind, owner, types, scope, chosen_by, condition, ordered, "coalesce", settings, secrets)
+        (name, kind, owner, types, scope, chosen_by, condition, ordered, "coalesce", settings, secrets, seal_id)
       values (wanted.name, wanted.kind, wanted.owner, wanted.types, wanted.scope, wanted.chosen_by, wanted.condition,
-              wanted.ordered, wanted."coalesce", wanted.settings, wanted.secrets)
+              wanted.ordered, wanted."coalesce", wanted.settings, wanted.secrets,
+              coalesce(wanted.seal_id, gen_random_uuid()))
       on conflict (name) do nothing
       returning * into wanted;
     if not found then
@@ -66,7 +67,7 @@ returns jsonb
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 declare
   arguments constant jsonb :=
-    jsonb_build_object('types', types, 'scope', scope, 'all_scopes', all_scopes)
+    jsonb_build_object('types', types, 'scope', scope, 'all_scopes', all_scopes, 'seals', false)
     || case when kind in ('webhook', 'broker') then jsonb_build_object('url', url) else '{}' end;
   called    constant text := 'rowbell.add_' || kind;
 begin
@@ -74,7 +75,7 @@ begin
   perform rowbell.refuse(called, 'options must be a JSON object') where jsonb_typeof(options) <> 'object';
   perform rowbell.refuse(called, format('there is no option %L: it is an argument', key))
      from jsonb_object_keys(arguments) key where options ->> key is not null;
-  -- Of the public functions, only add_broker takes the stand-in for a sealed secret.
+  -- Of these functions, only add_broker takes the stand-in (see subscription_add_as).
   perform rowbell.refuse(called, format('%s is sealed for an existing subscription (rowbell.seal_place)', o.key))
      from jsonb_each_text(options) o
     where o.value = 'sealed:' and (o.key = any (rowbell.secret_settings()) or o.key = 'secret' and kind <> 'broker');
@@ -82,16 +83,20 @@ begin
 end $$;
 
 -- Does the work of add_KIND. `options` also has its other arguments. `secret` is a signing secret that was made here.
+-- With "seals": true, which only the CLI passes, the secrets may be sealed for rowbell.seal_id_new(name).
 create or replace function rowbell.subscription_add_as(
   kind text, name text, options jsonb, out id int, out secret text,
   ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   caller constant name := rowbell.caller_of(ticket, rowbell.subscription_function('add', kind));
-  blank  constant rowbell.subscriptions := rowbell.subscription_new(name, kind, caller);
-  wanted rowbell.subscriptions := rowbell.subscription_checked(caller, blank, options);
+  blank  rowbell.subscriptions := rowbell.subscription_new(name, kind, caller);
+  wanted rowbell.subscriptions;
 begin
-  -- The caller passes sealed secrets next. The options that need them, such as a certificate, are stored then.
+  blank.seal_id := case when options -> 'seals' = 'true' then rowbell.seal_id_new(name) end;
+  wanted := rowbell.subscription_checked(caller, blank, options - 'seals');
+  -- Earlier releases accepted the stand-in `sealed:` for a secret that is sealed and passed later, and their CLI gives
+  -- it. The options that need the secret, such as a certificate, are stored then too.
   wanted.secrets := array_remove(wanted.secrets, 'sealed:');
   wanted.settings := rowbell.settings_without(wanted.settings, array(
     select rowbell.option_parts() ->> key from unnest(rowbell.secret_settings()) key

@@ -41,8 +41,9 @@ create or replace function rowbell.webhook_check(
 returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  url     constant text := wanted.settings ->> 'url';
-  dropped text;
+  url         constant text := wanted.settings ->> 'url';
+  is_standard constant boolean := coalesce(wanted.settings ->> 'signature', 'standard') = 'standard';
+  dropped     text;
 begin
   perform rowbell.refuse(called, coalesce(
     rowbell.url_shown(url) || ' is not a URL for a webhook: ' || rowbell.url_problem(url),
@@ -52,11 +53,9 @@ begin
     rowbell.redirect_problem(was.settings, wanted.settings, changes)));
   -- The stored secrets may have been made for another signature style.
   perform rowbell.refuse(called, rowbell.secret_problem(p.form, 'standard'))
-     from unnest(was.secrets) stored cross join rowbell.secret_parts(stored) p
-    where coalesce(wanted.settings ->> 'signature', 'standard') = 'standard';
-  if was.settings ->> 'signature' <> 'standard' and coalesce(wanted.settings ->> 'signature', 'standard') = 'standard'
-     and exists (select from unnest(was.secrets) stored cross join rowbell.secret_parts(stored) p
-                  where p.key_id is not null) then
+     from unnest(was.secrets) stored, rowbell.secret_parts(stored) p where is_standard and p.key_id is null;
+  if is_standard and was.settings ->> 'signature' <> 'standard'
+     and exists (select from unnest(was.secrets) stored, rowbell.secret_parts(stored) p where p.key_id is not null) then
     raise warning '%: the database cannot check that the sealed secrets suit the standard signature: '
                   'run rowbell subscription test %', called, was.name;
   end if;

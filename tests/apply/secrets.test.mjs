@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { psql, server } from '../docs/world.mjs';
+import { LONG } from '../support/long.mjs';
 import { HANG, project, secret } from './project.mjs';
 
 const KEY = Buffer.alloc(32, 'k').toString('base64');
@@ -101,4 +102,21 @@ test('unusable secrets: an owner who is no operator is refused too, or warned', 
   assert.match((await asOwner(2, 'rotate-secret', 'standard', '--secret-file', 'secret.txt')).error, /whsec_/);
   await asOwner(0, 'rotate-secret', 'body', '--secret-file', 'secret.txt');
   assert.match((await asOwner(0, 'set', 'body', '--signature', 'standard')).error, /cannot check .* sealed secrets/);
+});
+
+test('sealing: applied secrets open, also if a name is taken meanwhile', { ...HANG, ...LONG }, async t => {
+  const p = await project(t), hook = { kind: 'webhook', url: SITE, types: '*' };
+  Object.assign(p.env, { ROWBELL_SECRET_KEY: KEY, GOOD: secret('A') });
+  // The plan adds b, but the step before it does that already.
+  psql(p.superuserUrl, `
+    create function race() returns trigger language plpgsql as $$ begin
+      update rowbell.subscriptions set name = 'b' where name = 'other'; return null; end $$;
+    create trigger race after insert on rowbell.managed execute function race()`);
+  p.sql(`select rowbell.add_webhook('other', '${SITE}', '{*}')`);
+  p.write(JSON.stringify({ subscriptions: { a: hook, b: { ...hook, secret: '${GOOD}' } } }));
+  assert.match((await p.exits(1, 'apply')).error, /subscription b: it was changed meanwhile/);
+  await p.exits(0, 'apply');
+  assert.deepEqual(await p.plan(), []);
+  p.env.ROWBELL_SECRET_KEY = `${Buffer.alloc(32, 'n').toString('base64')},${KEY}`;
+  assert.match((await p.exits(0, 'secrets', 'rekey')).out, /secrets of 2 subscriptions sealed/); // it opens each
 });

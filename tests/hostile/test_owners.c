@@ -70,7 +70,6 @@ static const struct {
      NULL, "42501"},
     {"select rowbell.subscription_set_as(null, 'anns', '{}')", "f", NULL},
     {"select rowbell.apply_rename_as('anns', 'bens')", NULL, "42704"},
-    {"select rowbell.apply_grace_as('anns')", NULL, "42704"},
     {"select rowbell.subscription_find('postgres', 'anns')", NULL, "42501"},
 };
 

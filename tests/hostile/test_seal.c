@@ -68,6 +68,20 @@ START_TEST(a_sealed_secret_of_another_is_refused_or_does_not_open) {
 }
 END_TEST
 
+// The operator repeats the call by which the CLI has added the victim, as the server's log may show it.
+START_TEST(the_place_of_a_removed_subscription_is_not_given_again) {
+    set_up();
+    const char *form = stolen(), *url = receiver_url(receiver_start());
+    sql_run(operator, "select rowbell.remove_subscription('victim')");
+    sql_run(operator, formatted("select rowbell.subscription_add_as('webhook', 'victim', '{\"types\": [\"*\"], "
+                                "\"all_scopes\": true, \"allow_http\": true, \"url\": \"%s\", \"secret\": \"%s\", "
+                                "\"seals\": true}')",
+                                url, form));
+    ck_assert_int_ne(RUN("subscription", "test", "victim", "--allow-egress", "127.0.0.0/8"), 0);
+    ck_assert_msg(strstr(out, "sealed for another subscription or use"), "%s", out);
+}
+END_TEST
+
 // Forms of before they were sealed for a place open anywhere: they stay where they are.
 START_TEST(a_secret_sealed_for_no_place_is_taken_from_nobody) {
     set_up();
@@ -141,6 +155,7 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "hostile_seal", 90);
     tcase_add_test(tcase, a_sealed_secret_of_another_is_refused_or_does_not_open);
+    add_long_test(tcase, the_place_of_a_removed_subscription_is_not_given_again);
     add_long_test(tcase, a_secret_sealed_for_no_place_is_taken_from_nobody);
     add_long_loop_test(tcase, a_url_that_leads_to_another_host_takes_no_credentials_along, 0,
                        (int)(sizeof redirects / sizeof *redirects));

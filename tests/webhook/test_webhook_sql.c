@@ -70,7 +70,7 @@ static const struct {
     {"{\"ca\": \"no\"}", "must be certificates"},
     {"{\"client_certificate\": \"-----BEGIN CERTIFICATE-----\"}", "need each other"},
     {"{\"client_certificate\": \"-----BEGIN CERTIFICATE-----\", \"client_key\": \"plain:x\"}",
-     "client_key is given to set_webhook"},
+     "client_key must be sealed"},
     {"{\"client_certificate\": \"-----BEGIN CERTIFICATE-----\", \"client_key\": \"" SEALED "\"}",
      "client_key is given to set_webhook"},
     {"{\"secret\": \"" SEALED "\"}", "a sealed secret is given to rotate_secret"},
