@@ -29,6 +29,8 @@ begin
          'apply_grace_as', 'given_form_problem', 'secret_setting_problem',
 
          -- bodies
+         'body_content_type', 'json_joined_or_null', 'schema_or', 'schema_union', 'test_event', 'values_converted',
+         'values_of_claim', 'values_read',
 
          -- brokers
          'scope_topic_problem',

@@ -2,8 +2,9 @@
 -- Parameters:
 --   @name
 --   @type
--- One row: id, time, subject, data, whether the data is the whole body.
+-- One row: id, time, subject, data, whether the data is the whole body, a backfill's table, the row version.
 -- Locks: none. Index: subscriptions_name_key.
 select rowbell.event_id(now(), 0)::text as id,
-       to_char(now() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') as at, e.subject, e.data, e.is_body
+       to_char(now() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') as at, e.subject, e.data, e.is_body,
+       e.backfill_table, e.row_version
   from rowbell.test_event(@name, @type) e;

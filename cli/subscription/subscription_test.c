@@ -287,6 +287,8 @@ static void use_sample(const struct test *test, struct webhook_event *event) {
         event->subject = PQgetvalue(test->sample, 0, 2);
         event->data = PQgetvalue(test->sample, 0, 3);
         event->is_body = db_bool(test->sample, 0, 4);
+        event->backfill_table = db_text(test->sample, 0, 5);
+        event->row_version = db_text(test->sample, 0, 6);
         event->is_sample = true;
     }
 }

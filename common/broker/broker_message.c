@@ -1,7 +1,7 @@
 #include "common/broker/broker_message.h"
 #include "common/base/memory.h"
 #include "common/base/plain_text.h"
-#include "common/broker/broker_row.h"
+#include "common/rules/formats.h"
 #include "common/webhook/scope_text.h"
 #include <ctype.h>
 #include <stdarg.h>
@@ -47,11 +47,9 @@ static struct names names_of(const struct broker_target *target, const struct we
     const char *subject = event->subject ? event->subject : "", *dot = strrchr(event->type, '.');
     struct names names = {
         .type = span_of(event->type), .aggregate = aggregate_of(subject), .key = span_of(key_of(subject))};
-    if (broker_row_is_backfill(event)) {
-        broker_row_write_table(texts, event);
-        size_t length = texts->length;
-        buffer_text(texts, ".create");
-        names.table = (struct span){texts->bytes, length};
+    if (event->backfill_table) {
+        buffer_format(texts, "%s.create", event->backfill_table);
+        names.table = span_of(event->backfill_table);
         names.type = target->values.backfill_with_creates ? span_of(buffer_cstr(texts)) : names.type;
     } else if (event->subject && strcmp(event->type, "rowbell.test") == 0) {
         names.table = names.aggregate;
@@ -145,21 +143,19 @@ static const char *next_string(const char **at) {
 
 void broker_message_init(struct broker_message *message, const struct broker_target *target,
                          const struct webhook_event *event, int64_t version) {
-    const char *format = target->values.format, *dot = strrchr(event->type, '.');
-    bool debezium = format && strcmp(format, "debezium") == 0;
-    *message = (struct broker_message){.deletes = event->subject && dot && strcmp(dot, ".delete") == 0 &&
-                                                  !broker_row_is_collection(event)};
+    const struct format *format = format_find(target->values.format);
+    const char *dot = strrchr(event->type, '.');
+    bool deletes = event->subject && dot && strcmp(dot, ".delete") == 0 && !event->is_collection;
+    *message = (struct broker_message){.deletes = deletes};
     struct buffer *texts = &message->texts;
     append_topics(texts, target, event);
-    struct json_span row_version = broker_row_version(event);
-    buffer_append(texts, row_version.text ? row_version.text : "", row_version.length);
-    buffer_char(texts, '\0');
+    append_string(texts, event->row_version);
     buffer_int(texts, version);
     buffer_char(texts, '\0');
     append_string(texts, event->id);
     append_string(texts, event->type);
     append_string(texts, event->traceparent);
-    append_string(texts, debezium && event->subject ? key_of(event->subject) : event->subject);
+    append_string(texts, format->has_short_key && event->subject ? key_of(event->subject) : event->subject);
     if (webhook_event_has_scope_header(event)) {
         scope_text_write_header(texts, event->scope);
     }
@@ -169,7 +165,7 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
     const char *at = texts->bytes; // it no longer moves
     message->topic = next_string(&at);
     message->destination = next_string(&at);
-    const char *row_version_text = next_string(&at), *version_text = next_string(&at);
+    const char *row_version = next_string(&at), *version_text = next_string(&at);
     message->id = next_string(&at);
     const char *type = next_string(&at), *traceparent = next_string(&at), *key = next_string(&at);
     const char *scope = next_string(&at);
@@ -180,9 +176,9 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
     add_header(message, "version", version_text);
     add_header(message, "source", target->source);
     add_header(message, "type", type);
-    add_header(message, "content-type", webhook_body_type(format));
+    add_header(message, "content-type", format->content_type);
     add_header(message, "traceparent", event->traceparent ? traceparent : NULL);
-    add_header(message, "row-version", row_version.text ? row_version_text : NULL);
+    add_header(message, "row-version", event->row_version ? row_version : NULL);
     add_header(message, "scope", *scope ? scope : NULL);
 
     if (strlen(message->topic) > BROKER_TOPIC_MOST_BYTES) {
@@ -194,7 +190,8 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
 }
 
 bool broker_header_needs_value(const struct broker_header *header) {
-    return strcmp(header->name, "content-type") == 0 && strcmp(header->value, webhook_body_type("cloudevents")) == 0;
+    return strcmp(header->name, "content-type") == 0 &&
+           strcmp(header->value, format_find("cloudevents")->content_type) == 0;
 }
 
 void broker_message_close(struct broker_message *message) {

@@ -1,6 +1,7 @@
 #include "common/broker/broker_target.h"
 #include "common/base/text_file.h"
 #include "common/http/http_target.h"
+#include "common/rules/formats.h"
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/x509.h>
@@ -122,8 +123,7 @@ bool broker_target_init(struct broker_target *target, const struct broker_stored
         !broker_url_parse(values->url, &target->url, ret_error)) {
         return false;
     }
-    bool debezium = values->format && strcmp(values->format, "debezium") == 0;
-    target->topic = values->topic ? values->topic : debezium ? "outbox.event.{aggregate}" : "rowbell.{table}";
+    target->topic = values->topic ? values->topic : format_find(values->format)->topic;
     snprintf(target->seal_id, sizeof target->seal_id, "%s", seal_id);
     snprintf(target->source, sizeof target->source, "%s", stored->source);
     if (!open_secret(keys, (struct seal_place){seal_id, SEAL_AUTHORIZATION}, secret, &target->password, ret_error)) {

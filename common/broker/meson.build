@@ -7,7 +7,7 @@ broker_drivers = {
 
 # A library of its own, so that relays and gateways load no broker's client.
 broker_sources = files('broker.c', 'broker_driver.c', 'broker_message.c', 'broker_target.c',
-  'broker_identity.c', 'broker_row.c', 'broker_send.c')
+  'broker_identity.c', 'broker_send.c')
 broker_arguments = []
 broker_libraries = [common, dependency('threads')]
 foreach broker_name, driver : broker_drivers

@@ -1,5 +1,6 @@
 #include "common/rules/options.h"
 #include "common/base/config.h"
+#include "common/rules/formats.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,5 @@
 #include "common/webhook/webhook_body.h"
+#include "common/rules/formats.h"
 #include <string.h>
 
 void webhook_address_write(struct buffer *text, const char *type, const char *op, const char *key) {
@@ -11,12 +12,21 @@ void webhook_address_write(struct buffer *text, const char *type, const char *op
     buffer_text(text, "\"}");
 }
 
-static bool is_cloudevents(const char *format) {
-    return format && strcmp(format, "cloudevents") == 0;
+// Returns NULL if the event has no value for the member.
+static const char *value_of(const struct format_member *member, const struct webhook_event *event) {
+    const char *const facts[] = {[FACT_CONSTANT] = member->constant,
+                                 [FACT_ID] = event->id,
+                                 [FACT_TYPE] = event->type,
+                                 [FACT_TIME] = event->timestamp,
+                                 [FACT_SUBJECT] = event->subject,
+                                 [FACT_TRACEPARENT] = event->traceparent,
+                                 [FACT_SOURCE] = event->source ? event->source : "rowbell",
+                                 [FACT_TEST] = event->is_sample ? "true" : NULL,
+                                 [FACT_DATA] = event->data};
+    return facts[member->fact];
 }
 
-static void write_member(struct buffer *body, const char *start, const char *value) {
-    buffer_text(body, start);
+static void write_string(struct buffer *body, const char *value) {
     if (value) {
         buffer_json_string(body, value, strlen(value));
     } else {
@@ -24,57 +34,40 @@ static void write_member(struct buffer *body, const char *start, const char *val
     }
 }
 
-// CloudEvents 1.0 in the structured mode of its JSON format. An optional attribute must not be empty.
-static void write_cloudevents_attributes(struct buffer *body, const struct webhook_event *event) {
-    write_member(body, ",\"time\":", event->timestamp);
-    if (event->subject && *event->subject) {
-        write_member(body, ",\"subject\":", event->subject);
+// Leaves out the closing brace. rowbell.body_text reads the same members, for `job show --body`.
+static void write_envelope(struct buffer *body, const struct format *format, const struct webhook_event *event) {
+    const char *start = "{\"";
+    for (const struct format_member *member = format->envelope; member->name; member++) {
+        const char *value = value_of(member, event);
+        if ((!value || !*value) && (format->omits_empty || member->fact == FACT_TEST)) {
+            continue;
+        }
+        buffer_text(body, start);
+        buffer_text(body, member->name);
+        buffer_text(body, "\":");
+        if (member->fact == FACT_DATA || member->fact == FACT_TEST) {
+            buffer_text(body, value);
+        } else {
+            write_string(body, value);
+        }
+        start = ",\"";
     }
-    if (event->traceparent) {
-        write_member(body, ",\"traceparent\":", event->traceparent);
-    }
-    write_member(body, ",\"source\":", event->source ? event->source : "rowbell");
-    buffer_text(body, ",\"specversion\":\"1.0\",\"datacontenttype\":\"application/json\"");
-}
-
-// Our own body or that of CloudEvents, without its closing brace.
-static void write_envelope(struct buffer *body, const char *format, const struct webhook_event *event) {
-    write_member(body, "{\"id\":", event->id);
-    write_member(body, ",\"type\":", event->type);
-    if (is_cloudevents(format)) {
-        write_cloudevents_attributes(body, event);
-    } else {
-        write_member(body, ",\"timestamp\":", event->timestamp);
-        write_member(body, ",\"subject\":", event->subject);
-    }
-    buffer_text(body, event->is_sample ? ",\"test\":true,\"data\":" : ",\"data\":");
-    buffer_text(body, event->data);
 }
 
 void webhook_body_write(struct buffer *body, const struct settings *settings, const struct webhook_event *event) {
-    bool is_debezium = settings->format && strcmp(settings->format, "debezium") == 0;
-    if ((is_debezium || event->is_body) && !settings->scope_in_body) {
+    const struct format *format = format_find(settings->format);
+    if ((format->is_bare || event->is_body) && !settings->scope_in_body) {
         buffer_text(body, event->data);
         return;
     }
-    if (is_debezium) { // the data may be no object, or have a member `scope` of its own
-        buffer_text(body, "{\"payload\":");
-        buffer_text(body, event->data);
-    } else if (event->is_body) {
+    if (event->is_body) {
         buffer_append(body, event->data, strlen(event->data) - strlen("}"));
     } else {
-        write_envelope(body, settings->format, event);
+        write_envelope(body, format, event);
     }
-    if (settings->scope_in_body && (event->scope || !is_cloudevents(settings->format))) {
-        write_member(body, ",\"scope\":", event->scope);
+    if (settings->scope_in_body && (event->scope || !format->omits_empty)) {
+        buffer_text(body, ",\"scope\":");
+        write_string(body, event->scope);
     }
     buffer_char(body, '}');
-}
-
-const char *webhook_body_type(const char *format) {
-    return is_cloudevents(format) ? "application/cloudevents+json" : "application/json";
-}
-
-const char *webhook_body_array_type(const char *format) {
-    return is_cloudevents(format) ? "application/cloudevents-batch+json" : "application/json";
 }

@@ -13,6 +13,10 @@ struct webhook_event {
     const char *scope;              // the first column of its scope, as stored; "*": all scopes; NULL: none
     const char *subscription_scope; // NULL if the subscription spans tenants
     bool is_sample;                 // it is made up, and its body says "test":true
+    // What a broker's message needs to know of the data.
+    const char *backfill_table; // the published name, for a backfill's row or end; else NULL
+    const char *row_version;    // may be NULL; a domain event has none, whatever its members are called
+    bool is_collection;         // it is about any rows of its table, as that of a TRUNCATE is
 };
 
 // True if the message has its scope in a header. The receiver of a single tenant need not learn its internal name.
@@ -20,10 +24,7 @@ static inline bool webhook_event_has_scope_header(const struct webhook_event *ev
     return event->scope && !event->subscription_scope;
 }
 
-// Appends the body that the settings `format` and `scope_in_body` ask for. Our own body is
-// {"id","type","timestamp","subject","data"}. It is also that of events for which a format has no shape.
+// Appends the body that the settings `format` (common/rules/formats.def) and `scope_in_body` ask for.
 void webhook_body_write(struct buffer *body, const struct settings *settings, const struct webhook_event *event);
-const char *webhook_body_type(const char *format);       // its content type; static
-const char *webhook_body_array_type(const char *format); // the content type of an array of bodies
 // The data of a row change is its address. Its type is "TABLE.OP".
 void webhook_address_write(struct buffer *text, const char *type, const char *op, const char *key);

@@ -1,6 +1,7 @@
 #include "common/webhook/webhook_settings.h"
 #include "common/base/memory.h"
 #include "common/base/typed.h"
+#include "common/rules/formats.h"
 #include "common/webhook/pem.h"
 #include "common/webhook/scope_text.h"
 #include <json-c/json.h>
@@ -150,8 +151,8 @@ static void list_headers(const struct webhook_settings *settings, const struct w
     buffer_clear(headers);
     offsets[0] = headers->length;
     buffer_text(headers, "content-type: ");
-    const char *format = settings->values.format;
-    buffer_text(headers, settings->values.batch_size > 0 ? webhook_body_array_type(format) : webhook_body_type(format));
+    const struct format *format = format_find(settings->values.format);
+    buffer_text(headers, settings->values.batch_size > 0 ? format->batch_type : format->content_type);
     buffer_char(headers, '\0');
     offsets[1] = headers->length;
     buffer_text(headers, "webhook-id: ");

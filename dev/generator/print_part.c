@@ -1,6 +1,7 @@
 // Prints a part of the docs, the SQL or the console that is made from a table (*.def, the table of commands). Without
 // an argument it lists the names of the parts. dev/generate puts each part below the comment that has its name.
 #include "common/base/buffer.h"
+#include "common/rules/formats.h"
 #include "common/rules/kinds.h"
 #include "common/rules/settings.h"
 #include "dev/generator/broker_parts.h"
@@ -169,6 +170,52 @@ static void kind_secret_sql(struct buffer *text, const void *rows) {
     }
 }
 
+static const char *sql_boolean(bool value) {
+    return value ? "true" : "false";
+}
+
+static void formats_sql(struct buffer *text, const void *rows) {
+    static const char *const facts[] = {[FACT_ID] = "$id",
+                                        [FACT_TYPE] = "$type",
+                                        [FACT_TIME] = "$time",
+                                        [FACT_SUBJECT] = "$subject",
+                                        [FACT_TRACEPARENT] = "$traceparent",
+                                        [FACT_SOURCE] = "$source",
+                                        [FACT_TEST] = "$test",
+                                        [FACT_DATA] = "$data"};
+    for (const struct format *row = format_table; row->name; row++) {
+        bool is_long = strlen(row->content_type) + strlen(row->batch_type) > 40;
+        buffer_format(text, "    ('%s', %s, %s, %s, '%s', '%s',%s'%s',\n     '{", row->name,
+                      sql_boolean(row->omits_empty), sql_boolean(row->is_bare), sql_boolean(row->shows_subscription),
+                      row->content_type, row->batch_type, is_long ? "\n     " : " ", row->topic);
+        for (int i = 0; row->envelope[i].name; i++) {
+            const struct format_member *member = &row->envelope[i];
+            buffer_text(text, i == 0 ? "" : i % 6 == 0 ? ",\n       " : ",");
+            buffer_format(text, "\"%s\":\"%s\"", member->name,
+                          member->constant ? member->constant : facts[member->fact]);
+        }
+        buffer_format(text, "}'::json)%s\n", row[1].name ? "," : "");
+    }
+}
+
+static void formats_needing_values_sql(struct buffer *text, const void *rows) {
+    for (const struct format *row = format_table; row->name; row++) {
+        if (row->needs_values) {
+            buffer_format(text, "%s'%s'", text->length > 0 ? ", " : "  ", row->name);
+        }
+    }
+    buffer_char(text, '\n');
+}
+
+static void format_functions_sql(struct buffer *text, const void *rows) {
+    for (const struct format *row = format_table; row->name; row++) {
+        if (row->needs_values) {
+            buffer_format(text, "    when '%s' then rowbell.format_%s(target, event, data, schema_name, attempt)\n",
+                          row->name, row->name);
+        }
+    }
+}
+
 static void kinds_markdown(struct buffer *text, const void *rows) {
     static const char *const events[] = {[KIND_EVENTS_EXPORTED] = "the events of tables and types that allow webhooks",
                                          [KIND_EVENTS_ROWS] = "the changes of published tables, and no domain events",
@@ -266,6 +313,9 @@ static const struct part {
     {"generated from common/rules/settings.h", retry_sql, NULL},
     {"generated from common/rules/event_types.def", types_sql, event_types},
     {"generated from common/rules/publish_options.def", publish_options_sql, NULL},
+    {"generated from common/rules/formats.def", formats_sql, NULL},
+    {"generated from common/rules/formats.def: needs_values", formats_needing_values_sql, NULL},
+    {"generated from common/rules/formats.def: functions", format_functions_sql, NULL},
     {"generated from common/rules/kinds.def: events", kind_events_sql, NULL},
     {"generated from common/rules/kinds.def: secret", kind_secret_sql, NULL},
     {"generated from common/rules/kinds.def", kinds_javascript, NULL},

@@ -3,7 +3,6 @@
 #include "common/base/memory.h"
 #include "common/base/random.h"
 #include "dispatcher/index/index_target.h"
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -17,13 +16,16 @@ struct index_subject {
     UT_hash_handle hh;
 };
 
-// The subject of a whole table is its name. The subject of a row continues with a slash and the key.
+// True if the subject is the name of a table: for a rebuild, and for a collection event whose type is SUBJECT.OP.
 static bool names_whole_table(const struct delivery *delivery) {
-    struct json_object *data = json_tokener_parse(delivery->data);
-    const char *table = json_object_get_string(json_object_object_get(data, "table"));
-    bool whole = table && delivery->subject && strcmp(table, delivery->subject) == 0;
-    json_object_put(data);
-    return whole;
+    if (!delivery->subject) {
+        return false;
+    }
+    if (!delivery->is_collection) {
+        return strcmp(delivery->type, "rowbell.index.rebuild") == 0;
+    }
+    size_t length = (size_t)(strrchr(delivery->type, '.') - delivery->type);
+    return strlen(delivery->subject) == length && strncmp(delivery->subject, delivery->type, length) == 0;
 }
 
 void index_queue_add(struct index_queue *queue, const struct delivery *delivery, sink_done *done, void *done_arg) {

@@ -41,9 +41,10 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
     struct job *job = memory_alloc(sizeof *job);
     struct claimed_job *claim = &job->claim;
     *claim = *claimed;
-    job->bytes = pack(&job->claim_texts, (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at,
-                                                           &claim->subject, &claim->scope, &claim->scoped_subject,
-                                                           &claim->data, &claim->traceparent, &claim->denied, NULL});
+    job->bytes = pack(&job->claim_texts,
+                      (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at, &claim->subject,
+                                        &claim->scope, &claim->scoped_subject, &claim->data, &claim->traceparent,
+                                        &claim->denied, &claim->backfill_table, &claim->row_version, NULL});
     job->delivery = (struct delivery){.event_seq = claim->event_seq,
                                       .attempt = claim->attempt,
                                       .is_requested = claim->is_requested,
@@ -54,7 +55,10 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
                                       .scope = claim->scope,
                                       .data = claim->data,
                                       .is_body = claim->is_body,
-                                      .traceparent = claim->traceparent};
+                                      .traceparent = claim->traceparent,
+                                      .backfill_table = claim->backfill_table,
+                                      .row_version = claim->row_version,
+                                      .is_collection = claim->is_collection};
     job->end = (struct job_end){.ref = {claim->subscription_id, claim->event_seq, token}, .attempt = claim->attempt};
     DL_APPEND(lists->first[JOB_NEW], job);
     lists->count[JOB_NEW]++;

@@ -13,10 +13,9 @@
 #include <stdint.h>
 
 enum {
-    JOB_LEASE_MARGIN_MS = 5000,     // a lease is this much longer than the request's deadline
-    JOB_TOKEN_BITS = 24,            // the low bits of a token count rounds; the high bits are job_store.owner
-    JOB_ROUND_BYTES = 1 << 20,      // of stored events in the claims of one round; a larger event is claimed alone
-    JOB_DATA_MOST_BYTES = 32 << 20, // of one event; the literal in job_claim_found.sql and job_claim_small.sql
+    JOB_LEASE_MARGIN_MS = 5000, // a lease is this much longer than the request's deadline
+    JOB_TOKEN_BITS = 24,        // the low bits of a token count rounds; the high bits are job_store.owner
+    JOB_ROUND_BYTES = 1 << 20,  // of stored events in the claims of one round; a larger event is claimed alone
 };
 
 // Each line names the members of the request, then those of the answer. "ids" are items with a subscription_id.
@@ -113,9 +112,9 @@ struct claimed_job {
     const char *event_id, *type, *occurred_at, *subject, *data; // event_id is NULL if the event is gone
     int64_t too_large;                                          // the size of data above JOB_DATA_MOST_BYTES, else 0
     bool is_body;                                               // as in struct delivery
-    bool is_requested;                                          // the same
+    bool is_requested, is_collection;                           // the same
     const char *scope;                                          // the same
-    const char *traceparent;                                    // the same
+    const char *traceparent, *backfill_table, *row_version;     // the same
     const char *scoped_subject;                                 // with order_by_scope, the lane sets it
     const char *denied;                                         // why its values may not be sent, or NULL
     bool throttled_long;                                        // its first 429 is older than throttle_grace_ms

@@ -39,6 +39,9 @@ struct delivery {
     bool is_body;            // data is a whole body, in the subscription's format
     const char *traceparent; // NULL if there is none, or the subscription does not ask
     struct delivery *next;   // in the same request, if the subscription has a batch_size; else NULL
+    // What sinks need to know of the data, as in struct webhook_event.
+    const char *backfill_table, *row_version;
+    bool is_collection;
 };
 
 enum verdict {

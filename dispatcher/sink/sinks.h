@@ -32,7 +32,10 @@ static inline struct webhook_event delivery_as_event(const struct delivery *deli
                                   .subscription_scope = delivery->subscription->scope,
                                   .data = delivery->data,
                                   .is_body = delivery->is_body,
-                                  .traceparent = delivery->traceparent};
+                                  .traceparent = delivery->traceparent,
+                                  .backfill_table = delivery->backfill_table,
+                                  .row_version = delivery->row_version,
+                                  .is_collection = delivery->is_collection};
 }
 
 // Fills *ret_sink; sink.close frees it all.

@@ -340,6 +340,8 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
         IS_BODY,
         TRACEPARENT,
         DENIED,
+        BACKFILL_TABLE,
+        ROW_VERSION,
         UNCOUNTED, // a simple claim ends before this column
         LOST,
         LOST_ALONE,
@@ -347,17 +349,21 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
         REQUESTED
     };
     const char *op = db_text(result, row, OP);
+    bool is_address = op && PQgetisnull(result, row, IS_BODY); // no values were read for it
     struct claimed_job job = {.subscription_id = db_int(result, row, ID),
                               .event_seq = db_int64(result, row, SEQ),
                               .attempt = db_int(result, row, ATTEMPT),
                               .type = db_text(result, row, TYPE),
                               .subject = db_text(result, row, SUBJECT),
-                              .data = op ? NULL : db_text(result, row, DATA),
+                              .data = is_address ? NULL : db_text(result, row, DATA),
                               .scope = db_text(result, row, SCOPE),
                               .too_large = db_int64(result, row, TOO_LARGE),
                               .is_body = db_bool(result, row, IS_BODY),
                               .traceparent = db_text(result, row, TRACEPARENT),
-                              .denied = db_text(result, row, DENIED)};
+                              .denied = db_text(result, row, DENIED),
+                              .backfill_table = db_text(result, row, BACKFILL_TABLE),
+                              .row_version = db_text(result, row, ROW_VERSION),
+                              .is_collection = op && PQgetisnull(result, row, KEY)};
     if (PQnfields(result) > UNCOUNTED) {
         job.uncounted = db_int(result, row, UNCOUNTED);
         job.lost = db_int(result, row, LOST);
@@ -375,7 +381,7 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
     event_time_write(time, occurred_us);
     buffer_append(&pg->texts, id, sizeof id);
     buffer_append(&pg->texts, time, sizeof time);
-    if (op) {
+    if (is_address) {
         webhook_address_write(&pg->texts, job.type, op, PQgetvalue(result, row, KEY));
     } else {
         buffer_text(&pg->texts, "{}");

@@ -17,8 +17,8 @@ declare
     else '{"type": "number"}' end;
 begin
   return case when type = any ('{int2,int4,int8}'::regtype[]) then finite
-              when bound is not null then rowbell.schema_or(finite, rowbell.schema_constant('NaN'))
-              else rowbell.schema_or(finite, '{"type": "string", "enum": ["NaN", "Infinity", "-Infinity"]}') end;
+              when bound is not null then rowbell.schema_union(finite, rowbell.schema_constant('NaN'))
+              else rowbell.schema_union(finite, '{"type": "string", "enum": ["NaN", "Infinity", "-Infinity"]}') end;
 end $$;
 
 -- Returns the schema of a value that is sent as its text. Dates have no `format`, which would forbid infinity and BC.
@@ -57,9 +57,9 @@ begin
     item := rowbell.schema_nullable(case when is_parsed or rowbell.type_element(element) is null
                                          then rowbell.value_schema(element, modifier, settings)
                                          else '{"type": "string"}' end);
-    return rowbell.schema_or(
+    return rowbell.schema_union(
       jsonb_build_object('type', 'array', 'items',
-                         case when is_parsed then rowbell.schema_or(item, '{"type": "array"}') else item end),
+                         case when is_parsed then rowbell.schema_union(item, '{"type": "array"}') else item end),
       case when not is_parsed or about.typdelim <> ',' then '{"type": "string", "pattern": "[}]$"}'::jsonb end);
   elsif is_shaped and about.typtype = 'b' and about.typname = 'hstore' then
     return '{"type": "object", "additionalProperties": {"type": ["string", "null"]}}'::jsonb;

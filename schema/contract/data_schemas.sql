@@ -43,7 +43,7 @@ begin
   elsif has_values is not true then
     return rowbell.schema_object(address, context);
   end if;
-  return rowbell.schema_or(
+  return rowbell.schema_union(
     rowbell.schema_object(
       address || version || case when is_merged then '{}' when columns = '{}' then whole else whole || changed end,
       context || whole || changed || '{"omitted": {"not": {}}}'),
@@ -113,7 +113,7 @@ begin
       select distinct p.name, rowbell.column_schemas(target, p) as columns
         from rowbell.contract_tables(target) p where p.name in (select u.table_name from uses u)),
     rows as (
-      select u.type, rowbell.schema_union(array_agg(
+      select u.type, rowbell.schema_union(variadic array_agg(
                rowbell.row_schema(target, u.table_name, split_part(u.type, '.', -1), coalesce(f.columns, '{}'))
                order by u.table_name collate "C", f.columns::text collate "C")) as schema
         from uses u left join forms f on f.name = u.table_name group by u.type)

@@ -38,7 +38,8 @@ return json_build_object(
       'parameters',
       array(select rowbell.document_link('components/parameters', h.name) from rowbell.contract_headers(target) h),
       'requestBody', json_build_object('required', true, 'content', json_build_object(
-        rowbell.body_content_type(target),
+        (select case when (target).settings ? 'batch_size' then f.batch_type else f.content_type end
+           from rowbell.format_of((target).settings) f),
         json_build_object('schema', rowbell.document_link('components/schemas', m.key)))),
       'responses', '{"2XX": {"description": "The event is delivered."}}'::json)))
     from json_each(messages) m),
@@ -57,13 +58,13 @@ create or replace function rowbell.asyncapi_document(
 returns json
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  topic constant text :=
-    case target.kind when 'broker' then coalesce(target.settings ->> 'topic', 'rowbell.{table}') end;
+  form  constant record := rowbell.format_of(target.settings);
+  topic constant text := case target.kind when 'broker' then coalesce(target.settings ->> 'topic', form.topic) end;
 begin
   return json_build_object(
     'asyncapi', '3.0.0',
     'info', info,
-    'defaultContentType', rowbell.body_content_type(target),
+    'defaultContentType', case when target.settings ? 'batch_size' then form.batch_type else form.content_type end,
     'channels', json_build_object('events', json_strip_nulls(json_build_object(
       'address', topic,
       'parameters', (select jsonb_object_agg(name[1], jsonb_build_object('description', 'The event''s ' || name[1]))

@@ -12,7 +12,7 @@ language sql stable
 return jsonb_build_object('type', 'string', 'const', value);
 
 -- Returns the schema that allows what any of these allows. NULL elements are skipped.
-create or replace function rowbell.schema_union(schemas jsonb[]) returns jsonb
+create or replace function rowbell.schema_union(variadic schemas jsonb[]) returns jsonb
 language sql stable
 return (select case when bool_or(choice = '{}') then '{}'
                     when count(*) = 1 then jsonb_agg(choice) -> 0
@@ -21,16 +21,11 @@ return (select case when bool_or(choice = '{}') then '{}'
                jsonb_array_elements(coalesce(schema -> 'anyOf', jsonb_build_array(schema))) as choice
          where schema is not null);
 
--- Returns the union of two schemas.
-create or replace function rowbell.schema_or(one jsonb, other jsonb) returns jsonb
-language sql stable
-return rowbell.schema_union(array[one, other]);
-
 -- Returns a schema that also allows null.
 create or replace function rowbell.schema_nullable(schema jsonb) returns jsonb
 language sql stable
 return case when schema = '{}' then schema
-            when schema ?| '{anyOf,enum}' then rowbell.schema_or(schema, '{"type": "null"}')
+            when schema ?| '{anyOf,enum}' then rowbell.schema_union(schema, '{"type": "null"}')
             else jsonb_set(schema, '{type}', (schema -> 'type') || '["null"]') end;
 
 -- Returns a value that fits a schema which Rowbell has built. It has only the required members, unless `is_full`.

@@ -37,44 +37,38 @@ create or replace function rowbell.body_schema(target rowbell.subscriptions, typ
 returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  format constant text := target.settings ->> 'format';
-  mark   constant jsonb :=
+  form  constant record := rowbell.format_of(target.settings);
+  mark  constant jsonb :=
     '{"test": {"type": "boolean", "const": true, "description": "The event is a sample. Do not act on it."}}'::jsonb;
-  scope  constant jsonb := case when target.settings -> 'scope_in_body' = 'true'
+  scope constant jsonb := case when target.settings -> 'scope_in_body' = 'true'
     then '{"scope": {"type": ["string", "null"], "description": "The tenant, or * for all."}}'::jsonb else '{}' end;
-  common constant jsonb := '{"id": {"type": "string", "format": "uuid"}}' || jsonb_build_object(
-    'type', rowbell.schema_constant(type), 'data', rowbell.schema_moved(data, '/properties/data'));
 begin
   if target.kind = 'worker' then
     return null;
-  elsif format = 'debezium' and scope = '{}' then
+  elsif form.is_bare and scope = '{}' then
     return data;
-  elsif format = 'debezium' then
-    return rowbell.schema_object(
-      scope || jsonb_build_object('payload', rowbell.schema_moved(data, '/properties/payload')));
-  elsif format in ('supabase', 'hasura') and is_row then
-    return rowbell.schema_union(array(
-      select rowbell.schema_object(rowbell.format_members(format, form) || scope, mark)
-        from jsonb_array_elements(coalesce(data -> 'anyOf', jsonb_build_array(data))) as form));
-  elsif format = 'cloudevents' then
-    return rowbell.schema_object(
-      common || '{"time": {"type": "string", "format": "date-time"}, "source": {"type": "string"},
-                  "specversion": {"type": "string", "const": "1.0"},
-                  "datacontenttype": {"type": "string", "const": "application/json"}}',
-      mark || scope || '{"subject": {"type": "string"}, "traceparent": {"type": "string"}}');
+  elsif is_row and rowbell.format_needs_values(target.settings) then
+    return rowbell.schema_union(variadic array(
+      select rowbell.schema_object(rowbell.format_members(form.name, choice) || scope, mark)
+        from jsonb_array_elements(coalesce(data -> 'anyOf', jsonb_build_array(data))) as choice));
   end if;
-  return rowbell.schema_object(
-    common || scope || '{"timestamp": {"type": "string", "format": "date-time"},
-                         "subject": {"type": ["string", "null"]}}',
-    mark);
+  return (
+    select rowbell.schema_object(
+             jsonb_object_agg(m.name, schema) filter (where m.fact <> '$test' and not (form.omits_empty and may_lack))
+             || case when form.omits_empty then '{}' else scope end,
+             jsonb_object_agg(m.name, schema) || scope)
+      from json_each_text(form.envelope) as m (name, fact),
+           lateral (select m.fact in ('$subject', '$traceparent')) as l (may_lack),
+           lateral (select case
+             when m.fact = '$id' then '{"type": "string", "format": "uuid"}'
+             when m.fact = '$type' then rowbell.schema_constant(type)
+             when m.fact = '$time' then '{"type": "string", "format": "date-time"}'
+             when m.fact = '$test' then mark -> 'test'
+             when m.fact = '$data' then rowbell.schema_moved(data, '/properties/' || m.name)
+             when may_lack and not form.omits_empty then '{"type": ["string", "null"]}'
+             when m.fact ^@ '$' then '{"type": "string"}'
+             else rowbell.schema_constant(m.fact) end) as s (schema));
 end $$;
-
--- Returns the content type of a subscription's bodies.
-create or replace function rowbell.body_content_type(target rowbell.subscriptions) returns text
-language sql stable
-return case when (target).settings ->> 'format' is distinct from 'cloudevents' then 'application/json'
-            when (target).settings ? 'batch_size' then 'application/cloudevents-batch+json'
-            else 'application/cloudevents+json' end;
 
 -- Returns the name of the header with a webhook's signature.
 create or replace function rowbell.signature_header(target rowbell.subscriptions) returns text

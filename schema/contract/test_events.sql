@@ -1,9 +1,9 @@
 -- The made-up events of `rowbell subscription test --type`. They come from schemas and examples, never from a row.
 
--- Returns a test event of a type that the caller's subscription gets. data and is_body are as in values_of_jobs.
+-- Returns a test event of a type that the caller's subscription gets. The columns are those of a claim.
 create or replace function rowbell.test_event(
   subscription text, type text, ticket text default rowbell.caller_ticket())
-returns table (subject text, data text, is_body boolean)
+returns table (subject text, data text, is_body boolean, backfill_table text, row_version text)
 language plpgsql strict security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 #variable_conflict use_variable
 declare
@@ -25,8 +25,10 @@ begin
   event.scope := target.scope;
   subject := case when sample.is_row then sample.example ->> 'table' else regexp_replace(type, '[.][^.]*$', '') end
              || '/rowbell-test';
-  is_body := (sample.is_row and target.settings ->> 'format' in ('supabase', 'hasura')) is true;
+  is_body := sample.is_row and rowbell.format_needs_values(target.settings);
   data := case when is_body then rowbell.format_body(target, event, sample.example, null, 1) || '{"test": true}'
                else coalesce(sample.example, '{}') end::text;
+  backfill_table := case sample.kind when 'backfill' then sample.example ->> 'table' end;
+  row_version := case when sample.kind in ('row', 'backfill') then sample.example ->> 'version' end;
   return next;
 end $$;

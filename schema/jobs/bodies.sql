@@ -9,7 +9,7 @@ begin
     array(select nullif(target.settings -> key, 'false') from unnest(rowbell.option_keys('body')) as key order by key),
     target.settings ? 'batch_size',
     case when target.settings ? 'include' then target.owner end,
-    case when target.settings ->> 'format' = 'hasura'
+    case when (rowbell.format_of(target.settings)).shows_subscription
          then jsonb_build_array(target.name, target.settings -> 'retry') end);
 end $$;
 
@@ -29,47 +29,39 @@ create or replace trigger body_of_subscription before update of name, owner, set
   for each row execute function rowbell.body_note_change();
 
 -- Returns the body of an attempt of a webhook or a broker. The values, and the formats that are made of them, come from
--- the function that dispatchers call. The envelope repeats common/webhook/webhook_body.c, which spares the database
--- that work for each delivery. tests/deliveries compares the two.
+-- the function that dispatchers call. It fills the format's envelope as common/webhook/webhook_body.c does.
 create or replace function rowbell.body_text(target rowbell.subscriptions, event rowbell.events, attempt int)
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
+  form        constant record := rowbell.format_of(target.settings);
   type_name   constant text := (select t.type from rowbell.event_types t where t.id = event.type_id);
-  occurred    constant text := to_char(event.occurred_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"');
   tenant      constant text := rowbell.scope_tenant(event.scope);
-  payload     text := coalesce(event.data::text, '{}');
+  has_scope   constant boolean := target.settings @> '{"scope_in_body": true}';
+  body        text := coalesce(event.data::text, '{}');
   is_whole    boolean;
   traceparent text;
-  ending      text := '}';
 begin
   if target.settings ? 'include' or target.settings -> 'context' = 'true' then
-    select v.data, v.is_body, v.traceparent into payload, is_whole, traceparent
+    select v.data, v.is_body, v.traceparent into body, is_whole, traceparent
       from rowbell.values_of_jobs(target.id, array[event.seq], array[attempt]) v;
   elsif event.op is not null then
-    payload := format('{"table":%s,"key":%s,"op":"%s"}',
-                      to_json(rowbell.event_table(type_name, event.op)), to_json(coalesce(event.key, '')), event.op);
+    body := format('{"table":%s,"key":%s,"op":"%s"}',
+                   to_json(rowbell.event_table(type_name, event.op)), to_json(coalesce(event.key, '')), event.op);
   end if;
-  if target.settings -> 'scope_in_body' = 'true'
-     and (tenant is not null or target.settings ->> 'format' is distinct from 'cloudevents') then
-    ending := format(',"scope":%s}', coalesce(to_json(tenant), 'null'));
+  if is_whole is not true and (has_scope or not form.is_bare) then
+    select '{' || string_agg(format('"%s":%s', m.name, case m.fact when '$data' then body else value::text end), ','
+                             order by m.place) || '}' into body
+      from jsonb_build_object(
+             '$id', rowbell.event_id(event.occurred_at, event.seq), '$type', type_name, '$subject', event.subject,
+             '$time', to_char(event.occurred_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
+             '$traceparent', traceparent, '$source', rowbell.source()) as facts,
+           json_each_text(form.envelope) with ordinality as m (name, fact, place),
+           coalesce(facts -> m.fact, to_jsonb(m.fact)) as value
+     where m.fact <> '$test' and not (form.omits_empty and value in ('null', '""'));
   end if;
-  if is_whole then
-    return left(payload, -1) || ending;
-  elsif target.settings ->> 'format' = 'debezium' then
-    return case when ending = '}' then payload else '{"payload":' || payload || ending end;
-  end if;
-  -- concat leaves out a member whose value is NULL.
-  return concat(
-    '{"id":"', rowbell.event_id(event.occurred_at, event.seq), '","type":', to_json(type_name),
-    case when target.settings ->> 'format' = 'cloudevents'
-         then concat(',"time":', to_json(occurred),
-                     ',"subject":' || to_json(nullif(event.subject, '')),
-                     ',"traceparent":' || to_json(traceparent),
-                     ',"source":', to_json(rowbell.source()),
-                     ',"specversion":"1.0","datacontenttype":"application/json"')
-         else concat(',"timestamp":', to_json(occurred), ',"subject":', coalesce(to_json(event.subject), 'null')) end,
-    ',"data":', payload, ending);
+  return case when has_scope and (tenant is not null or not form.omits_empty)
+              then format('%s,"scope":%s}', left(body, -1), coalesce(to_json(tenant), 'null')) else body end;
 end $$;
 
 -- Tells a role which right it lacks for some row values, and what to do.

@@ -51,7 +51,7 @@ begin
   end if;
   perform (date_part('epoch', e.occurred_at) * 1000000)::bigint,
           convert_to(concat(e.subject, e.key, rowbell.scope_tenant(e.scope),
-                            case when pg_column_size(e.data) <= 33554432 then e.data end), 'UTF8')
+                            case when pg_column_size(e.data) <= :JOB_DATA_MOST_BYTES then e.data end), 'UTF8')
      from rowbell.events e where e.seq = job.event_seq;
   if takes_values then
     perform rowbell.values_sizes(array[job.event_seq]), convert_to(concat(v.data, v.traceparent, v.denied), 'UTF8')

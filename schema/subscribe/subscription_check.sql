@@ -150,7 +150,7 @@ return case
     then format('%s is not https: allow it with the option allow_http', rowbell.url_shown(settings ->> 'url'))
   when (settings ? 'client_certificate') <> (settings ? 'client_key')
     then 'client_certificate and client_key need each other'
-  when settings ->> 'format' in ('supabase', 'hasura') and not settings ? 'include'
+  when rowbell.format_needs_values(settings) and not settings ? 'include'
     then format('the format %s carries row values: name their columns with include', settings ->> 'format')
   else (select min(format('%s needs %s', p.key, p.value)) from jsonb_each_text(rowbell.option_parts()) p
          where settings ? p.key and not settings ? p.value) end;

@@ -12,16 +12,16 @@ return (select string_agg(case when t.token[1] collate "C" ~ '^[-0-9]' then '"' 
 -- columns are those of rowbell.values_read.
 create or replace function rowbell.values_converted(targets rowbell.subscriptions[], ids int[], seqs bigint[])
 returns table (reader int, seq bigint, data jsonb, printed text, denied text, relation oid, traceparent text,
-               of_table boolean, fanned_out boolean)
+               row_version text, of_table boolean, fanned_out boolean)
 language plpgsql stable as $$
 declare
-  is_recoded constant boolean := getdatabaseencoding() <> 'UTF8';
-  settings   jsonb;
-  types      jsonb;
-  typed      text;   -- the table and the columns that `types` is for
+  settings jsonb;
+  types    jsonb;
+  typed    text;   -- the table and the columns that `types` is for
 begin
-  for reader, seq, data, printed, denied, relation, traceparent, of_table, fanned_out in
-      select v.reader, v.seq, v.data, v.printed, v.denied, v.relation, v.traceparent, v.of_table, v.fanned_out
+  for reader, seq, data, printed, denied, relation, traceparent, row_version, of_table, fanned_out in
+      select v.reader, v.seq, v.data, v.printed, v.denied, v.relation, v.traceparent, v.row_version, v.of_table,
+             v.fanned_out
         from rowbell.values_read(targets, ids, seqs, false) v loop
     settings := (targets[reader]).settings;
     if relation is not null and settings ->> 'shapes' = 'postgres' then
@@ -36,15 +36,6 @@ begin
       data := coalesce(data, printed::jsonb);
       data := rowbell.numbers_as_strings(data - '{context}'::text[]) || (data - '{table,key,op,old,new}'::text[]);
       printed := null;
-    end if;
-    if is_recoded then   -- else one value could fail the statement that claims everybody's jobs
-      begin
-        perform convert_to(coalesce(printed, data::text), 'UTF8');
-      exception when untranslatable_character or character_not_in_repertoire then
-        data := null;
-        printed := null;
-        denied := 'a value of the event cannot be converted to UTF-8';
-      end;
     end if;
     return next;
   end loop;
@@ -68,18 +59,19 @@ declare
   target rowbell.subscriptions;
 begin
   foreach target in array targets loop
-    if rowbell.kind_events(target.kind) <> 'exported' or target.settings ->> 'format' in ('supabase', 'hasura')
+    if rowbell.kind_events(target.kind) <> 'exported' or rowbell.format_needs_values(target.settings)
        or target.settings ->> 'shapes' = 'postgres' or target.settings ->> 'numbers' = 'strings' then
       return false;
     end if;
   end loop;
-  return getdatabaseencoding() = 'UTF8';
+  return true;
 end $$;
 
 -- Returns what webhooks and brokers send for these jobs, in no particular order. The arrays have an element for each
 -- job. is_body: `data` is the whole body (formats.sql).
 create or replace function rowbell.values_of_claim(ids int[], seqs bigint[], attempts int[])
-returns table (subscription_id int, seq bigint, data text, is_body boolean, traceparent text, denied text)
+returns table (
+  subscription_id int, seq bigint, data text, is_body boolean, traceparent text, denied text, row_version text)
 language plpgsql stable strict security definer rows 10 set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
@@ -89,15 +81,16 @@ begin
   if rowbell.values_go_as_read(targets) then   -- the usual case, in which no job passes a second loop
     return query
       select (targets[v.reader]).id, v.seq, case when v.fanned_out then coalesce(v.printed, v.data::text) end, false,
-             case when v.fanned_out then v.traceparent end, case when v.fanned_out then v.denied else not_sent end
-        from (select r.reader, r.seq, r.printed, r.data, r.traceparent, r.denied,
+             case when v.fanned_out then v.traceparent end, case when v.fanned_out then v.denied else not_sent end,
+             case when v.fanned_out then v.row_version end
+        from (select r.reader, r.seq, r.printed, r.data, r.traceparent, r.denied, r.row_version,
                      r.fanned_out and r.reader is not null as fanned_out
                 from rowbell.values_read(targets, ids, seqs, false) r) v;
     return;
   end if;
   return query
     select (v.target).id, v.seq,
-           case when not v.is_sent then null
+           case when not v.is_sent or v.denied is not null then null
                 when v.has_body then rowbell.format_body(
                   v.target, (select e from rowbell.events e where e.seq = v.seq), coalesce(v.data, v.printed::jsonb),
                   v.relation, (select attempts[nth] from unnest(array_positions(seqs, v.seq)) as nth
@@ -105,11 +98,11 @@ begin
                 else coalesce(v.printed, v.data::text) end,
            v.is_sent and v.has_body,
            case when v.is_sent then v.traceparent end,
-           case when v.is_sent then v.denied else not_sent end
+           case when v.is_sent then v.denied else not_sent end,
+           case when v.is_sent then v.row_version end
       from (select c.*, targets[c.reader] as target,
                    (c.fanned_out and rowbell.kind_events((targets[c.reader]).kind) = 'exported') is true as is_sent,
-                   (c.of_table and (targets[c.reader]).settings ->> 'format' in ('supabase', 'hasura')) is true
-                     as has_body
+                   c.of_table and rowbell.format_needs_values((targets[c.reader]).settings) as has_body
               from rowbell.values_converted(targets, ids, seqs) c offset 0) v;   -- computes each column once
 end $$;
 

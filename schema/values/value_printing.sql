@@ -33,22 +33,21 @@ begin
               then jsonb_build_object('traceparent', stored.traceparent) else '{}' end;
 end $$;
 
--- Returns the members of both objects, or NULL if they have more levels than the server's stack can hold.
-create or replace function rowbell.json_joined_or_null(weaker jsonb, stronger jsonb) returns jsonb
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return weaker || stronger;
-exception when statement_too_complex then
-  return null;
-end $$;
-
--- Returns an event's data with its context, which may be NULL. Returns NULL if the data is too deep for that.
+-- Returns an event's data with its context, which may be NULL. Returns NULL if the data has more levels than the
+-- server's stack can hold.
 create or replace function rowbell.values_with_context(data jsonb, context jsonb) returns jsonb
 language plpgsql stable as $$
 begin
-  return case when context is null or jsonb_typeof(data) <> 'object' then data
-              when not rowbell.value_is_small(data) then rowbell.json_joined_or_null(context, data)
-              else context || data end;
+  if context is null or jsonb_typeof(data) <> 'object' then
+    return data;
+  elsif rowbell.value_is_small(data) then   -- it needs no subtransaction
+    return context || data;
+  end if;
+  begin
+    return context || data;
+  exception when statement_too_complex then
+    return null;
+  end;
 end $$;
 
 -- Says where the expected columns are. `readable` and `stored_at` are the names and places of rowbell.values_rights.

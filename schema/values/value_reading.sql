@@ -77,13 +77,14 @@ end;
 --   denied      why the subscription cannot have the data; `data` and `printed` are NULL then
 --   unknown     the columns that may or may not have changed
 --   relation    the table whose rights were checked; NULL if the data has no values
+--   row_version that of the data; NULL if the data has no values
 --   of_table    it is no domain event
 --   fanned_out  the subscription got a job for it
 -- A job takes over what still holds of the job before it: the subscription, the type, the rights and the layout.
 create or replace function rowbell.values_read(
   targets rowbell.subscriptions[], ids int[], seqs bigint[], for_condition boolean)
 returns table (reader int, seq bigint, data jsonb, printed text, denied text, unknown text[], relation oid,
-               traceparent text, of_table boolean, fanned_out boolean)
+               traceparent text, row_version text, of_table boolean, fanned_out boolean)
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
@@ -157,6 +158,7 @@ begin
       denied := case when data is null then 'the data has too many levels to add the context' end;
       unknown := null;
       relation := null;
+      row_version := null;
       return next;
       continue;
     end if;
@@ -193,6 +195,7 @@ begin
     end if;
 
     relation := rights.relation;
+    row_version := rowbell.values_version(seq, stored);
     unknown := case when job.has_old and job.has_new then layout.missing end;
     denied := case when relation is not null and target.scope is not null
                         and target.scope is distinct from split_part(job.scope, chr(31), 1)
@@ -202,15 +205,13 @@ begin
       null;
     elsif layout.missing is null and stored.columns is not null and (job.data is null or job.op = 'read')
           and rowbell.values_are_whole(stored.old, stored.new, job.has_old, job.has_new) then
-      printed := rowbell.values_printed(table_name, job.key, job.op, rowbell.values_version(seq, stored), context,
-                                        stored.old, stored.new, layout.names, layout.places, layout.printed,
-                                        layout.template);
+      printed := rowbell.values_printed(table_name, job.key, job.op, row_version, context, stored.old, stored.new,
+                                        layout.names, layout.places, layout.printed, layout.template);
     else
       if seq is distinct from valueless_seq or stored.columns is not null then
         select m.members into members
           from rowbell.values_members(layout.names, layout.places, stored.columns, stored.old, stored.new,
-                                      stored.unchanged, job.op, job.has_old, job.has_new,
-                                      rowbell.values_version(seq, stored)) m;
+                                      stored.unchanged, job.op, job.has_old, job.has_new, row_version) m;
         valueless_seq := case when stored.columns is null then seq end;
       end if;
       data := rowbell.values_with_context(coalesce(job.data, rowbell.event_address(type_name, job.key, job.op)),

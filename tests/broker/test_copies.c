@@ -1,57 +1,14 @@
 // What a consumer needs to keep a copy of a table: the order of a row's states, and all of them in one topic.
 #include "common/broker/broker_message.h"
 #include "tests/broker/world.h"
-#include <string.h>
 
 #define VERSION "000000000000002a-0001-0000000000"
-#define ADDRESS(key) "\"key\": \"" key "\", \"version\": \"" VERSION "\""
-
-static const char *header_of(const struct broker_message *message, const char *name) {
-    for (int i = 0; i < message->header_count; i++) {
-        if (strcmp(message->headers[i].name, name) == 0) {
-            return message->headers[i].value;
-        }
-    }
-    return "";
-}
-
-START_TEST(only_changes_have_a_row_version_and_only_rows_a_tombstone) {
-    static const struct {
-        const char *type, *subject, *data, *version;
-        bool is_body, deletes;
-    } cases[] = {
-        {"a.delete", "a/1", "{" ADDRESS("1") "}", VERSION, false, true},
-        {"a.delete", "a/1", "{\"table\":\"a\",\"key\":\"1\"}", "", false, true},
-        {"a.delete", "a", "{\"table\":\"a\",\"key\":\"\"}", "", false, false},
-        {"a/b.delete", "t1.a/b", "{" ADDRESS("") "}", VERSION, false, false},
-        {"a.delete", "a", "{\"record\": null, \"rowbell\": {" ADDRESS("") "}}", VERSION, true, false},
-        {"a.update", "a/1", "{\"new\": {\"version\": [\"}\\\"\\\\\"], \"key\": \"\"}, " ADDRESS("1") "}", VERSION,
-         false, false},
-        {"rowbell.backfill.done", "a", "{\"version\": \"" VERSION "\"}", VERSION, false, false},
-        // domain events
-        {"b.update", "a/1", "{" ADDRESS("1") "}", "", false, false},
-        {"a.paid", "a/1", "{" ADDRESS("1") "}", "", false, false},
-        {"b.update", "b/1", "{\"key\": \"1\", \"version\": \"3\"}", "", false, false},
-        {"b.delete", "b/1", "{\"key\": \"\"}", "", false, true},
-        {"b.delete", "b", "[\"key\", \"\"]", "", false, true},
-    };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct webhook_event event = {
-            .type = cases[i].type, .subject = cases[i].subject, .data = cases[i].data, .is_body = cases[i].is_body};
-        struct broker_message message;
-        broker_message_init(&message, &(struct broker_target){.topic = "t"}, &event, 1);
-        ck_assert_msg(strcmp(header_of(&message, "row-version"), cases[i].version) == 0, "version of case %zu", i);
-        ck_assert_msg(message.deletes == cases[i].deletes, "tombstone of case %zu", i);
-        broker_message_close(&message);
-    }
-}
 
 START_TEST(a_backfill_has_the_topic_of_its_creates_with_every_placeholder) {
     static const struct webhook_event events[] = {
         {.type = "a.\"b.create", .subject = "t.1.a.\"b/7", .data = "{}"},
-        {.type = "rowbell.backfill.read", .subject = "t.1.a.\"b/7", .data = "{\"table\": \"a.\\\"b\"}"},
-        {.type = "rowbell.backfill.read", .subject = "t.1.a.\"b/7", .data = "{\"table\": {\"name\": \"a.\\\"b\"}}"},
-        {.type = "rowbell.backfill.done", .subject = "t.1.a.\"b", .data = "{\"table\": \"a.\\\"b\"}"},
+        {.type = "rowbell.backfill.read", .subject = "t.1.a.\"b/7", .data = "{}", .backfill_table = "a.\"b"},
+        {.type = "rowbell.backfill.done", .subject = "t.1.a.\"b", .data = "{}", .backfill_table = "a.\"b"},
     };
     struct broker_target target = {.topic = "{table}-{type}-{aggregate}", .values.backfill_with_creates = true};
     struct broker_message message;
@@ -105,6 +62,22 @@ START_TEST(a_tombstone_has_the_row_version_of_its_delete_and_a_truncate_has_none
                "posts/p1 t");
 }
 
+// Without values, only the end of a backfill has a version.
+START_TEST(a_backfill_names_its_table_and_a_domain_event_does_not_pass_for_a_row) {
+    server_start(BROKER_REDIS, NULL);
+    sql_run(conn, "insert into posts values ('p0'); delete from rowbell.events; grant select on posts to public; "
+                  "select rowbell.declare_type('order.update', '', true)");
+    ADD("--type", "posts.*", "--type", "order.update", "--backfill");
+    sql_run(conn, "select rowbell.record('order.update', 'order/1', "
+                  "                      '{\"table\": \"posts\", \"key\": \"1\", \"version\": \"" VERSION "\"}')");
+    start_fleet();
+    sql_wait(conn, HANG_MS, "select not exists (select from rowbell.backfills)");
+    wait_delivered();
+    expect_sql(
+        "select string_agg(distinct concat_ws(' ', headers ->> 'type', topic, headers ? 'row-version'), '; ') from got",
+        "order.update rowbell.order f; rowbell.backfill.done rowbell.posts t; rowbell.backfill.read rowbell.posts f");
+}
+
 #define WITH_CREATES "select settings ? 'backfill_with_creates' from rowbell.subscriptions where name = 'bus'"
 
 START_TEST(an_older_topic_keeps_its_backfills_apart_and_warns) {
@@ -132,10 +105,10 @@ START_TEST(an_older_topic_keeps_its_backfills_apart_and_warns) {
 
 void copies_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "copies_rules", 10);
-    tcase_add_test(tcase, only_changes_have_a_row_version_and_only_rows_a_tombstone);
     tcase_add_test(tcase, a_backfill_has_the_topic_of_its_creates_with_every_placeholder);
     tcase = broker_case(suite, "copies", true);
     ADD_FOR_EACH_BROKER(tcase, the_highest_row_version_has_the_newest_values);
     tcase_add_test(tcase, a_tombstone_has_the_row_version_of_its_delete_and_a_truncate_has_none);
+    tcase_add_test(tcase, a_backfill_names_its_table_and_a_domain_event_does_not_pass_for_a_row);
     tcase_add_test(tcase, an_older_topic_keeps_its_backfills_apart_and_warns);
 }

@@ -207,6 +207,9 @@ test('the messages of a broker fit the AsyncAPI document', SLOW, async t => {
       assert.throws(() => check(headers.type, { headers, body: {} }), /must/);
     }
   }
+  site.sql(`select rowbell.set_broker('bare', '{"topic": null}')`);
+  const outbox = await site.json('generate', 'asyncapi', '--subscription', 'bare');
+  assert.equal(outbox.channels.events.address, 'outbox.event.{aggregate}');
 });
 
 test('the page works, TypeScript checks its worker, and odd names stay text', SLOW, async t => {

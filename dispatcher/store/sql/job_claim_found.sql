@@ -17,10 +17,10 @@ sized as materialized (
              + coalesce(pg_column_size(v.key), 0)
              + case when f.subscription_id = any ((select r.ids from readers r)::int[])
                     then ((select z.by_seq from value_sizes z) -> v.seq::text)::int else 0 end as bytes,
-             v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.subject, v.op, v.key,
-             rowbell.scope_tenant(v.scope) as scope,
+\ir job_claim_event.sql
              -- The UPDATE copies its input rows, and would read data that is too large to be delivered.
-             pg_column_size(v.data) as stored, case when pg_column_size(v.data) <= 33554432 then v.data end as data
+             pg_column_size(v.data) as stored,
+             case when pg_column_size(v.data) <= :JOB_DATA_MOST_BYTES then v.data end as data
         from rowbell.events v where v.seq = f.event_seq limit 1) e on true
    where (f.subscription_id = any ((select r.outdated from readers r)::int[])) is not true
 ),
@@ -53,7 +53,8 @@ claimed as (
      and (j.lease_until is null or j.lease_until < now())
      and (j.xmax = 0 or (select true from rowbell.jobs k where k.ctid = j.ctid for update skip locked))
   returning f.expired, j.subscription_id, j.event_seq, j.attempts, j.uncounted, j.lost, j.lost_alone,
-            f.lease_token, f.occurred_us, f.type_id, f.subject, f.op, f.key, f.stored, f.data, f.scope, f.place
+            f.lease_token, f.occurred_us, f.type_id, f.subject, f.op, f.key, f.stored, f.data, f.scope, f.place,
+            f.backfill
 ),
 noted as (
   insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, class, alone)
@@ -65,11 +66,13 @@ noted as (
 \ir job_claim_types.sql
 select c.subscription_id, c.event_seq, c.attempts,
        c.occurred_us, (select n.by_id from type_names n) ->> c.type_id::text as type,
-       c.subject, case when c.is_body is null then c.op end as op, c.key,
-       case when octet_length(c.text) <= 33554432 then c.text end as data, c.scope,
-       case when c.stored > 33554432 then c.stored
-            when octet_length(c.text) > 33554432 then octet_length(c.text) end as too_large,
-       c.is_body, c.traceparent, c.denied, c.uncounted, c.lost, c.lost_alone,
+       c.subject, c.op, c.key,
+       case when octet_length(c.text) <= :JOB_DATA_MOST_BYTES then c.text end as data, c.scope,
+       case when c.stored > :JOB_DATA_MOST_BYTES then c.stored
+            when octet_length(c.text) > :JOB_DATA_MOST_BYTES then octet_length(c.text) end as too_large,
+       c.is_body, c.traceparent, c.denied,
+       c.backfill ->> 'table' as backfill_table, coalesce(c.row_version, c.backfill ->> 'version') as row_version,
+       c.uncounted, c.lost, c.lost_alone,
        c.attempts > 1 and exists (
          select from rowbell.attempts_stored a
           where a.event_seq = c.event_seq and a.subscription_id = c.subscription_id
@@ -82,12 +85,12 @@ select c.subscription_id, c.event_seq, c.attempts,
   -- A full join is never a nested loop, which would read `valued` again for each job.
   -- The offset 0 makes PostgreSQL convert the data to text only once.
   from (select o.*, coalesce(o.value_text, o.data::text) as text
-          from (select k.*, v.data as value_text, v.is_body, v.traceparent, v.denied
+          from (select k.*, v.data as value_text, v.is_body, v.traceparent, v.denied, v.row_version
                   from claimed k full join valued v on v.subscription_id = k.subscription_id and v.seq = k.event_seq
                  order by k.place, k.event_seq) o
         offset 0) c
 union all
 select b.subscription_id, min(b.event_seq), 0::smallint,
-       null, null, null, null, null, null, null, null, null, null, null, null, null, null, false, false
+       null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, false, false
   from left_over b
  group by b.subscription_id;

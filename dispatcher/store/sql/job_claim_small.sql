@@ -1,13 +1,15 @@
 -- The second half of job_claim_simple and job_claim_ordered_simple.
 -- It claims the rows of `found` that are first attempts of small events, and returns the others with 0 attempts.
 \ir job_claim_sizes.sql
-share as materialized (select @most_bytes::bigint / greatest(count(*), 1) as bytes from found),
+share as materialized (select count(*) as jobs, @most_bytes::bigint / greatest(count(*), 1) as bytes from found),
 sized as materialized (
-  select f.at, e.type_id, f.subscription_id, f.event_seq, e.occurred_us, e.subject, e.op, e.key, e.data, e.scope
+  select f.at, e.type_id, f.subscription_id, f.event_seq, e.occurred_us, e.subject, e.op, e.key, e.data, e.scope,
+         e.backfill
     from found f
     left join lateral (
-      select v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us,
-             v.subject, v.op, v.key, v.data::text, rowbell.scope_tenant(v.scope) as scope
+      select
+\ir job_claim_event.sql
+             v.data::text
         from rowbell.events v
        where v.seq = f.event_seq
          and coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
@@ -32,18 +34,20 @@ claimed as (
 \ir job_claim_values.sql
 \ir job_claim_types.sql
 select s.subscription_id, s.event_seq,
-       ((select count(*) from claimed) = (select count(*) from sized)
+       ((select count(*) from claimed) = (select h.jobs from share h)
         or (s.subscription_id, s.event_seq) in (select c.subscription_id, c.event_seq from claimed c))::int as attempts,
        s.occurred_us, (select n.by_id from type_names n) ->> s.type_id::text as type, s.subject,
-       case when s.is_body is null then s.op end as op, s.key,
-       case when octet_length(s.text) <= 33554432 then s.text end as data, s.scope,
-       case when octet_length(s.text) > 33554432 then octet_length(s.text) end as too_large,
-       s.is_body, s.traceparent, s.denied
+       s.op, s.key,
+       case when octet_length(s.text) <= :JOB_DATA_MOST_BYTES then s.text end as data, s.scope,
+       case when octet_length(s.text) > :JOB_DATA_MOST_BYTES then octet_length(s.text) end as too_large,
+       s.is_body, s.traceparent, s.denied,
+       s.backfill ->> 'table' as backfill_table, coalesce(s.row_version, s.backfill ->> 'version') as row_version
   -- Without readers, nothing is joined or sorted.
-  from (select k.*, k.data as text, null::boolean as is_body, null::text as traceparent, null::text as denied
+  from (select k.*, k.data as text, null::boolean as is_body, null::text as traceparent, null::text as denied,
+               null::text as row_version
           from sized k where @readers::jsonb = '{}'
         union all
-        (select k.*, coalesce(v.data, k.data), v.is_body, v.traceparent, v.denied
+        (select k.*, coalesce(v.data, k.data), v.is_body, v.traceparent, v.denied, v.row_version
            from sized k full join valued v on v.subscription_id = k.subscription_id and v.seq = k.event_seq
           where @readers::jsonb <> '{}'
           order by k.event_seq)) s;
