@@ -38,6 +38,7 @@ begin
          -- jobs
 
          -- rights
+         'capture_values_settings', 'condition_input', 'index_reading_max_bytes', 'repair_index', 'repair_index_as',
 
          -- others
 

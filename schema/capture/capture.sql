@@ -64,7 +64,7 @@ begin
     pinned := $set$ set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601'
       set bytea_output = 'hex' set extra_float_digits = 1 set lc_monetary = 'C' set quote_all_identifiers = off$set$;
   elsif p.include is not null then
-    pinned := rowbell.capture_values_settings();
+    pinned := $set$ set timezone = 'UTC' set extra_float_digits = 1$set$;   -- for rowbell.column_value
   end if;
   foreach op in array rowbell.capture_kinds() loop
     name := 'capture_' || p.id || '_' || op;

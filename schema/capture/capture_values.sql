@@ -96,11 +96,6 @@ begin
             from (select unnest(value) as item) u);
 end $$;
 
--- Returns the SET clauses that a function needs if it contains the expression of rowbell.capture_values_sql.
-create or replace function rowbell.capture_values_settings() returns text
-language sql immutable
-return $set$ set timezone = 'UTC' set extra_float_digits = 1$set$;
-
 -- Does rowbell.column_value for a text. It is apart, because that function must parse for every type. A byte has at
 -- most six in JSON, and octet_length decompresses nothing.
 create or replace function rowbell.column_value_text(value anyelement) returns jsonb

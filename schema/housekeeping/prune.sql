@@ -3,37 +3,20 @@
 -- Deletes the values, answers, join steps, runs and rewrites in a range of seqs whose event is gone, also by hand.
 create or replace function rowbell.prune_event_parts(after_seq bigint, highest bigint, most bigint) returns void
 language plpgsql as $$
+declare
+  part    name;
+  orphans tid[];
 begin
-  perform rowbell.prune_rows('event_values', array(
-           select k.ctid from rowbell.event_values k
-            where k.event_seq > after_seq and k.event_seq <= highest
-              and (select e.seq from rowbell.events e
-                    where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
-            order by k.event_seq limit most for update skip locked));
-  perform rowbell.prune_rows('answers', array(
-           select k.ctid from rowbell.answers k
-            where k.event_seq > after_seq and k.event_seq <= highest
-              and (select e.seq from rowbell.events e
-                    where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
-            order by k.event_seq limit most for update skip locked));
-  perform rowbell.prune_rows('join_steps', array(
-           select k.ctid from rowbell.join_steps k
-            where k.event_seq > after_seq and k.event_seq <= highest
-              and (select e.seq from rowbell.events e
-                    where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
-            order by k.event_seq limit most for update skip locked));
-  perform rowbell.prune_rows('schedule_runs', array(
-           select k.ctid from rowbell.schedule_runs k
-            where k.event_seq > after_seq and k.event_seq <= highest
-              and (select e.seq from rowbell.events e
-                    where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
-            order by k.event_seq limit most for update skip locked));
-  perform rowbell.prune_rows('rewrites', array(
-           select k.ctid from rowbell.rewrites k
-            where k.event_seq > after_seq and k.event_seq <= highest
-              and (select e.seq from rowbell.events e
-                    where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
-            order by k.event_seq limit most for update skip locked));
+  foreach part in array '{event_values, answers, join_steps, schedule_runs, rewrites}'::name[] loop
+    execute format($sql$
+      select array(select k.ctid from rowbell.%I k
+                    where k.event_seq > $1 and k.event_seq <= $2
+                      and (select e.seq from rowbell.events e
+                            where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
+                    order by k.event_seq limit $3 for update skip locked)$sql$, part)
+      into orphans using after_seq, highest, most;
+    perform rowbell.prune_rows(part, orphans);
+  end loop;
 end $$;
 
 -- Deletes fanned-out events that are past their retention. Examines at most `most` events after after_seq (0 at first).

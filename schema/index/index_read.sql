@@ -18,8 +18,6 @@ begin
 end $$;
 
 create or replace function rowbell.index_document_max_bytes() returns int language sql immutable return 1048576;
--- Bounds a dispatcher's memory: after this many bytes, one read returns no more documents.
-create or replace function rowbell.index_reading_max_bytes() returns int language sql immutable return 16777216;
 
 -- Builds the query for the current state of some rows. $1 text[] keys, $2 text the subscription's scope (NULL: all).
 -- Rows: position of the key, key, scope, document, problem. document is NULL if the row is deleted, outside the scope, or too large (a
@@ -91,6 +89,7 @@ returns table (key text, scope text, document text, problem text, postponed bool
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_column
 declare
+  most_bytes constant int := 16777216;   -- bounds a dispatcher's memory: after these, a read returns no more documents
   source constant text := rowbell.index_lock(s, p);
   -- The sort computes all rows before it returns one. Rows returned before an error would stay in the result.
   -- `+ 0` keeps the planner from leaving it out.
@@ -100,7 +99,7 @@ declare
     'from (select d.*, coalesce(sum(octet_length(d.document)) over (order by d.i rows between unbounded preceding and 1 preceding), 0) as before '
     'from (select r.i, r.key, r.scope, r.document::text, r.problem from (%2$s) as r offset 0) as d) as r '
     'right join unnest($1) with ordinality as a (key, i) on a.i = r.i order by a.i + 0',
-    rowbell.index_reading_max_bytes(), rowbell.index_documents_sql(s, p, source, checked));
+    most_bytes, rowbell.index_documents_sql(s, p, source, checked));
   first  int := 1;
   last   int;
   width  int := cardinality(keys);

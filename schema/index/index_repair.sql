@@ -13,15 +13,14 @@ begin
      from unnest(keys) as key;
 end $$;
 
--- Does the work of rowbell.repair_index.
-create or replace function rowbell.repair_index_as(
+-- Queues a job for each of these keys of one table of an index. If `keys` is NULL, it queues one walk of the table.
+create or replace function rowbell.repair_index(
   subscription text, table_name text, keys text[],
   ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  caller constant name := rowbell.caller_of(ticket, 'rowbell.repair_index');
-  target constant rowbell.subscriptions := rowbell.subscription_require(caller, subscription);
+  target constant rowbell.subscriptions := rowbell.subscription_require(rowbell.caller_of(ticket), subscription);
 begin
   perform from rowbell.index_tables(target.id) p where p.name = table_name;
   if target.kind <> 'index' or not found then
@@ -35,11 +34,4 @@ begin
     perform rowbell.queue_repairs(target, table_name, keys, '{}');
   end if;
   perform rowbell.lastval_put(kept);
-end $$;
-
--- Queues a job for each of these keys of one table of an index. If `keys` is NULL, it queues one walk of the table.
-create or replace function rowbell.repair_index(subscription text, table_name text, keys text[]) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-begin
-  perform rowbell.repair_index_as(subscription, table_name, keys);
 end $$;

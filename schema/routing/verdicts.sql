@@ -62,18 +62,6 @@ begin
   end loop;
 end $$;
 
--- The same for one subscription and one event. If data is NULL, problem says why.
-create or replace function rowbell.condition_input(
-  target rowbell.subscriptions, seq bigint, out data jsonb, out problem text)
-language sql stable set search_path = pg_catalog, pg_temp
-begin atomic
-  select i.data,
-         case when i.missing is null then i.denied
-              else format('the event lacks the value of %s, which the condition needs: %s',
-                          i.missing, rowbell.value_missing_cause(i.seq, i.missing)) end
-    from rowbell.condition_inputs(array[target], array[(target).id], array[seq]) i;
-end;
-
 -- True if an event only tells that columns were rewritten which a subscription's condition does not read.
 create or replace function rowbell.condition_is_spared(target rowbell.subscriptions, seq bigint) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -127,7 +115,11 @@ return (select v.verdict from rowbell.condition_verdicts(subscription_id, array[
 -- columns and roles.
 create or replace function rowbell.condition_lacks(subscription_id int, seq bigint) returns text
 language sql stable security definer set search_path = pg_catalog, pg_temp
-return (select (rowbell.condition_input(s, seq)).problem from rowbell.subscriptions s
+return (select (select case when i.missing is null then i.denied
+                            else format('the event lacks the value of %s, which the condition needs: %s',
+                                        i.missing, rowbell.value_missing_cause(i.seq, i.missing)) end
+                  from rowbell.condition_inputs(array[s], array[s.id], array[condition_lacks.seq]) i)
+          from rowbell.subscriptions s
          where s.id = subscription_id and rowbell.condition_may_read_values(s.condition)
            and exists (select from rowbell.jobs_waiting w
                         where w.subscription_id = s.id and w.event_seq = seq and w.last_class = 'condition'));

@@ -15,7 +15,8 @@ create function harness.fan_out() returns table (condition text, value text) lan
     update rowbell.events e
        set fanned_out_at = now(), fanout = array(select (v.s).id from verdicts v where v.seq = e.seq and v.wanted)
      where e.fanned_out_at is null)
-  select (v.s).condition::text, (rowbell.condition_input(v.s, v.seq)).data #>> '{new,secret}'
+  select (v.s).condition::text,
+         (select i.data #>> '{new,secret}' from rowbell.condition_inputs(array[v.s], array[(v.s).id], array[v.seq]) i)
     from verdicts v where v.wanted and (v.s).condition is not null
 $$;
 
