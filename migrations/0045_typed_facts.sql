@@ -36,6 +36,8 @@ begin
          'scope_topic_problem',
 
          -- jobs
+         'attempt_message',
+         'worker_note_failure',
 
          -- rights
          'capture_values_settings', 'condition_input', 'index_reading_max_bytes', 'repair_index', 'repair_index_as',
@@ -74,6 +76,11 @@ create type rowbell.plan_step as (
 
 
 -- Jobs.
+-- Earlier rows have these facts only in their error, from which the view attempts reads them.
+alter table rowbell.attempts_stored
+  add column token_status smallint,
+  add column token_error  text,
+  add column withheld     boolean;
 
 
 -- Rights.

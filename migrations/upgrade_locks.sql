@@ -34,6 +34,7 @@ begin
       ('portal_links',       'access exclusive',    43,   1),   -- a request must wait before it makes a ticket
       ('subscriptions',      'access exclusive',    44,   1),   -- also ends the calls of functions that are removed
       ('answers',            'access exclusive',    44,   1),
+      ('attempts_stored',    'access exclusive',    45,   1),
       ('managed',            'access exclusive',    39,   1),
       ('join_steps',         'access exclusive',    39,   1),
       ('history',            'access exclusive',    40,   1),

@@ -248,7 +248,10 @@ create table rowbell.attempts_stored (
                                                         -- rowbell.attempt_code.
   batch_offsets       smallint[],                       -- In a batch: each event's distance from event_seq. Otherwise NULL.
   batch_first_byte_ms real[],                           -- first_byte_ms for each of them.
-  batch_total_ms      real[]                            -- total_ms for each of them.
+  batch_total_ms      real[],                           -- total_ms for each of them.
+  token_status        smallint,                         -- The HTTP status with which a token server refused.
+  token_error         text,                             -- The OAuth2 error code of that refusal.
+  withheld            boolean                           -- Whether the answer of a failure was left out, as it may quote row values.
 );
 create index attempts_event on rowbell.attempts_stored (event_seq, subscription_id);
 create index attempts_started on rowbell.attempts_stored using brin (started_at) with (autosummarize='on');

@@ -232,7 +232,7 @@ static void on_answer(void *arg, const struct http_outcome *http) {
         step(test, false, "proxy", "%s", http->error);
         return;
     }
-    if (http->code && strcmp(http->code, OAUTH_FAILED) == 0) {
+    if (http->code == CODE_OAUTH_FAILED) {
         step(test, false, "oauth", "%s", http->error);
         return;
     }

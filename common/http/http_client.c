@@ -16,6 +16,7 @@
 #include "common/http/http_connection.h"
 #include "common/http/http_target.h"
 #include "common/net/resolver.h"
+#include "common/rules/states.h"
 #include <assert.h>
 #include <curl/curl.h>
 #include <stdarg.h>
@@ -229,7 +230,7 @@ static void handle_end_of_stream(struct call *call, const char *text) {
     struct http_answer *answer = &call->answer;
     if (answer->header_bytes == 0) {
         set_failure(call, HTTP_CONNECT, "%s", *text ? text : "the connection was closed before an answer");
-        call->outcome.code = "connection_closed";
+        call->outcome.code = CODE_CONNECTION_CLOSED;
     } else if (*text || http_answer_end(answer) == HTTP_ANSWER_BAD) {
         set_failure(call, HTTP_BAD_ANSWER, "%s", *text ? text : answer->reason);
     }
@@ -300,6 +301,7 @@ static void on_deadline(uv_timer_t *timer) {
     if (!call->connection) {
         set_failure(call, HTTP_DNS, "dns timeout: %.100s: no address after %u ms", call->url->target.host,
                     call->deadline_ms);
+        call->outcome.code = CODE_DNS_TIMEOUT;
     } else if (http_connection_waits_for_proxy(call->connection)) {
         set_failure(call, HTTP_PROXY, "the proxy at %.80s does not answer", call->client->proxy->at.authority);
         release_connection(call, false);
@@ -470,8 +472,16 @@ static void call_begin(struct call *call, struct resolver_answer *answer) {
     call_connect(call, answer);
 }
 
+static const char *const name_fault_codes[] = {
+    [NAME_NXDOMAIN] = CODE_DNS_NXDOMAIN,       [NAME_NODATA] = CODE_DNS_NODATA,   [NAME_SERVFAIL] = CODE_DNS_SERVFAIL,
+    [NAME_REFUSED] = CODE_DNS_REFUSED,         [NAME_TIMEOUT] = CODE_DNS_TIMEOUT, [NAME_MALFORMED] = CODE_DNS_MALFORMED,
+    [NAME_UNREACHABLE] = CODE_DNS_UNREACHABLE, [NAME_INVALID] = CODE_DNS_INVALID, [NAME_BUSY] = CODE_DNS_BUSY,
+    [NAME_FAILED] = CODE_DNS_FAILED,
+};
+
 static void on_resolved(void *arg, const struct resolver_answer *answer, const struct error *error) {
     struct call *call = arg;
+    call->outcome.code = name_fault_codes[resolver_fault(call->wait)];
     call->wait = NULL;
     call->outcome.dns_ms = ms_since(call->started_ns);
     if (answer) {

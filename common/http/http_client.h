@@ -59,8 +59,10 @@ struct http_outcome {
     // The body and a NUL, when answer_max_bytes was set (incomplete if it was longer); view.
     const char *answer;
     size_t answer_length;
-    char error[256];         // one line when failure is not HTTP_OK
-    const char *code;        // the cause, if it is known: "certificate_expired"; else NULL. Static storage.
+    char error[256];  // one line when failure is not HTTP_OK
+    const char *code; // the cause from common/rules/attempt_codes.def, or NULL
+    int token_status; // with CODE_OAUTH_FAILED: these two are those of struct oauth_refusal
+    const char *token_error;
     unsigned proxy_pause_ms; // with HTTP_PROXY: when to try again; it grows while the proxy fails
 };
 typedef void http_done(void *arg,

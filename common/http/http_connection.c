@@ -14,6 +14,7 @@
 #include "common/http/http_tunnel.h"
 #include "common/http/tls_sessions.h"
 #include "common/net/tcp_race.h"
+#include "common/rules/states.h"
 #include <arpa/inet.h>
 #include <assert.h>
 #include <curl/curl.h>
@@ -388,14 +389,14 @@ static const struct cause {
     long detail; // errno after CURLE_COULDNT_CONNECT, else OpenSSL's verification result
     const char *code;
 } causes[] = {
-    {CURLE_COULDNT_CONNECT, ECONNREFUSED, "connection_refused"},
-    {CURLE_COULDNT_CONNECT, EHOSTUNREACH, "host_unreachable"},
-    {CURLE_COULDNT_CONNECT, ENETUNREACH, "host_unreachable"},
-    {CURLE_PEER_FAILED_VERIFICATION, X509_V_ERR_CERT_HAS_EXPIRED, "certificate_expired"},
-    {CURLE_PEER_FAILED_VERIFICATION, X509_V_ERR_CERT_NOT_YET_VALID, "certificate_not_yet_valid"},
+    {CURLE_COULDNT_CONNECT, ECONNREFUSED, CODE_CONNECTION_REFUSED},
+    {CURLE_COULDNT_CONNECT, EHOSTUNREACH, CODE_HOST_UNREACHABLE},
+    {CURLE_COULDNT_CONNECT, ENETUNREACH, CODE_HOST_UNREACHABLE},
+    {CURLE_PEER_FAILED_VERIFICATION, X509_V_ERR_CERT_HAS_EXPIRED, CODE_CERTIFICATE_EXPIRED},
+    {CURLE_PEER_FAILED_VERIFICATION, X509_V_ERR_CERT_NOT_YET_VALID, CODE_CERTIFICATE_NOT_YET_VALID},
     // libcurl checks the name itself, after OpenSSL has accepted the chain and before it stores OpenSSL's result.
-    {CURLE_PEER_FAILED_VERIFICATION, X509_V_OK, "certificate_wrong_name"},
-    {CURLE_PEER_FAILED_VERIFICATION, X509_V_ERR_UNSPECIFIED, "certificate_wrong_name"},
+    {CURLE_PEER_FAILED_VERIFICATION, X509_V_OK, CODE_CERTIFICATE_WRONG_NAME},
+    {CURLE_PEER_FAILED_VERIFICATION, X509_V_ERR_UNSPECIFIED, CODE_CERTIFICATE_WRONG_NAME},
 };
 
 // The code of a failure, or NULL if it has none.
@@ -405,7 +406,7 @@ static const char *cause_find(CURLcode result, long detail) {
             return causes[i].code;
         }
     }
-    return result == CURLE_PEER_FAILED_VERIFICATION ? "certificate_untrusted" : NULL;
+    return result == CURLE_PEER_FAILED_VERIFICATION ? CODE_CERTIFICATE_UNTRUSTED : NULL;
 }
 
 static const char *cause_of(CURL *easy, CURLcode result) {
@@ -479,7 +480,7 @@ static void on_connected(void *easy_private, CURLcode code) {
                  connection->egress_rule);
     } else if (code == CURLE_OPERATION_TIMEDOUT) {
         facts->failure = facts->tcp_connected ? HTTP_TLS : HTTP_CONNECT;
-        facts->code = facts->tcp_connected ? "handshake_timeout" : "connect_timeout";
+        facts->code = facts->tcp_connected ? CODE_HANDSHAKE_TIMEOUT : CODE_CONNECT_TIMEOUT;
         snprintf(facts->error, sizeof facts->error, "no result after %.0f ms, %s", took_ms,
                  facts->tcp_connected ? "in the TLS handshake" : "connecting");
     } else {
@@ -570,7 +571,7 @@ static void on_race(void *arg, int fd, const union resolver_address *address) {
     }
     facts->failure = HTTP_CONNECT;
     if (fd == -ETIMEDOUT) {
-        facts->code = "connect_timeout";
+        facts->code = CODE_CONNECT_TIMEOUT;
         snprintf(facts->error, sizeof facts->error, "no result after %.0f ms, connecting",
                  ms_since(connection->began_ns));
     } else {

@@ -11,6 +11,7 @@
 #include "common/http/http_answer.h"
 #include "common/net/dead_addresses.h"
 #include "common/net/socket_watch.h"
+#include "common/rules/states.h"
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -210,11 +211,11 @@ static void answered(struct http_tunnel *tunnel, const char *head) {
     tunnel->heard = true;
     // Smokescreen refuses a destination with 407, and tinyproxy a wrong password with 401.
     if (status == 403 || (status == 407 && strcasestr(head, "\nx-smokescreen-error:"))) {
-        note(tunnel, "proxy_denied", "does not allow connections to %.100s, port %s (status %d)", target->host,
+        note(tunnel, CODE_PROXY_DENIED, "does not allow connections to %.100s, port %s (status %d)", target->host,
              target->port, status);
     } else if (status == 500 || (status >= 502 && status <= 504)) {
-        note(tunnel, "proxy_upstream", "could not connect to %.100s, port %s (status %d)", target->host, target->port,
-             status);
+        note(tunnel, CODE_PROXY_UPSTREAM, "could not connect to %.100s, port %s (status %d)", target->host,
+             target->port, status);
     } else if (status == 401 || status == 407) {
         note(tunnel, NULL, "%s (status %d): put the right user and password into --proxy",
              *tunnel->options.proxy->login ? "refused the login" : "wants a login", status);
@@ -275,7 +276,7 @@ static void on_timer(uv_timer_t *timer) {
     if (tunnel->wait) {
         note(tunnel, NULL, "cannot be reached: the name servers did not answer in time");
     } else if (tunnel->heard && tunnel->line->sent > 0) {
-        note(tunnel, "connect_timeout", "did not connect to %.100s, port %s in time", tunnel->target.host,
+        note(tunnel, CODE_CONNECT_TIMEOUT, "did not connect to %.100s, port %s in time", tunnel->target.host,
              tunnel->target.port);
     } else {
         note(tunnel, NULL, "does not answer");

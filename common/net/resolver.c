@@ -73,6 +73,7 @@ struct resolver_wait {
     resolver_done *done;
     void *arg;
     struct resolver_answer answer;
+    enum name_fault fault;
     struct error error; // when the answer is empty
 };
 
@@ -132,7 +133,12 @@ static void wait_end(struct resolver_wait *wait) {
 
 static void wait_fail(struct resolver_wait *wait, const char *host, enum name_fault fault) {
     error_set(&wait->error, ERROR_CONNECT, "dns %s: %.100s: %s", name_fault_code(fault), host, name_fault_text(fault));
+    wait->fault = fault;
     wait_end(wait);
+}
+
+enum name_fault resolver_fault(const struct resolver_wait *wait) {
+    return wait->fault;
 }
 
 static void wait_answer(struct resolver_wait *wait, const struct resolver_answer *answer) {

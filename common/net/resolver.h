@@ -26,7 +26,8 @@ void resolver_release(struct resolver *resolver); // waits of this user must hav
 // is called exactly once, after this call returns. The wait is invalid afterwards.
 struct resolver_wait *resolver_lookup(struct resolver *resolver, const char *host, bool ours, resolver_done *done,
                                       void *arg);
-void resolver_cancel(struct resolver_wait *wait); // NULL is allowed
+enum name_fault resolver_fault(const struct resolver_wait *wait); // call it from done; NAME_FOUND with an answer
+void resolver_cancel(struct resolver_wait *wait);                 // NULL is allowed
 // Answers without waiting for an IP address or a cached name. False: a look-up is needed.
 bool resolver_peek(struct resolver *resolver, const char *host, struct resolver_answer *ret_answer);
 // 0: resolver_lookup would answer at once, with addresses or a fault. Else the name is being looked up from now on, and

@@ -14,6 +14,10 @@ const char *const event_state_names[] = {
     NULL};
 #undef ROW
 
+#define ROW(constant, name, ...) const char constant[] = name;
+#include "common/rules/attempt_codes.def"
+#undef ROW
+
 #define ROW(constant, name, colour, meaning, is_fault) is_fault,
 static const bool faults[] = {
 #include "common/rules/attempt_classes.def"

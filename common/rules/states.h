@@ -1,4 +1,4 @@
-// states: attempt classes, job states and event states, each made from the .def file of that name.
+// states: attempt classes and codes, job states and event states, each made from the .def file of that name.
 #pragma once
 #include <stdbool.h>
 
@@ -9,6 +9,10 @@ enum attempt_class {
 enum job_state {
 #include "common/rules/job_states.def"
 };
+#undef ROW
+
+#define ROW(constant, ...) extern const char constant[];
+#include "common/rules/attempt_codes.def"
 #undef ROW
 
 // The names that SQL, logs and the CLI use, in the order of the rows. Each array ends with NULL.

@@ -151,7 +151,8 @@ static void request_end(struct request *request, const struct http_outcome *outc
 }
 
 // Ends a request for which there is no token. `fetch` is the outcome of the token request, or NULL.
-static void request_fail(struct request *request, const char *reason, const struct http_outcome *fetch) {
+static void request_fail(struct request *request, const char *reason, const struct http_outcome *fetch,
+                         struct oauth_refusal refusal) {
     struct http_outcome outcome = {.failure = HTTP_CONNECT, .total_ms = (double)(clock_ms() - request->began_ms)};
     outcome.dns_ms = outcome.connect_ms = outcome.tls_ms = outcome.first_byte_ms = -1;
     snprintf(outcome.error, sizeof outcome.error, "no OAuth2 token: %.230s", reason);
@@ -161,7 +162,9 @@ static void request_fail(struct request *request, const char *reason, const stru
         outcome.failure = HTTP_PROXY;
         outcome.proxy_pause_ms = fetch->proxy_pause_ms;
     } else {
-        outcome.code = OAUTH_FAILED;
+        outcome.code = CODE_OAUTH_FAILED;
+        outcome.token_status = refusal.status;
+        outcome.token_error = refusal.error;
     }
     request_end(request, &outcome);
 }
@@ -225,9 +228,11 @@ static void request_send(struct request *request) {
 static void on_fetched(void *arg, const struct http_outcome *outcome) {
     struct oauth *oauth = arg;
     struct error error = {0};
+    struct oauth_refusal refusal = {0};
     bool is_answered = outcome->failure == HTTP_OK;
     struct oauth_token *token =
-        is_answered ? oauth_token_read(outcome->status, outcome->answer, outcome->answer_length, &error) : NULL;
+        is_answered ? oauth_token_read(outcome->status, outcome->answer, outcome->answer_length, &refusal, &error)
+                    : NULL;
     if (token) {
         oauth_token_unref(oauth->token);
         oauth->token = token;
@@ -244,7 +249,7 @@ static void on_fetched(void *arg, const struct http_outcome *outcome) {
         if (token && !http_client_is_closing(request->client)) {
             request_send(request);
         } else {
-            request_fail(request, is_answered ? error.text : outcome->error, outcome);
+            request_fail(request, is_answered ? error.text : outcome->error, outcome, refusal);
         }
     }
     oauth_unref(oauth);
@@ -269,13 +274,14 @@ static void fetch_start(struct oauth *oauth, const struct request *request) {
 static void on_deadline(uv_timer_t *timer) {
     struct request *request = timer->data;
     DL_DELETE(request->oauth->waiting, request);
-    request_fail(request, "the token server did not answer before the request's deadline", NULL);
+    request_fail(request, "the token server did not answer before the request's deadline", NULL,
+                 (struct oauth_refusal){0});
 }
 
 static void request_start(struct request *request) {
     struct oauth *oauth = request->oauth;
     if (http_client_is_closing(request->client)) {
-        request_fail(request, "the process is closing", NULL);
+        request_fail(request, "the process is closing", NULL, (struct oauth_refusal){0});
         return;
     }
     bool has_token = clock_ms() < oauth->expiry_ms;

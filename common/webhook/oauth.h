@@ -4,10 +4,7 @@
 #pragma once
 #include "common/http/http_client.h"
 #include "common/rules/settings.h"
-
-// The code of an outcome for which there was no token. Its failure is HTTP_CONNECT, so the job is tried again and the
-// endpoint counts as failing. It has no status, peer or answer.
-#define OAUTH_FAILED "oauth_failed"
+#include "common/rules/states.h"
 
 struct oauth;
 
@@ -18,5 +15,8 @@ void oauth_unref(struct oauth *oauth); // NULL is allowed; requests in flight go
 // Like http_client_send, which is all that it does if oauth is NULL. After a 401 it sends the request once more, with a
 // new token. The call's deadline covers all of that. Tokens are hidden in the outcome's response_head and location.
 // Always pass the same client.
+//
+// If there is no token, the outcome has the code CODE_OAUTH_FAILED, and no status, peer or answer. Its failure is
+// HTTP_CONNECT, so the job is tried again and the endpoint counts as failing.
 void oauth_send(struct oauth *oauth, struct http_client *client, const struct http_call *call, http_done *done,
                 void *arg);

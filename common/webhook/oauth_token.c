@@ -87,15 +87,18 @@ static uint64_t lifetime_ms_of(const struct json_value *answer) {
     return (uint64_t)(1000 * (seconds > 0 ? MIN(seconds, OAUTH_LIFETIME_MOST_S) : OAUTH_LIFETIME_DEFAULT_S));
 }
 
-struct oauth_token *oauth_token_read(int status, const char *body, size_t length, struct error *ret_error) {
+struct oauth_token *oauth_token_read(int status, const char *body, size_t length, struct oauth_refusal *ret_refusal,
+                                     struct error *ret_error) {
     struct json_document *document = json_read(body, length, &(struct error){0});
     const struct json_value *answer = document ? json_root(document) : NULL;
     const char *text = json_member_text(answer, "access_token"), *type = json_member_text(answer, "token_type");
     const char *code = standard_error(answer);
     struct oauth_token *token = NULL;
     if (status / 100 == 3) {
+        *ret_refusal = (struct oauth_refusal){status, NULL};
         error_set(ret_error, ERROR_PROTOCOL, "the token server answered %d, and redirects are never followed", status);
     } else if (status / 100 != 2 || *code) {
+        *ret_refusal = (struct oauth_refusal){status, *code ? code : NULL};
         error_set(ret_error, ERROR_PROTOCOL, "the token server answered %d%s%s", status, *code ? ", " : "", code);
     } else if (!answer) {
         error_set(ret_error, ERROR_PROTOCOL, "the token server's answer is not JSON of at most %d bytes",

@@ -21,9 +21,16 @@ struct oauth_token {
     uint64_t pieces[]; // each run of piece_bytes bytes of the token, sorted
 };
 
-// Returns an owned token, or NULL with ERROR_PROTOCOL. The error quotes nothing of the answer but its status and an
-// error code that OAuth2 defines.
-struct oauth_token *oauth_token_read(int status, const char *body, size_t length, struct error *ret_error);
+// How a token server has refused a request.
+struct oauth_refusal {
+    int status;        // 0 if it has not
+    const char *error; // an error code that OAuth2 defines, or NULL. Static storage.
+};
+
+// Returns an owned token, or NULL with ERROR_PROTOCOL. The error quotes nothing of the answer but the refusal, which is
+// written only if there is one.
+struct oauth_token *oauth_token_read(int status, const char *body, size_t length, struct oauth_refusal *ret_refusal,
+                                     struct error *ret_error);
 struct oauth_token *oauth_token_ref(struct oauth_token *token);
 void oauth_token_unref(struct oauth_token *token); // NULL is allowed
 

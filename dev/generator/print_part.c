@@ -4,6 +4,7 @@
 #include "common/rules/formats.h"
 #include "common/rules/kinds.h"
 #include "common/rules/settings.h"
+#include "common/rules/states.h"
 #include "dev/generator/broker_parts.h"
 #include "dev/generator/command_parts.h"
 #include "dev/generator/finding_parts.h"
@@ -69,6 +70,16 @@ static const struct state_row attempt_classes[] = {
 #include "common/rules/attempt_classes.def"
     {0}};
 #undef ROW
+
+static const struct code_row {
+    const char *name;
+    enum attempt_class class;
+    const char *words;
+} attempt_codes[] = {
+#define ROW(constant, ...) {__VA_ARGS__},
+#include "common/rules/attempt_codes.def"
+#undef ROW
+    {0}};
 
 static const struct type_row {
     const char *type;
@@ -137,6 +148,25 @@ static void states_markdown(struct buffer *text, const void *rows) {
         buffer_format(text, "| `%s` | %s%s |\n", row->name, row->meaning,
                       row->is_fault ? " It counts as a failure of the receiver." : "");
     }
+}
+
+static void codes_markdown(struct buffer *text, const void *rows) {
+    buffer_text(text, "| code | class | the portal says |\n|---|---|---|\n");
+    for (const struct code_row *row = rows; row->name; row++) {
+        buffer_format(text, "| `%s` | `%s` | %s |\n", row->name, attempt_class_name(row->class),
+                      row->words ? row->words : "as for the class");
+    }
+}
+
+static void codes_sql(struct buffer *text, const void *rows) {
+    const char *separator = "";
+    for (const struct code_row *row = rows; row->name; row++) {
+        if (row->words) {
+            buffer_format(text, "%s    '%s', '%s'", separator, row->name, row->words);
+            separator = ",\n";
+        }
+    }
+    buffer_char(text, '\n');
 }
 
 static void add_colours(struct buffer *text, const char *constant, const struct state_row *rows) {
@@ -309,6 +339,8 @@ static const struct part {
     {"event states", states_markdown, event_states},
     {"job states", states_markdown, job_states},
     {"attempt classes", states_markdown, attempt_classes},
+    {"attempt codes", codes_markdown, attempt_codes},
+    {"generated from common/rules/attempt_codes.def", codes_sql, attempt_codes},
     {"event types", types_markdown, event_types},
     {"generated from common/rules/settings.h", retry_sql, NULL},
     {"generated from common/rules/event_types.def", types_sql, event_types},

@@ -164,4 +164,5 @@ void job_repeat(struct job *job) {
 void job_strip(struct job *job) {
     job->end.outcome.peer = job->end.outcome.response_head = job->end.outcome.error = NULL;
     job->end.outcome.guarded_answer = NULL;
+    job->end.outcome.withheld = false;
 }

@@ -163,10 +163,12 @@ struct attempt_outcome outcome_by_policy(const struct http_outcome *http, const 
         outcome.verdict = failure_rules[http->failure].verdict;
         outcome.class = failure_rules[http->failure].class;
         outcome.error = http->error;
-        outcome.code = http->failure == HTTP_BAD_ANSWER ? "invalid_answer" : http->code;
+        outcome.code = http->failure == HTTP_BAD_ANSWER ? CODE_INVALID_ANSWER : http->code;
         outcome.unsent = http->failure == HTTP_PROXY; // the endpoint is not at fault, so no attempt counts
         outcome.after_ms = http->proxy_pause_ms;
-        if (http->failure == HTTP_DNS) { // the log of attempts has its code
+        outcome.token_status = http->token_status;
+        outcome.token_error = http->token_error;
+        if (http->failure == HTTP_DNS) { // programs read the cause from there too
             outcome.response_head = http->error;
         }
     }

@@ -51,6 +51,9 @@ static const enum db_type attempt_types[ROUND_PG_COLUMNS] = {
     DB_TEXT,     // @subjects
     DB_SMALLINT, // @uncounted
     DB_TEXT,     // @error_codes
+    DB_SMALLINT, // @token_statuses
+    DB_TEXT,     // @token_errors
+    DB_SMALLINT, // @withheld
 };
 enum { UP_TO_SUBSCRIPTIONS = 1, UP_TO_TOKENS = 3, UP_TO_SHARED = 14 };
 static const enum db_type split_types[] = {DB_INTEGER, DB_BIGINT, DB_BIGINT};
@@ -152,7 +155,10 @@ static void put_attempt(struct round_pg *pg, enum part part, const struct job_en
         db_column_int(column++, (int64_t)end->pause_ms);
         db_column_text(column++, end->subject);
         db_column_int(column++, end->uncounted);
-        db_column_text(column, outcome->code);
+        db_column_text(column++, outcome->code);
+        put_status(column++, outcome->token_status);
+        db_column_text(column++, outcome->token_error);
+        db_column_int(column, outcome->withheld);
     }
 }
 

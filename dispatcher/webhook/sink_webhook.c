@@ -89,7 +89,7 @@ static void write_batch(struct webhook_batch *batch, const struct settings *sett
 // ---- sending
 
 // Takes the answer out of the attempt, because operators read attempts and may have no right to the values. Returns
-// what the error says instead; rowbell.job_answers knows these words. The outcome borrows redirect, which may be empty.
+// what the error says instead. The outcome borrows redirect, which may be empty.
 static const char *withhold_answer(struct attempt_outcome *outcome, const char *redirect, bool keeps) {
     const char *answer = *redirect && outcome->status / 100 == 3 ? redirect : outcome->response_head;
     outcome->response_head = NULL;
@@ -116,6 +116,7 @@ static void on_answer(void *arg, const struct http_outcome *http) {
         const char *separator = send->has_values ? "; " : ", ";
         snprintf(text, sizeof text, "the receiver answered %d%s%s", http->status, *detail ? separator : "", detail);
         outcome.error = text;
+        outcome.withheld = send->has_values && *detail;
     }
     sink_done *done = send->done;
     void *done_arg = send->done_arg;

@@ -68,7 +68,7 @@ begin
   end if;
 end $$;
 
--- The same for one subscription. Workers and the dispatchers of schema 41 call it.
+-- The same for one subscription. Only the dispatchers of schema 41 call it.
 create or replace function rowbell.answers_keep(subscription int, seqs bigint[], attempts smallint[], texts text[])
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -163,7 +163,7 @@ begin
       select a.attempt, a.started_at, a.class, a.status,
              case when target.kind = 'webhook' and a.status is not null then a.response_head
                   when target.kind = 'worker' and a.class = 'failed' then a.error end,
-             a.error ~ '; its (answer|message) is [a-z ]+, because it may quote row values'
+             a.withheld
                or target.settings ? 'include' and not keeps and a.status is not null and a.response_head is null,
              target.kind = 'webhook' and a.status is not null and not rowbell.peer_is_public(a.peer)
         from rowbell.attempts_of(seq) a where a.subscription_id = target.id order by a.started_at, a.attempt loop

@@ -7,6 +7,8 @@
 
 -- Shows one row for each attempt. A condition on event_seq cannot use the index for batches, but a condition on
 -- stored_seq can. All other conditions reach the table.
+--
+-- Releases before schema 45 stored some facts only in the error. No other code may read that text.
 create or replace view rowbell.attempts as
   select a.subscription_id, a.event_seq, a.attempt, a.manual, a.started_at,
          a.dns_ms, a.connect_ms, a.tls_ms, a.first_byte_ms, a.total_ms,
@@ -15,7 +17,14 @@ create or replace view rowbell.attempts as
                   (select s.answer from rowbell.shared_answers s
                     where s.started_at = a.started_at and s.subscription_id = a.subscription_id and not s.guarded
                       and a.event_seq = any (s.seqs) limit 1)) as response_head,
-         a.alone, a.error, a.code, a.event_seq as stored_seq
+         a.alone, a.error,
+         coalesce(a.code, case when a.class = 'dns' then 'dns_' || substring(a.error, '^dns ([a-z]+):') end) as code,
+         a.event_seq as stored_seq,
+         coalesce(a.token_status,
+                  substring(a.error, '^no OAuth2 token: .* answered ([0-9]{3})')::smallint) as token_status,
+         coalesce(a.token_error, substring(a.error, '^no OAuth2 token: .* [0-9]{3}, ([a-z_]+)$')) as token_error,
+         coalesce(a.withheld, a.error ~ '; its (answer|message) is [a-z ]+, because it may quote row values',
+                  false) as withheld
     from rowbell.attempts_stored a
    where a.batch_offsets is null
   union all
@@ -26,7 +35,7 @@ create or replace view rowbell.attempts as
                   (select s.answer from rowbell.shared_answers s
                     where s.started_at = a.started_at and s.subscription_id = a.subscription_id and not s.guarded
                       and a.event_seq + b.distance = any (s.seqs) limit 1)),
-         false, null, null, a.event_seq
+         false, null, null, a.event_seq, null, null, false
     from rowbell.attempts_stored a,
          unnest(a.batch_offsets, a.batch_first_byte_ms, a.batch_total_ms) as b (distance, first_byte_ms, total_ms)
    where a.batch_offsets is not null;
@@ -84,10 +93,11 @@ begin
   insert into rowbell.attempts_stored (
       subscription_id, event_seq, attempt, manual, started_at,
       dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms,
-      status, class, peer, response_head, alone, error, code)
+      status, class, peer, response_head, alone, error, code, token_status, token_error, withheld)
     values (new.subscription_id, new.event_seq, new.attempt, coalesce(new.manual, false), new.started_at,
             new.dns_ms, new.connect_ms, new.tls_ms, new.first_byte_ms, new.total_ms,
-            new.status, new.class, new.peer, new.response_head, coalesce(new.alone, false), new.error, new.code);
+            new.status, new.class, new.peer, new.response_head, coalesce(new.alone, false), new.error, new.code,
+            new.token_status, new.token_error, new.withheld);
   return new;
 end $$;
 

@@ -1,9 +1,8 @@
 -- The most exact name of an attempt's failure: certificate_expired, dns_nxdomain, http_401, or else its class. NULL after a success.
+-- `error` is unused; the CLI of schema 41 passes it.
 create or replace function rowbell.attempt_code(code text, class text, status smallint, error text) returns text
 language sql immutable parallel safe
-return case when class = 'delivered' then null
-            when class = 'dns' then coalesce('dns_' || substring(error from '^dns ([a-z]+):'), class)   -- common/net/resolver.h
-            else coalesce(code, case when status >= 300 then 'http_' || status::text end, class) end;
+return case when class <> 'delivered' then coalesce(code, case when status >= 300 then 'http_' || status::text end, class) end;
 
 -- PUBLIC
 -- The latest attempts of the caller's subscriptions, newest first. The filters by subscription and class are optional. `until` leaves out

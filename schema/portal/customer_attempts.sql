@@ -1,35 +1,39 @@
 -- What a customer sees of attempts. The stored error and the peer can describe our network, so they are never shown.
 
 -- Says in a customer's words how an attempt ended. `code` is from rowbell.attempt_code.
-create or replace function rowbell.attempt_message(class text, code text, status smallint, error text) returns text
+create or replace function rowbell.attempt_message(
+  class text, code text, status smallint, token_status smallint, token_error text)
+returns text
 language sql stable
 return case
   when class = 'aborted' then 'Your server declined the event.'
-  when code = 'oauth_failed' and error ~ 'the token server answered [0-9]'   -- see oauth_token_read
-    then format('Your token server answered %s. Check the OAuth2 settings.',
-                substring(error, 'the token server answered ([0-9]+(?:, [a-z_]+$)?)'))
+  when token_status is not null
+    then format('Your token server answered %s%s. Check the OAuth2 settings.', token_status, ', ' || token_error)
   when class <> 'delivered' and status between 300 and 399
     then format('Your server answered %s. Redirects are not followed, so use the final URL.', status)
   when status is not null then format('Your server answered %s.', status)
   else (select coalesce(words ->> code, words ->> class, 'We could not send the event. The fault is on our side.')
-          from cast('{
-    "delivered": "Your server accepted the event.",
-    "dns": "The host name of the URL could not be looked up.",
-    "dns_nxdomain": "The host name of the URL does not exist.",
-    "connect": "We could not connect to your server.",
-    "connection_refused": "Your server refused the connection.",
-    "connection_closed": "Your server closed the connection without an answer.",
-    "invalid_answer": "The answer of your server was not valid HTTP.",
-    "tls": "We could not make a secure connection to your server.",
-    "certificate_expired": "The certificate of your server has expired.",
-    "certificate_not_yet_valid": "The certificate of your server is not valid yet.",
-    "certificate_wrong_name": "The certificate of your server is for another host name.",
-    "certificate_untrusted": "The certificate of your server is not signed by a known authority.",
-    "timeout": "Your server did not answer in time.",
-    "egress_denied": "We do not send to this address. Use one that is on the public internet.",
-    "oauth_failed": "Your token server gave us no access token. Check the OAuth2 settings.",
-    "condition": "The condition could not be evaluated for this event.",
-    "lost": "The attempt was interrupted on our side. Your server may have received the event."}' as jsonb) as words)
+          from jsonb_build_object(
+    -- generated from common/rules/attempt_codes.def
+    'delivered', 'Your server accepted the event.',
+    'dns', 'The host name of the URL could not be looked up.',
+    'dns_nxdomain', 'The host name of the URL does not exist.',
+    'connect', 'We could not connect to your server.',
+    'connection_refused', 'Your server refused the connection.',
+    'connection_closed', 'Your server closed the connection without an answer.',
+    'invalid_answer', 'The answer of your server was not valid HTTP.',
+    'oauth_failed', 'Your token server gave us no access token. Check the OAuth2 settings.',
+    'tls', 'We could not make a secure connection to your server.',
+    'certificate_expired', 'The certificate of your server has expired.',
+    'certificate_not_yet_valid', 'The certificate of your server is not valid yet.',
+    'certificate_wrong_name', 'The certificate of your server is for another host name.',
+    'certificate_untrusted', 'The certificate of your server is not signed by a known authority.',
+    'timeout', 'Your server did not answer in time.',
+    'lost', 'The attempt was interrupted on our side. Your server may have received the event.',
+    'egress_denied', 'We do not send to this address. Use one that is on the public internet.',
+    'condition', 'The condition could not be evaluated for this event.'
+    -- end
+          ) as words)
 end;
 
 -- Returns attempts as the API shows them, in the same order. One whose event is pruned, or not on offer, does not say
@@ -44,7 +48,7 @@ begin
              'id', rowbell.endpoint_attempt_id(x), 'event_id', e.id, 'type', e.type, 'subject', e.subject,
              'number', x.attempt, 'started_at', x.started_at, 'duration_ms', round(a.total_ms::numeric),
              'succeeded', not x.failed, 'status', a.status, 'code', a.code,
-             'message', rowbell.attempt_message(a.class, a.code, a.status, a.error),
+             'message', rowbell.attempt_message(a.class, a.code, a.status, a.token_status, a.token_error),
              'next_attempt_at', case when w.state = 'waiting' then w.run_at end,
              'delivery', case when w.state = 'poisoned' then 'failed'
                               when w.state is not null then w.state
@@ -52,7 +56,7 @@ begin
                               when a.was_delivered then 'delivered'
                               else 'cancelled' end)
       from unnest(entries) x
-      join lateral (select t.started_at, t.class, t.status, t.error, t.total_ms,
+      join lateral (select t.started_at, t.class, t.status, t.token_status, t.token_error, t.total_ms,
                            rowbell.attempt_code(t.code, t.class, t.status, t.error) as code,
                            bool_or(t.class = 'delivered') over () as was_delivered
                       from rowbell.attempts_of(x.event_seq) t where t.subscription_id = x.subscription_id

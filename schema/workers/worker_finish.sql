@@ -66,20 +66,19 @@ end $$;
 
 -- Records the attempt that holds a job's lease as unsuccessful. 'postponed' is stored as a code of the class 'failed', which programs
 -- already know. It says nothing about the subscription's health.
-create or replace function rowbell.worker_note_failure(job rowbell.jobs, class text, error text) returns void
+create or replace function rowbell.worker_note_failure(job rowbell.jobs, class text, error text, withheld boolean default false) returns void
 language plpgsql as $$
 begin
-  insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, total_ms, class, code, error)
+  insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, total_ms, class, code, error, withheld)
     values (job.subscription_id, job.event_seq, job.attempts, job.uncounted >= job.attempts, to_timestamp(job.lease_token / 1e6),
             case when class <> 'lost' then date_part('epoch', clock_timestamp()) * 1000 - job.lease_token / 1e3 end,
-            case class when 'postponed' then 'failed' else class end, case class when 'postponed' then class end, error);
+            case class when 'postponed' then 'failed' else class end, case class when 'postponed' then class end, error, withheld);
   if class <> 'postponed' then
     perform rowbell.worker_note_health(job.subscription_id, error);
   end if;
 end $$;
 
 -- The same with a worker's own message. Operators read attempts, and may have no right to the values that it quotes.
--- rowbell.job_answers knows the words that replace it.
 create or replace function rowbell.worker_note_message(job rowbell.jobs, class text, message text) returns void
 language plpgsql as $$
 declare
@@ -93,11 +92,11 @@ begin
     perform rowbell.worker_note_failure(job, class, message);
   elsif worker.settings ? 'include' and worker.settings -> 'keep_answers' = 'true' then
     perform rowbell.worker_note_failure(
-      job, class, outcome || '; its message is kept apart, because it may quote row values: see rowbell job show');
-    perform rowbell.answers_keep(job.subscription_id, array[job.event_seq], array[job.attempts], array[message]);
+      job, class, outcome || '; its message is kept apart, because it may quote row values: see rowbell job show', withheld => true);
+    perform rowbell.answers_keep_all(array[job.subscription_id], array[job.event_seq], array[job.attempts], array[message]);
   else
     perform rowbell.worker_note_failure(
-      job, class, outcome || '; its message is not kept, because it may quote row values: see the option keep_answers');
+      job, class, outcome || '; its message is not kept, because it may quote row values: see the option keep_answers', withheld => true);
   end if;
 end $$;
 

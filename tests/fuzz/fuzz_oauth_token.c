@@ -18,7 +18,7 @@ FUZZ_TARGET(oauth_token) {
     char *body = input_copy(bytes, length);
     for (size_t i = 0; i < sizeof statuses / sizeof *statuses; i++) {
         struct error error = {0};
-        struct oauth_token *token = oauth_token_read(statuses[i], body, length, &error);
+        struct oauth_token *token = oauth_token_read(statuses[i], body, length, &(struct oauth_refusal){0}, &error);
         if (token) {
             require(statuses[i] == 200);
             check_token(token);

@@ -197,6 +197,9 @@ START_TEST(an_answer_that_quotes_a_value_is_not_kept) {
     deliver();
     EXPECT(one, "waiting", "select rowbell.worker_fail(token, data::text) from rowbell.worker_fetch('w')");
     EXPECT(admin, "2", "select count(*) from rowbell.attempts where error ~ 'not kept' and response_head is null");
+    EXPECT(admin, "2", "select count(*) from rowbell.attempts_stored where withheld");
+    sql_run(admin, "update rowbell.attempts_stored set withheld = null"); // as earlier releases stored them
+    EXPECT(admin, "2", "select count(*) from rowbell.attempts where withheld");
     assert_no_role_sees_it();
     const char *out, *err, *seq = sql_text(admin, "select min(seq) from rowbell.events");
     ck_assert_int_eq(program_run("rowbell", WITH("event", "show", seq, "--json"), &out, &err), 0);

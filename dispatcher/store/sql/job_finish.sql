@@ -9,6 +9,9 @@
 --   @subjects     only of ordered subscriptions
 --   @uncounted    1 for an attempt that uses up no retry
 --   @error_codes
+--   @token_statuses
+--   @token_errors
+--   @withheld     1 if the answer was left out
 -- Rows: subscription_id, event_seq of each that was ended. Locks: jobs rows in the arrays' order (callers sort by key).
 -- Index: jobs_pkey, TID scan; jobs_waiting_pkey, subscription_state_pkey.
 with ended as (
@@ -17,10 +20,11 @@ with ended as (
                 @dns_ms::real[], @connect_ms::real[], @tls_ms::real[], @first_byte_ms::real[], @total_ms::real[],
                 @statuses::smallint[], @peers::text[], @response_heads::text[], @shared::smallint[],
                 @fates::text[], @delay_ms::bigint[], @classes::text[], @errors::text[], @pause_ms::bigint[],
-                @subjects::text[], @uncounted::smallint[], @error_codes::text[])
+                @subjects::text[], @uncounted::smallint[], @error_codes::text[],
+                @token_statuses::smallint[], @token_errors::text[], @withheld::smallint[])
       as e(subscription_id, event_seq, lease_token, attempt, age_ms,
            dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms, status, peer, response_head, shared,
-           fate, delay_ms, class, error, pause_ms, subject, uncounts, code)
+           fate, delay_ms, class, error, pause_ms, subject, uncounts, code, token_status, token_error, withheld)
 ),
 done as (
   delete from rowbell.jobs j
@@ -45,14 +49,14 @@ moved as (
 logged as (
   insert into rowbell.attempts_stored
     (subscription_id, event_seq, attempt, manual, started_at, dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms,
-     status, class, peer, response_head, error, code)
+     status, class, peer, response_head, error, code, token_status, token_error, withheld)
   select d.subscription_id, d.event_seq, d.attempt, d.uncounted >= d.attempt,
          statement_timestamp() - d.age_ms * interval '1 millisecond',
          d.dns_ms, d.connect_ms, d.tls_ms, d.first_byte_ms, d.total_ms,
          d.status, d.class, d.peer,
          case when d.shared = 0 or not (select i.batch_attempts from rowbell.installation i limit 1)
               then d.response_head end,
-         d.error, d.code
+         d.error, d.code, d.token_status, d.token_error, d.withheld = 1
     from done d
 ),
 outcomes as materialized (

@@ -173,6 +173,20 @@ test('a customer learns why its token server failed, and mends the URL of a back
   await admin('select rowbell.backfill($1)', at.endpoint);
   const [{ id: attempt, type, message }] = await acme.attempts(at, 1);
   assert.deepEqual([type, message], ['rowbell.backfill.read', 'Your token server answered 401, invalid_client. Check the OAuth2 settings.']);
+  const shownAfter = async change => {
+    await admin(`update rowbell.attempts_stored set ${change}`);
+    const { code, message } = await acme.ok('get_attempt', { ...at, attempt });
+    return [code, message];
+  };
+  assert.deepEqual(await shownAfter("error = 'in other words'"), ['oauth_failed', message]);
+  // Earlier releases stored the causes only in the error.
+  const earlier = 'token_status = null, token_error = null, withheld = null';
+  assert.deepEqual(
+    await shownAfter(`${earlier}, error = 'no OAuth2 token: the token server answered 401, invalid_client'`),
+    ['oauth_failed', message]);
+  assert.deepEqual(
+    await shownAfter(`${earlier}, class = 'dns', code = null, error = 'dns nxdomain: a.invalid: no such name'`),
+    ['dns_nxdomain', 'The host name of the URL does not exist.']);
   assert.match((await acme.ok('get_attempt', { ...at, attempt })).body_note, /one element of the array/);
   assert.equal((await (await link('acme', { types: ['orders.delete'] })).attempts(at, 1))[0].subject, null);
   await acme.ok('change_endpoint', at, { url: `${receiver.url}/mended`, oauth_token_url: null });

@@ -27,6 +27,7 @@ START_TEST(a_name_without_an_address_is_dns) {
     ck_assert_double_eq(result.outcome.connect_ms, -1);
     ck_assert_str_eq(result.outcome.peer, "");
     ck_assert_str_eq(result.outcome.error, "dns nxdomain: no-such-name.invalid: there is no such name");
+    ck_assert_pstr_eq(result.outcome.code, "dns_nxdomain");
     stop();
 }
 END_TEST
