@@ -98,6 +98,7 @@ struct job_round {
     int64_t token;       // of the claims; odd if the job is sent with nothing else in flight
     int64_t known_token; // the lane has in memory each job with a token from this one to `token`
     bool batches;        // the claims are for brokers, and may take twice JOB_ROUND_BYTES
+    bool doubts_end;     // there is one end, which may have failed earlier rounds; if so, its job is set aside
     unsigned lease_ms;   // of the renewals
     uint64_t throttle_grace_ms;
 };

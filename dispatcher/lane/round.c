@@ -1,7 +1,8 @@
 // A round is one commit: ends of attempts, claims given back, leases renewed and, last, new claims.
 //
 // A failed round keeps its ends. They are sent again without claims until they are written. If the database refuses
-// their data, they are sent one by one, and the refused one loses the texts that came from the receiver.
+// their data, they are sent one by one. The store then sets aside a job that is to blame. If it finds none, the refused
+// end loses the texts that came from the receiver.
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
@@ -9,6 +10,7 @@
 #include "dispatcher/lane/lane_state.h"
 #include "dispatcher/metrics.h"
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 enum { MOST_JOBS = 512, MOST_BATCHED_JOBS = 2048 }; // ends in one round; as many returns, and as many renewals
@@ -140,6 +142,7 @@ void round_start(struct lane *lane) {
     round.claim_count = lane->round.claim_count = choose_claims(lane);
     size_t others = round.return_count + round.renewal_count + round.claim_count;
     round.end_count = gathers(lane, others) ? 0 : take_ends(lane, ends);
+    round.doubts_end = round.end_count > 0 && lane->round.mode == ROUND_ONE_END;
     if (round.end_count + others == 0) {
         return;
     }
@@ -300,10 +303,11 @@ void round_committed(struct lane *lane, const struct store_answer *answer) {
 void round_failed(struct lane *lane, const struct store_answer *answer) {
     const struct error *error = answer->error;
     bool conflict = db_error_is_transient_conflict(error), bad_data = !conflict && !db_error_is_system(error);
+    bool damaged = strncmp(error->sqlstate, "XX", 2) == 0; // this may concern only one job's row
     struct job *first = lane->jobs.first[JOB_CONFIRMING];
     if (first && lane->round.mode == ROUND_FULL) {
         lane->round.mode = ROUND_NO_CLAIMS;
-    } else if (first && bad_data && lane->round.mode == ROUND_NO_CLAIMS) {
+    } else if (first && (bad_data || damaged) && lane->round.mode == ROUND_NO_CLAIMS) {
         lane->round.mode = ROUND_ONE_END;
     } else if (first && bad_data) {
         log_error("ack_refused", LOG_INT("seq", first->end.ref.event_seq), LOG_TEXT("error", error->text));

@@ -8,7 +8,7 @@
 // The statements of a round, in their order. Deliveries come after other ends, so one success in a round leaves the
 // subscription marked as well.
 enum part {
-    SCREEN_LEASES,
+    BLAME_END,
     SPLIT,
     FINISH,
     FINISH_DELIVERED,
@@ -61,7 +61,6 @@ static const enum db_type answer_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT, 
 static const enum db_type subject_types[] = {DB_INTEGER, DB_TEXT};
 static const enum db_type poison_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT};
 static const enum db_type claim_types[] = {DB_INTEGER, DB_INTEGER, DB_BIGINT, DB_BIGINT, DB_BIGINT};
-static const enum db_type step_types[] = {DB_INTEGER, DB_BIGINT, DB_BIGINT, DB_TEXT, DB_TEXT, DB_SMALLINT};
 static const enum db_type range_types[] = {DB_INTEGER, DB_INTEGER, DB_BIGINT, DB_BIGINT};
 
 static const struct {
@@ -69,7 +68,6 @@ static const struct {
     const enum db_type *types;
     int arrays;
 } part_table[PARTS] = {
-    [SCREEN_LEASES] = {&sql_job_screen_leases, step_types, 6},
     [SPLIT] = {&sql_job_split, split_types, 3},
     [FINISH] = {&sql_job_finish, attempt_types, ROUND_PG_COLUMNS},
     [FINISH_DELIVERED] = {&sql_job_finish_delivered, attempt_types, UP_TO_SHARED},
@@ -195,40 +193,12 @@ static enum part claim_part(const struct job_round *round, bool ordered) {
     return ordered ? CLAIM_ORDERED_SIMPLE : CLAIM_SIMPLE;
 }
 
-// Adds a row of job_screen_leases.sql. end is NULL for a return or a renewal.
-static void put_step(struct round_pg *pg, const struct job_ref *ref, const struct job_end *end) {
-    struct db_column *column = PUT(pg->columns, ref->subscription_id, ref->event_seq, ref->token);
-    db_column_text(column++, end ? fate_name(end->fate) : "running");
-    db_column_text(column++, end ? attempt_class_name(end->outcome.class) : NULL);
-    put_status(column, end ? end->outcome.status : 0);
-}
-
-// Adds the rows of SCREEN_LEASES or SCREEN_CLAIMS. Usually there are none.
-static void put_screened(struct round_pg *pg, enum part part, const struct job_round *round) {
-    if (!screening_is_on(&pg->screening, pg->now_ms)) {
-        return;
-    }
+static void put_rows(struct round_pg *pg, enum part part, const struct job_round *round) {
     if (part == SCREEN_CLAIMS) {
-        for (size_t i = 0; i < round->claim_count; i++) {
+        for (size_t i = 0; screening_is_on(&pg->screening, pg->now_ms) && i < round->claim_count; i++) {
             const struct job_claim *claim = &round->claims[i];
             PUT(pg->columns, claim->subscription_id, claim->slots, claim->lowest, claim->highest);
         }
-        return;
-    }
-    for (size_t i = 0; i < round->end_count; i++) {
-        put_step(pg, &round->ends[i]->ref, round->ends[i]);
-    }
-    for (size_t i = 0; i < round->return_count; i++) {
-        put_step(pg, &round->returns[i], NULL);
-    }
-    for (size_t i = 0; i < round->renewal_count; i++) {
-        put_step(pg, &round->renewals[i], NULL);
-    }
-}
-
-static void put_rows(struct round_pg *pg, enum part part, const struct job_round *round) {
-    if (part == SCREEN_LEASES || part == SCREEN_CLAIMS) {
-        put_screened(pg, part, round);
     } else if (part == RETURN || part == RENEW) {
         const struct job_ref *refs = part == RETURN ? round->returns : round->renewals;
         for (size_t i = 0; i < (part == RETURN ? round->return_count : round->renewal_count); i++) {
@@ -301,7 +271,18 @@ void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct jo
                                            [CLAIM_ORDERED_SIMPLE] = {token, bytes, readers, known}};
     pg->sent = 0;
     pg->now_ms = now_ms;
-    for (enum part part = SCREEN_LEASES; part < PARTS; part++) {
+    if (round->doubts_end) {
+        const struct job_end *end = round->ends[0];
+        const char *values[] = {DB_INT(end->ref.subscription_id),
+                                DB_INT(end->ref.event_seq),
+                                DB_INT(end->ref.token),
+                                fate_name(end->fate),
+                                attempt_class_name(end->outcome.class),
+                                DB_INT(end->outcome.status)};
+        db_batch_add(batch, &sql_job_blame_end, 6, values);
+        pg->sent = 1u << BLAME_END;
+    }
+    for (enum part part = SPLIT; part < PARTS; part++) {
         for (int i = 0; i < part_table[part].arrays; i++) {
             db_column_begin(&pg->columns[i], part_table[part].types[i]);
         }
@@ -426,7 +407,7 @@ struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const
     buffer_clear(&pg->claimed);
     buffer_clear(&pg->texts);
     int64_t ordered_entries = 0;
-    for (enum part part = SCREEN_LEASES; part < PARTS; part++) {
+    for (enum part part = BLAME_END; part < PARTS; part++) {
         if (part >= CLAIM_ORDERED && (pg->sent & 1u << part)) {
             ordered_entries = db_cost(results[0], results[2]).entries;
             results++;
@@ -435,7 +416,7 @@ struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const
         for (int row = 0; result && row < PQntuples(result); row++) {
             if (part >= CLAIM) {
                 read_claimed(pg, result, row);
-            } else if (part == SCREEN_LEASES || part == SCREEN_CLAIMS) {
+            } else if (part == BLAME_END || part == SCREEN_CLAIMS) {
                 read_screened(pg, result, row);
             } else if (part == FINISH || part == FINISH_DELIVERED || part == RENEW) {
                 read_ref(part == RENEW ? &pg->renewed : &pg->ended, result, row);

@@ -1,6 +1,6 @@
-// screening: decides when rounds look for culprits, which are jobs whose data fails the statements of all jobs.
+// screening: decides when claims look for culprits, which are jobs whose data fails the statements of all jobs.
 //
-// A round that screens first rehearses each of its jobs alone, and sets the culprits aside (schema/jobs/screening.sql).
+// A round that screens first tries the claim of each job alone, and sets culprits aside (schema/jobs/screening.sql).
 // That is slower, so it starts with the second failed round within a minute, and ends 30 s after the last trouble.
 #pragma once
 #include "common/base/error.h"

@@ -78,7 +78,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_job_split', 1, 100, 'times(2), seqs(2), times(0)'),
   ('dispatcher_job_screen_claims', 1, 300, $$'{2}', '{20}', array[unit(2)], array[unit(11)], '{}'$$),
   ('dispatcher_job_screen_claims', 1, 1500, $$'{3}', '{20}', '{1}', array[unit(11)], '{}'$$),
-  ('dispatcher_job_screen_leases', 40, 200, $$times(2), seqs(2), times(2), times('waiting'), times('timeout'), null$$),
+  ('dispatcher_job_blame_end', 2, 20, $$2, (seqs(2))[1], 2, 'waiting', 'timeout', 0$$),
   ('dispatcher_job_unblock', 2, 20, $$'{3}', array['posts/' || unit(4) + 1]$$),
   ('dispatcher_job_cost', 1, 1, ''),
   ('dispatcher_lease_cut', 20, 500 + dead(), $$'{2}', '{0}'$$),
