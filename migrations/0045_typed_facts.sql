@@ -36,6 +36,12 @@ begin
          'scope_topic_problem',
 
          -- jobs
+         'job_may_cause',
+         'culprit_delay',
+         'culprit_report',
+         'culprit_set_aside',
+         'worker_blame',
+         'worker_note_health',
          'attempt_message',
          'worker_note_failure',
 

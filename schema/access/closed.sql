@@ -94,7 +94,7 @@ grant execute on function rowbell.jobs_make_ready, rowbell.jobs_set_aside, rowbe
 -- So do these, which find the job that fails a statement.
 grant execute on function rowbell.job_fail, rowbell.job_note_fault, rowbell.job_try_claim, rowbell.job_rehearse, rowbell.job_made_up,
   rowbell.job_may_cause, rowbell.job_screen, rowbell.culprit_delay, rowbell.culprit_report, rowbell.culprit_move,
-  rowbell.culprit_set_aside, rowbell.jobs_screen_claims, rowbell.screened_up_to, rowbell.jobs_promote to public;
+  rowbell.culprit_set_aside, rowbell.jobs_screen_claims, rowbell.screened_up_to, rowbell.jobs_promote, rowbell.subscription_note_health to public;
 -- These only render their arguments. A dispatcher's login from before the upgrade reaches them.
 grant execute on function rowbell.column_text, rowbell.plain_key, rowbell.plain_scope, rowbell.column_value,
   rowbell.column_value_text, rowbell.column_value_jsonb, rowbell.scope_of_rare to public;

@@ -71,10 +71,8 @@ end $$;
 -- The same for one subscription. Only the dispatchers of schema 41 call it.
 create or replace function rowbell.answers_keep(subscription int, seqs bigint[], attempts smallint[], texts text[])
 returns void
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-begin
-  perform rowbell.answers_keep_all(array_fill(subscription, array[cardinality(seqs)]), seqs, attempts, texts);
-end $$;
+language sql security definer set search_path = pg_catalog, pg_temp
+return rowbell.answers_keep_all(array_fill(subscription, array[cardinality(seqs)]), seqs, attempts, texts);
 
 -- Returns the text of a kept answer.
 create or replace function rowbell.answer_text(kept rowbell.answers) returns text

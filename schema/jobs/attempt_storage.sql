@@ -60,7 +60,7 @@ begin atomic
    order by a.started_at desc limit 1;
 end;
 
--- Lets the view be written like a table. Dispatchers of schema 24 insert into it.
+-- Lets the view be written like the table that it once was.
 create or replace function rowbell.attempts_write() returns trigger
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare

@@ -26,11 +26,7 @@ begin
        and not exists (select from rowbell.subscription_state h where h.subscription_id = job.subscription_id)
        for key share skip locked
     on conflict do nothing;
-  update rowbell.subscription_state h
-     set failing_since = coalesce(h.failing_since, clock_timestamp()), last_failure_at = clock_timestamp(),
-         last_error = problem
-   where h.ctid = (select k.ctid from rowbell.subscription_state k
-                    where k.subscription_id = job.subscription_id for no key update skip locked);
+  perform rowbell.subscription_note_health(job.subscription_id, problem);
 end $$;
 
 -- Reads and writes what a dispatcher's claim does for one job (dispatcher/store/sql/job_claim_found.sql).
@@ -120,17 +116,17 @@ end $$;
 
 -- True if reading one job can cause an error with this SQLSTATE. A missing object or right may concern only one
 -- subscription, and one value can exhaust the memory.
-create or replace function rowbell.job_may_cause(state text) returns boolean
+create or replace function rowbell.job_may_cause(sql_state text) returns boolean
 language sql immutable
-return not rowbell.error_spares_no_row(state) or left(state, 2) = '42' or state = '53200';
+return not rowbell.error_spares_no_row(sql_state) or left(sql_state, 2) = '42' or sql_state = '53200';
 
 -- Returns how long a culprit waits after an error with this SQLSTATE, or NULL if it is poisoned. Errors of data (22)
 -- and of limits (54) would only happen again. Those that the system may have caused never poison. Any other
 -- poisons the job the third time in a row.
-create or replace function rowbell.culprit_delay(job rowbell.jobs, state text) returns interval
+create or replace function rowbell.culprit_delay(job rowbell.jobs, sql_state text) returns interval
 language sql stable
-return case when left(state, 2) in ('22', '54') then null
-            when left(state, 2) in ('42', '53') then interval '1 minute'
+return case when left(sql_state, 2) in ('22', '54') then null
+            when left(sql_state, 2) in ('42', '53') then interval '1 minute'
             when (job).attempts - (job).uncounted < 2
                  or exists (select from rowbell.attempts_stored a
                              where a.event_seq = (job).event_seq and a.subscription_id = (job).subscription_id
@@ -139,16 +135,16 @@ return case when left(state, 2) in ('22', '54') then null
 
 -- Records why a culprit was set aside. This may fail for the same reason, and is then left out.
 -- Operators read attempts, so a message that may quote row values is not kept.
-create or replace function rowbell.culprit_report(job rowbell.jobs, poisoned boolean, state text, message text)
+create or replace function rowbell.culprit_report(job rowbell.jobs, poisoned boolean, sql_state text, message text)
 returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  if left(state, 2) not in ('53', '54', '57')
+  if left(sql_state, 2) not in ('53', '54', '57')
      and (select s.settings ?| '{include,context}' from rowbell.subscriptions s where s.id = job.subscription_id) then
     message := 'the message is not kept, because it may quote row values';
   end if;
   perform rowbell.job_note_fault(
-    job, format('the database fails on this job (SQLSTATE %s): %s', state, left(message, 500)));
+    job, format('the database fails on this job (SQLSTATE %s): %s', sql_state, left(message, 500)));
   if poisoned then
     perform rowbell.jobs_alert_poisoned(job.subscription_id, 'rejected', array[job.event_seq]);
   end if;
@@ -176,7 +172,8 @@ end $$;
 -- Sets a job aside whose step has failed with this SQLSTATE and message. Returns its new state, or NULL if its row is
 -- locked or cannot be changed at all. A job whose end cannot be written is poisoned, because a retry would send it
 -- again.
-create or replace function rowbell.culprit_set_aside(job rowbell.jobs, step text, state text, message text) returns text
+create or replace function rowbell.culprit_set_aside(job rowbell.jobs, step text, sql_state text, message text)
+returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   uncounted constant int := job.uncounted;
@@ -189,13 +186,13 @@ begin
     return null;
   end if;
   if step = 'running' then
-    delay := rowbell.culprit_delay(job, state);
-    job.uncounted := rowbell.job_next_uncounted(job.attempts, job.uncounted, left(state, 2) in ('42', '53'));
+    delay := rowbell.culprit_delay(job, sql_state);
+    job.uncounted := rowbell.job_next_uncounted(job.attempts, job.uncounted, left(sql_state, 2) in ('42', '53'));
     job.attempts := rowbell.job_next_attempt(job.attempts);
   end if;
   new_state := rowbell.culprit_move(job, delay);
   job.uncounted := uncounted;   -- as the attempt found it, which tells whether it was manual
-  perform rowbell.culprit_report(job, new_state = 'poisoned', state, message);
+  perform rowbell.culprit_report(job, new_state = 'poisoned', sql_state, message);
   return new_state;
 exception when others then
   if rowbell.error_spares_no_row(sqlstate) then
@@ -213,27 +210,28 @@ create or replace function rowbell.job_screen(
   status smallint default null, out state text, out new_state text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  slow_at constant timestamptz := clock_timestamp() + :JOB_SLOW_MS * interval '1 millisecond';
-  message text;
+  sql_state alias for state;   -- the dispatchers of schema 41 read the result by this name
+  slow_at   constant timestamptz := clock_timestamp() + :JOB_SLOW_MS * interval '1 millisecond';
+  message   text;
 begin
   for pass in 1 .. 2 loop
     begin
       perform rowbell.job_rehearse(job, step, takes_values, class, status);
-      state := null;
+      sql_state := null;
       return;
     exception when others or query_canceled then
-      state := sqlstate;
+      sql_state := sqlstate;
       message := sqlerrm;
-      if (case when step <> 'running' then rowbell.error_spares_no_row(state)
-               when state = '57014' then clock_timestamp() < slow_at
-               else not rowbell.job_may_cause(state) end) then
+      if (case when step <> 'running' then rowbell.error_spares_no_row(sql_state)
+               when sql_state = '57014' then clock_timestamp() < slow_at
+               else not rowbell.job_may_cause(sql_state) end) then
         raise;
       end if;
     end;
     perform rowbell.job_rehearse(rowbell.job_made_up(job), step, takes_values, class, status);
-    exit when state = '57014';   -- there is no time to try again; a later round does
+    exit when sql_state = '57014';   -- there is no time to try again; a later round does
   end loop;
-  if state <> '57014' or rowbell.overrun_counts(format('job %s/%s', job.subscription_id, job.event_seq)) then
-    new_state := rowbell.culprit_set_aside(job, step, state, message);
+  if sql_state <> '57014' or rowbell.overrun_counts(format('job %s/%s', job.subscription_id, job.event_seq)) then
+    new_state := rowbell.culprit_set_aside(job, step, sql_state, message);
   end if;
 end $$;

@@ -71,11 +71,9 @@ begin
   delete from rowbell.jobs j where j.subscription_id = job.subscription_id and j.event_seq = job.event_seq;
   insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted, last_class, subject)
     values (job.subscription_id, job.event_seq, state, run_at, job.attempts, job.uncounted, class,
-            case when (select s.ordered from rowbell.subscriptions s where s.id = job.subscription_id)
-                 then (select rowbell.order_key(e.subject, e.scope, (select s.order_by_scope
-                                                                       from rowbell.subscriptions s
-                                                                      where s.id = job.subscription_id))
-                         from rowbell.events e where e.seq = job.event_seq) end)
+            (select rowbell.order_key(e.subject, e.scope, s.order_by_scope)
+               from rowbell.subscriptions s, rowbell.events e
+              where s.id = job.subscription_id and s.ordered and e.seq = job.event_seq))
     on conflict do nothing;
   return state;
 end $$;

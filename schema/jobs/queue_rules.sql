@@ -15,6 +15,22 @@ create or replace function rowbell.job_next_uncounted(attempts int, uncounted in
 language sql immutable
 return greatest(uncounted + expired::int - (attempts + 1 - rowbell.job_next_attempt(attempts)), 0);
 
+-- Notes the end of an attempt in a subscription's health, unless that row is locked. problem is NULL after a success.
+create or replace function rowbell.subscription_note_health(subscription int, problem text) returns void
+language plpgsql as $$
+begin
+  perform from rowbell.subscription_state h where h.subscription_id = subscription for no key update skip locked;
+  if found and problem is null then
+    update rowbell.subscription_state h set failing_since = null, last_success_at = clock_timestamp()
+     where h.subscription_id = subscription;
+  elsif found then
+    update rowbell.subscription_state h
+       set failing_since = coalesce(h.failing_since, clock_timestamp()), last_failure_at = clock_timestamp(),
+           last_error = problem
+     where h.subscription_id = subscription;
+  end if;
+end $$;
+
 -- Raises the alert for jobs that were just poisoned, and returns whether it did. The job of an alert raises none, or a
 -- broken receiver of alerts would cause them without end.
 create or replace function rowbell.jobs_alert_poisoned(subscription int, class text, seqs bigint[]) returns boolean

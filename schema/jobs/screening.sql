@@ -2,7 +2,7 @@
 -- with the caller's rights, and rely on its planner settings.
 
 -- Screens the jobs that a claim is about to take; the arguments are those of job_screen_claims.sql. Returns a row for
--- each culprit. A row without a state says that the subscription's jobs from event_seq on were not screened.
+-- each culprit. `state` is its SQLSTATE. A row without one says that the jobs from event_seq on were not screened.
 --
 -- After 50 ms, each subscription stops at its next culprit, so that a tenant with many of them delays no other. After
 -- a second, all stop. The claim learns how far it may go from rowbell.screened_up_to.
@@ -58,7 +58,8 @@ begin
   perform set_config('rowbell.screened', tops::text, true);
 end $$;
 
--- Returns the highest seq that a claim of this transaction may take, or NULL if it does not screen.
+-- Returns the highest seq that a claim of this transaction may take, or NULL if it does not screen. It reads a
+-- setting, because the claim is sent together with the screening, before the dispatcher has that result.
 create or replace function rowbell.screened_up_to(subscription int) returns bigint
 language sql stable
 return case when current_setting('rowbell.screened', true) <> ''

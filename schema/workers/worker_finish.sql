@@ -50,20 +50,6 @@ begin
   return clock_timestamp() + lease;
 end $$;
 
--- Updates a subscription's health, unless another worker has locked it. error is NULL after a success.
-create or replace function rowbell.worker_note_health(worker_id int, error text) returns void
-language plpgsql as $$
-begin
-  perform from rowbell.subscription_state h where h.subscription_id = worker_id for no key update skip locked;
-  if found and error is null then
-    update rowbell.subscription_state h set failing_since = null, last_success_at = clock_timestamp() where h.subscription_id = worker_id;
-  elsif found then
-    update rowbell.subscription_state h
-       set failing_since = coalesce(h.failing_since, clock_timestamp()), last_failure_at = clock_timestamp(), last_error = error
-     where h.subscription_id = worker_id;
-  end if;
-end $$;
-
 -- Records the attempt that holds a job's lease as unsuccessful. 'postponed' is stored as a code of the class 'failed', which programs
 -- already know. It says nothing about the subscription's health.
 create or replace function rowbell.worker_note_failure(job rowbell.jobs, class text, error text, withheld boolean default false) returns void
@@ -74,7 +60,7 @@ begin
             case when class <> 'lost' then date_part('epoch', clock_timestamp()) * 1000 - job.lease_token / 1e3 end,
             case class when 'postponed' then 'failed' else class end, case class when 'postponed' then class end, error, withheld);
   if class <> 'postponed' then
-    perform rowbell.worker_note_health(job.subscription_id, error);
+    perform rowbell.subscription_note_health(job.subscription_id, error);
   end if;
 end $$;
 
@@ -144,7 +130,7 @@ begin
     perform rowbell.jobs_unblock(worker_id, array(select (select e.subject from rowbell.events e where e.seq = u.seq) from unnest(seqs) as u (seq)));
   end if;
   if noted is not true and ended <> '{}' then
-    perform rowbell.worker_note_health(worker_id, null);
+    perform rowbell.subscription_note_health(worker_id, null);
   end if;
   return ended;
 end $$;

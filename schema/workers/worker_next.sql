@@ -98,17 +98,17 @@ end $$;
 -- Sets a locked job aside that could not be read, and returns true, unless the fault is the database's
 -- (jobs/culprits.sql). reader is NULL if the job has no row values.
 create or replace function rowbell.worker_blame(
-  locked tid, reader rowbell.subscriptions, state text, message text, kept bigint)
+  locked tid, reader rowbell.subscriptions, sql_state text, message text, kept bigint)
 returns boolean
 language plpgsql as $$
 begin
-  if not rowbell.job_may_cause(state) then
+  if not rowbell.job_may_cause(sql_state) then
     return false;
   end if;
   if reader.id is not null then
     perform rowbell.values_delivered(reader, array[(rowbell.job_made_up(null)).event_seq]);
   end if;
-  perform rowbell.culprit_set_aside(j, 'running', state, message) from rowbell.jobs j where j.ctid = locked;
+  perform rowbell.culprit_set_aside(j, 'running', sql_state, message) from rowbell.jobs j where j.ctid = locked;
   perform rowbell.lastval_put(kept);
   return true;
 end $$;
