@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { Webhook } from 'standardwebhooks';
-import { blocks, psql, world } from './world.mjs';
+import { blocks, world } from './world.mjs';
 
 const HANG = { timeout: 300_000 };
 const POSTS = 'create table posts (id int primary key, tenant text)';
