@@ -72,7 +72,7 @@ static bool requeue(struct mend *mend, const struct db_statement *step, const ch
 static bool run_action(struct mend *mend, enum action action, const char *name, const char *kind,
                        struct error *ret_error) {
     switch (action) {
-    case ACTION_TEST: // not for a broker, whose address is usually private; see rowbell.requeue_command
+    case ACTION_TEST: // not for a broker, whose address is usually private; see rowbell.doctor_jobs
         return strcmp(kind, "webhook") != 0 ||
                subscription_test_quietly(mend->cli, &mend->outbound, &mend->keys, name, ret_error);
     case ACTION_PAUSE:

@@ -75,7 +75,7 @@ begin
     -- What follows the change, such as a requeue, must not run while the file is unchanged.
     advice := concat_ws(' ', format('First change rowbell.yaml (name: %L): %s.', file, change),
                         'After the apply, run `' || rowbell.shell_line(commands) || '`.', advice);
-    commands := case when first.deletes is null then '[["apply"]]' else '[["apply", "--prune"]]' end;
+    commands := case when first.deletes is null then '[["apply"]]'::jsonb else '[["apply", "--prune"]]' end;
   elsif file is not null and advises_options then
     advice := format('%s rowbell.yaml (name: %L) manages it: change options there, and run `rowbell apply`.',
                      advice, file);
