@@ -57,7 +57,12 @@ static bool check_url(struct cli *cli, const char *url, struct error *ret_error)
 // The command names the broker, so the scheme may be left out. rowbell.add_broker explains a malformed URL.
 static bool read_broker_url(const struct cli *cli, struct buffer *ret_url, struct error *ret_error) {
     const char *name = strrchr(cli->command->path, ' ') + 1, *typed = cli->arguments[1];
-    buffer_format(ret_url, "%s%s%s", strstr(typed, "://") ? "" : name, strstr(typed, "://") ? "" : "://", typed);
+    for (const struct broker_protocol *broker = broker_table; broker->name && !strstr(typed, "://"); broker++) {
+        if (strcmp(broker->name, name) == 0) {
+            buffer_format(ret_url, "%s://", broker->scheme);
+        }
+    }
+    buffer_text(ret_url, typed);
     struct broker_url url;
     if (!broker_url_parse(ret_url->bytes, &url, NULL)) {
         return true;

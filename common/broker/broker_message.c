@@ -63,17 +63,17 @@ static struct names names_of(const struct broker_target *target, const struct we
     return names;
 }
 
-// Users' text must not add a wildcard or an empty token, and a key must not add a token at all. Kafka has no escape.
-// The key of a row is percent-encoded already, except for its dots.
-static void write_part(struct buffer *topic, enum broker_kind kind, struct span part, bool has_tokens) {
+// Users' text must not add a wildcard or an empty token, and a key must not add a token at all. A plain topic has no
+// escape. The key of a row is percent-encoded already, except for its dots.
+static void write_part(struct buffer *topic, bool plain, struct span part, bool has_tokens) {
     for (size_t i = 0; i < part.length; i++) {
         unsigned char c = (unsigned char)part.text[i];
         bool separates = has_tokens && i > 0 && i + 1 < part.length && part.text[i - 1] != '.';
         bool is_escape = c == '%' && i + 2 < part.length && strspn(part.text + i + 1, "0123456789ABCDEF") >= 2;
-        bool stays = kind == BROKER_KAFKA ? c == '.' : is_escape || (c == '.' && separates);
+        bool stays = plain ? c == '.' : is_escape || (c == '.' && separates);
         if ((c < 128 && isalnum(c)) || c == '_' || c == '-' || stays) {
             buffer_char(topic, (char)c);
-        } else if (kind != BROKER_KAFKA) {
+        } else if (!plain) {
             buffer_format(topic, "%%%02X", c);
         } else if ((c & 0xc0) != 0x80) { // one for each character
             buffer_char(topic, '_');
@@ -94,16 +94,17 @@ static void write_topic(struct buffer *topic, const struct broker_target *target
                  {"{aggregate}", names->aggregate, false},
                  {"{key}", names->key, false}};
     const size_t count = sizeof parts / sizeof *parts;
+    bool plain = broker_table[target->url.kind].plain_topics;
     for (const char *at = target->topic; *at;) {
         size_t i = *at == '{' ? 0 : count;
         while (i < count && !starts_with(at, parts[i].name)) {
             i++;
         }
         if (i < count) {
-            write_part(topic, target->url.kind, parts[i].value, parts[i].has_tokens);
+            write_part(topic, plain, parts[i].value, parts[i].has_tokens);
             at += strlen(parts[i].name);
         } else if (*at == '{' && starts_with(at, "{scope}")) {
-            scope_text_write_topic(topic, names->scope, target->url.kind == BROKER_KAFKA);
+            scope_text_write_topic(topic, names->scope, plain);
             at += strlen("{scope}");
         } else {
             buffer_char(topic, *at++);

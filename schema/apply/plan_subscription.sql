@@ -23,13 +23,13 @@ begin
   perform rowbell.plan_check_keys(
     (select coalesce(jsonb_object_agg(o.key, o.value), '{}') from jsonb_each(options) o where early ? o.key), early);
   if (rowbell.option_rules() ? kind) is not true then
-    perform rowbell.plan_refuse('kind must be webhook, index, worker, kafka, nats or redis');
+    perform rowbell.plan_refuse('kind must be ' || rowbell.broker_list('kinds'));
   end if;
   -- These describe a change, and an entry describes a state.
   perform rowbell.plan_refuse(format('a file has no key %s', key))
      from unnest(rowbell.option_keys('set_only') || '{all_scopes}') key where options -> key not in ('null', 'false');
   options := rowbell.options_read(options);
-  if rowbell.broker_of(kind || '://') = kind then
+  if kind in (select b.name from rowbell.broker_table() b) then
     perform rowbell.plan_refuse(format('its url is that of %s, not of %s', broker, kind))
        from rowbell.broker_of(options ->> 'url') broker where broker <> kind;
     secret := 'plain:' || (options ->> 'password');
