@@ -33,15 +33,13 @@ begin
 end $$;
 
 -- Writes a condition that is true if a row's key may be unfit for a URL (rowbell.key_fits). Returns NULL if no key can
--- be unfit. The length is estimated without escaping: a byte becomes one %XX, or up to three if the encoding is not
--- UTF-8. For a key of one text column in UTF-8:
+-- be unfit. The length is estimated without escaping: a byte becomes one %XX. For a key of one text column:
 --   (octet_length(KEY) > 328 or KEY in ('.', '..'))
 create or replace function rowbell.capture_unfit_sql(publication rowbell.published, alias text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (select format('(%s > %s or %s)', string_agg(format('octet_length(%s)', part), ' + '),
-                        (1024 - 40 * cardinality((publication).key))
-                          / case getdatabaseencoding() when 'UTF8' then 3 else 9 end,
+                        (1024 - 40 * cardinality((publication).key)) / 3,
                         string_agg(part || $sql$ in ('.', '..')$sql$, ' or '))
             from pg_attribute a cross join rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname)) as part
            where a.attrelid = (publication).relation and a.attname = any ((publication).key)

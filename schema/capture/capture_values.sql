@@ -142,8 +142,7 @@ create or replace function rowbell.capture_values_before_sql(publication rowbell
 returns text
 language sql stable
 return case when (publication).include is null then 'null::jsonb[]' else format('array[%s]::jsonb[]', (
-  select string_agg(case when c.name is null then 'rowbell.value_left_out()'
-                         else format('rowbell.column_value_before(%s.%3$I, %2$s.%3$I)', old_row, new_row, c.name) end,
+  select string_agg(format('rowbell.column_value_before(%s.%3$I, %2$s.%3$I)', old_row, new_row, c.name),
                     ', ' order by c.i)
     from unnest(rowbell.published_sources(publication)) with ordinality as c (name, i))) end;
 

@@ -20,7 +20,7 @@ create or replace function rowbell.set_wake(mode text) returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
   if mode is null or mode not in ('notify', 'poll') then
-    raise exception 'rowbell.set_wake: % is not notify or poll', coalesce(quote_literal(mode), 'NULL')
+    raise exception 'rowbell.set_wake: % is not notify or poll', quote_nullable(mode)
       using errcode = 'invalid_parameter_value';
   end if;
   update rowbell.installation set wake = mode;

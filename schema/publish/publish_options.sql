@@ -61,11 +61,8 @@ begin
   wanted.lastval := (arguments ->> 'lastval')::boolean;
   wanted.watch := rowbell.call_texts(arguments, 'watch');
   wanted.context := coalesce((arguments ->> 'context')::boolean, false);
-  wanted.key := rowbell.call_texts(arguments, 'key');
+  wanted.key := coalesce(rowbell.call_texts(arguments, 'key')::name[], rowbell.primary_key(wanted.relation));
   wanted.subscope := nullif(rowbell.call_texts(arguments, 'subscope'), '{}');
-  if wanted.key is null then
-    wanted.key := rowbell.primary_key(wanted.relation);
-  end if;
   wanted.attnums := coalesce(was.attnums, '{}');
   wanted.renamed := coalesce(was.renamed, '{}');
   wanted.reused_seq := was.reused_seq;

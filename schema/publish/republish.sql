@@ -37,7 +37,7 @@ begin
         using errcode = 'undefined_column',
               hint = 'Name another. To let every subscriber see its changes, give * as the scope.';
     end if;
-    kept := jsonb_strip_nulls(jsonb_build_object('scope', options -> 'scope'));
+    kept := jsonb_build_object('scope', options -> 'scope');
   end if;
   if arguments ->> 'subscope' is null and was.subscope is not null
      and arguments ->> 'scope' is distinct from '*' and by_column then
@@ -74,13 +74,13 @@ declare
   after    constant jsonb := rowbell.published_settings(publication);
   included constant text[] := rowbell.included_names(
     jsonb_populate_record(publication, jsonb_build_object('renamed', rowbell.published_renames(publication))));
+  removed  constant text[] := array(select unnest(rowbell.included_names(was)) except select unnest(included));
   dropped  text;
   silenced text;
 begin
   -- capture has a default of its own, so its absence cannot be seen.
   select string_agg(format('%s %s', o.name, before -> o.name), ', ' order by o.name) into dropped
-    from unnest('{capture,context,include,key,lastval,name,'
-                'schema_scope,scope,soft_delete,subscope,watch,webhook}'::text[]) as o (name)
+    from jsonb_object_keys(rowbell.publish_option_types()) as o (name)
    where (arguments ->> o.name is null or o.name in ('scope', 'subscope', 'schema_scope')
           or o.name = 'capture' and publication.capture = 'rows')
      and before ->> o.name is not null and before -> o.name not in (after -> o.name, '[]');
@@ -100,13 +100,11 @@ begin
       publication.relation, silenced;
   end if;
 
-  if not rowbell.included_names(was) <@ included then
+  if removed <> '{}' then
     select concat_ws(', ', string_agg(s.name, ', ' order by s.name) filter (where rowbell.may_manage(caller, s.owner)),
                      nullif(count(*) filter (where not rowbell.may_manage(caller, s.owner)), 0) || ' of other owners')
       into silenced from rowbell.subscriptions s
-     where s.id = any (subscribers)
-       and rowbell.values_columns(s) && array(select unnest(rowbell.included_names(was))
-                                              except select unnest(included));
+     where s.id = any (subscribers) and rowbell.values_columns(s) && removed;
     if silenced <> '' then
       raise warning 'rowbell.publish: these subscriptions receive or filter by a column '
                     'that table % no longer includes: %', publication.relation, silenced;

@@ -25,12 +25,9 @@ begin
                                                    order by e.enumsortorder))
                            from pg_type t where t.oid = a.atttypid)), '{}')
                   from pg_attribute a where a.attrelid = publication.relation and a.attnum > 0 and not a.attisdropped),
-    'storage', (with recursive tree (oid) as (
-                  select publication.relation::oid
-                  union select i.inhrelid from tree t join pg_inherits i on i.inhparent = t.oid)
-                select jsonb_object_agg(t.oid, (select coalesce(nullif(c.reltoastrelid, 0), c.relfilenode)
-                                                 from pg_class c where c.oid = t.oid))
-                  from tree t));
+    'storage', (select jsonb_object_agg(t.oid, (select coalesce(nullif(c.reltoastrelid, 0), c.relfilenode)
+                                                  from pg_class c where c.oid = t.oid))
+                  from rowbell.table_tree(publication.relation) as t (oid)));
 end $$;
 
 -- Returns the columns whose values may differ between the stored shape and this one. Returns NULL if anything may

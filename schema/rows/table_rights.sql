@@ -70,11 +70,9 @@ create or replace function rowbell.table_code(relation oid) returns table (what 
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-  with recursive below as (
-    select relation as oid union select i.inhrelid from below b join pg_inherits i on i.inhparent = b.oid),
-  above as (
+  with recursive above as (
     select relation as oid union select i.inhparent from above a join pg_inherits i on i.inhrelid = a.oid),
-  tables as (select b.oid from below b union select a.oid from above a),
+  tables as (select b.oid from rowbell.table_tree(relation) as b (oid) union select a.oid from above a),
   evaluated as (
     select 'pg_class'::regclass::oid as classid, i.indexrelid as objid
       from tables t join pg_index i on i.indrelid = t.oid where i.indexprs is not null or i.indpred is not null
