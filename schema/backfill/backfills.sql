@@ -158,9 +158,7 @@ declare
   caller constant name := rowbell.caller_of(ticket, 'rowbell.backfill');
   target constant rowbell.subscriptions := rowbell.backfill_subscription(caller, subscription, true);
 begin
-  if rate not between 0.0001 and 100000 then
-    raise exception 'rowbell.backfill: rate must be 0.0001 to 100000' using errcode = 'invalid_parameter_value';
-  end if;
+  perform rowbell.refuse('rowbell.backfill', 'rate must be 0.0001 to 100000') where rate not between 0.0001 and 100000;
   return rowbell.backfill_start(caller, target.id, table_name, rate);
 end $$;
 
@@ -181,10 +179,8 @@ declare
   caller constant name := rowbell.caller_of(ticket, 'rowbell.set_backfill_state');
   target constant rowbell.subscriptions := rowbell.backfill_subscription(caller, subscription, false);
 begin
-  if (state in ('active', 'paused')) is not true then
-    raise exception 'rowbell.set_backfill_state: % is not active or paused', quote_nullable(left(state, 60))
-      using errcode = 'invalid_parameter_value';
-  end if;
+  perform rowbell.refuse('rowbell.set_backfill_state', quote_nullable(left(state, 60)) || ' is not active or paused')
+    where (state in ('active', 'paused')) is not true;
   update rowbell.backfills b set paused = state = 'paused', due_at = greatest(b.due_at, now())
    where b.subscription_id = target.id;
   return found;

@@ -27,7 +27,7 @@ language sql stable
 return jsonb_strip_nulls(jsonb_build_object(
   'type', 'string',
   'format', case when (type).oid = 'uuid'::regtype then 'uuid' end,
-  'enum', (select jsonb_agg(e.enumlabel order by e.enumsortorder) from pg_enum e where e.enumtypid = (type).oid),
+  'enum', rowbell.type_labels((type).oid),
   'examples', case when (type).typnamespace <> 'pg_catalog'::regnamespace then null
                    when (type).typname = 'interval' and settings ->> 'shapes' = 'postgres' then '["01:00:00"]'
                    else '{"uuid": ["00000000-0000-0000-0000-000000000000"], "date": ["2000-01-01"],

@@ -68,12 +68,10 @@ create or replace function rowbell.verify_table(target rowbell.subscriptions, ta
 returns rowbell.published
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  publication rowbell.published;
+  publication constant rowbell.published := rowbell.published_named(table_name);
   fault       text;
 begin
-  select * into publication from rowbell.published_tables() o
-   where o.name = table_name and o.tenant is null and cardinality(o.key) > 0;
-  if not found then
+  if (cardinality(publication.key) > 0) is not true then
     raise exception 'rowbell: table % is not published with a key', table_name
       using errcode = 'object_not_in_prerequisite_state';
   end if;
@@ -123,7 +121,7 @@ end $$;
 -- Returns the SHA-256 digest of a document and its scope.
 create or replace function rowbell.verify_digest(scope text, document jsonb) returns bytea
 language sql stable
-return sha256(convert_to(jsonb_build_array(scope, document)::text, getdatabaseencoding()));
+return sha256(convert_to(jsonb_build_array(scope, document)::text, 'UTF8'));
 
 -- Returns the digests of some documents in rowbell.search, which operators may not read. A digest would confirm a
 -- guess, so the caller must be able to read the rows. `ticket` comes from rowbell.caller_ticket().

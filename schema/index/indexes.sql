@@ -19,10 +19,7 @@ end;
 create or replace function rowbell.queue_walks(s rowbell.subscriptions) returns table (name text, event bigint)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  for name in select p.name from rowbell.index_tables(s.id) p order by p.name loop
-    event := rowbell.queue_walk(s, name);
-    return next;
-  end loop;
+  return query select p.name, rowbell.queue_walk(s, p.name) from rowbell.index_tables(s.id) p order by p.name;
 end $$;
 
 -- Makes the next writes overwrite every document of an engine that keeps versions. A stored version can be above the event sequence,

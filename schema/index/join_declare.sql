@@ -95,9 +95,7 @@ declare
   ways       record;
   node       jsonb;
   known      jsonb;
-  problem    text;
 begin
-  <<each_path>>
   foreach path in array paths loop
     origin := root;
     parent_id := 1;
@@ -106,22 +104,21 @@ begin
         if not tree -> (parent_id - 1) -> 'columns' ? step.name then
           tree := jsonb_insert(tree, array[(parent_id - 1)::text, 'columns', '-1'], to_jsonb(step.name), true);
         end if;
-        continue each_path;
+        exit;
       end if;
       select * into goal from rowbell.published_tables() o
        where o.name = step.name and o.tenant is null and o.relation is not null;
       select count(*) as count, min(w.nodes::text)::jsonb as nodes, string_agg(distinct w.choice, ' or ') as choices
         into ways
         from rowbell.join_ways(origin, goal, step.outward, step.inward) w;
-      problem := case
+      perform rowbell.refuse('rowbell.' || called, 'join ' || path || ': ' || case
         when goal.id is null then format('no table is published as %s', step.name)
         when ways.count = 0 then format('no such foreign key or join table connects %s and %s', origin.name, goal.name)
         when ways.count > 1 then
           format('there are %s ways from %s to %s: write %s, or name each table on the way',
                  ways.count, origin.name, goal.name, ways.choices)
         when octet_length(step.field) > 63 or starts_with(step.field, 'rowbell_') then
-          'a field has at most 63 bytes, and does not begin with rowbell_' end;
-      exit each_path when problem is not null;
+          'a field has at most 63 bytes, and does not begin with rowbell_' end);
       for node in select n || jsonb_build_object('field', step.field) from jsonb_array_elements(ways.nodes) as n loop
         select n into known from jsonb_array_elements(tree) as n
          where n @> jsonb_build_object('parent', parent_id, 'field', step.field);
@@ -130,19 +127,15 @@ begin
             'id', jsonb_array_length(tree) + 1, 'parent', parent_id, 'columns', '[]'::jsonb);
           tree := tree || known;
         end if;
-        problem := case
+        perform rowbell.refuse('rowbell.' || called, 'join ' || path || ': ' || case
           when known - '{id,parent,columns}'::text[] <> node then
             format('the field %s is taken by another join: name this one, as in other=%s', step.field, step.name)
-          when jsonb_array_length(tree) > most_nodes + 1 then format('an index has at most %s joins', most_nodes) end;
-        exit each_path when problem is not null;
+          when jsonb_array_length(tree) > most_nodes + 1 then format('an index has at most %s joins', most_nodes) end);
         parent_id := (known -> 'id')::int;
       end loop;
       origin := goal;
     end loop;
   end loop;
-  if problem is not null then
-    raise exception 'rowbell.%: join %: %', called, path, problem using errcode = 'invalid_parameter_value';
-  end if;
   return tree;
 end $$;
 

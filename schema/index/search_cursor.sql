@@ -4,8 +4,8 @@
 -- Returns a cursor, which is safe in a URL. It has the bytes of the rank, because no setting rounds those.
 create or replace function rowbell.search_cursor(rank real, name text, key text, subscription_id int) returns text
 language sql stable
-return concat_ws('-', encode(float4send(rank), 'hex'), encode(convert_to(name, getdatabaseencoding()), 'hex'),
-                 encode(convert_to(key, getdatabaseencoding()), 'hex'), subscription_id);
+return concat_ws('-', encode(float4send(rank), 'hex'), encode(convert_to(name, 'UTF8'), 'hex'),
+                 encode(convert_to(key, 'UTF8'), 'hex'), subscription_id);
 
 -- Returns the parts of a cursor, which are NULL for NULL and ''. No rank is negative, so the bytes sort as ranks do.
 create or replace function rowbell.search_cursor_parts(
@@ -18,8 +18,8 @@ begin
     raise data_exception;
   end if;
   rank_bytes := decode(parts[1], 'hex');
-  name := convert_from(decode(parts[2], 'hex'), getdatabaseencoding());
-  key := convert_from(decode(parts[3], 'hex'), getdatabaseencoding());
+  name := convert_from(decode(parts[2], 'hex'), 'UTF8');
+  key := convert_from(decode(parts[3], 'hex'), 'UTF8');
   subscription_id := parts[4]::int;
 exception when data_exception then
   raise exception 'rowbell.search_page: after is not a cursor' using errcode = 'invalid_parameter_value',
