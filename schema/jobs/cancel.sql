@@ -59,10 +59,7 @@ set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
   subjects text[];   -- one for each cancelled job
 begin
-  if target.kind = 'sse' then
-    raise exception 'rowbell.cancel_job: jobs of the stream cannot be cancelled'
-      using errcode = 'invalid_parameter_value';
-  end if;
+  perform rowbell.refuse('rowbell.cancel_job', 'jobs of the stream cannot be cancelled') where target.kind = 'sse';
   select array_agg(m.subject) into subjects
     from rowbell.jobs_set_aside(array(
            select l.at from unnest(seqs) as seq, lateral (

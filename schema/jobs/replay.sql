@@ -47,21 +47,16 @@ begin
     raise exception 'rowbell.replay: the stream has its own replay'
       using errcode = 'invalid_parameter_value', hint = 'Clients send Last-Event-ID.';
   end if;
-  if since is null or coalesce(most, 0) < 1 then
-    raise exception 'rowbell.replay: since and most must be given' using errcode = 'invalid_parameter_value';
-  end if;
+  perform rowbell.refuse('rowbell.replay', 'since and most must be given') where since is null or coalesce(most, 0) < 1;
   if rate is not null and target.state <> 'active' then
     raise exception 'rowbell.replay: % is %, so its jobs would be held and lose their pace',
       quote_literal(target.name), target.state
       using errcode = 'object_not_in_prerequisite_state',
             hint = 'Replay without a rate, then run rowbell subscription resume --rate.';
   end if;
-  if rate not between 0.0001 and 100000 then
-    raise exception 'rowbell.replay: rate must be 0.0001 to 100000' using errcode = 'invalid_parameter_value';
-  end if;
-  if start_at > now() + interval '100 years' then   -- dispatchers compute the time until the next due job
-    raise exception 'rowbell.replay: start_at must be within 100 years' using errcode = 'invalid_parameter_value';
-  end if;
+  perform rowbell.refuse('rowbell.replay', 'rate must be 0.0001 to 100000') where rate not between 0.0001 and 100000;
+  perform rowbell.refuse('rowbell.replay', 'start_at must be within 100 years')
+    where start_at > now() + interval '100 years';   -- dispatchers compute the time until the next due job
   first_seq := after_seq + 1;
   if after_seq = 0 then
     perform rowbell.warn_unknown_types(types, target.kind);

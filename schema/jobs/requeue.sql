@@ -67,10 +67,8 @@ declare
   after_seq bigint;
   requeued  bigint := 0;
 begin
-  if not coalesce(states <@ '{poisoned,cancelled,waiting,held}', false) then
-    raise exception 'rowbell.requeue_jobs: states are poisoned, cancelled, waiting and held'
-      using errcode = 'invalid_parameter_value';
-  end if;
+  perform rowbell.refuse('rowbell.requeue_jobs', 'states are poisoned, cancelled, waiting and held')
+    where (states <@ '{poisoned,cancelled,waiting,held}') is not true;
   if subscription is not null then
     only_id := (rowbell.subscription_require(caller, subscription)).id;
   end if;

@@ -23,9 +23,7 @@ declare
   was    rowbell.jobs_waiting;
   made   int := 0;
 begin
-  if target.kind = 'sse' then
-    raise exception 'rowbell.retry_job: stream entries cannot be sent again' using errcode = 'invalid_parameter_value';
-  end if;
+  perform rowbell.refuse('rowbell.retry_job', 'stream entries cannot be sent again') where target.kind = 'sse';
   select * into was from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq for update;
   if found and was.blocked then
     raise exception 'rowbell.retry_job: it waits for an earlier job of its subject, %',

@@ -64,10 +64,8 @@ declare
   caller  constant name := rowbell.caller_of(ticket, 'rowbell.set_subscription_state');
   changed rowbell.subscriptions;
 begin
-  if new_state is null or new_state not in ('active', 'paused') then
-    raise exception 'rowbell.set_subscription_state: % is not active or paused', coalesce(quote_literal(new_state), 'NULL')
-      using errcode = 'invalid_parameter_value';
-  end if;
+  perform rowbell.refuse('rowbell.set_subscription_state', format('%L is not active or paused', new_state))
+    where (new_state in ('active', 'paused')) is not true;
   changed := rowbell.subscription_find(caller, name, true);
   if changed.id is null then
     return false;

@@ -58,13 +58,12 @@ end $$;
 
 -- Returns the share of one fetch that a job fills, where 1 is all of it: 1 MiB of data. A job that was lost too often
 -- fills it all, so that it runs alone. One that is about to be poisoned fills nothing. It fails if the data cannot be
--- sent as UTF-8. That a narrower encoding cannot hold it is no fault of the job.
+-- sent as UTF-8. That a client's narrower encoding cannot hold it is no fault of the job.
 create or replace function rowbell.worker_job_share(lost int, data jsonb, subject text) returns float8
 language sql stable
 return case when lost >= 2 * :JOB_MOST_LOST then 0
             when lost >= :JOB_MOST_LOST then 1
-            else octet_length(convert_to(concat(data, subject), case pg_client_encoding() when 'UTF8' then 'UTF8'
-                                                                else getdatabaseencoding() end)) / 1048576::float8 end;
+            else octet_length(convert_to(concat(data, subject), 'UTF8')) / 1048576::float8 end;
 
 -- Records that the last attempt of a locked job was lost, if its lease has expired. Then it poisons the job if that has
 -- happened too often, if its event was deleted by hand, or if its values are denied. Returns true if it poisoned it.
