@@ -49,6 +49,7 @@ begin
          'capture_values_settings', 'condition_input', 'index_reading_max_bytes', 'repair_index', 'repair_index_as',
 
          -- others
+         'oauth_problem', 'subscription_settings_problem',
 
          null) loop
     execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_45');

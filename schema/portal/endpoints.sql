@@ -44,14 +44,14 @@ create or replace function rowbell.endpoint_changed(was rowbell.subscriptions, c
 returns rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  problem text;
+  blamed text;   -- see rowbell.option_refuse. Only condition_check names no option
 begin
   return rowbell.subscription_checked(was.owner, was, changes, planning => true);
 exception when invalid_parameter_value or program_limit_exceeded then
-  problem := regexp_replace(sqlerrm, '^rowbell[a-z_.]*: ', '');
-  perform rowbell.portal_refuse('invalid', problem || '.', coalesce(
-    (select key from jsonb_object_keys(rowbell.endpoint_shape()) as key, strpos(lower(problem), rtrim(key, 's')) as at
-      where at > 0 and changes ? key order by at limit 1), ''));
+  get stacked diagnostics blamed = column_name;
+  perform rowbell.portal_refuse('invalid', regexp_replace(sqlerrm, '^rowbell[a-z_.]*: ', '') || '.', coalesce(
+    (select key from string_to_table(coalesce(nullif(blamed, ''), 'condition'), ',') as key
+      where changes ? key limit 1), ''));
   return null;
 end $$;
 

@@ -19,18 +19,20 @@ declare
 begin
   if cardinality(types) is null or cardinality(types) = 0 then
     raise exception 'rowbell: a subscription needs at least one type' using errcode = 'invalid_parameter_value',
-      hint = 'Types are patterns such as posts.update, posts.*, *.delete or *.';
+      column = 'types', hint = 'Types are patterns such as posts.update, posts.*, *.delete or *.';
   end if;
   -- Declaring or publishing a type checks every pattern, so their number is limited.
   if cardinality(types) > 1000 then
     raise exception 'rowbell: a subscription has at most 1000 types, not %', cardinality(types)
-      using errcode = 'program_limit_exceeded', hint = 'Patterns such as posts.* stand for many types.';
+      using errcode = 'program_limit_exceeded', column = 'types',
+            hint = 'Patterns such as posts.* stand for many types.';
   end if;
   select p into refused from unnest(types) as p
    where p is null or p !~ '^(\*|\*\.[^\s*]+|[^\s*]+\.\*|[^\s*]+)$' or length(p) > 200 limit 1;
   if found then
     raise exception 'rowbell: % is not a type pattern', quote_nullable(refused)
-      using errcode = 'invalid_parameter_value', hint = 'Patterns are posts.update, posts.*, *.delete or *.';
+      using errcode = 'invalid_parameter_value', column = 'types',
+            hint = 'Patterns are posts.update, posts.*, *.delete or *.';
   end if;
 end $$;
 
@@ -115,8 +117,9 @@ begin
   end if;
   options := jsonb_strip_nulls(options - rowbell.option_keys('set_only') - rowbell.option_keys('derived', kind));
   -- The stored options are checked too, because a new URL can name another broker.
-  perform rowbell.refuse(called, case when rules ? o.key then rowbell.option_problem(o.key, rules -> o.key, o.value)
-                                      else rowbell.option_unknown_problem(kind, o.key) end)
+  perform rowbell.option_refuse(called, case
+            when rules ? o.key then rowbell.option_problem(o.key, rules -> o.key, o.value)
+            else rowbell.option_unknown_problem(kind, o.key) end, o.key)
      from jsonb_each(options) o;
 
   wanted.settings := options - rowbell.option_keys('no_setting');
@@ -143,17 +146,20 @@ begin
 end $$;
 
 -- Checks what ties the options of several kinds to each other.
-create or replace function rowbell.subscription_settings_problem(settings jsonb) returns text
-language sql stable
-return case
-  when settings ->> 'url' ~* '^http:' and settings -> 'allow_http' is distinct from 'true'
-    then format('%s is not https: allow it with the option allow_http', rowbell.url_shown(settings ->> 'url'))
-  when (settings ? 'client_certificate') <> (settings ? 'client_key')
-    then 'client_certificate and client_key need each other'
-  when rowbell.format_needs_values(settings) and not settings ? 'include'
-    then format('the format %s carries row values: name their columns with include', settings ->> 'format')
-  else (select min(format('%s needs %s', p.key, p.value)) from jsonb_each_text(rowbell.option_parts()) p
-         where settings ? p.key and not settings ? p.value) end;
+create or replace function rowbell.subscription_settings_check(called text, settings jsonb) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.option_refuse(called, format('%s is not https: allow it with the option allow_http',
+                                               rowbell.url_shown(settings ->> 'url')), 'url')
+    where settings ->> 'url' ~* '^http:' and settings -> 'allow_http' is distinct from 'true';
+  perform rowbell.option_refuse(called, 'client_certificate and client_key need each other', 'client_certificate')
+    where (settings ? 'client_certificate') <> (settings ? 'client_key');
+  perform rowbell.option_refuse(called, format('the format %s carries row values: name their columns with include',
+                                               settings ->> 'format'), 'include')
+    where rowbell.format_needs_values(settings) and not settings ? 'include';
+  perform rowbell.option_refuse(called, format('%s needs %s', p.key, p.value), p.key, p.value)
+     from jsonb_each_text(rowbell.option_parts()) p where settings ? p.key and not settings ? p.value order by p.key;
+end $$;
 
 -- Returns each option that is newer than a running dispatcher, with that dispatcher.
 create or replace function rowbell.options_ignored() returns table (key text, host text, pid int, version text)
@@ -217,9 +223,10 @@ begin
     changes := '{"types": null, "scope": null}' || coalesce(changes, '{}');
   end if;
   wanted := rowbell.subscription_changed(called, was, changes);
-  perform rowbell.refuse(called, coalesce(rowbell.subscription_secrets_problem(wanted, changes, planning),
-                                          rowbell.subscription_settings_problem(wanted.settings),
-                                          rowbell.subscription_release_problem(was.settings, wanted.settings)));
+  perform rowbell.option_refuse(called, rowbell.subscription_secrets_problem(wanted, changes, planning),
+                                variadic '{secret}' || rowbell.secret_settings());
+  perform rowbell.subscription_settings_check(called, wanted.settings);
+  perform rowbell.refuse(called, rowbell.subscription_release_problem(was.settings, wanted.settings));
   if was.customer is not null and wanted.scope is distinct from was.scope then
     perform rowbell.refuse(called, format(
       'the scope of %s cannot change, because the customer %L would get other tenants'' events: first take it back '

@@ -45,12 +45,14 @@ declare
   is_standard constant boolean := coalesce(wanted.settings ->> 'signature', 'standard') = 'standard';
   dropped     text;
 begin
-  perform rowbell.refuse(called, coalesce(
-    rowbell.url_shown(url) || ' is not a URL for a webhook: ' || rowbell.url_problem(url),
-    case when url ~* '^http:' and wanted.settings ?| '{ca,client_certificate}'
-         then 'ca and client_certificate cannot be used without https' end,
-    rowbell.oauth_problem(wanted.settings),
-    rowbell.redirect_problem(was.settings, wanted.settings, changes)));
+  perform rowbell.option_refuse(
+    called, rowbell.url_shown(url) || ' is not a URL for a webhook: ' || rowbell.url_problem(url), 'url');
+  perform rowbell.option_refuse(called, 'ca and client_certificate cannot be used without https',
+                                'ca', 'client_certificate')
+    where url ~* '^http:' and wanted.settings ?| '{ca,client_certificate}';
+  perform rowbell.oauth_check(called, wanted.settings) where wanted.settings ? 'oauth_token_url';
+  perform rowbell.option_refuse(called, rowbell.redirect_problem(was.settings, wanted.settings, changes), case
+    when rowbell.url_origin(was.settings ->> 'url') = rowbell.url_origin(url) then 'oauth_token_url' else 'url' end);
   -- The stored secrets may have been made for another signature style.
   perform rowbell.refuse(called, rowbell.secret_problem(p.form, 'standard'))
      from unnest(was.secrets) stored, rowbell.secret_parts(stored) p where is_standard and p.key_id is null;

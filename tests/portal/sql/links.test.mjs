@@ -95,6 +95,8 @@ test('an endpoint stays within the offer, and bad input names its field', HANG, 
     ['invalid', 'types', [], null, [1], [['a']], 'orders.*', ['a b']],
     ['invalid', 'url', null, ' HTTP://acme.example', 'https://u:p@acme.example', 'ftp://acme.example'],
     ['invalid', 'headers', { host: 'a' }, { a: 'b\r\nc: d' }, { a: null }],
+    ['invalid', 'batch_size', 0], ['invalid', 'oauth_scope', 'read'],
+    ['invalid', 'oauth_token_url', 'ftp://id.example', 'https://id.example'],
     ['invalid', 'description', 'x'.repeat(501)], ['invalid', 'state', 'disabled'],
     ['invalid', 'scope', 'globex'], ['invalid', 'all_scopes', true], ['invalid', 'context', true], ['invalid', 'allow_http', true],
   ]) {
@@ -108,6 +110,17 @@ test('an endpoint stays within the offer, and bad input names its field', HANG, 
   assert.match((await acme.call('change_endpoint', at, { types: ['orders.delete'] })).answer.detail, /true for no event of its types/);
   for (const body of ['{', '[]', '{"url": "\\u0000"}', '['.repeat(60_000)]) assert.equal(await acme.code('add_endpoint', {}, body), 'malformed');
   assert.match((await acme.call('change_endpoint', at, { url: 'https://other.example' })).answer.detail, /headers/);
+
+  const oauth = await acme.add({ ...usual, oauth_token_url: 'https://id.example',
+    oauth_client_id: 'id', oauth_client_secret: 's' });
+  for (const [field, value] of [
+    ['oauth_client_id', null], ['oauth_client_secret', null], ['oauth_client_secret', 'x'.repeat(8193)],
+    ['oauth_audience', 'é'], ['headers', { authorization: 'a' }],
+    ['oauth_token_url', 'https://other.example'], ['url', 'https://other.example'],
+  ]) {
+    const { answer } = await acme.call('change_endpoint', oauth, { url: 'https://acme.example/new', [field]: value });
+    assert.equal(answer.field, field, JSON.stringify(answer));
+  }
 
   const narrow = await link('acme', { include: [] });
   assert.equal(await narrow.code('change_endpoint', at, { url: 'https://acme.example/mine' }), 'not_offered');
