@@ -44,14 +44,13 @@ create or replace function rowbell.endpoint_changed(was rowbell.subscriptions, c
 returns rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  blamed text;   -- see rowbell.option_refuse. Only condition_check names no option
+  blamed text;   -- see rowbell.option_refuse
 begin
   return rowbell.subscription_checked(was.owner, was, changes, planning => true);
 exception when invalid_parameter_value or program_limit_exceeded then
   get stacked diagnostics blamed = column_name;
   perform rowbell.portal_refuse('invalid', regexp_replace(sqlerrm, '^rowbell[a-z_.]*: ', '') || '.', coalesce(
-    (select key from string_to_table(coalesce(nullif(blamed, ''), 'condition'), ',') as key
-      where changes ? key limit 1), ''));
+    (select key from string_to_table(blamed, ',') as key where changes ? key limit 1), ''));
   return null;
 end $$;
 

@@ -121,17 +121,17 @@ declare
 begin
   if length(condition) > most_characters then   -- before it is parsed
     raise exception 'rowbell: the condition has % characters, more than %', length(condition), most_characters
-      using errcode = 'invalid_parameter_value';
+      using errcode = 'invalid_parameter_value', column = 'condition';
   end if;
   begin
     path := condition::jsonpath;
   exception when others then
     raise exception 'rowbell: the condition is not a jsonpath: %', sqlerrm using errcode = 'invalid_parameter_value',
-      hint = 'For example: $.plan == "pro"';
+      column = 'condition', hint = 'For example: $.plan == "pro"';
   end;
   problem := rowbell.condition_problem(path);
   if problem is not null then
-    raise exception 'rowbell: the condition cannot be used: %', problem using errcode = 'invalid_parameter_value', hint =
+    raise exception 'rowbell: the condition cannot be used: %', problem using errcode = 'invalid_parameter_value', column = 'condition', hint =
       'Allowed: paths such as $.a.b, $.list[*], $.list[0]; == != < <= > >= with a text, number, true, false or null; starts with; '
       'exists($.list[*] ? (@.a == 1)); size(), type(); && || ! and brackets; is unknown.';
   end if;
