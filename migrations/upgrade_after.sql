@@ -63,7 +63,7 @@ begin
                      (40, 'attempt_log', 'job_body'), (40, 'attempt_log', 'job_answers'),
                      (40, 'attempt_code', 'job_answers'), (40, 'declare_type', 'set_type_schema'),
                      (40, 'condition_alone', 'runs_supersede'),
-                     (44, 'values_of_jobs', 'values_of_claim'),
+                     (45, 'values_of_jobs', 'claim_values'),
                      (44, 'hold_jobs', 'answers_keep_all'), (44, 'hold_jobs', 'answers_share'),
                      (44, 'hold_jobs', 'overrun_counts'), (44, 'hold_jobs', 'subscriptions_written'),
                      (44, 'subscription_backlog', 'backlog_rows'), (44, 'doctor', 'subscriptions_with_finding'),

@@ -62,7 +62,7 @@ begin atomic values
   -- No role is granted event_values. These functions give a verdict, or one subscription's share.
   ('{relay}', 'execute on function rowbell.condition_verdicts, rowbell.condition_on_values, rowbell.verdicts_of_pass,
     rowbell.values_coalesce'),
-  ('{dispatcher}', 'execute on function rowbell.values_of_claim, rowbell.values_of_jobs, rowbell.values_sizes'),
+  ('{dispatcher}', 'execute on function rowbell.claim_values, rowbell.values_of_jobs, rowbell.values_sizes'),
 
   -- Dispatchers: jobs and attempts.
   ('{dispatcher}', 'select, update (state) on rowbell.subscriptions'),

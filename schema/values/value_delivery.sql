@@ -69,7 +69,7 @@ end $$;
 
 -- Returns what webhooks and brokers send for these jobs, in no particular order. The arrays have an element for each
 -- job. is_body: `data` is the whole body (formats.sql).
-create or replace function rowbell.values_of_claim(ids int[], seqs bigint[], attempts int[])
+create or replace function rowbell.claim_values(ids int[], seqs bigint[], attempts int[])
 returns table (
   subscription_id int, seq bigint, data text, is_body boolean, traceparent text, denied text, row_version text)
 language plpgsql stable strict security definer rows 10 set search_path = pg_catalog, pg_temp
@@ -113,7 +113,7 @@ language plpgsql stable security definer rows 10 set search_path = pg_catalog, p
 begin
   return query
     select v.seq, v.data, v.is_body, v.traceparent, v.denied
-      from rowbell.values_of_claim(rowbell.id_for_each(values_of_jobs.subscription_id, seqs), seqs,
+      from rowbell.claim_values(rowbell.id_for_each(values_of_jobs.subscription_id, seqs), seqs,
                                    coalesce(attempts, '{}')) v;
 end $$;
 

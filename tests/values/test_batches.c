@@ -8,7 +8,7 @@
 
 #define CLAIM(jobs)                                                                                                    \
     "(select array_agg(subscription_id) as ids, array_agg(event_seq) as seqs from rowbell.jobs where " jobs ") j,"     \
-    " rowbell.values_of_claim(j.ids, j.seqs, j.ids) v"
+    " rowbell.claim_values(j.ids, j.seqs, j.ids) v"
 
 // Returns how often a query calls a function. The session is new, so it has counted nothing else.
 static int64_t calls(const char *function, const char *query) {
@@ -22,7 +22,7 @@ static int64_t calls(const char *function, const char *query) {
 static void count_calls(void) {
     sql_run(fixture_admin(), text("alter database %s set track_functions = pl;"
                                   "grant select on rowbell.jobs, rowbell.subscriptions to public;"
-                                  "grant execute on function rowbell.values_of_claim, rowbell.values_of_jobs to public;"
+                                  "grant execute on function rowbell.claim_values, rowbell.values_of_jobs to public;"
                                   "grant execute on function rowbell.condition_verdicts to public",
                                   PQdb(admin)));
 }

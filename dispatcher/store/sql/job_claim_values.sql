@@ -4,5 +4,5 @@ valued as (
     from (select array_agg(c.subscription_id) as ids, array_agg(c.event_seq) as seqs,
                  array_agg(c.attempts::int) as attempts
             from claimed c where c.subscription_id = any ((select r.ids from readers r)::int[])) b
-   cross join rowbell.values_of_claim(b.ids, b.seqs, b.attempts) v
+   cross join rowbell.claim_values(b.ids, b.seqs, b.attempts) v
 ),
