@@ -2,7 +2,8 @@
 
 -- Removes white space, line ends, byte order marks, no-break and zero-width spaces from both ends.
 create or replace function rowbell.trimmed(value text) returns text
-language plpgsql immutable strict parallel safe set search_path = pg_catalog, pg_temp as $$
+language plpgsql immutable strict parallel safe
+set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 begin
   return btrim(value, E' \t\n\u000b\f\r\ufeff\u00a0\u200b');
 end $$;
