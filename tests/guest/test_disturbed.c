@@ -196,7 +196,7 @@ static const struct {
     int group, status;
     const char *says;
 } revocations[] = {
-    {"revoke usage on schema rowbell from public", 0, 4, "permission denied for schema rowbell"},
+    {"revoke usage on schema rowbell from public, rowbell_relay", 0, 4, "permission denied for schema rowbell"},
     {"revoke select on rowbell.migrations from rowbell_gateway", 2, 4, "permission denied for table migrations"},
     {"revoke select on rowbell.events from rowbell_relay", 0, 1, "permission denied for table events"},
     {"revoke select (id) on rowbell.subscriptions from rowbell_relay", 0, 1,
