@@ -225,19 +225,23 @@ START_TEST(no_statement_grows_with_a_million_events) {
 }
 END_TEST
 
-// Returns the rows that a report reads, also of the catalog, once the session's caches are warm.
+// Returns the rows that a report reads, also of the catalog. Another test's DDL can empty the session's caches at any
+// time, and filling them reads rows too, so this is the least of several runs.
 static int64_t report_reads(PGconn *conn, const char *report, const char *execute) {
     static const char rows_read[] =
         "select sum(seq_tup_read + coalesce(idx_tup_fetch, 0)) from pg_stat_xact_all_tables "
         "where relname <> 'pg_statistic'";
     prepare_case(conn, report);
-    sql_run(conn, execute);
     sql_run(conn, "begin");
-    int64_t before = sql_int(conn, rows_read), counting = sql_int(conn, rows_read) - before;
-    sql_run(conn, execute);
-    int64_t reads = sql_int(conn, rows_read) - before - 2 * counting;
+    int64_t least = INT64_MAX;
+    for (int run = 0; run < 6; run++) {
+        int64_t before = sql_int(conn, rows_read);
+        sql_run(conn, execute);
+        int64_t reads = sql_int(conn, rows_read) - before;
+        least = reads < least ? reads : least;
+    }
     sql_run(conn, "rollback; deallocate it");
-    return reads;
+    return least;
 }
 
 // Each endpoint has columns and a condition with a number of its own. A tenth are disabled.
