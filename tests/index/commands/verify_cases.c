@@ -170,7 +170,8 @@ END_TEST
 START_TEST(a_document_whose_key_no_longer_fits_its_type_is_removed) {
     index_table(_i, "create table t (id text primary key); insert into t values ('x'); select rowbell.publish('t')",
                 NULL);
-    // The new shape is stored at once, or the dispatcher would catch up by itself.
+    // A dispatcher would catch up by itself if it looked during the change, or if the new shape were not stored.
+    stop(dispatcher);
     sql_run(
         conn,
         UNSEEN(
@@ -179,6 +180,7 @@ START_TEST(a_document_whose_key_no_longer_fits_its_type_is_removed) {
     expect_status(VERIFY("--repair"), 5);
     expect_text(out, "extra    t/x  invalid input syntax for type integer");
     expect_text(out, "1 extra, 0 pending; repair queued: walk");
+    start_dispatcher();
     settle();
     expect_status(VERIFY(), 0);
     expect_text(out, "0 rows, 0 documents");
