@@ -7,7 +7,7 @@ static const struct row {
     const char *topic, *name, *variant, *severity, *meaning, *action, *advice;
     bool advises_options, of_subscriptions, of_cli;
 } table[] = {
-#define TOPIC(text) {.topic = text},
+#define TOPIC(text) {.topic = (text)},
 #define FINDING(text, level, ...) {.name = text, .severity = #level, __VA_ARGS__},
 #define VARIANT(text, ...) {.variant = text, __VA_ARGS__},
 #include "common/rules/findings.def"
