@@ -44,6 +44,7 @@ table_migrations = [
   '0043_caller.sql',
   '0044_many_endpoints.sql',
   '0045_typed_facts.sql',
+  '0046_life_cycle.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

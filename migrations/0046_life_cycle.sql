@@ -1,0 +1,56 @@
+-- Endpoints tell of their outages, and their undelivered events can expire.
+-- compatible_from: 41
+-- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
+
+-- These internal functions are gone, or have other parameters or results. upgrade_after.sql drops them.
+do $$
+declare
+  earlier record;
+begin
+  for earlier in
+      select f.oid::regprocedure as signature, f.proname from pg_proc f
+       where f.pronamespace = 'rowbell'::regnamespace and f.proname in (
+         -- life cycle
+
+         -- alarms
+
+         -- expiry
+
+         -- tests and batches
+
+         -- tokens
+
+         -- page
+
+         -- conditions
+
+         -- columns
+
+         '') loop
+    execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_46');
+  end loop;
+end $$;
+
+-- life cycle
+
+
+-- alarms
+
+
+-- expiry
+
+
+-- tests and batches
+
+
+-- tokens
+
+
+-- page
+
+
+-- conditions
+
+
+-- columns
+
