@@ -48,6 +48,7 @@ enum chore_id {
     DISABLE_FAILING,
     UNBLOCK,
     BACKLOG,
+    OUTAGES,
     LIST_SET_ASIDE,
     BACKFILL,
     CHORES
@@ -85,6 +86,7 @@ static const struct chore {
     [DISABLE_FAILING] = {"subscriptions_disabled", &sql_disable_failing, 60000, ONE_STEP, 0, false},
     [UNBLOCK] = {"subjects_unblocked", &sql_unblock_subjects, 5000, SCAN_SLOWLY, 0, false},
     [BACKLOG] = {"backlog_alerted", &sql_alert_backlog, 30000, ONE_STEP, 0, true},
+    [OUTAGES] = {"outages_announced", &sql_announce_outages, 15000, WHILE_FULL, 1000, true},
     [LIST_SET_ASIDE] = {"set_aside_listed", &sql_list_set_aside, 60000, SCAN_ONWARDS, 0, false},
     [BACKFILL] = {"rows_backfilled", &sql_backfill_step, 2000, AS_TOLD, 0, false},
 };

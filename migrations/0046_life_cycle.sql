@@ -32,6 +32,15 @@ begin
 end $$;
 
 -- life cycle
+alter table rowbell.subscriptions add column own_alerts boolean not null default false;
+create index subscriptions_own_alerts on rowbell.subscriptions (id) where own_alerts;
+alter table rowbell.subscription_state add column last_class text;
+create table rowbell.outages (
+  subscription_id int primary key references rowbell.subscriptions on delete cascade,
+  began_at        timestamptz not null,
+  announced_at    timestamptz not null default now(),
+  ended           boolean not null default false
+);
 
 
 -- alarms

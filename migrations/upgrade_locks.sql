@@ -32,7 +32,7 @@ begin
     -- The last table migration that takes each lock. Those that the application's writes need come last.
       ('caller_key',         'access exclusive',    43,   1),
       ('portal_links',       'access exclusive',    43,   1),   -- a request must wait before it makes a ticket
-      ('subscriptions',      'access exclusive',    44,   1),   -- also ends the calls of functions that are removed
+      ('subscriptions',      'access exclusive',    46,   1),   -- also ends the calls of functions that are removed
       ('answers',            'access exclusive',    44,   1),
       ('attempts_stored',    'access exclusive',    45,   1),
       ('managed',            'access exclusive',    39,   1),
@@ -41,7 +41,7 @@ begin
       ('index_walks',        'access exclusive',    33,   1),
       ('routes',             'access exclusive',    32,   1),
       ('attempts',           'access exclusive',    28,   1),
-      ('subscription_state', 'access exclusive',    24,   1),
+      ('subscription_state', 'access exclusive',    46,   1),
       ('events_set_aside',   'access exclusive',    21,   1),
       ('jobs_waiting',       'share',               21,   1),
       ('stream_log',         'share',               19,   1),

@@ -83,6 +83,7 @@ function_files = files(
   'jobs/moves.sql',
   'jobs/queue_rules.sql',
   'jobs/direct.sql',
+  'jobs/life_cycle.sql',
   'jobs/held.sql',
   'jobs/queue_start.sql',
   'jobs/ordering.sql',

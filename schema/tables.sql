@@ -146,13 +146,16 @@ create table rowbell.subscriptions (
   description       text,                               -- The customer's note.
   awaits_sealing    boolean not null default false,     -- Whether it is a customer's and has a plain secret, which dispatchers seal.
   condition_columns text[] not null default '{}',       -- The columns that the condition reads. NULL stands for a whole side.
-  condition_sides   text[] not null default '{}'        -- The side of each of these columns: old, new, changed or any.
+  condition_sides   text[] not null default '{}',       -- The side of each of these columns: old, new, changed or any.
+  own_alerts        boolean not null default false      -- It is a worker without a scope that gets only the events about its owner's
+                                                        -- subscriptions.
 );
 create index subscriptions_awaiting_sealing on rowbell.subscriptions (id) where awaits_sealing;
 create index subscriptions_customer on rowbell.subscriptions (customer, scope) where customer is not null;
 create index subscriptions_disabled on rowbell.subscriptions (id) where state = 'disabled';
 create index subscriptions_kind on rowbell.subscriptions ((kind || ''));
 create index subscriptions_ordered on rowbell.subscriptions (id) where ordered;
+create index subscriptions_own_alerts on rowbell.subscriptions (id) where own_alerts;
 create index subscriptions_owner on rowbell.subscriptions (owner);
 
 -- Which subscriptions want which type. Triggers maintain it, so that a relay matches by an index.
@@ -186,7 +189,8 @@ create table rowbell.subscription_state (
                                                         -- ends.
   order_parked      bigint[] not null default '{}',     -- The seqs below the top that wait or are set aside, ascending.
   order_writers     xid8[] not null default '{}',       -- The running transactions that can add an event below the top.
-  order_floors      bigint[] not null default '{}'      -- For each of these writers, the lowest seq that it may have taken.
+  order_floors      bigint[] not null default '{}',     -- For each of these writers, the lowest seq that it may have taken.
+  last_class        text                                -- The class of the last failed attempt that a dispatcher made.
 ) with (fillfactor = 50);
 
 -- Ready and running jobs. A delivered job is deleted. It has only a primary key, so that a claim is a HOT update
@@ -670,6 +674,15 @@ create table rowbell.subscription_writes (
 );
 create index subscription_writes_removed on rowbell.subscription_writes (removed_at) where removed_at is not null;
 create index subscription_writes_xact on rowbell.subscription_writes (xact);
+
+-- The last outage that was announced for each webhook. Dispatchers skip a locked row of subscription_state, so it is kept apart.
+create table rowbell.outages (
+  subscription_id int primary key references rowbell.subscriptions(id) on delete cascade,
+                                                        -- The webhook.
+  began_at        timestamptz not null,                 -- Its first failure.
+  announced_at    timestamptz not null default now(),   -- When rowbell.subscription.failing was recorded.
+  ended           boolean not null default false        -- Whether rowbell.subscription.recovered has followed.
+);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

@@ -74,6 +74,7 @@ begin atomic values
     rowbell.overrun_counts, rowbell.subscriptions_written, rowbell.queue_start, rowbell.vacuum_is_behind,
     rowbell.order_start, rowbell.hold_jobs, rowbell.held_subscriptions, rowbell.release_held,
     rowbell.stream_signing_key'),
+  ('{dispatcher}', 'execute on function rowbell.disable_on_request, rowbell.announce_outages'),
   -- Housekeeping.
   ('{dispatcher}', 'execute on function rowbell.prune_attempts_after, rowbell.prune_set_aside, rowbell.prune_orphans,
     rowbell.prune_portal, rowbell.list_set_aside, rowbell.raise_order_marks, rowbell.unblock_subjects,

@@ -6,7 +6,7 @@ create or replace function rowbell.subscription_is_customers(caller name, target
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (target).customer is not null
-      or (target).scope is not null and (target).owner <> caller
+      or ((target).scope is not null or (target).own_alerts) and (target).owner <> caller
          and not rowbell.is_operator((target).owner)
          and not exists (select from rowbell.managed m where m.subscription_id = (target).id);
 end $$;

@@ -247,8 +247,9 @@ begin
     step.effects := rowbell.plan_dropped_jobs(stored);
     return step;
   elsif not adopt and rowbell.subscription_is_customers(step.caller, stored) then
-    perform rowbell.plan_refuse(format('role %I added it for the scope %L: choose another name, or apply with adopt',
-                                       stored.owner, stored.scope));
+    perform rowbell.plan_refuse(format('role %I added it for %s: choose another name, or apply with adopt',
+                                       stored.owner,
+                                       coalesce('the scope ' || quote_literal(stored.scope), 'its own alerts')));
   end if;
 
   options := rowbell.plan_read_subscription(rowbell.references_filled(stored, given));

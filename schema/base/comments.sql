@@ -181,6 +181,8 @@ begin
       ('subscriptions', 'condition_aside', 'The condition was too slow or is not allowed, and is no longer evaluated.'),
       ('subscriptions', 'condition_columns', 'The columns that the condition reads. NULL stands for a whole side.'),
       ('subscriptions', 'condition_sides', 'The side of each of these columns: old, new, changed or any.'),
+      ('subscriptions', 'own_alerts',
+       'It is a worker without a scope that gets only the events about its owner''s subscriptions.'),
       ('subscriptions', 'seal_id', 'Sealed secrets open only with this id. It never changes.'),
       ('subscriptions', 'owner', 'Members of this role may change it. A name, because a restore changes OIDs.'),
       ('subscriptions', 'chosen_by', 'The role that chose a worker''s types and scope; NULL for an operator.'),
@@ -235,6 +237,7 @@ begin
       ('subscription_state', 'last_success_at', 'The last delivery. A success updates it at most once a second.'),
       ('subscription_state', 'last_failure_at', 'The last failed attempt.'),
       ('subscription_state', 'last_error', 'The error of that attempt.'),
+      ('subscription_state', 'last_class', 'The class of the last failed attempt that a dispatcher made.'),
       ('subscription_state', 'alerted_at', 'The last alert about its poisoned jobs.'),
       ('subscription_state', 'order_mark', 'No job below this seq is open, or will be.'),
       ('subscription_state', 'order_sample', 'The newest seq at the last sample: the limit for the next top.'),
@@ -482,6 +485,14 @@ begin
        'Poisoned jobs that no alert has reported yet. Processes only append, so they never wait for each other.'),
       ('alerts_pending', 'subscription_id', 'The subscription of the jobs.'),
       ('alerts_pending', 'data', 'As in the alert: jobs, class and seqs.'),
+
+      ('outages', null,
+       'The last outage that was announced for each webhook. Dispatchers skip a locked row of subscription_state, '
+       'so it is kept apart.'),
+      ('outages', 'subscription_id', 'The webhook.'),
+      ('outages', 'began_at', 'Its first failure.'),
+      ('outages', 'announced_at', 'When rowbell.subscription.failing was recorded.'),
+      ('outages', 'ended', 'Whether rowbell.subscription.recovered has followed.'),
 
       ('backlog_alerts', null, 'The backlog alerts of the last hour, so that they are not repeated.'),
       ('backlog_alerts', 'subject', 'The subject of the alert.'),

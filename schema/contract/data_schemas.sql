@@ -60,6 +60,12 @@ return (select case when example ? 'changed' and example ->> 'op' = 'update'
                - '{omitted,context,traceparent}'::text[]
           from rowbell.schema_example(schema, is_full => true) as example);
 
+-- Returns the members that every change of a subscription's state has (jobs/life_cycle.sql).
+create or replace function rowbell.life_members() returns jsonb
+language sql immutable
+return '{"customer": {"type": ["string", "null"]}, "scope": {"type": ["string", "null"]},
+         "class": {"type": ["string", "null"]}}'::jsonb;
+
 -- Returns the schema of one of Rowbell's own types (common/rules/event_types.def), unless it is about a row.
 create or replace function rowbell.own_type_schema(type text) returns jsonb
 language sql stable
@@ -72,7 +78,13 @@ return case type
       "seqs": {"type": "array", "items": {"type": "integer"}}}')
   when 'rowbell.subscription.disabled' then rowbell.schema_object(
     '{"subscription": {"type": "string"}, "reason": {"type": "string"}}',
-    '{"error": {"type": ["string", "null"]}, "condition": {"type": "string"}}')
+    '{"error": {"type": ["string", "null"]}, "condition": {"type": "string"}}' || rowbell.life_members())
+  when 'rowbell.subscription.failing' then rowbell.schema_object(
+    '{"subscription": {"type": "string"}, "since": {"type": "string", "format": "date-time"}}'
+    || rowbell.life_members())
+  when 'rowbell.subscription.recovered' then rowbell.schema_object(
+    '{"subscription": {"type": "string"}, "since": {"type": "string", "format": "date-time"}}'
+    || rowbell.life_members())
   when 'rowbell.backlog' then rowbell.schema_object(
     '{"what": {"type": "string"}, "oldest_seconds": {"type": "number"}}')
   when 'rowbell.backfill.done' then rowbell.schema_object(

@@ -48,7 +48,8 @@ begin
        and (patterns is null or exists (select from unnest(patterns) p where rowbell.type_matches(p, t.type)))
        and case when k.kind = 'backfill' then may_backfill
                 when target.id is null then t.webhook and may_subscribe or rowbell.may_manage(caller, t.owner)
-                when k.kind = 'alert' and target.scope is not null then false   -- alerts have no scope
+                when k.kind = 'alert' and (target.scope is not null or target.own_alerts)   -- alerts have no scope
+                  then rowbell.watches(target, t.type)
                 else rowbell.route_wanted(target, t) end;
 end $$;
 

@@ -1,28 +1,88 @@
 -- Acts on trouble that has lasted too long: a webhook that only fails, work that nobody takes.
 
--- Disables webhooks that have only failed for older_ms, holds their jobs and raises an alert for each. Returns the
--- number of these webhooks. The period starts again when a webhook is resumed.
+-- Disables webhooks whose failures span older_ms, without a success between them, and returns their number. Time alone
+-- proves nothing: a quiet endpoint may have been repaired since its last failure. A resume starts the period again.
 create or replace function rowbell.disable_failing(older_ms bigint) returns bigint
-language sql security definer set search_path = pg_catalog, pg_temp
-begin atomic
-  with gone as (
-    update rowbell.subscriptions s set state = 'disabled'
-      from rowbell.subscription_state h
-     where h.subscription_id = s.id and s.kind = 'webhook' and s.state = 'active'
-       and h.failing_since < now() - older_ms * interval '1 millisecond'
-       and s.id = any (array(   -- skips locked subscriptions
-             select k.id from rowbell.subscriptions k join rowbell.subscription_state f on f.subscription_id = k.id
-              where k.kind = 'webhook' and k.state = 'active'
-                and f.failing_since < now() - older_ms * interval '1 millisecond'
-                for update of k skip locked))
-    returning s.name, h.failing_since, h.last_error),
-  alerted as (
-    select rowbell.alert('rowbell.subscription.disabled', 'subscription/' || g.name,
-                         jsonb_build_object('subscription', g.name, 'reason', 'no success since ' || g.failing_since,
-                                            'error', g.last_error))::text as done
-      from gone g)
-  select count(a.done) from alerted a;
-end;
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  dead     record;
+  events   int;
+  recorded int := 0;
+  disabled bigint := 0;
+begin
+  for dead in
+      select s.id, h.failing_since, h.last_error
+        from rowbell.subscription_state h
+       cross join lateral (select k.id from rowbell.subscriptions k
+                            where k.id = h.subscription_id and k.kind = 'webhook' and k.state = 'active' limit 1) s
+       where h.last_failure_at - h.failing_since >= older_ms * interval '1 millisecond' loop
+    events := rowbell.life_change(dead.id, 'long outage',
+                                  jsonb_build_object('reason', 'no success since ' || dead.failing_since),
+                                  jsonb_build_object('error', dead.last_error));
+    disabled := disabled + (events > 0)::int;
+    recorded := recorded + events;
+    exit when recorded >= 2000;   -- the others follow in the next call
+  end loop;
+  return disabled;
+end $$;
+
+-- True if a subscription has an undelivered event that is neither an alert nor a test.
+create or replace function rowbell.misses_events(subscription int) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+begin
+  return exists (
+    select from (select j.event_seq from rowbell.jobs j where j.subscription_id = subscription
+                 union all
+                 select w.event_seq from rowbell.jobs_waiting w
+                  where w.subscription_id = subscription and w.state <> 'cancelled') job
+     where (select not (t.type ^@ 'rowbell.' and t.webhook or t.type = 'rowbell.test') from rowbell.event_types t
+             where t.id = (select e.type_id from rowbell.events e where e.seq = job.event_seq)));
+end $$;
+
+-- Announces the outages of webhooks, and the ends of those that were announced. It stops after about `most` events, and
+-- returns their number.
+--
+-- An outage is announced after ten minutes, when a job has had its third attempt, and only a delivery ends it. The next
+-- is announced an hour after the last at the earliest, so that an endpoint which comes and goes floods nobody.
+create or replace function rowbell.announce_outages(most int default 1000) returns bigint
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off set timezone = 'UTC' as $$
+declare
+  news     record;
+  events   int;
+  recorded bigint := 0;
+begin
+  for news in
+      select o.subscription_id as id, o.began_at, h.last_class
+        from rowbell.outages o
+       cross join lateral (select * from rowbell.subscription_state k
+                            where k.subscription_id = o.subscription_id limit 1) h
+       where not o.ended and h.failing_since is null and h.last_success_at >= h.last_failure_at loop
+    events := rowbell.life_change(news.id, 'recovery',
+                                  jsonb_build_object('since', news.began_at, 'class', news.last_class));
+    update rowbell.outages o set ended = true where o.subscription_id = news.id and events > 0;
+    recorded := recorded + events;
+    exit when recorded >= most;
+  end loop;
+
+  for news in
+      select s.id, h.failing_since
+        from rowbell.subscription_state h
+       cross join lateral (select k.id from rowbell.subscriptions k
+                            where k.id = h.subscription_id and k.kind = 'webhook' and k.state = 'active' limit 1) s
+       where h.failing_since < now() - interval '10 minutes'
+         -- A time far ahead means that the clock was set back.
+         and (select not o.ended or o.announced_at between now() - interval '1 hour' and now() + interval '1 hour'
+                from rowbell.outages o where o.subscription_id = h.subscription_id) is not true loop
+    exit when recorded >= most;
+    continue when not rowbell.misses_events(news.id);   -- no alerts about alerts
+    events := rowbell.life_change(news.id, 'outage', jsonb_build_object('since', news.failing_since));
+    insert into rowbell.outages (subscription_id, began_at) select news.id, news.failing_since where events > 0
+      on conflict (subscription_id) do update set began_at = excluded.began_at, announced_at = now(), ended = false;
+    recorded := recorded + events;
+  end loop;
+  return recorded;
+end $$;
 
 -- Raises an alert if events wait too long for a relay, or ready jobs for a dispatcher. There is at most one alert
 -- per hour and cause. Returns the number of alerts.

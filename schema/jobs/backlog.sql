@@ -146,12 +146,13 @@ begin atomic
     left join lateral (select k.failing_since, k.not_before, k.last_failure_at, k.last_error
                          from rowbell.subscription_state k where k.subscription_id = s.id limit 1) h on true
    cross join lateral (
-     select case when s.state <> 'active' then s.state
-                 when h.failing_since is not null and c.ready + c.waiting + c.poisoned > 0 then 'failing'
+     select case when life in ('paused', 'disabled') then life
+                 when life = 'failing' and c.ready + c.waiting + c.poisoned > 0 then 'failing'
                  -- One topic can fail while others succeed.
                  when s.kind = 'broker' and c.waiting > 0 and h.last_failure_at > now() - interval '1 minute'
                  then 'failing'
-                 else 'ok' end as health) v
+                 else 'ok' end as health
+       from (select rowbell.life_state(s.state, h.failing_since) as life) l) v
   union all
   -- The others are active and have no jobs, so there is nothing to look up.
   select s.id, s.name, s.kind, 'ok', 0, 0, 0, 0, null, null, null, null, null

@@ -74,6 +74,9 @@ begin
              and l.kind in ('row', 'collection', 'domain')
              and l.type_id not in (select t.id from rowbell.event_types t
                                     where t.type in ('rowbell.backfill.done', 'rowbell.test'))
+             -- An alert with a scope was made for one worker (rowbell.announce).
+             and (l.scope is null or l.type_id not in (select t.id from rowbell.event_types t
+                                                        where t.type ^@ 'rowbell.subscription.'))
              and (types is null
                   or l.type_id in (select t.id from rowbell.event_types t, unnest(types) as p
                                     where rowbell.type_matches(p, t.type)))

@@ -305,30 +305,6 @@ begin
       from rowbell.subscriptions s where s.id = ids[judged + 1];
 end $$;
 
--- Sets a slow condition aside, disables its subscription and raises an alert. The condition is no longer evaluated, and new jobs wait
--- for an operator. Returns false if the subscription's row is locked; the relay does not wait, and tries again later. Returns true also
--- if the condition is already set aside or no longer exists.
-create or replace function rowbell.condition_put_aside(key text) returns boolean
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-declare
-  slow rowbell.subscriptions;
-begin
-  if not exists (select from rowbell.subscriptions s
-                  where s.id = split_part(key, ':', 1)::int and not s.condition_aside and rowbell.condition_key(s.id, s.condition) = key) then
-    return true;
-  end if;
-  select s.* into slow from rowbell.subscriptions s
-   where s.id = split_part(key, ':', 1)::int and not s.condition_aside and rowbell.condition_key(s.id, s.condition) = key
-     for no key update skip locked;
-  if not found then
-    return false;
-  end if;
-  update rowbell.subscriptions s set state = 'disabled', condition_aside = true where s.id = slow.id;
-  perform rowbell.alert('rowbell.subscription.disabled', 'subscription/' || slow.name,
-                        jsonb_build_object('subscription', slow.name, 'reason', 'its condition is too slow', 'condition', slow.condition::text));
-  return true;
-end $$;
-
 -- Raises the alerts for the jobs that conditions poisoned in a pass; the arrays have an element for each job. One event
 -- can poison a job of every subscription, so only 20 alerts are sent now, and the housekeeper sends the others. Returns
 -- the number that were sent. As in jobs_alert_poisoned, the job of an alert raises none.

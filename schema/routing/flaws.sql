@@ -219,6 +219,25 @@ begin
   end loop;
 end $$;
 
+-- Warns the caller of the patterns of a subscription with a scope that match only alerts which it never gets.
+create or replace function rowbell.alerts_warn(was rowbell.subscriptions, wanted rowbell.subscriptions) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  missed text;
+begin
+  if wanted.scope is null or (wanted.types, wanted.scope) = (was.types, was.scope) then
+    return;
+  end if;
+  select string_agg(pattern, ', ' order by pattern) into missed from unnest(wanted.types) as pattern
+   where case when pattern ^@ 'rowbell.' then (
+           select not bool_or(rowbell.watches(wanted, t.type)) from rowbell.event_types t
+            where t.webhook and rowbell.type_matches(pattern, t.type)) end;
+  if missed is not null then
+    raise warning 'rowbell: subscription %: it has a scope, so it never gets %', wanted.name, left(missed, 300)
+      using hint = 'Subscribe to all scopes. With a scope, only a worker gets alerts: rowbell.subscription.*.';
+  end if;
+end $$;
+
 -- Warns the caller of the subscriptions that a table's new option watch leaves short. Those of other owners are only
 -- counted.
 create or replace function rowbell.watch_warn(caller name, was rowbell.published, wanted rowbell.published) returns void

@@ -53,7 +53,15 @@ return case rowbell.kind_events(s.kind)
          when 'granted' then rowbell.worker_may_get(s.chosen_by, t)
          when 'rows' then t.published_id is not null
        end
-       and (s.kind <> 'index' or t.published_id <> 0);   -- see shared_names.sql
+       and (s.kind <> 'index' or t.published_id <> 0)   -- see shared_names.sql
+       and s.own_alerts is not true;   -- rowbell.announce makes its jobs
+
+-- Whether a subscription is a worker that gets this type for its owner's subscriptions only: for those of its scope, or
+-- with own_alerts for all of them.
+create or replace function rowbell.watches(s rowbell.subscriptions, type text) returns boolean
+language sql stable
+return s.kind = 'worker' and (s.scope is not null or s.own_alerts is true) and type ^@ 'rowbell.subscription.'
+       and exists (select from unnest(s.types) as pattern where rowbell.type_matches(pattern, type));
 
 -- The triggers below spell this out, because a call for each type and subscription would cost most of their time.
 create or replace function rowbell.route_wanted(s rowbell.subscriptions, t rowbell.event_types) returns boolean

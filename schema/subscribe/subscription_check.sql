@@ -246,8 +246,11 @@ begin
   when 'index' then wanted := rowbell.index_checked(called, caller, was, wanted, changes, planning);
   end case;
 
-  if changes ?| '{scope,all_scopes}' then
+  wanted.own_alerts := rowbell.worker_has_own_alerts(caller, wanted, changes);
+  if changes ?| '{scope,all_scopes}' and not wanted.own_alerts then
     perform rowbell.subscription_scope(caller, changes ->> 'scope', (changes ->> 'all_scopes')::boolean);
+  elsif was.own_alerts and not wanted.own_alerts then   -- its new types would come from all tenants
+    perform rowbell.subscription_scope(caller, null, true);
   end if;
   return wanted;
 end $$;

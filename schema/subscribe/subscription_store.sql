@@ -23,10 +23,11 @@ begin
   if was.id is null then
     perform rowbell.owner_limit_check(caller);
     insert into rowbell.subscriptions
-        (name, kind, owner, types, scope, chosen_by, condition, ordered, "coalesce", settings, secrets, seal_id)
+        (name, kind, owner, types, scope, chosen_by, condition, ordered, "coalesce", settings, secrets, seal_id,
+         own_alerts)
       values (wanted.name, wanted.kind, wanted.owner, wanted.types, wanted.scope, wanted.chosen_by, wanted.condition,
               wanted.ordered, wanted."coalesce", wanted.settings, wanted.secrets,
-              coalesce(wanted.seal_id, gen_random_uuid()))
+              coalesce(wanted.seal_id, gen_random_uuid()), wanted.own_alerts)
       on conflict (name) do nothing
       returning * into wanted;
     if not found then
@@ -38,7 +39,7 @@ begin
     update rowbell.subscriptions s
        set types = wanted.types, scope = wanted.scope, chosen_by = wanted.chosen_by, condition = wanted.condition,
            ordered = wanted.ordered, "coalesce" = wanted."coalesce", settings = wanted.settings,
-           secrets = wanted.secrets
+           secrets = wanted.secrets, own_alerts = wanted.own_alerts
      where s.id = was.id;
   end if;
   -- These need the routes, which a trigger has just made.
@@ -51,6 +52,7 @@ begin
     perform rowbell.broker_follow_topic(wanted) where wanted.kind = 'broker';
   end if;
   perform rowbell.flaws_warn(caller, was, wanted);
+  perform rowbell.alerts_warn(was, wanted);
   return wanted.id;
 end $$;
 

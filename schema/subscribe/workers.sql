@@ -27,6 +27,22 @@ begin
   return wanted;
 end $$;
 
+-- True if a worker gets only the events about its owner's subscriptions, in every scope. That is what all_scopes means
+-- for a role without that privilege, if the worker has no other types.
+create or replace function rowbell.worker_has_own_alerts(caller name, wanted rowbell.subscriptions, changes jsonb)
+returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if wanted.kind <> 'worker' or wanted.scope is not null
+     or exists (select from unnest(wanted.types) as pattern where not pattern ^@ 'rowbell.subscription.') then
+    return false;
+  elsif not changes ?| '{scope,all_scopes}' then
+    return wanted.own_alerts is true;
+  end if;
+  return (changes ->> 'all_scopes')::boolean is true
+         and (wanted.own_alerts is true or not has_function_privilege(caller, 'rowbell.all_scopes()', 'execute'));
+end $$;
+
 -- Adds the slots that max_in_flight needs. Existing slots are not touched, because workers may have locked them.
 create or replace function rowbell.worker_slots_add(worker rowbell.subscriptions) returns void
 language sql set search_path = pg_catalog, pg_temp

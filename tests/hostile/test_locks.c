@@ -94,7 +94,8 @@ START_TEST(housekeeping_passes_by_what_is_held) {
     webhook(admin, "good", receiver, "");
     queue(admin, id, 3);
     sql_run(admin, "delete from rowbell.jobs; update rowbell.events set fanned_out_at = now() - interval '1 day';"
-                   "update rowbell.subscription_state set failing_since = now() - interval '9 days'");
+                   "update rowbell.subscription_state set failing_since = now() - interval '9 days', "
+                   "last_failure_at = now()");
     char sql[200];
     snprintf(sql, sizeof sql, "begin; select rowbell.retry_job('theirs', %lld); select rowbell.rotate_secret('theirs')",
              (long long)sql_int(admin, "select min(seq) + 1 from rowbell.events"));

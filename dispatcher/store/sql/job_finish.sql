@@ -65,7 +65,7 @@ outcomes as materialized (
          case when not bool_or(d.fate = 'delivered') then now() end as failing_since,
          case when bool_or(d.fate = 'delivered') then now() end as last_success_at,
          case when not bool_and(d.fate = 'delivered') then now() end as last_failure_at,
-         max(d.error) as last_error
+         max(d.error) as last_error, max(d.class) filter (where d.fate <> 'delivered') as last_class
     from done d
    group by d.subscription_id
 ),

@@ -13,8 +13,9 @@ news as materialized (
 ),
 first_news as (
   insert into rowbell.subscription_state
-    (subscription_id, not_before, failing_since, last_success_at, last_failure_at, last_error)
-  select n.subscription_id, n.not_before, n.failing_since, n.last_success_at, n.last_failure_at, n.last_error
+    (subscription_id, not_before, failing_since, last_success_at, last_failure_at, last_error, last_class)
+  select n.subscription_id, n.not_before, n.failing_since, n.last_success_at, n.last_failure_at, n.last_error,
+         n.last_class
     from news n
    -- This takes the lock that the foreign key needs. CASE keeps it from locking the other subscriptions too.
    where case when n.is_known is null then (
@@ -34,7 +35,8 @@ health as (
                 else now() end end,
          last_success_at = coalesce(n.last_success_at, h.last_success_at),
          last_failure_at = coalesce(n.last_failure_at, h.last_failure_at),
-         last_error = coalesce(n.last_error, h.last_error)
+         last_error = coalesce(n.last_error, h.last_error),
+         last_class = coalesce(n.last_class, h.last_class)
     from locked n
    where h.ctid = n.at
 )
