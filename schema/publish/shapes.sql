@@ -30,8 +30,25 @@ begin
                   from rowbell.table_tree(publication.relation) as t (oid)));
 end $$;
 
--- Returns the columns whose values may differ between the stored shape and this one. Returns NULL if anything may
--- differ, or if tenants may have missed changes.
+-- True if no subscriber can learn of a change of these columns: an UPDATE of them makes no event, and no event or
+-- document has their values.
+create or replace function rowbell.columns_are_private(publication rowbell.published, columns text[]) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  present constant rowbell.published :=
+    rowbell.published_to_capture(publication, rowbell.table_columns(publication.relation));
+begin
+  return present.watch is not null and present.capture = 'rows'
+     and not columns && rowbell.published_uses(present)::text[]
+     and not exists (
+           select from (select * from rowbell.published_indexes(publication)
+                        union all select * from rowbell.join_indexes(publication.name)) s
+            cross join rowbell.columns_followed(row(s.*)::rowbell.subscriptions, publication) as c
+            where rowbell.column_to_read(publication, c) = any (columns));
+end $$;
+
+-- Returns the columns whose values may differ between the stored shape and this one, or none if all of them are
+-- private. Returns NULL if anything may differ, or if tenants may have missed changes.
 create or replace function rowbell.shape_rewrites(publication rowbell.published, shape jsonb) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -39,6 +56,7 @@ declare
                                 or (publication.cluster <> rowbell.cluster_id()) is true;
   has_moved boolean;
   replaced  text[];   -- the names that mean another column now
+  suspects  text[];
 begin
   if publication.shape = shape or publication.shape is null then
     return '{}'::text[];
@@ -67,7 +85,7 @@ begin
   end if;
   has_moved := exists (select from jsonb_each(shape -> 'storage') s
                         where publication.shape -> 'storage' -> s.key <> s.value);
-  return array(
+  suspects := array(
     select unnest(replaced)
     union
     select n.name from jsonb_each(publication.shape -> 'columns') as o (name, facts)
@@ -78,6 +96,7 @@ begin
         -- An enum may gain labels, but a renamed label changes rows.
         or o.facts -> 'labels' <> jsonb_path_query_array(n.facts, '$.labels[*] ? (@ == $labels[*])', o.facts)
     order by 1);
+  return case when suspects = '{}' or rowbell.columns_are_private(publication, suspects) then '{}' else suspects end;
 end $$;
 
 -- Narrows the result of rowbell.shape_rewrites to the columns that were probably rewritten. The catalog tells only that

@@ -1,5 +1,6 @@
 // A table changes without a write. Subscribers get a collection event, and doctor names the table until then.
 #include "tests/support/fixture.h"
+#include <string.h>
 
 #define COUNT(array) ((int)(sizeof(array) / sizeof *(array)))
 #define COPY "create table copy (like t including all);"
@@ -54,6 +55,43 @@ START_TEST(a_rewrite_is_named_until_subscribers_are_told) {
     mend(conn);
     look(conn);
     ck_assert_str_eq(told(conn), "update * -");
+}
+END_TEST
+
+#define WATCHED "select rowbell.set_published('t', '{\"watch\": [\"m\"]}');"
+#define INDEX(options) "select rowbell.add_index('i', '{posts.*}', 'a', '{\"target\": \"postgres\"" options "}');"
+#define RETYPE "alter table t alter hits type bigint"
+
+// The column hits is the last, because some servers give a new version to all columns after one that is retyped.
+static const struct {
+    const char *options, *migration, *told;
+} private_columns[] = {
+    {WATCHED, RETYPE, ""},
+    {WATCHED, "alter table t drop hits, add hits text", ""},
+    {WATCHED INDEX(", \"columns\": [\"m\"]"), RETYPE, ""},
+    {WATCHED INDEX(""), RETYPE, "update * -"},
+    {WATCHED INDEX(", \"columns\": [\"hits\"]"), RETYPE "; alter table t rename hits to views", "update * -"},
+    {WATCHED "select rowbell.set_published('t', '{\"include\": [\"hits\"]}')", RETYPE, "update * -"},
+    {WATCHED "select rowbell.set_published('t', '{\"soft_delete\": \"hits\"}')", RETYPE, "update * -"},
+    {WATCHED "select rowbell.set_published('t', '{\"capture\": \"collection\"}')", RETYPE, "update * -"},
+    {WATCHED, RETYPE ", alter m type mood using null", "update * -"},
+    {WATCHED, "alter table t rename m to feeling; alter table t alter feeling type text", "update * -"},
+    {WATCHED, "alter table t alter id type bigint", "update * -"},
+};
+
+START_TEST(a_rewrite_of_private_columns_tells_nobody) {
+    PGconn *conn = published(false);
+    sql_run(conn, "alter table t add hits int");
+    for (int i = 0; i < COUNT(private_columns); i++) {
+        sql_run(conn, "begin");
+        sql_run(conn, private_columns[i].options);
+        told(conn);
+        sql_run(conn, private_columns[i].migration);
+        look(conn);
+        const char *events = told(conn);
+        ck_assert_msg(strcmp(events, private_columns[i].told) == 0, "case %d: '%s'", i, events);
+        sql_run(conn, "rollback");
+    }
 }
 END_TEST
 
@@ -270,6 +308,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, a_renamed_label_changes_rows_and_a_new_one_does_not);
     add_long_loop_test(tcase, maintenance_is_no_rewrite, 0, 2);
     add_long_test(tcase, other_columns_walk_only_the_indexes_that_have_them);
+    add_long_test(tcase, a_rewrite_of_private_columns_tells_nobody);
     add_long_test(tcase, watching_more_columns_walks_the_indexes);
     add_long_test(tcase, the_remedy_for_a_key_that_is_not_unique_works_on_a_partitioned_table);
     add_long_test(tcase, a_table_without_columns_stops_no_look);

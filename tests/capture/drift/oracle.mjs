@@ -72,6 +72,13 @@ export function expectedValues(model, columns, events, before, after) {
 export const staleColumns = (before, after) => (before.length !== after.length ? ['serial'] :
   before.flatMap((old, i) => Object.keys(old).filter(column => column in after[i] && old[column] !== after[i][column])));
 
+// True if an UPDATE of a column makes no event. Values and documents have checks of their own.
+export function isPrivate(model, column) {
+  const { watch, capture, key, scope, subscope, softDelete } = model.options;
+  const used = [...watch ?? [], ...key, scope && 'tenant', subscope && 'mood', softDelete && 'gone', 'serial'];
+  return Boolean(watch) && capture === 'rows' && !used.includes(column);
+}
+
 // Only the presence of two kinds of fields is compared: JSON has its own spelling of most key types, and updates of unwatched columns are ignored.
 export function documentText(model, key, scope, fields) {
   const isExact = column => !/^k.$/.test(column) && (model.options.watch?.includes(column) ?? true);

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { Dice } from '../../support/dice.mjs';
 import { CHANGES, WRITES, restore } from './actions.mjs';
 import { column, createTable, included, insert, literal, newModel, publish, table } from './application.mjs';
-import { documentText, eventText, expectedDocuments, expectedEvents, expectedValues, staleColumns, valuesText, wholeTable } from './oracle.mjs';
+import { documentText, eventText, expectedDocuments, expectedEvents, expectedValues, isPrivate, staleColumns, valuesText, wholeTable } from './oracle.mjs';
 
 const STEPS = 3;
 
@@ -134,7 +134,8 @@ export class Story {
     assert.ok(events.length === 0 || this.state.changed, 'an event was sent although nothing changed');
     assert.ok(events.every(text => JSON.parse(text)[2] === null), 'a row event was sent without a write');
     const isTold = events.some(text => JSON.parse(text)[1] === (this.model.options.scope ? '*' : null));
-    if (!isTold) for (const name of staleColumns(before, this.rows)) this.#owed.set(name, sql);
+    const owed = isTold ? [] : staleColumns(before, this.rows).filter(name => !isPrivate(this.model, name));
+    for (const name of owed) this.#owed.set(name, sql);
   }
 
   // A dispatcher's periodic look at the tables, and then its jobs.
