@@ -9,15 +9,13 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { MAX_DATABASES = 16, MAX_CONNECTIONS = 64, MAX_LOGINS = 16 };
+enum { MAX_DATABASES = 16, MAX_CONNECTIONS = 64 };
 
 static char *databases[MAX_DATABASES]; // names
 static const char *urls[MAX_DATABASES];
 static int database_count;
 static PGconn *connections[MAX_CONNECTIONS];
 static int connection_count;
-static char logins[MAX_LOGINS][64];
-static int login_count;
 static int serial; // never reused in a process
 
 static const char *const owner_login = "rowbell_tester"; // dev/test makes it
@@ -154,10 +152,9 @@ PGconn *fixture_admin(void) {
 }
 
 const char *fixture_login(const char *role) {
-    ck_assert_int_lt(login_count, MAX_LOGINS);
     PGconn *conn = fixture_admin();
-    char *login = logins[login_count++];
-    snprintf(login, sizeof logins[0], "t_%d_%d_login_%d", (int)getppid(), (int)getpid(), ++serial);
+    char login[64];
+    snprintf(login, sizeof login, "t_%d_%d_login_%d", (int)getppid(), (int)getpid(), ++serial);
     char sql[200];
     bool without_group = !fixture_has_roles() && strncmp(role, "rowbell_", 8) == 0;
     snprintf(sql, sizeof sql, "create role %s login password 'x'%s%s", login, without_group ? "" : " in role ",
@@ -172,45 +169,45 @@ const char *fixture_login(const char *role) {
     return support_keep(url);
 }
 
+// Drops the databases, and then the roles, whose names begin with a prefix. It also runs outside of tests, and fails
+// none: DROP DATABASE waits for every backend of the server, so another test or a stall of the machine can defeat it.
+// What is left goes with the server.
+static void drop_named(const char *prefix) {
+    static const char list[] =
+        "select format('drop database %I with (force)', datname) from pg_database where starts_with(datname, $1) "
+        "union all select format('drop role %I', rolname) from pg_roles where starts_with(rolname, $1)";
+    char *url = url_of("postgres");
+    PGconn *server = PQconnectdb(url);
+    free(url);
+    PQclear(PQexec(server, "set statement_timeout = '30s'"));
+    PGresult *drops = PQexecParams(server, list, 1, NULL, &prefix, NULL, NULL, 0);
+    for (int i = 0; i < PQntuples(drops); i++) {
+        PQclear(PQexec(server, PQgetvalue(drops, i, 0)));
+    }
+    PQclear(drops);
+    PQfinish(server);
+}
+
 void support_stop_databases(void) {
     for (int i = 0; i < connection_count; i++) {
         PQfinish(connections[i]);
     }
-    connection_count = 0;
-    PGconn *server = database_count > 0 ? connect_to_server() : NULL;
+    if (database_count > 0) {
+        char prefix[40];
+        snprintf(prefix, sizeof prefix, "t_%d_%d_", (int)getppid(), (int)getpid());
+        drop_named(prefix);
+    }
     for (int i = 0; i < database_count; i++) {
-        char sql[200];
-        snprintf(sql, sizeof sql, "drop database if exists %s with (force)", databases[i]);
-        sql_run(server, sql);
         free(databases[i]);
     }
-    database_count = 0;
-    for (int i = 0; i < login_count; i++) { // after the databases, which have grants to them
-        char sql[200];
-        snprintf(sql, sizeof sql, "drop role if exists %s", logins[i]);
-        sql_run(server, sql);
-    }
-    login_count = 0;
-    PQfinish(server);
+    connection_count = database_count = 0;
 }
 
-// A test that fails ends its process at once, so its databases are still there. Runs outside of tests: no ck_ calls.
+// A test that fails ends its process at once, so its databases are still there.
 void support_drop_leftover_databases(void) {
-    char sql[300];
-    char *url = url_of("postgres");
-    PGconn *server = PQconnectdb(url);
-    free(url);
-    snprintf(sql, sizeof sql,
-             "select format('drop database %%I with (force)', datname) from pg_database where starts_with(datname, "
-             "'t_%1$d_') union all select format('drop role %%I', rolname) from pg_roles where starts_with(rolname, "
-             "'t_%1$d_')",
-             (int)getpid());
-    PGresult *names = PQexec(server, sql);
-    for (int i = 0; i < PQntuples(names); i++) {
-        PQclear(PQexec(server, PQgetvalue(names, i, 0)));
-    }
-    PQclear(names);
-    PQfinish(server);
+    char prefix[40];
+    snprintf(prefix, sizeof prefix, "t_%d_", (int)getpid());
+    drop_named(prefix);
 }
 
 static PGresult *sql_exec(PGconn *conn, const char *sql) {
