@@ -150,7 +150,7 @@ stages_report() {
         while IFS= read -r line; do skips+=("${names[index]}: $line"); done < <(grep -a '^skipped [0-9]* (' "$log")
         if [ "$bad" -gt 0 ]; then
             failures+=("FAILED: ${names[index]} (${log#"$root"/})")
-            mapfile -t -O ${#failures[@]} failures < <(grep -E '^failed( [0-9]+ of [0-9]+ times)?: ' "$log")
+            mapfile -t -O ${#failures[@]} failures < <(grep -aE '^failed( [0-9]+ of [0-9]+ times)?: ' "$log")
         fi
     done
     printf '%5d s %5d s  in all\n' "$SECONDS" "$all_cpu"

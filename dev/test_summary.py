@@ -78,8 +78,10 @@ for path in sorted(glob.glob(meson_logs)):
         runs[name] += 1
         if bad or broken:
             show(f"{test['name']}: {test['result']} in {test['duration']:.1f} s", output)
-        cases = re.findall(r"^([^/\s]*/)*(\S*:\d+):[FE]:[^:]*:([^:]*):\S+ (.*)", output, re.M)
-        for _, line, case, why in cases or [("", "", "it did not end as it should", test["result"])] * broken:
+        # Check marks a failure with F, a crash with E, and either with S if it happened in a fixture.
+        cases = re.findall(r"([^/\s]*:-?\d+):[FES]:[^:]*:([^:]*):\S+ (.*)", output)
+        unnamed = [("", "it did not end as it should", " ".join([test["result"], *output[-150:].split()]))]
+        for line, case, why in cases or unnamed * bool(bad or broken):
             often[name, case] += 1
             reasons[name, case] = f"{line}: {why}"[:200]
 

@@ -1,6 +1,8 @@
 // dev/test says what it cannot find: a run of no test must not look like one in which nothing failed.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { basename } from 'node:path';
 import { test } from 'node:test';
 
@@ -33,6 +35,22 @@ test('dev/test: a test that needs a newer server is named and counted as skipped
   } else {
     assert.ok(text.includes(`skipped 1 (needs PostgreSQL 17): hostile_migrate-e2e ${name}\n0 passed, 0 failed, 1 skipped\n`), text);
   }
+});
+
+test('dev/test: its last lines name each failure, also one in a fixture', t => {
+  const run = mkdtempSync(`${tmpdir()}/rowbell-summary-`);
+  t.after(() => rmSync(run, { recursive: true }));
+  mkdirSync(`${run}/logs`);
+  const outputs = ['../world.c:7:F:case:in_test:0: wrong', '../world.c:8:S:case:in_fixture:0: late', '(null):-1:S:case:early:2: signal 11', 'garbled'];
+  writeFileSync(`${run}/log.json`, outputs.map((line, i) => JSON.stringify({
+    name: `p${i}`, command: ['test'], result: 'FAIL', duration: 1, stdout: `0%: Checks: 1, Failures: 1, Errors: 0\n${line}\n` })).join('\n'));
+  const { stdout } = spawnSync('python3', [`${root}dev/test_summary.py`, run, `${run}/log.json`], { encoding: 'utf8' });
+  assert.deepEqual(stdout.trim().split('\n').slice(-5), [
+    'failed: p0 in_test world.c:7: wrong',
+    'failed: p1 in_fixture world.c:8: late',
+    'failed: p2 early (null):-1: signal 11',
+    'failed: p3 it did not end as it should : FAIL 0%: Checks: 1, Failures: 1, Errors: 0 garbled',
+    '0 passed, 4 failed, 0 skipped']);
 });
 
 test('dev/bench: each benchmark answers --help with its flags, and starts nothing', () => {
