@@ -23,6 +23,7 @@ begin
          -- page
 
          -- conditions
+         'input_body',
 
          -- columns
 

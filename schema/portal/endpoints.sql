@@ -54,7 +54,8 @@ exception when invalid_parameter_value or program_limit_exceeded then
   return null;
 end $$;
 
--- Turns what a customer has sent into checked options of a webhook. Members that change nothing are left out.
+-- Turns what a customer has sent into checked options of a webhook. Members that change nothing are left out,
+-- and so are those that are only shown, because a client may send back what it has read.
 create or replace function rowbell.endpoint_changes(link rowbell.portal_links, was rowbell.subscriptions, given jsonb)
 returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -69,11 +70,17 @@ begin
   perform rowbell.portal_refuse('invalid', format('An endpoint needs %s.', r.words), r.key)
      from (values ('url', 'a URL'), ('types', 'at least one event type')) as r (key, words)
     where coalesce(given -> r.key, before -> r.key, 'null') in ('null', '""', '[]');
+  -- These two do not change by themselves, so another value is an attempt to set them.
+  perform rowbell.portal_refuse('invalid', 'The id is not that of this endpoint, and cannot be changed.', 'id')
+    where given -> 'id' <> before -> 'id';
+  perform rowbell.portal_refuse('invalid', 'header_names cannot be changed. Set headers instead.', 'header_names')
+    where given -> 'header_names' <> before -> 'header_names' and not given ? 'headers';
   select jsonb_object_agg(m.key, case
            when m.value in ('null', '""', '[]', '{}') then null
            when m.key = any (rowbell.option_keys('secret')) then to_jsonb('plain:' || (m.value #>> '{}'))
            else m.value end)
-    into changes from jsonb_each(given - 'description' - 'state') m where m.value is distinct from before -> m.key;
+    into changes from jsonb_each(given - 'description') m
+   where rowbell.endpoint_shape() ? m.key and m.value is distinct from before -> m.key;
   if changes is null then
     return null;
   end if;
@@ -124,7 +131,8 @@ create or replace function rowbell.portal_change(link rowbell.portal_links, endp
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  new_state constant text := lower(rowbell.input_text(given, 'state', 'active|paused', 'active or paused') collate "C");
+  new_state constant text := lower(
+    rowbell.input_text(given, 'state', 'active|paused|' || endpoint.state, 'active or paused') collate "C");
   changes   constant jsonb := rowbell.endpoint_changes(link, endpoint, given);
 begin
   if endpoint.condition_aside and new_state = 'active' and (changes ? 'condition') is not true then

@@ -1,8 +1,9 @@
 -- Reads what a customer sends. Each function returns the value, or ends the request with a problem.
 
 -- Parses a body, which may be empty. `shape` has the JSON type of each allowed member. Arrays and objects hold only
--- texts, so no later step meets a deep value, or a list of numbers with huge exponents.
-create or replace function rowbell.input_body(body text, shape jsonb) returns jsonb
+-- texts, so no later step meets a deep value, or a list of numbers with huge exponents. A body may also repeat
+-- the other members of `shown`, the object that it changes. Their values are not checked.
+create or replace function rowbell.input_body(body text, shape jsonb, shown jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   given constant jsonb := rowbell.json_or_null(coalesce(nullif(body, ''), '{}'));
@@ -16,7 +17,7 @@ begin
             when jsonb_typeof(m.value) not in ('null', shape ->> m.key)
               or m.value @? 'strict $.**{1} ? (@.type() != "string")'
               then format('%s must be %s.', m.key, words ->> (shape ->> m.key)) end, left(m.key, 60))
-     from jsonb_each(given) m;
+     from jsonb_each(given) m where shape ? m.key or (shown ? m.key) is not true;
   return given;
 end $$;
 

@@ -116,7 +116,8 @@ begin
      from jsonb_object_keys(parameters - 'endpoint' - 'attempt') as key
     where (rule.quota is null and rule.shape ? key) is not true;
   if rule.quota is not null then
-    given := rowbell.input_body(body, rule.shape);
+    given := rowbell.input_body(body, rule.shape,
+                                case when operation = 'change_endpoint' then rowbell.endpoint_json(endpoint.id) end);
     request.quota := rowbell.request_quota(link, rule.quota, given ->> 'cursor');
   end if;
   answer := rowbell.portal_perform(link, operation, endpoint, parameters, given);

@@ -61,6 +61,42 @@ test('the served document is valid OpenAPI, and has the routes of the process', 
     operations.map(({ name, method, path }) => [name, method, `/${document.servers[0].url}${path}`]));
 });
 
+test('the document has only forms that the generators of clients understand', () => {
+  JSON.stringify(document, (key, node) => {
+    if (key === '$ref') assert.match(node, /^#\/components\/\w+\/\w+$/, 'they follow a $ref only to a whole component');
+    assert.ok(!(node?.allOf && node.properties), `${key}: they drop the properties beside an allOf`);
+    for (const [name, member] of Object.entries(node?.properties ?? {})) {
+      assert.ok(!('default' in member), `${name}: they make a member with a default required`);
+    }
+    return node;
+  });
+  const { NewEndpoint, EndpointChange } = document.components.schemas, { state } = EndpointChange.properties;
+  assert.deepEqual(EndpointChange.properties, { state, ...NewEndpoint.properties });
+});
+
+test('PATCH takes what GET returned, and keeps what GET does not show', async () => {
+  const token = await tokenOf('editor');
+  const { id } = (await call(named('add_endpoint'), token, {}, { changes: {
+    include: ['total'], condition: '$.new.total > 5', headers: { 'x-key': 'k' }, batch_size: 5,
+    oauth_token_url: `${receiver.url}/token`, oauth_client_id: 'me', oauth_client_secret: 's' } })).body;
+  const send = (method, body) => portal.request(token, method, `/endpoints/${id}`, body);
+  const stored = () => sql(`select state, secrets, settings - 'batch_size' as settings, condition
+                              from rowbell.subscriptions where name = $1`, [id]);
+  for (const [index, state] of ['active', 'paused', 'disabled'].entries()) {
+    await sql('update rowbell.subscriptions set state = $2 where name = $1', [id, state]);
+    const earlier = await stored(), { body: read } = await send('GET'), changed = { ...read, batch_size: 10 + index };
+    assert.deepEqual((await send('PATCH', read)).body, read);
+    assert.deepEqual((await send('PATCH', { ...changed, failed_events: 7 })).body, changed);
+    assert.deepEqual(await stored(), earlier);
+  }
+  const { body: read } = await send('GET');
+  for (const [field, value] of [['id', acme.endpoint], ['header_names', []], ['secret', 'mine'], ['uri', 'a']]) {
+    assert.equal((await send('PATCH', { ...read, [field]: value })).body.field, field);
+  }
+  assert.deepEqual((await send('PATCH', { ...read, headers: { a: 'b' } })).body.header_names, ['a']);
+  assert.equal((await send('PATCH', { ...read, header_names: ['a'], oauth_token_url: null })).body.oauth_client_id, null);
+});
+
 test('every route refuses a missing, a malformed and a made-up token', async () => {
   await Promise.all([undefined, `${acme.token}0`, madeUpToken()].map(allRefuse));
 });
