@@ -57,6 +57,14 @@ create table rowbell.outages (
 
 
 -- page
+create table rowbell.endpoint_batches (
+  sent_at         timestamptz not null,
+  subscription_id int not null,
+  id              text collate "C" not null,
+  seqs            bigint[] not null,
+  primary key (subscription_id, id)
+);
+create index endpoint_batches_age on rowbell.endpoint_batches (sent_at);
 
 
 -- conditions

@@ -51,7 +51,7 @@ update rowbell.streams set timeline = rowbell.timeline() where timeline = '';
 update rowbell.installation set timeline = rowbell.timeline() where timeline = '';
 
 -- From a version on, those who call one function need another too. Logins that were granted their rights by hand get it here.
--- Those of grant_group need no line, so the list ends with version 45.
+-- Those of grant_group need no line, so the list ends with version 46.
 do $$
 declare
   needed record;
@@ -63,7 +63,7 @@ begin
                      (40, 'attempt_log', 'job_body'), (40, 'attempt_log', 'job_answers'),
                      (40, 'attempt_code', 'job_answers'), (40, 'declare_type', 'set_type_schema'),
                      (40, 'condition_alone', 'runs_supersede'),
-                     (45, 'values_of_jobs', 'claim_values'),
+                     (45, 'values_of_jobs', 'claim_values'), (46, 'hold_jobs', 'batches_note'),
                      (44, 'hold_jobs', 'answers_keep_all'), (44, 'hold_jobs', 'answers_share'),
                      (44, 'hold_jobs', 'overrun_counts'), (44, 'hold_jobs', 'subscriptions_written'),
                      (44, 'subscription_backlog', 'backlog_rows'), (44, 'doctor', 'subscriptions_with_finding'),

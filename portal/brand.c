@@ -53,6 +53,10 @@ bool brand_init(struct brand *brand, const struct portal_config *config, struct 
     } else {
         buffer_text(json, "null");
     }
+    if (config->return_url) {
+        buffer_text(json, ",\"return_url\":");
+        buffer_json_string(json, config->return_url, strlen(config->return_url));
+    }
     buffer_format(json, ",\"logo\":%s,\"origins\":[", config->logo ? "true" : "false");
     for (size_t i = 0; i < config->origins.count; i++) {
         buffer_text(json, i > 0 ? "," : "");

@@ -1,4 +1,4 @@
-// brand: the name, colour and logo that the page shows. They are read once, at the start.
+// brand: the name, colour and logo that the page shows, and its way back. They are read once, at the start.
 #pragma once
 #include "portal/config.h"
 

@@ -1,5 +1,8 @@
 #include "portal/config.h"
+#include "common/base/memory.h"
 #include "common/http/cors.h"
+#include "common/http/http_target.h"
+#include <stdlib.h>
 #include <string.h>
 
 static const struct config_option options[] = {
@@ -20,6 +23,15 @@ static bool is_colour(const char *text) {
     return text[0] == '#' && strspn(text + 1, "0123456789abcdefABCDEF") == 6 && text[7] == '\0';
 }
 
+// A browser opens this URL, so it may have a fragment.
+static bool return_url_check(const char *url, struct error *ret_error) {
+    char *address = memory_copy_text(url);
+    address[strcspn(address, "#")] = '\0';
+    bool valid = http_url_check(address, true, ret_error) || error_wrap(ret_error, "--return-url %s", url);
+    free(address);
+    return valid;
+}
+
 bool portal_config_check(const struct portal_config *config, struct error *ret_error) {
     char host[64];
     int port;
@@ -35,6 +47,7 @@ bool portal_config_check(const struct portal_config *config, struct error *ret_e
     if (config->colour && !is_colour(config->colour)) {
         return error_set(ret_error, ERROR_USAGE, "--colour takes # and six hex digits, such as '#1f6feb'");
     }
-    return config_check_range("database-connections", config->database_connections, 2, 64, ret_error) &&
+    return (!config->return_url || return_url_check(config->return_url, ret_error)) &&
+           config_check_range("database-connections", config->database_connections, 2, 64, ret_error) &&
            cors_check_origins("allow-origin", &config->origins, ret_error);
 }

@@ -171,6 +171,7 @@ function_files = files(
   'portal/links.sql',
   'portal/endpoints.sql',
   'portal/customer_attempts.sql',
+  'portal/endpoint_history.sql',
   'portal/sending.sql',
   'portal/request_log.sql',
   'portal/request.sql',

@@ -684,6 +684,16 @@ create table rowbell.outages (
   ended           boolean not null default false        -- Whether rowbell.subscription.recovered has followed.
 );
 
+-- The batches that were sent to the endpoints of customers.
+create table rowbell.endpoint_batches (
+  sent_at         timestamptz not null,                 -- When its last request ended.
+  subscription_id int not null,                         -- Its endpoint.
+  id              text not null,                        -- Its webhook-id.
+  seqs            bigint[] not null,                    -- Its events.
+  primary key (subscription_id, id)
+);
+create index endpoint_batches_age on rowbell.endpoint_batches (sent_at);
+
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (
   name            text primary key,                     -- The name of the file, without its extension.

@@ -3,8 +3,6 @@
 #include <openssl/sha.h>
 #include <string.h>
 
-enum { ID_DIGEST_BYTES = 16 };
-
 static const char *if_same(const char *text, const char *other) {
     return text && other && strcmp(text, other) == 0 ? text : NULL;
 }
@@ -37,7 +35,7 @@ void webhook_batch_end(struct webhook_batch *batch, const struct settings *setti
     SHA256((const unsigned char *)batch->id.bytes, batch->id.length, digest);
     buffer_clear(&batch->id);
     buffer_text(&batch->id, "batch_");
-    for (size_t i = 0; i < ID_DIGEST_BYTES; i++) {
+    for (size_t i = 0; i < WEBHOOK_BATCH_DIGEST_BYTES; i++) {
         buffer_format(&batch->id, "%02x", digest[i]);
     }
     batch->shared.id = buffer_cstr(&batch->id);

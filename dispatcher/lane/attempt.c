@@ -287,6 +287,9 @@ static void end_batch(struct lane *lane, struct job *first, struct attempt_outco
 
 void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
     lane->last_end_ms = lane->now_ms;
+    if (outcome->batch_id) {
+        job_note_batch(job, outcome->batch_id);
+    }
     if (is_result(outcome)) {
         queue_learn(job->queue, outcome, lane->now_ms, random_next(lane->options.random));
     }

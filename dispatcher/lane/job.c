@@ -1,4 +1,5 @@
 #include "dispatcher/lane/job.h"
+#include "common/base/buffer.h"
 #include "common/base/memory.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -95,6 +96,7 @@ void job_move(struct job_lists *lists, struct job *job, enum job_stage to, uint6
         chain_leave(&lists->chains, &job->link);
         free(job->claim_texts);
         free(job->end_texts);
+        free(job->batch_texts);
         free(job);
         return;
     }
@@ -153,6 +155,19 @@ void job_decide(struct job *job, const struct attempt_outcome *outcome, double u
     end->outcome = *outcome;
     pack(&job->end_texts, (const char **[]){&end->outcome.peer, &end->outcome.response_head,
                                             &end->outcome.guarded_answer, &end->outcome.error, NULL});
+}
+
+void job_note_batch(struct job *first, const char *batch_id) {
+    struct buffer seqs = {0};
+    for (const struct job *job = first; job; job = job_next_in_batch(job)) {
+        buffer_char(&seqs, job == first ? '{' : ',');
+        buffer_int(&seqs, job->claim.event_seq);
+    }
+    buffer_char(&seqs, '}');
+    first->end.batch_id = batch_id;
+    first->end.batch_seqs = buffer_cstr(&seqs);
+    pack(&first->batch_texts, (const char **[]){&first->end.batch_id, &first->end.batch_seqs, NULL});
+    buffer_free(&seqs);
 }
 
 void job_repeat(struct job *job) {

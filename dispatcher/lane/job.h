@@ -53,8 +53,8 @@ struct job {
     struct claimed_job claim;
     struct delivery delivery;
     struct job_end end;
-    char *claim_texts, *end_texts; // owned; the strings of the three members above point into them
-    size_t bytes;                  // of claim_texts
+    char *claim_texts, *end_texts, *batch_texts; // owned; the strings of the three members above point into them
+    size_t bytes;                                // of claim_texts
 };
 
 struct job_lists {
@@ -95,6 +95,8 @@ void job_move_all(struct job_lists *lists, enum job_stage from, enum job_stage t
 void job_lease(struct job *job, uint64_t since_ms, unsigned lease_ms);
 // Fills job->end from the sink's outcome. unit is a random number, uniform in [0, 1).
 void job_decide(struct job *job, const struct attempt_outcome *outcome, double unit);
+// Notes in first->end that its batch was sent with this webhook-id.
+void job_note_batch(struct job *first, const char *batch_id);
 // True if job_decide would poison or cancel the job.
 bool job_would_give_up(const struct job *job, const struct attempt_outcome *outcome);
 // Turns a delivery into a lost attempt, which is retried at once.

@@ -76,6 +76,8 @@ struct job_end {
     const char *subject; // of an ordered subscription, else NULL
     int unblocks;        // if it is delivered or cancelled: so many blocked jobs of the subject become ready
     bool uncounted;      // it uses no step of the retry schedule
+    // Only the first job of a batch has these: the batch's webhook-id, and the seqs of its events, such as {7,8}.
+    const char *batch_id, *batch_seqs;
 };
 
 struct job_claim {

@@ -63,6 +63,7 @@ struct attempt_outcome {
     double dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms; // -1: not reached
     const char *peer;                                           // views, NULL if none
     const char *response_head;
+    const char *batch_id;       // the webhook-id of a batch
     const char *guarded_answer; // instead of response_head, if only readers of the row values may see it
     const char *error;       // one line for people, NULL when delivered. It is stored, so it must not contain secrets.
     const char *code;        // a cause that is more exact than class and status, or NULL; see attempt_codes.def

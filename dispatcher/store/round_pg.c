@@ -14,6 +14,7 @@ enum part {
     FINISH_DELIVERED,
     KEEP_ANSWERS,
     SHARE_ANSWERS,
+    NOTE_BATCHES,
     UNBLOCK,
     ALERT,
     RETURN,
@@ -58,6 +59,7 @@ static const enum db_type attempt_types[ROUND_PG_COLUMNS] = {
 enum { UP_TO_SUBSCRIPTIONS = 1, UP_TO_TOKENS = 3, UP_TO_SHARED = 14 };
 static const enum db_type split_types[] = {DB_INTEGER, DB_BIGINT, DB_BIGINT};
 static const enum db_type answer_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT, DB_TEXT};
+static const enum db_type batch_types[] = {DB_INTEGER, DB_TEXT, DB_TEXT};
 static const enum db_type subject_types[] = {DB_INTEGER, DB_TEXT};
 static const enum db_type poison_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT};
 static const enum db_type claim_types[] = {DB_INTEGER, DB_INTEGER, DB_BIGINT, DB_BIGINT, DB_BIGINT};
@@ -73,6 +75,7 @@ static const struct {
     [FINISH_DELIVERED] = {&sql_job_finish_delivered, attempt_types, UP_TO_SHARED},
     [KEEP_ANSWERS] = {&sql_job_keep_answers, answer_types, 4},
     [SHARE_ANSWERS] = {&sql_job_share_answers, answer_types, 4},
+    [NOTE_BATCHES] = {&sql_job_note_batches, batch_types, 3},
     [UNBLOCK] = {&sql_job_unblock, subject_types, 2},
     [ALERT] = {&sql_job_poisoned, poison_types, 3},
     [RETURN] = {&sql_job_return, attempt_types, UP_TO_TOKENS},
@@ -182,6 +185,16 @@ static void put_end(struct round_pg *pg, enum part part, const struct job_round 
     }
 }
 
+static void put_batches(struct round_pg *pg, const struct job_end *const *ends, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        if (ends[i]->batch_id) {
+            struct db_column *column = PUT(pg->columns, ends[i]->ref.subscription_id);
+            db_column_text(column++, ends[i]->batch_id);
+            db_column_text(column, ends[i]->batch_seqs);
+        }
+    }
+}
+
 // One statement has all unordered claims, because they share the round's bytes. So do the ordered ones.
 static enum part claim_part(const struct job_round *round, bool ordered) {
     for (size_t i = 0; i < round->claim_count; i++) {
@@ -209,6 +222,9 @@ static void put_rows(struct round_pg *pg, enum part part, const struct job_round
             const struct job_end *split = round->splits[i];
             PUT(pg->columns, split->ref.subscription_id, split->ref.event_seq, (int64_t)split->pause_ms);
         }
+    } else if (part == NOTE_BATCHES) {
+        put_batches(pg, round->ends, round->end_count);
+        put_batches(pg, round->splits, round->split_count);
     } else if (part >= CLAIM) {
         enum part ordered = claim_part(round, true), unordered = claim_part(round, false);
         for (size_t i = 0; i < round->claim_count; i++) {

@@ -28,6 +28,7 @@ struct send {
     void *done_arg;
     struct status_policy statuses; // a copy: the settings may be freed during the send
     bool has_values, keeps_answers;
+    char batch_id[WEBHOOK_BATCH_ID_SIZE]; // empty if it is no batch
     struct send *next_free;
 };
 
@@ -118,6 +119,8 @@ static void on_answer(void *arg, const struct http_outcome *http) {
         outcome.error = text;
         outcome.withheld = send->has_values && *detail;
     }
+    char batch_id[sizeof send->batch_id]; // a copy, because done may use the send again
+    outcome.batch_id = *send->batch_id ? memcpy(batch_id, send->batch_id, sizeof batch_id) : NULL;
     sink_done *done = send->done;
     void *done_arg = send->done_arg;
     send->next_free = send->webhook->free_sends;
@@ -135,6 +138,7 @@ static struct send *send_take(struct webhook *webhook) {
     send->webhook = webhook;
     send->statuses.count = 0;
     send->has_values = false;
+    send->batch_id[0] = '\0';
     return send;
 }
 
@@ -150,6 +154,9 @@ static void webhook_send(void *arg, const struct delivery *delivery, sink_done *
     const char *headers[HTTP_CALL_MAX_HEADERS + 1];
     if (settings) { // else prepare failed, and the empty URL is refused
         write_batch(&webhook->batch, &settings->values, delivery);
+        if (settings->values.batch_size > 0) {
+            memcpy(send->batch_id, webhook->batch.shared.id, sizeof send->batch_id);
+        }
         send->has_values = settings->values.include != NULL;
         call = webhook_settings_call(settings, &webhook->batch.shared, database_clock_now_s(webhook->clock),
                                      &webhook->batch.body, &webhook->headers, headers);

@@ -222,6 +222,12 @@ begin
       ('endpoint_attempts', 'attempt', 'Its number within the job.'),
       ('endpoint_attempts', 'failed', 'Whether its class is other than delivered.'),
 
+      ('endpoint_batches', null, 'The batches that were sent to the endpoints of customers.'),
+      ('endpoint_batches', 'sent_at', 'When its last request ended.'),
+      ('endpoint_batches', 'subscription_id', 'Its endpoint.'),
+      ('endpoint_batches', 'id', 'Its webhook-id.'),
+      ('endpoint_batches', 'seqs', 'Its events.'),
+
       ('routes', null,
        'Which subscriptions want which type. Triggers maintain it, so that a relay matches by an index.'),
       ('routes', 'type_id', 'A type that matches the subscription''s patterns.'),

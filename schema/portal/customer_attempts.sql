@@ -97,42 +97,112 @@ begin
   return entry;
 end $$;
 
--- Answers list_attempts. The successes and the failures are two ranges of the key, and a page reads the end of each.
-create or replace function rowbell.portal_attempts(
-  link rowbell.portal_links, endpoint rowbell.subscriptions, parameters jsonb)
-returns jsonb
+-- Returns the newest `most` attempts of an endpoint from `since` on that are older than `before`. If `seqs` is not
+-- NULL, they are those of these events. The successes and the failures are two ranges of the key.
+create or replace function rowbell.attempts_before(
+  endpoint_id int, outcomes boolean[], seqs bigint[], since timestamptz, before rowbell.endpoint_attempts, most int)
+returns rowbell.endpoint_attempts[]
+language plpgsql stable set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
+begin
+  if seqs is not null then
+    return array(
+      -- offset 0 keeps the lookup by event. A join could read all attempts of the endpoint.
+      select x.entry from unnest(seqs) as seq
+       cross join lateral (select k as entry, k.* from rowbell.attempts_listed(endpoint_id, seq) k offset 0) x
+       where x.failed = any (outcomes) and x.started_at >= since
+         and (x.started_at, x.event_seq, x.attempt) < (before.started_at, before.event_seq, before.attempt)
+       order by x.started_at desc, x.event_seq desc, x.attempt desc limit most);
+  end if;
+  return array(
+    select x.entry from unnest(outcomes) as outcome cross join lateral (
+      select k as entry, k.* from rowbell.endpoint_attempts k
+       where k.subscription_id = endpoint_id and k.failed = outcome and k.started_at >= since
+         and (k.started_at, k.event_seq, k.attempt) < (before.started_at, before.event_seq, before.attempt)
+       order by k.started_at desc, k.event_seq desc, k.attempt desc limit most) x
+     order by x.started_at desc, x.event_seq desc, x.attempt desc limit most);
+end $$;
+
+-- Returns the first `most` of these attempts whose event has this type (a pattern) and this subject or key. NULL
+-- matches all. An event that is not on offer matches nothing, or a search would tell what the list hides.
+create or replace function rowbell.attempts_about(
+  link rowbell.portal_links, entries rowbell.endpoint_attempts[], of_type text, of_subject text, most int)
+returns rowbell.endpoint_attempts[]
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
 declare
-  most     constant int := coalesce(rowbell.input_number(parameters, 'limit', 1, 100), 50);
-  outcomes constant boolean[] :=
-    array_remove('{true,false}', not rowbell.input_text(parameters, 'failed', 'true|false', 'true or false')::boolean);
-  event    constant uuid :=
-    rowbell.input_text(parameters, 'event', '[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}', 'the id of an event')::uuid;
-  seq      constant bigint := rowbell.event_seq(event);
-  before   record;
-  entries  rowbell.endpoint_attempts[];
+  type_ids int[];
 begin
-  select * into before from rowbell.endpoint_attempt_parts(coalesce(parameters ->> 'cursor', '9999999999999999-0-0'));
+  if of_type is not null then
+    type_ids := array(select t.id from rowbell.event_types t where rowbell.type_matches(of_type, t.type));
+  end if;
+  return array(
+    select x from unnest(entries) x
+     where (select exists (select from rowbell.offer_event(link, e.seq)) from rowbell.events e
+             where e.seq = x.event_seq and (type_ids is null or e.type_id = any (type_ids))
+               and (of_subject is null or of_subject in (e.subject, e.key)))
+     limit most);
+end $$;
+
+-- Returns the seqs of the events that the parameters `event` and `batch` name, or NULL if both are absent.
+create or replace function rowbell.attempts_wanted_seqs(endpoint_id int, parameters jsonb) returns bigint[]
+language plpgsql stable set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
+declare
+  event constant uuid :=
+    rowbell.input_text(parameters, 'event', '[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}', 'the id of an event')::uuid;
+  batch constant text :=
+    rowbell.input_text(parameters, 'batch', 'batch_[0-9a-f]{32}', 'the webhook-id of a batch: batch_ and 32 digits');
+begin
+  if batch is null then
+    return case when event is not null then array[rowbell.event_seq(event)] end;
+  end if;
+  return array(select seq from rowbell.endpoint_batches b, unnest(b.seqs) as seq
+                where b.subscription_id = endpoint_id and b.id = lower(batch collate "C")
+                  and (event is null or seq = rowbell.event_seq(event)));
+end $$;
+
+-- Answers list_attempts. Types and subjects have no index, because each delivery would pay for it. One call looks for
+-- them in 10,000 attempts, so its page can be short or empty although it has a cursor.
+create or replace function rowbell.portal_attempts(
+  link rowbell.portal_links, endpoint rowbell.subscriptions, parameters jsonb)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  most       constant int := coalesce(rowbell.input_number(parameters, 'limit', 1, 100), 50);
+  outcomes   constant boolean[] :=
+    array_remove('{true,false}', not rowbell.input_text(parameters, 'failed', 'true|false', 'true or false')::boolean);
+  since      constant timestamptz := coalesce(rowbell.input_time(parameters, 'since'), '-infinity');
+  until      constant timestamptz := rowbell.input_time(parameters, 'until');
+  of_type    constant text := rowbell.input_text(parameters, 'type', '[!-~]{1,255}', 'an event type or a pattern');
+  of_subject constant text := rowbell.input_text(parameters, 'subject', '.+', 'the subject or the key of an event');
+  is_search  constant boolean := coalesce(of_type, of_subject) is not null;
+  reach      constant int := case when is_search then 10000 else most end;
+  before     rowbell.endpoint_attempts;
+  looked     rowbell.endpoint_attempts[];
+  entries    rowbell.endpoint_attempts[];
+  reached    rowbell.endpoint_attempts;
+begin
+  select p.started_at, p.event_seq, p.attempt into before.started_at, before.event_seq, before.attempt
+    from rowbell.endpoint_attempt_parts(coalesce(parameters ->> 'cursor', '9999999999999999-0-0')) p
+   where p.attempt <= 32767;
   if not found then
     perform rowbell.portal_refuse('invalid', 'cursor must be the next_cursor of an earlier page.', 'cursor');
-  elsif event is null then
-    entries := array(
-      select x.entry from unnest(outcomes) as outcome cross join lateral (
-        select k as entry, k.* from rowbell.endpoint_attempts k
-         where k.subscription_id = endpoint.id and k.failed = outcome
-           and (k.started_at, k.event_seq, k.attempt) < (before.started_at, before.event_seq, before.attempt)
-         order by k.started_at desc, k.event_seq desc, k.attempt desc limit most + 1) x
-       order by x.started_at desc, x.event_seq desc, x.attempt desc limit most + 1);
-  else
-    entries := array(
-      select x from rowbell.attempts_listed(endpoint.id, seq) x
-       where x.failed = any (outcomes) and (x.started_at, x.attempt) < (before.started_at, before.attempt)
-       order by x.started_at desc, x.attempt desc limit most + 1);
+  elsif until <= since then
+    perform rowbell.portal_refuse('invalid', 'until must be later than since.', 'until');
+  elsif until <= before.started_at then
+    select until, 0, 0 into before.started_at, before.event_seq, before.attempt;
   end if;
+  looked := rowbell.attempts_before(endpoint.id, outcomes, rowbell.attempts_wanted_seqs(endpoint.id, parameters),
+                                    since, before, reach + 1);
+  entries := looked[:reach];
+  if is_search then
+    entries := rowbell.attempts_about(link, entries, of_type, of_subject, most + 1);
+  end if;
+  reached := case when cardinality(entries) > most then entries[most]
+                  when cardinality(looked) > reach then looked[reach] end;
   return jsonb_build_object(
-    'data', rowbell.attempts_json(link, entries[:most]),
-    'next_cursor', case when cardinality(entries) > most then rowbell.endpoint_attempt_id(entries[most]) end);
+    'data', rowbell.attempts_json(link, entries[:most]), 'reached_at', reached.started_at,
+    'next_cursor', case when reached.started_at is not null then rowbell.endpoint_attempt_id(reached) end);
 end $$;
 
 -- Answers get_attempt. job_body and job_answers apply the owner's rights; their reasons name roles and tables.

@@ -39,6 +39,19 @@ create or replace trigger endpoint_attempts_add after insert on rowbell.attempts
 create or replace trigger endpoint_attempts_remove after delete on rowbell.attempts_stored
   referencing old table as changed for each statement execute function rowbell.endpoint_attempts_remove();
 
+-- Notes the events of the batches that customers' endpoints were sent. A batch's id is a digest, so only this leads
+-- from it to the attempts. Each element of `seqs` is an array, as text.
+create or replace function rowbell.batches_note(subscription_ids int[], batch_ids text[], seqs text[]) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+begin
+  insert into rowbell.endpoint_batches (sent_at, subscription_id, id, seqs)
+    select distinct on (b.subscription_id, b.id) now(), b.subscription_id, b.id, b.events::bigint[]
+      from unnest(subscription_ids, batch_ids, batches_note.seqs) as b (subscription_id, id, events)
+     where (select s.customer from rowbell.subscriptions s where s.id = b.subscription_id) is not null
+    on conflict (subscription_id, id) do update set sent_at = excluded.sent_at;
+end $$;
+
 -- Starts the list of an endpoint whose customer has changed; `was` is its previous row. The list begins empty, or, if
 -- the endpoint was the application's, with the attempts of its last 1,000 jobs that have not succeeded.
 create or replace function rowbell.endpoint_attempts_restart(was rowbell.subscriptions) returns void

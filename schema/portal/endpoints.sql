@@ -27,6 +27,7 @@ begin
     select (select jsonb_object_agg(key, s.settings -> key) from jsonb_object_keys(shown) as key)
            || jsonb_build_object(
                 'id', s.name, 'description', s.description, 'state', s.state, 'types', s.types, 'ordered', s.ordered,
+                'health', rowbell.life_state(s.state, h.failing_since),
                 'include', coalesce(s.settings -> 'include', '[]'), 'condition', s.condition::text,
                 'header_names', array(select jsonb_object_keys(s.settings -> 'headers') order by 1),
                 -- A job whose condition has no result fails without an attempt, so only this number tells of it.

@@ -15,7 +15,9 @@ begin atomic
       ('list_endpoints',  200, 'portal_link',         false, null,      null),
       ('get_endpoint',    200, 'portal_link',         true,  null,      null),
       ('list_attempts',   200, 'attempt_log',         true,  null,
-       '{"cursor": "string", "limit": "string", "failed": "string", "event": "string"}'),
+       '{"cursor": "string", "limit": "string", "failed": "string", "event": "string", "batch": "string",
+         "type": "string", "subject": "string", "since": "string", "until": "string"}'),
+      ('get_history',     200, 'attempt_log',         true,  null,      '{"period": "string"}'),
       ('get_attempt',     200, 'attempt_log',         true,  null,      null),
       ('add_endpoint',    201, 'add_webhook',         false, 'changes', rowbell.endpoint_shape()),
       ('change_endpoint', 200, 'set_webhook',         true,  'changes',
@@ -69,6 +71,7 @@ begin
       'data', array(select rowbell.endpoint_json(s.id) from rowbell.endpoints_of(link) s order by s.id));
   when 'get_endpoint' then return rowbell.endpoint_json(endpoint.id);
   when 'list_attempts' then return rowbell.portal_attempts(link, endpoint, parameters);
+  when 'get_history' then return rowbell.portal_history(endpoint.id, parameters);
   when 'get_attempt' then return rowbell.portal_attempt(link, endpoint, parameters ->> 'attempt');
   when 'add_endpoint' then return rowbell.portal_add(link, given);
   when 'change_endpoint' then return rowbell.portal_change(link, endpoint, given);

@@ -60,7 +60,8 @@ begin
   insert into rowbell.portal_requests values (request.*);
 end $$;
 
--- Deletes at most `most` expired links and as many requests of more than a day ago. Returns their number.
+-- Deletes at most `most` each of expired links, requests of more than a day ago, and batches. Returns their number.
+-- A batch follows the retention of attempts: it stays while its endpoint has one from up to an hour after it.
 create or replace function rowbell.prune_portal(most int default 1000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_sort = off set jit = off
@@ -74,6 +75,14 @@ begin atomic
     delete from rowbell.portal_requests r
      where r.ctid = any (array(select k.ctid from rowbell.portal_requests k where k.made_at < now() - interval '1 day'
                                 order by k.made_at limit most for update skip locked))
+    returning 1),
+  batches as (
+    delete from rowbell.endpoint_batches b
+     where b.ctid = any (array(select k.ctid from rowbell.endpoint_batches k where k.sent_at < now() - interval '1 hour'
+                                order by k.sent_at limit most))
+       and (select true from rowbell.endpoint_attempts x
+             where x.subscription_id = b.subscription_id and x.failed = any ('{true,false}')
+               and x.started_at < b.sent_at + interval '1 hour' limit 1) is null
     returning 1)
-  select (select count(*) from links) + (select count(*) from requests);
+  select (select count(*) from links) + (select count(*) from requests) + (select count(*) from batches);
 end;

@@ -85,6 +85,7 @@ test('a sealing key in the environment is reported, and not read', async () => {
 test('a wrong flag is named', async () => {
   for (const [flag, value, status, words] of [
     ['--colour', 'red', 2, 'six hex digits'],
+    ['--return-url', 'javascript:alert(1)', 2, 'http'],
     ['--allow-origin', '*', 2, 'takes an origin'],
     ['--database-connections', '1', 2, 'from 2 to 64'],
     ['--logo', `${folder}/missing`, 1, 'No such file'],

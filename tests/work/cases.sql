@@ -67,6 +67,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_job_hold_waiting', 100, 500, $$'{4}', '{100}', array[unit(4) - 200]$$),
   ('dispatcher_job_keep_answers', 1, 100, $$times(2), seqs(2), times(1), times('no')$$),
   ('dispatcher_job_share_answers', 1, 200, $$times(2), seqs(2), times(1), times('no')$$),
+  ('dispatcher_job_note_batches', 2, 100, $$times(9), times('batch_1'), times('{1,2}')$$),
   ('dispatcher_job_mode', 1, 0, ''),
   ('dispatcher_job_poisoned', 1, 200, 'times(6), seqs(2), times(0)'),
   ('dispatcher_job_promote', 200, 600, '100, unit(2), 9223372036854775807'),

@@ -1,6 +1,7 @@
 // Functions that work in steps, and shapes of data that fill.sql does not have. The tests that count rows run with
 // real statistics and with statistics of empty tables.
 #include "tests/work/world.h"
+#include <stdio.h>
 #include <string.h>
 
 enum { STATISTICS_EMPTY = 1, OUR_SESSION = 2, CASES = 4 };
@@ -216,9 +217,55 @@ START_TEST(a_job_reads_only_its_own_values) {
 }
 END_TEST
 
+// An endpoint has 25,000 attempts, ten a second until now. Only the first has the type a.rare.
+START_TEST(a_search_of_attempts_and_the_chart_read_a_bounded_part) {
+    static const struct {
+        const char *operation, *parameters, *found; // the number of entries, and whether there is a cursor
+        int64_t max_rows;
+    } requests[] = {
+        {"list_attempts", "'type', 'a.rare'", "0 t", 20500},
+        {"list_attempts", "'subject', 'none'", "0 t", 20500},
+        {"list_attempts", "'type', 'a.*', 'limit', '5'", "5 t", 10500},
+        {"list_attempts", "'type', 'a.rare', 'until', started + interval '100 s'", "1 f", 2500},
+        {"list_attempts", "'since', started + interval '100 s', 'until', started + interval '101 s'", "10 f", 200},
+        {"list_attempts", "'batch', 'batch_' || md5('7')", "10 f", 200},
+        {"get_history", "'period', 'week'", "28 f", 2100},
+    };
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(
+        conn,
+        "select rowbell.declare_type(t, webhook => true) from unnest('{a.rare,a.usual}'::text[]) t;"
+        "select rowbell.add_webhook('w', 'https://w.example/', '{a.*}', 'acme');"
+        "select rowbell.set_subscription_customer('w', 'acme');"
+        "create table given as select token, now() - interval '2500 s' as started "
+        "from rowbell.portal_link('https://p.example', 'acme', '{a.*}');"
+        "insert into rowbell.events (type_id, scope, subject, fanned_out_at) "
+        "select t.id, 'acme', i, now() from rowbell.event_types t, "
+        "generate_series(1, case t.type when 'a.rare' then 1 else 24999 end) i where t.type ^@ 'a.' order by t.type;"
+        "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class) "
+        "select 2, seq, 1, started + seq * interval '0.1 s', 'delivered' from rowbell.events, given;"
+        "select rowbell.batches_note(array_agg(2), array_agg('batch_' || md5(i::text)), "
+        "array_agg(array(select generate_series(10 * i + 1, 10 * i + 10))::text)) from generate_series(0, 2499) i");
+    for (int flags = 0; flags <= STATISTICS_EMPTY; flags++) {
+        prepare_planner(conn, flags);
+        for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
+            char sql[500];
+            snprintf(sql, sizeof sql,
+                     "select concat_ws(' ', json_array_length(answer::json -> 'data'), "
+                     "answer::json ->> 'next_cursor' is not null) from given, "
+                     "rowbell.portal_request(token, '%s', jsonb_build_object('endpoint', 'w', %s), null, null)",
+                     requests[i].operation, requests[i].parameters);
+            assert_reads(conn, sql, requests[i].found, requests[i].max_rows);
+        }
+    }
+}
+END_TEST
+
 void functions_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "functions", 120);
     add_long_test(tcase, a_large_table_is_not_indexed_under_a_lock);
+    add_long_test(tcase, a_search_of_attempts_and_the_chart_read_a_bounded_part);
     add_long_test(tcase, a_resume_with_a_rate_finishes_the_pause);
     tcase_add_test(tcase, stale_entries_of_the_set_aside_list_are_pruned_in_steps);
     tcase_add_test(tcase, a_backlog_raises_one_alert_an_hour);

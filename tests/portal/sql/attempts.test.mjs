@@ -134,6 +134,54 @@ test('pages have each attempt once, read little, and follow retention', { ...HAN
   assert.deepEqual(await admin('select from rowbell.endpoint_attempts'), []);
 });
 
+test('attempts are found by type, subject, time and batch, and are counted for the chart', { ...HANG, ...LONG }, async t => {
+  const { admin, link, receiver, settled } = await shop(t, { delivers: true });
+  const acme = await link('acme', { types: ['*'] }), other = await acme.add({ types: ['orders.delete'] });
+  const at = await acme.add({ types: ['*'], batch_size: 10 });
+  const found = async (filter, by = acme) => (await by.ok('list_attempts', { ...at, ...filter })).data.map(({ subject }) => subject).sort();
+  await admin("insert into orders values (1, 'acme'), (2, 'acme'), (3, 'acme')");
+  await settled();
+  const [{ now }] = await admin('select to_json(now()) as now');
+  receiver.status = 400; // this batch is split, so its request is not an attempt
+  await admin("select rowbell.record('audit.seen', n, '{}', 'acme') from unnest('{a,b}'::text[]) n");
+  await acme.attempts(at, 5);
+
+  assert.ok(receiver.got.some(request => request[1]), 'a batch has several events');
+  for (const [i, { path, ...events }] of receiver.got.entries()) {
+    assert.deepEqual(await found({ batch: receiver.ids[i] }), Object.values(events).map(({ subject }) => subject), path);
+  }
+  assert.deepEqual(await found({ ...other, batch: receiver.ids[0] }), []);
+  const orders = ['orders/1', 'orders/2', 'orders/3'];
+  for (const [filter, subjects] of [[{ type: 'orders.create' }, orders], [{ type: 'audit.*' }, ['a', 'b']], [{ type: 'no.such' }, []],
+    [{ subject: 'orders/2' }, ['orders/2']], [{ subject: '2' }, ['orders/2']], [{ subject: 'a', failed: 'false' }, []],
+    [{ until: now }, orders], [{ since: now }, ['a', 'b']], [{ since: now, batch: receiver.ids[0] }, []]]) {
+    assert.deepEqual(await found(filter), subjects, JSON.stringify(filter));
+  }
+  const first = await acme.ok('list_attempts', { ...at, type: 'orders.*', limit: '2' });
+  assert.deepEqual([...first.data.map(({ subject }) => subject), ...await found({ type: 'orders.*', cursor: first.next_cursor })].sort(), orders);
+  const narrow = await link('acme');
+  for (const hidden of [{ type: 'audit.seen' }, { subject: 'a' }]) assert.deepEqual(await found(hidden, narrow), []);
+  for (const bad of [{ batch: 'batch_1' }, { type: '' }, { since: 'today' }, { since: now, until: now }, { cursor: '1-1-99999' }]) {
+    assert.equal(await acme.code('list_attempts', { ...at, ...bad }), 'invalid', JSON.stringify(bad));
+  }
+
+  async function counted(period) {
+    const { data } = await acme.ok('get_history', { ...at, period });
+    return [data.length, ...['succeeded', 'failed'].map(key => data.reduce((sum, step) => sum + step[key], 0)), data.every(({ exact }) => exact)];
+  }
+  await admin(`insert into rowbell.endpoint_attempts select now() - interval '48 hours', n, id, 1, true
+                 from rowbell.subscriptions, generate_series(1, 1001) n where name = $1`, at.endpoint);
+  await admin(`insert into rowbell.subscription_history select 60, subscription_id, date_bin('1 hour', min(started_at), 'epoch'), 0, 0, 7000
+                 from rowbell.endpoint_attempts group by subscription_id`);
+  assert.deepEqual([await counted('hour'), await counted(), await counted('week')], [[30, 3, 2, true], [24, 3, 2, true], [28, 3, 7002, false]]);
+
+  const batchesKept = async () => (await admin('select rowbell.prune_portal()'), (await admin('select from rowbell.endpoint_batches')).length);
+  await admin("update rowbell.endpoint_batches set sent_at = sent_at - interval '1 day'");
+  assert.equal(await batchesKept(), new Set(receiver.ids).size);
+  await admin("delete from rowbell.endpoint_attempts where started_at < now() - interval '12 hours'");
+  assert.equal(await batchesKept(), 0);
+});
+
 test('a link cannot redirect waiting events that it does not show', { ...HANG, ...LONG }, async t => {
   const { admin, app, link, settled } = await shop(t, { delivers: true });
   const wide = await link('acme', { types: ['*'] }), narrow = await link('acme'), at = await wide.add({ types: ['*'] });

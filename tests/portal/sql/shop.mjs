@@ -18,9 +18,10 @@ const SCHEMA = `set client_min_messages = error;
   select rowbell.declare_type('audit.seen', webhook => true), rowbell.declare_type('audit.private')`;
 
 async function receiverFor(t) {
-  const receiver = { status: 200, got: [] };
+  const receiver = { status: 200, got: [], ids: [] };
   const server = createServer(async (request, response) => {
     receiver.got.push({ path: request.url, ...JSON.parse(Buffer.concat(await request.toArray())) });
+    receiver.ids.push(request.headers['webhook-id']);
     response.writeHead(receiver.status).end('said the receiver');
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
