@@ -1,4 +1,5 @@
 // doctor: lists the problems of this installation, the worst first, with remedies. Exits with 5 if there are any.
+// Customers' own trouble is listed too, but does not count.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -45,13 +46,18 @@ static void print_list(const PGresult *problems, int row, const char *before, co
     buffer_free(&beginning);
 }
 
+static bool is_of_customers(const PGresult *problems, int row) {
+    return db_bool(problems, row, PQfnumber(problems, "of_customers"));
+}
+
 static void print_problems(const PGresult *problems) {
     for (int row = 0; row < PQntuples(problems); row++) {
         bool sql = strcmp(PQgetvalue(problems, row, PQfnumber(problems, "run_in")), "sql") == 0;
+        bool brief = is_of_customers(problems, row);
         print_column(problems, row, "[", "severity", "] ");
         print_column(problems, row, "", "problem", ": ");
-        print_list(problems, row, "", "subject", "", SUBJECT_BYTES);
-        print_list(problems, row, " (", "detail", ")", DETAIL_BYTES);
+        print_list(problems, row, "", "subject", "", brief ? BRIEF_SUBJECT_BYTES : SUBJECT_BYTES);
+        print_list(problems, row, " (", "detail", ")", brief ? BRIEF_DETAIL_BYTES : DETAIL_BYTES);
         print_column(problems, row, "\n  ", "advice", "");
         print_column(problems, row, "\n    ", "remedy", sql ? ";" : "");
         putchar('\n');
@@ -134,15 +140,17 @@ static bool examine(struct cli *cli, void *arg, struct error *ret_error) {
         PQclear(schema);
         return false;
     }
-    count += PQntuples(problems);
+    for (int row = 0; row < PQntuples(problems); row++) {
+        count += !is_of_customers(problems, row);
+    }
     if (cli->json) {
         print_json(schema, problems, option_given(cli, "brief"));
-    } else if (count == 0) {
-        puts("nothing is wrong");
-    }
-    if (!cli->json) {
+    } else {
         print_problems(schema);
         print_problems(problems);
+        if (count == 0) {
+            puts(PQntuples(problems) > 0 ? "nothing else is wrong" : "nothing is wrong");
+        }
         hint_if_unused(cli);
     }
     PQclear(schema);

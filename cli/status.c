@@ -78,7 +78,11 @@ static void print_text(const struct report *report, bool clear_screen) {
     output_record(report->totals, 0);
     for (int i = report->is_cut ? HEALTH : FAILING; i < SECTIONS; i++) {
         printf("\n%s:\n", section_names[i]);
-        output_table(report->lists[i]);
+        if (i == FAILING || i == SUBSCRIPTIONS) { // their last column is the customer
+            output_table_trimmed(report->lists[i]);
+        } else {
+            output_table(report->lists[i]);
+        }
         if (report->is_cut) {
             print_rest(report, i);
         }

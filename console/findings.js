@@ -10,7 +10,7 @@ import { parseWords } from "./shell.js";
 
 const SHOWN = 5;
 const viewOfCommand = { "job list": "jobs", "attempt list": "attempts", "attempt errors": "failures", "subscription show": "subscriptions",
-  "backfill status": "subscriptions" };
+  "subscription list": "subscriptions", "backfill status": "subscriptions" };
 
 // The result of `subscription mend`.
 const mended = ({ mended: count, failed }) => [
@@ -67,8 +67,17 @@ const finding = (it) => make("li", { className: "finding" },
 // `all` is undefined until doctor has answered.
 export function findings(all) {
   if (!all) return make("p", { id: "problems", className: "notice loading", role: "status" }, "Looking for problems…");
+  const theirs = all.filter((it) => it.of_customers);
+  return [
+    problems(all.filter((it) => !it.of_customers)),
+    theirs.length > 0 && section("For customers to mend", make("div", { id: "customer-notices" }, list(theirs))),
+  ];
+}
+
+const list = (some) => make("ol", { className: "plain" }, some.map(finding));
+
+function problems(all) {
   if (all.length === 0) return make("p", { id: "problems", className: "notice good" }, "No problems found.");
-  const list = (some) => make("ol", { className: "plain" }, some.map(finding));
   const rest = all.slice(SHOWN);
   return section("Needs attention", make("div", { id: "problems" },
     list(all.slice(0, SHOWN)),

@@ -13,6 +13,7 @@ begin
          -- life cycle
 
          -- alarms
+         'backlog_rows', 'doctor_jobs', 'doctor_merged', 'doctor_report', 'job_counts',
 
          -- expiry
 

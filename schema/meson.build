@@ -95,6 +95,7 @@ function_files = files(
   'jobs/replay.sql',
   'jobs/views.sql',
   'jobs/backlog.sql',
+  'jobs/trouble.sql',
   'jobs/attempts.sql',
   'jobs/bodies.sql',
   'jobs/answers.sql',

@@ -181,8 +181,8 @@ static void append_title(struct buffer *to, const PGresult *result, int column) 
     }
 }
 
-void output_table(const PGresult *result) {
-    int rows = PQntuples(result), columns = PQnfields(result);
+static void print_table(const PGresult *result, int columns) {
+    int rows = PQntuples(result);
     if (rows == 0) {
         puts("none");
         return;
@@ -220,6 +220,18 @@ void output_table(const PGresult *result) {
     }
     free(cells);
     free(widths);
+}
+
+void output_table(const PGresult *result) {
+    print_table(result, PQnfields(result));
+}
+
+void output_table_trimmed(const PGresult *result) {
+    int last = PQnfields(result) - 1, row = 0;
+    while (row < PQntuples(result) && PQgetisnull(result, row, last)) {
+        row++;
+    }
+    print_table(result, row < PQntuples(result) ? last + 1 : last);
 }
 
 void output_record(const PGresult *result, int row) {

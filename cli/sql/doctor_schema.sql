@@ -33,5 +33,5 @@ with found as (
    where c.relnamespace = 'rowbell'::regnamespace and g.tgenabled in ('D', 'R')
 )
 select 'critical' as severity, f.problem, f.subject, f.detail,
-       null as advice, f.remedy, 'sql' as run_in, null as commands
+       null as advice, f.remedy, 'sql' as run_in, null as commands, false as of_customers
   from found f

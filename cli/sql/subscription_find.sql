@@ -1,4 +1,4 @@
--- The subscriptions that match all filters, as subscription_list.sql shows them, and with their customer.
+-- The subscriptions that match all filters, as subscription_list.sql shows them.
 -- Parameters:
 --   @names      NULL means no filter, here and below
 --   @customer

@@ -34,13 +34,25 @@ static bool list_selected(struct cli *cli, struct error *ret_error) {
 }
 
 bool run_subscription_list(struct cli *cli, struct error *ret_error) {
-    // Scripts rely on the columns of the list that has no flag, or only --customer.
+    // Scripts rely on the columns of the list that has no flag, or only --customer. So the customer comes last, and
+    // only if there is one.
     for (const struct command_option *option = command_find("subscription list")->options; option->flag; option++) {
         if (strcmp(option->flag, "customer") != 0 && option_given(cli, option->flag)) {
             return list_selected(cli, ret_error);
         }
     }
-    return list_rows(cli, &sql_subscription_list, DB_VALUES(option_value(cli, "customer")), ret_error);
+    PGresult *rows = NULL;
+    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
+        !cli_query(cli, &sql_subscription_list, DB_VALUES(option_value(cli, "customer")), &rows, ret_error)) {
+        return false;
+    }
+    if (cli->json) {
+        output_json(output_json_rows(rows));
+    } else {
+        output_table_trimmed(rows);
+    }
+    PQclear(rows);
+    return true;
 }
 
 static bool no_such_subscription(const struct cli *cli, struct error *ret_error) {

@@ -1,17 +1,36 @@
 -- The gauges of the whole installation (survey.h). Parameters: none. Rows: metric, first label, second label, value.
 -- Locks: none.
 -- Reads at most 10,000 rows of each state, and the first jobs of each subscription that has some
--- (schema/jobs/backlog.sql).
-select g.metric, l.lane, g.label, g.value::float8
-  from rowbell.lane_backlog(10000) l
- cross join lateral (values ('rowbell_backlog_jobs', 'ready', l.ready),
-                            ('rowbell_backlog_jobs', 'waiting', l.waiting),
-                            ('rowbell_backlog_jobs', 'held', l.held),
-                            ('rowbell_backlog_jobs', 'poisoned', l.poisoned),
-                            ('rowbell_backlog_due_jobs', null, l.due),
-                            ('rowbell_oldest_due_age_seconds', null, l.oldest_due_seconds),
-                            ('rowbell_subscriptions_unhealthy', 'failing', l.failing),
-                            ('rowbell_subscriptions_unhealthy', 'disabled', l.disabled)) g(metric, label, value)
+-- (schema/jobs/backlog.sql), and the state of each customer's endpoint (schema/jobs/trouble.sql).
+with backlog as materialized (select * from rowbell.trouble_rows(10000))
+-- Each of these gauges has a twin rowbell_own_..., in which customers' own trouble counts as 0.
+select p.prefix || g.name as metric, b.kind as lane, g.label,
+       case g.name when 'oldest_due_age_seconds' then max(v.value) else sum(v.value) end::float8 as value
+  from backlog b
+ cross join (values ('rowbell_', true), ('rowbell_own_', false)) p (prefix, with_customers)
+ cross join lateral (values ('backlog_jobs', 'ready', b.ready),
+                            ('backlog_jobs', 'waiting', b.waiting),
+                            ('backlog_jobs', 'held', b.held),
+                            ('backlog_jobs', 'poisoned', b.poisoned),
+                            ('oldest_due_age_seconds', null, case b.health when 'ok' then b.oldest_due_seconds end),
+                            ('subscriptions_unhealthy', 'failing', (b.health = 'failing')::int),
+                            ('subscriptions_unhealthy', 'disabled', (b.health = 'disabled')::int)) g(name, label, value)
+ cross join lateral (select coalesce(case when p.with_customers or not b.of_customer then g.value end, 0)) v (value)
+ group by p.prefix, g.name, b.kind, g.label
+union all
+select 'rowbell_backlog_due_jobs', b.kind, null, coalesce(sum(b.ready) filter (where b.health = 'ok'), 0)
+  from backlog b group by b.kind
+union all
+select g.metric, g.label, null, g.value
+  from rowbell.customers_outage((select jsonb_object_agg(b.id, b.stuck_since) from backlog b)) o
+ cross join lateral (values ('rowbell_customers', 'all', o.customers),
+                            ('rowbell_customers', 'stuck', o.stuck),
+                            ('rowbell_customers', 'delivering', o.delivering),
+                            ('rowbell_customers_outage', null, o.is_outage::int)) g(metric, label, value)
+union all
+-- The limit bounds the series. Customers' endpoints come last, so that they cannot hide the others.
+(select 'rowbell_beyond_retention_seconds', b.name, null, ceil(extract(epoch from b.beyond_retention))
+   from backlog b where b.beyond_retention is not null order by b.of_customer, b.oldest_at, b.id limit 10)
 union all
 select g.metric, g.label, null, g.value
   from rowbell.event_backlog(10000) e

@@ -1,5 +1,7 @@
 # Prometheus alert rules for one Rowbell installation. Scrape the --admin-listen address of every process.
 # Each alert has a section in docs/runbook.md (in the package: /usr/share/doc/rowbell/docs).
+# The metrics rowbell_own_* leave out the trouble that is for customers to mend. Where one is absent, as with a
+# dispatcher of an earlier release, `or` falls back on the total.
 groups:
   - name: rowbell
     rules:
@@ -43,8 +45,18 @@ groups:
           summary: "Some {{ $labels.lane }} subscriptions have no dispatcher."
           runbook: docs/runbook.md#rowbellshardsunowned
 
+      - alert: RowbellManyCustomersFailing
+        expr: max(rowbell_customers_outage) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Many customers fail together, so the cause is probably on your side."
+          runbook: docs/runbook.md#rowbellmanycustomersfailing
+
       - alert: RowbellBacklogOld
-        expr: max by (lane) (rowbell_oldest_due_age_seconds) > 60
+        expr: |
+          (max by (lane) (rowbell_own_oldest_due_age_seconds)
+            or max by (lane) (rowbell_oldest_due_age_seconds)) > 60
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -68,7 +80,9 @@ groups:
           runbook: docs/runbook.md#rowbelltimersfailing
 
       - alert: RowbellSubscriptionFailing
-        expr: max by (lane) (rowbell_subscriptions_unhealthy{health="failing"}) > 0
+        expr: |
+          (max by (lane) (rowbell_own_subscriptions_unhealthy{health="failing"})
+            or max by (lane) (rowbell_subscriptions_unhealthy{health="failing"})) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -76,7 +90,9 @@ groups:
           runbook: docs/runbook.md#rowbellsubscriptionfailing
 
       - alert: RowbellSubscriptionDisabled
-        expr: max by (lane) (rowbell_subscriptions_unhealthy{health="disabled"}) > 0
+        expr: |
+          (max by (lane) (rowbell_own_subscriptions_unhealthy{health="disabled"})
+            or max by (lane) (rowbell_subscriptions_unhealthy{health="disabled"})) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -84,7 +100,9 @@ groups:
           runbook: docs/runbook.md#rowbellsubscriptiondisabled
 
       - alert: RowbellJobsPoisoned
-        expr: max by (lane) (rowbell_backlog_jobs{state="poisoned"}) > 0
+        expr: |
+          (max by (lane) (rowbell_own_backlog_jobs{state="poisoned"})
+            or max by (lane) (rowbell_backlog_jobs{state="poisoned"})) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -99,10 +117,20 @@ groups:
           summary: "{{ $value }} events wait for an operator."
           runbook: docs/runbook.md#rowbelleventspoisoned
 
+      - alert: RowbellOldEventsKept
+        expr: max by (subscription) (rowbell_beyond_retention_seconds) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.subscription }} keeps events {{ $value | humanizeDuration }} beyond the retention."
+          runbook: docs/runbook.md#rowbelloldeventskept
+
       - alert: RowbellManyRedeliveries
         expr: |
-          sum by (lane) (rate(rowbell_attempts_total{class!~"delivered|aborted"}[15m]))
-            / sum by (lane) (rate(rowbell_attempts_total[15m])) > 0.2
+          (sum by (lane) (rate(rowbell_own_attempts_total{class!~"delivered|aborted"}[15m]))
+              / sum by (lane) (rate(rowbell_own_attempts_total[15m]))
+            or sum by (lane) (rate(rowbell_attempts_total{class!~"delivered|aborted"}[15m]))
+              / sum by (lane) (rate(rowbell_attempts_total[15m]))) > 0.2
         for: 30m
         labels: {severity: warning}
         annotations:

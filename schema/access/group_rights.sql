@@ -82,6 +82,7 @@ begin atomic values
     rowbell.disable_failing, rowbell.follow_failover, rowbell.alert_backlog, rowbell.alert_pending, rowbell.sealing_due,
     rowbell.sealing_store, rowbell.housekeeping_result, rowbell.sample_history, rowbell.sample_growth,
     rowbell.old_snapshots, rowbell.inactive_slots'),
+  ('{dispatcher}', 'execute on function rowbell.trouble_rows, rowbell.customers_outage'),
   ('{dispatcher, operator}', 'execute on function rowbell.prune_events, rowbell.prune_attempts,
     rowbell.prune_stream_log, rowbell.backlog_rows, rowbell.event_backlog, rowbell.subscription_backlog,
     rowbell.lane_backlog'),

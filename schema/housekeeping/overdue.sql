@@ -105,7 +105,7 @@ begin atomic
     union all
     select 'subscription/' || s.name, extract(epoch from now() - o.occurred_at)::int
       from ids i
-     cross join lateral (select k.id, k.name from rowbell.subscriptions k
+     cross join lateral (select k.id, k.name, k.customer from rowbell.subscriptions k
                           where k.id = i.id and k.state = 'active' limit 1) s
       left join lateral (select t.failing_since from rowbell.subscription_state t
                           where t.subscription_id = s.id limit 1) h on true
@@ -115,7 +115,8 @@ begin atomic
         where j.subscription_id = s.id
           and (j.uncounted > j.lost and j.lease_until > now()) is not true   -- a postponed job that runs is not late
         order by j.event_seq limit 1) o
-     where o.occurred_at < now() - jobs_ms * interval '1 millisecond' and h.failing_since is null),
+     where o.occurred_at < now() - jobs_ms * interval '1 millisecond' and h.failing_since is null
+       and (s.customer is null or s.id in (select rowbell.endpoints_to_alert()))),
   noted as (
     insert into rowbell.backlog_alerts (subject) select l.subject from late l on conflict do nothing returning subject),
   alerted as (

@@ -44,64 +44,74 @@ end;
 -- The first rows of a state may all belong to one subscription. So if the limit is reached, the first jobs of each
 -- subscription that has some are read too: an equal share of `most`, and at least 10.
 create or replace function rowbell.job_counts(most int)
-returns table (subscription_id int, state text, class text, jobs bigint, first_untried bigint, first_run_at timestamptz)
+returns table (subscription_id int, state text, class text, jobs bigint, first_untried bigint, first_run_at timestamptz,
+               first_seq bigint, last_seq bigint)
 language sql stable set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off
 begin atomic
   with by_state as materialized (
-    select f.subscription_id, f.state, f.class, count(*) as jobs, min(f.untried) as first_untried, min(f.run_at) as first_run_at
+    select f.subscription_id, f.state, f.class, count(*) as jobs, min(f.untried) as first_untried, min(f.run_at) as first_run_at,
+           min(f.event_seq) as first_seq, max(f.event_seq) as last_seq
       from ((select j.subscription_id, 'ready' as state, null as class, case when j.attempts = 0 then j.event_seq end as untried,
-                    null::timestamptz as run_at
+                    null::timestamptz as run_at, j.event_seq
                from rowbell.jobs j where not (select rowbell.vacuum_is_behind()) order by j.subscription_id, j.event_seq limit most)
             union all
-            (select s.id, 'ready', null, case when j.attempts = 0 then j.event_seq end, null
+            (select s.id, 'ready', null, case when j.attempts = 0 then j.event_seq end, null, j.event_seq
                from (select k.id, rowbell.queue_start(k.id) as start from rowbell.subscriptions k order by k.id offset 0) s
               cross join lateral (select k.event_seq, k.attempts from rowbell.jobs k
                                    where k.subscription_id = s.id and k.event_seq >= s.start order by k.event_seq limit most) j
               where (select rowbell.vacuum_is_behind()) limit most)
             union all
-            (select w.subscription_id, w.state, w.last_class, null, w.run_at
+            (select w.subscription_id, w.state, w.last_class, null, w.run_at, w.event_seq
                from rowbell.jobs_waiting w where w.state = 'waiting' order by w.run_at limit most)
             union all
-            (select w.subscription_id, w.state, w.last_class, null, null from rowbell.jobs_waiting w where w.state = 'held' limit most)
+            (select w.subscription_id, w.state, w.last_class, null, null, w.event_seq
+               from rowbell.jobs_waiting w where w.state = 'held' limit most)
             union all
-            (select w.subscription_id, w.state, w.last_class, null, null from rowbell.jobs_waiting w where w.state = 'poisoned' limit most)) f
+            (select w.subscription_id, w.state, w.last_class, null, null, w.event_seq
+               from rowbell.jobs_waiting w where w.state = 'poisoned' limit most)) f
      group by 1, 2, 3
   ),
   -- Without the subquery, the planner would call the function for an estimate, even if this is never read.
   with_jobs as materialized (select unnest((select rowbell.subscriptions_with_jobs())) as id),
   share as materialized (select greatest(most / greatest(count(*), 1), 10) as jobs from with_jobs),
   by_subscription as (
-    select s.id, f.state, f.class, count(*) as jobs, min(f.untried) as first_untried, min(f.run_at) as first_run_at
+    select s.id, f.state, f.class, count(*) as jobs, min(f.untried) as first_untried, min(f.run_at) as first_run_at,
+           min(f.event_seq) as first_seq, max(f.event_seq) as last_seq
       from with_jobs s
      cross join lateral (
        (select j.subscription_id, 'ready' as state, null as class, case when j.attempts = 0 then j.event_seq end as untried,
-               null::timestamptz as run_at
+               null::timestamptz as run_at, j.event_seq
           from rowbell.jobs j where j.subscription_id = s.id and j.event_seq >= (select rowbell.queue_start(s.id))
          order by j.event_seq limit (select jobs from share))
        union all
        -- A range instead of =, so that jobs_waiting_event cannot supply the order.
-       (select w.subscription_id, w.state, w.last_class, null, w.run_at
+       (select w.subscription_id, w.state, w.last_class, null, w.run_at, w.event_seq
           from rowbell.jobs_waiting w where w.subscription_id between s.id and s.id
          order by w.subscription_id, w.event_seq limit (select jobs from share))) f
      where exists (select from by_state b group by b.state having sum(b.jobs) >= most)
      group by 1, 2, 3
   )
-  select c.subscription_id, c.state, c.class, max(c.jobs), min(c.first_untried), min(c.first_run_at)
+  select c.subscription_id, c.state, c.class, max(c.jobs), min(c.first_untried), min(c.first_run_at),
+         min(c.first_seq), max(c.last_seq)
     from (select * from by_state union all select * from by_subscription) c
    group by 1, 2, 3;
 end;
 
 -- One row for each subscription, or without `with_idle` for those that totals need: the subscriptions that have jobs or
 -- are disabled, and one of each kind.
---   health              ok, failing, paused or disabled. Failing: its last attempt failed, and it has undelivered jobs.
+--   health              ok, failing, paused or disabled. It is rowbell.life_state, with ok for healthy. For totals, a
+--                       failing subscription without undelivered jobs is ok.
 --   oldest_due_seconds  the age of the first event that has had no attempt, or how late the first retry is; NULL if nothing is due
 --   next_try_at         of a failing subscription; NULL if all its jobs are poisoned. With ready jobs it is an estimate, because only the
 --                       dispatcher knows when it will probe: at most about 30 s after a failure (dispatcher/lane/health.h).
 --   poisoned_by_class   {"http_4xx": 3}, or NULL
+--   first_seq           of the oldest job that is not cancelled
+--   last_seq_by_class   {"http_4xx": 17}: of the newest such job whose last attempt has that class
 create or replace function rowbell.backlog_rows(most int, with_idle boolean)
 returns table (id int, name text, kind text, health text, ready bigint, waiting bigint, held bigint, poisoned bigint,
-               poisoned_by_class jsonb, oldest_due_seconds bigint, failing_since timestamptz, next_try_at timestamptz, last_error text)
+               poisoned_by_class jsonb, oldest_due_seconds bigint, failing_since timestamptz, next_try_at timestamptz, last_error text,
+               first_seq bigint, last_seq_by_class jsonb)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off
 begin atomic
@@ -116,6 +126,8 @@ begin atomic
   listed (id) as (
     select s.id from rowbell.subscriptions s where with_idle and s.state <> 'active'
     union all
+    select h.subscription_id from rowbell.subscription_state h where with_idle and h.failing_since is not null
+    union all
     select s.id from rowbell.subscriptions s where not with_idle and s.state = 'disabled'
     union all
     select k.id from kinds k where not with_idle
@@ -128,9 +140,12 @@ begin atomic
            coalesce(sum(c.jobs) filter (where c.state = 'poisoned'), 0)::bigint as poisoned,
            jsonb_object_agg(coalesce(c.class, 'unknown'), c.jobs) filter (where c.state = 'poisoned') as poisoned_by_class,
            min(c.first_untried) as first_untried,
-           min(c.first_run_at) filter (where c.state = 'waiting') as first_run_at
+           min(c.first_run_at) filter (where c.state = 'waiting') as first_run_at,
+           min(c.first_seq) filter (where c.state <> 'cancelled') as first_seq,
+           jsonb_object_agg(c.class, c.last_seq order by c.last_seq)
+             filter (where c.class is not null and c.state <> 'cancelled') as last_seq_by_class
       -- An outer join would be quadratic with wrong statistics.
-      from (select * from rowbell.job_counts(most) union all select l.id, null, null, null, null, null from listed l) c
+      from (select * from rowbell.job_counts(most) union all select l.id, null, null, null, null, null, null, null from listed l) c
      group by c.subscription_id
   )
   select s.id, s.name, s.kind, v.health, c.ready, c.waiting, c.held, c.poisoned, c.poisoned_by_class,
@@ -140,22 +155,23 @@ begin atomic
               when v.health <> 'ok' then h.failing_since end,
          case when v.health = 'failing' and c.ready + c.waiting > 0 then
            greatest(now(), h.not_before, case when c.ready > 0 then h.last_failure_at + interval '30 seconds' else c.first_run_at end) end,
-         case when v.health in ('failing', 'disabled') then h.last_error end
+         case when v.health in ('failing', 'disabled') then h.last_error end,
+         c.first_seq, c.last_seq_by_class
     from counts c
    cross join lateral (select k.id, k.name, k.kind, k.state from rowbell.subscriptions k where k.id = c.subscription_id limit 1) s
     left join lateral (select k.failing_since, k.not_before, k.last_failure_at, k.last_error
                          from rowbell.subscription_state k where k.subscription_id = s.id limit 1) h on true
    cross join lateral (
      select case when life in ('paused', 'disabled') then life
-                 when life = 'failing' and c.ready + c.waiting + c.poisoned > 0 then 'failing'
+                 when life = 'failing' and (with_idle or c.ready + c.waiting + c.poisoned > 0) then 'failing'
                  -- One topic can fail while others succeed.
                  when s.kind = 'broker' and c.waiting > 0 and h.last_failure_at > now() - interval '1 minute'
                  then 'failing'
                  else 'ok' end as health
        from (select rowbell.life_state(s.state, h.failing_since) as life) l) v
   union all
-  -- The others are active and have no jobs, so there is nothing to look up.
-  select s.id, s.name, s.kind, 'ok', 0, 0, 0, 0, null, null, null, null, null
+  -- The others are healthy and have no jobs, so there is nothing to look up.
+  select s.id, s.name, s.kind, 'ok', 0, 0, 0, 0, null, null, null, null, null, null, null
     from rowbell.subscriptions s where with_idle and s.id not in (select c.subscription_id from counts c);
 end;
 
@@ -166,7 +182,9 @@ returns table (id int, name text, kind text, health text, ready bigint, waiting 
                last_error text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
-  select * from rowbell.backlog_rows(most, with_idle => true);
+  select b.id, b.name, b.kind, b.health, b.ready, b.waiting, b.held, b.poisoned, b.poisoned_by_class,
+         b.oldest_due_seconds, b.failing_since, b.next_try_at, b.last_error
+    from rowbell.backlog_rows(most, with_idle => true) b;
 end;
 
 -- One row for each kind of subscription in use. `due` (ready jobs) and oldest_due_seconds cover only healthy subscriptions: that is the

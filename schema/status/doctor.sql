@@ -1,17 +1,18 @@
 -- rowbell.doctor ranks and words the findings of the checks in doctor_*.sql. common/rules/findings.def defines them.
 
--- Returns the rows of rowbell.doctor, and for the CLI two more columns. run_in: shell or sql. commands: if the remedy runs rowbell, the
--- arguments of each command.
+-- Returns the rows of rowbell.doctor, and for the CLI three more columns. run_in: shell or sql. commands: if the remedy runs rowbell, the
+-- arguments of each command. of_customers: it is customers' own trouble, which is a notice and does not fail `rowbell doctor`.
 -- JIT is off because compiling the checks takes longer than running them. Sequential scans are off because the checks of each
 -- table would read a small catalog whole.
 create or replace function rowbell.doctor_report()
-returns table (severity text, problem text, subject text, detail text, advice text, remedy text, run_in text, commands jsonb)
+returns table (severity text, problem text, subject text, detail text, advice text, remedy text, run_in text, commands jsonb,
+               of_customers boolean)
 language sql stable security definer set search_path = pg_catalog, pg_temp set jit = off set enable_seqscan = off
 begin atomic
   with findings as (
     select * from rowbell.doctor_merged()
     union all
-    select f.problem, f.kind, f.name, f.detail, array[f.remedy], null, null
+    select f.problem, f.kind, f.name, f.detail, array[f.remedy], null, null, false
       from (select * from rowbell.doctor_events()
             union all select * from rowbell.doctor_timers()
             union all select * from rowbell.doctor_publications()
@@ -32,6 +33,7 @@ begin atomic
     ('option is ignored', '', 'warning', false, 'Upgrade or stop that dispatcher. Then resume the subscription, and requeue its poisoned jobs.'),
     ('housekeeping fails', '', 'warning', false, 'Fix the cause of the error. A dispatcher retries within a minute.'),
     ('pooler blocks LISTEN', '', 'notice', false, 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.'),
+    ('many customers fail', '', 'critical', false, 'Check the dispatchers'' network and DNS. If there are no errors, look for proxy_failing in their logs, or start more of them. Then `rowbell subscription mend retry --health failing` sends the waiting jobs at once.'),
     ('backlog', '', 'warning', true, 'Check its rate and max_in_flight, and the speed of its receiver. If many subscriptions are late, start more dispatchers.'),
     ('backlog', 'worker', 'warning', false, 'Start its workers, or more of them.'),
     ('backlog', 'broker', 'warning', false, 'If the dispatchers have --lanes, it must include broker. One subject gets one message at a time.'),
@@ -39,7 +41,8 @@ begin atomic
     ('backlog', 'timers', 'warning', false, 'The relays are stopped, older than 0.2 or too few, or an open transaction has changed these timers.'),
     ('failing', '', 'warning', false, 'Rowbell keeps retrying. Once the cause of the last error is fixed, this sends the waiting jobs at once.'),
     ('disabled', '', 'warning', false, null),
-    ('customer has paused', '', 'notice', false, 'Its events are kept beyond the retention. Ask the customer to resume it, or run `rowbell subscription remove`.'),
+    ('customer has paused', '', 'notice', false, null),
+    ('keeps old events', '', 'warning', true, 'Nothing limits the disk space of these events. Resume the subscription, requeue or cancel its jobs, or remove it. Alternatively, let undelivered events expire: `rowbell subscription set {name} --expire-after 7d`.'),
     ('poisoned', '', 'warning', false, 'These jobs have used up their attempts.'),
     ('poisoned', 'egress', 'warning', true, 'The address is private or reserved. First correct the URL, or add the address to ROWBELL_ALLOW_EGRESS of the dispatchers and of this shell.'),
     ('poisoned', 'credentials', 'warning', false, 'The receiver refuses the signature or the credentials. First give it the right secret; `rowbell subscription rotate-secret` makes a new one or takes the receiver''s.'),
@@ -106,25 +109,28 @@ begin atomic
     ('logical subscriber', '', 'notice', false, 'Keep its tables published, and start no relay or dispatcher before the switch-over: see docs/backup.md.')
     -- end
   )
-  select coalesce(d.severity, 'warning') as severity, f.problem,
+  select v.severity, f.problem,
          concat_ws(' ', case when f.kind in ('jobs', 'timers', 'types') then f.kind || ' of'
                              when f.kind = 'subscription' and cardinality(f.names) > 1 then 'subscriptions'
                              else nullif(f.kind, 'table') end, f.name) as subject,
-         f.detail, w.advice, w.remedy, w.run_in, w.commands
+         f.detail, w.advice, w.remedy, w.run_in, w.commands, f.of_customers
     from findings f
     left join defined d on d.problem = f.problem and d.variant = f.remedies[1].variant
+   cross join lateral (
+     select case when f.of_customers then 'notice' else coalesce(d.severity, 'warning') end as severity,
+            case when f.of_customers then 'This is for the customer to mend, and does not count as a problem.' else d.advice end as advice) v
    cross join rowbell.remedies_worded(
      f.remedies, f.file, d.advises_options,
-     replace(replace(replace(d.advice, '{names}', coalesce(rowbell.names_listed(f.names), 'NAME,...')), '{name}', coalesce(f.names[1], '')),
+     replace(replace(replace(v.advice, '{names}', coalesce(rowbell.names_listed(f.names), 'NAME,...')), '{name}', coalesce(f.names[1], '')),
              '{quote}', coalesce(f.remedies[1].quote, ''))) w
-   order by array_position('{critical,warning,notice}'::text[], coalesce(d.severity, 'warning')), f.problem, subject, f.detail;
+   order by array_position('{critical,warning,notice}'::text[], v.severity), f.of_customers, f.problem, subject, f.detail;
 end;
 
 -- PUBLIC
 -- The problems of this installation that the database can see, one row each, the worst first. `rowbell doctor` prints them.
 --   severity  critical: writes fail, changes are missed, or delivery has stopped for everyone
 --             warning: some work is late or waits for an operator
---             notice: everything is delivered
+--             notice: everything is delivered, or only a customer can mend it
 --   remedy    a complete command: for a shell if it starts with `rowbell` or `sudo`, otherwise SQL. Where only a person can decide, it
 --             shows what the decision needs.
 --             Neither it nor the advice sends an event that a condition might exclude.

@@ -22,45 +22,55 @@ begin atomic
    where s.id = subscription;
 end;
 
--- Subscriptions whose jobs are not being delivered. The last two columns are for rowbell.doctor_merged: the detail of equal findings
--- is the sum of `jobs`, followed by `shared_detail`.
+-- Subscriptions whose jobs are not being delivered. The last columns are for rowbell.doctor_merged: the detail of equal findings
+-- is the sum of `jobs`, followed by `shared_detail`. of_customer is as in rowbell.trouble_rows.
 -- A webhook is tested first, so the remedy changes nothing while the cause remains. A broker is not: its address is usually private,
 -- so the test would fail in a shell without the dispatchers' settings.
 create or replace function rowbell.doctor_jobs()
-returns table (problem text, kind text, name text, detail text, remedy rowbell.remedy, jobs bigint, shared_detail text)
+returns table (problem text, kind text, name text, detail text, remedy rowbell.remedy, jobs bigint, shared_detail text,
+               of_customer boolean)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with backlog as materialized (
     select b.*, 'since ' || date_trunc('second', b.failing_since) || coalesce(', last error: ' || b.last_error, '') as outage,
            case when b.kind = 'webhook' then b.name end as test
-      from rowbell.backlog_rows(100000, with_idle => false) b
+      from rowbell.trouble_rows(100000) b
   )
   select 'failing', 'subscription', b.name,
          format('%s; %s undelivered, next try at %s', b.outage, b.ready + b.waiting, date_trunc('second', b.next_try_at)),
          rowbell.remedy_of(test => b.test, command => array['job', 'requeue', '--subscription', b.name, '--state', 'waiting'],
                            shared => array['job', 'requeue', '--subscription', '{names}', '--state', 'waiting'], mend => '{retry}'),
-         b.ready + b.waiting, concat(' undelivered', ', last error: ' || b.last_error)
+         b.ready + b.waiting, concat(' undelivered', ', last error: ' || b.last_error), b.of_customer
     from backlog b where b.next_try_at is not null
   union all
   select 'backlog', 'jobs', b.name, format('%s s old, %s ready', b.oldest_due_seconds, b.ready),
          rowbell.remedy_of(command => array['subscription', 'show', b.name], variant => case when b.kind in ('worker', 'broker') then b.kind else '' end),
-         b.ready, ' ready, late by over a minute'
+         b.ready, ' ready, late by over a minute', b.of_customer
     from backlog b where b.health = 'ok' and b.oldest_due_seconds > 60
   union all
   select 'customer has paused', 'subscription', b.name, b.held || ' jobs are held, some for over a week',
-         rowbell.remedy_of(command => array['subscription', 'show', b.name]), b.held, ' jobs are held, some for over a week'
-    from backlog b
-   where b.health = 'paused' and b.held > 0 and (select s.customer from rowbell.subscriptions s where s.id = b.id) is not null
-     and (select e.occurred_at from rowbell.events e
-           where e.seq = (select w.event_seq from rowbell.jobs_waiting w where w.subscription_id = b.id and w.state = 'held'
-                           order by w.event_seq limit 1) limit 1) < now() - interval '7 days'
+         rowbell.remedy_of(command => array['subscription', 'show', b.name]), b.held, ' jobs are held, some for over a week', true
+    from backlog b where b.health = 'paused' and b.held > 0 and b.of_customer and b.oldest_at < now() - interval '7 days'
+  union all
+  select 'keeps old events', 'subscription', b.name,
+         format('%s undelivered, the oldest from %s', b.ready + b.waiting + b.held + b.poisoned, date_trunc('second', b.oldest_at)),
+         rowbell.remedy_of(command => array['subscription', 'show', b.name]),
+         b.ready + b.waiting + b.held + b.poisoned, ' undelivered, some older than the retention', false
+    from backlog b where b.beyond_retention is not null
+  union all
+  select 'many customers fail', null, 'endpoints',
+         format('%s of %s customers are failing or late; %s others had a delivery in the last ten minutes', o.stuck, o.customers, o.delivering),
+         rowbell.remedy_of(command => '{attempt,errors}'), null, null, false
+    from rowbell.customers_outage((select jsonb_object_agg(b.id, b.stuck_since) from backlog b)) o where o.is_outage
   union all
   select 'disabled', 'subscription', b.name, coalesce(b.last_error, ''),
-         rowbell.remedy_of(test => b.test, command => array['subscription', 'resume', b.name], mend => '{test,resume}'), null, coalesce(b.last_error, '')
+         rowbell.remedy_of(test => b.test, command => array['subscription', 'resume', b.name], mend => '{test,resume}'), null, coalesce(b.last_error, ''),
+         b.of_customer
     from backlog b where b.health = 'disabled' and not (select s.condition_aside from rowbell.subscriptions s where s.id = b.id)
   union all
-  select 'poisoned', 'jobs', b.name, (b.poisoned_by_class ->> 'condition') || ': condition', rowbell.condition_remedy(b.id),
-         (b.poisoned_by_class ->> 'condition')::bigint, ': condition'
+  select 'poisoned', 'jobs', b.name, (b.poisoned_by_class ->> 'condition') || ': condition',
+         case when not b.of_customer then rowbell.condition_remedy(b.id) end,
+         (b.poisoned_by_class ->> 'condition')::bigint, ': condition', b.of_customer
     from backlog b where b.poisoned_by_class ? 'condition'
   union all
   select 'poisoned', 'jobs', b.name, c.jobs || ': ' || c.class || coalesce('; failing ' || b.outage, ''),
@@ -74,7 +84,7 @@ begin atomic
                                join rowbell.attempts_stored a on a.event_seq = j.event_seq and a.subscription_id = b.id
                               where a.error = b.last_error and a.status in (401, 403)) then 'credentials'
                            when c.class in ('http_4xx', 'rejected') then 'rejected' else '' end),
-         c.jobs::bigint, ': ' || c.class
+         c.jobs::bigint, ': ' || c.class, b.of_customer
     from backlog b cross join jsonb_each_text(b.poisoned_by_class - 'condition') c(class, jobs)
    -- Without a class, the command also selects the jobs that their condition poisoned.
    cross join lateral (select case when c.class <> 'unknown' and c.class ~ '^[a-z0-9_]+$' then array['--class', c.class] else '{--matching}' end) as f (flags);

@@ -473,7 +473,7 @@ test('of many endpoints the overview has totals and the worst few, and the rest 
     await has('#health', '29 disabled');
     assert.equal((await names()).length, 10);
 
-    const disabled = page.locator('.finding', { hasText: 'ep_091' });
+    const disabled = page.locator('#customer-notices .finding', { hasText: '"Customer 91"' });
     assert.doesNotMatch(await disabled.locator('h3').innerText(), /ep_119/);
     await disabled.getByRole('button', { name: 'Run remedy' }).click();
     assert.match(await confirm('ep_091 of Customer 91: test failed'), /0 subscriptions mended[^]*and 24 more/);

@@ -306,9 +306,17 @@ START_TEST(reports_of_many_subscriptions_stay_small) {
     ck_assert_ptr_null(strstr(out, "ep_99"));
     expect_status(RUN("doctor", "--json"), 5);
     expect_text(out, "ep_98, ep_99");
+    daemon_wait_log(daemon_start("rowbell-relay", (const char *const[]){NULL}), "relay_started", HANG_MS);
+    daemon_wait_log(daemon_start("rowbell-dispatcher", (const char *const[]){NULL}), "dispatcher_started", HANG_MS);
+    sql_run(conn, "select rowbell.set_wake('poll')");
+    expect_status(RUN("doctor"), 0); // only customers are in trouble
+    expect_text(out, "(79 customers: \"Customer 21\", ");
+    ck_assert_int_lt(strlen(out), 1000);
 
     expect_status(RUN("subscription", "list", "--json"), 0);
-    expect_json("jsonb_array_length(j) = 92 and not j -> 0 ? 'customer'");
+    expect_json("jsonb_array_length(j) = 92 and j -> 0 ->> 'customer' = 'Customer 10'");
+    expect_status(RUN("subscription", "list"), 0);
+    expect_text(out, " Customer 77\n");
     expect_status(RUN("subscription", "list", "--search", "CUSTOMER 2", "--health", "disabled", "--limit", "6"), 0);
     expect_text(err, "add --after ep_26");
     expect_status(RUN("subscription", "list", "--search", "CUSTOMER 2", "--after", "ep_26", "--page", "--json"), 0);

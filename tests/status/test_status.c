@@ -21,8 +21,8 @@ static const char *finding(PGconn *conn, const char *problem, const char *column
 }
 
 static int64_t gauge(PGconn *conn, const char *metric) {
-    char sql[4000];
-    snprintf(sql, sizeof sql, "select value::bigint from (%s) g where metric = '%s'", sql_survey.sql, metric);
+    char sql[8000];
+    snprintf(sql, sizeof sql, "select sum(value)::bigint from (%s) g where metric = '%s'", sql_survey.sql, metric);
     return sql_int(conn, sql);
 }
 
@@ -41,6 +41,8 @@ START_TEST(only_healthy_subscriptions_have_due_jobs) {
     ck_assert_str_eq(sql_text(conn, lane), "1 0 0 1");
     sql_run(conn, "delete from rowbell.jobs");
     ck_assert_str_eq(sql_text(conn, lane), "0 0 0 0");
+    // Lists follow the life cycle, in which only a delivery ends an outage.
+    ck_assert_str_eq(sql_text(conn, "select health from rowbell.subscription_backlog(100) where id = 2"), "failing");
 }
 END_TEST
 
@@ -104,6 +106,101 @@ START_TEST(equal_findings_are_one_with_one_remedy) {
                      "rowbell job requeue --all --class tls|"
                      "rowbell subscription test y && rowbell job requeue --subscription y --matching");
     ck_assert_str_eq(finding(conn, "secret has blanks", "cardinality(string_to_array(remedy, ' && '))::text"), "5|2");
+}
+END_TEST
+
+// Customer cN has the endpoint ep_N, with the id N + 2. Event 1 is two hours old. The transaction stops the clock.
+static PGconn *with_customers(void) {
+    PGconn *conn = with_webhook();
+    sql_run(conn, "begin; select rowbell.record('a.b', 's');"
+                  "update rowbell.events set occurred_at = now() - interval '2h', fanned_out_at = now();"
+                  "insert into rowbell.subscriptions (name, kind, types, customer) "
+                  "select 'ep_' || i, 'webhook', '{a.b}', 'c' || i from generate_series(1, 100) i;"
+                  "insert into rowbell.subscription_state (subscription_id) "
+                  "select generate_series(3, 102) on conflict do nothing");
+    return conn;
+}
+
+// The findings about subscriptions, or the customers' notices, as "problem (detail)" without the details of jobs.
+static const char *troubles(PGconn *conn, bool of_customers) {
+    char sql[400];
+    snprintf(sql, sizeof sql,
+             "select coalesce(string_agg(concat_ws(' ', problem, substring(detail from '\"c.*\"')), '|'), '') "
+             "from rowbell.doctor_report() where subject ~ 'ep_|endpoints' and of_customers = %s",
+             of_customers ? "true and severity = 'notice'" : "false");
+    return sql_text(conn, sql);
+}
+
+START_TEST(a_customers_trouble_is_an_alarm_only_if_the_host_must_mend_it) {
+    PGconn *conn = with_customers();
+    sql_run(conn, "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class, run_at) values "
+                  "(3, 1, 'waiting', 'connect', now()), (4, 1, 'poisoned', 'rejected', null),"
+                  "(5, 1, 'poisoned', 'condition', null), (6, 1, 'held', null, null);"
+                  "insert into rowbell.jobs values (7, 1);"
+                  "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class, status)"
+                  "  values (4, 1, 1, now(), 'rejected', 301);"
+                  "update rowbell.subscription_state set failing_since = now() where subscription_id = 3;"
+                  "update rowbell.subscriptions set state = 'disabled' where id = 6");
+    ck_assert_str_eq(troubles(conn, true), "backlog \"c5\"|disabled \"c4\"|failing \"c1\"|poisoned \"c2\", \"c3\"");
+    ck_assert_str_eq(troubles(conn, false), "");
+    ck_assert_int_eq(gauge(conn, "rowbell_backlog_jobs"), 5);
+    ck_assert_int_eq(gauge(conn, "rowbell_subscriptions_unhealthy"), 2);
+    ck_assert_int_eq(gauge(conn, "rowbell_own_backlog_jobs") + gauge(conn, "rowbell_own_subscriptions_unhealthy") +
+                         gauge(conn, "rowbell_own_oldest_due_age_seconds"),
+                     0);
+    ck_assert_int_eq(sql_int(conn, "select rowbell.alert_backlog()"), 0);
+
+    // The redirect becomes a refusal of ours, and nobody has tried ep_5 for an hour.
+    sql_run(conn, "update rowbell.attempts_stored set status = null;"
+                  "update rowbell.subscriptions set created_at = now() - interval '1h' where id = 7");
+    ck_assert_str_eq(troubles(conn, false), "backlog \"c5\"|poisoned \"c2\"");
+    ck_assert_int_eq(gauge(conn, "rowbell_own_backlog_jobs"), 2);
+    ck_assert_int_eq(sql_int(conn, "select rowbell.alert_backlog()"), 1);
+
+    // Only ep_1 has no expiry. The housekeeper notes a retention of an hour.
+    sql_run(conn, "update rowbell.subscriptions set settings = '{\"expire_after_ms\": 86400000}' where id > 3;"
+                  "select rowbell.sample_growth('events', 3600000)");
+    ck_assert_str_eq(finding(conn, "keeps old events", "severity || ' ' || subject"), "warning subscription ep_1");
+    ck_assert_int_eq(gauge(conn, "rowbell_beyond_retention_seconds"), 3600);
+}
+END_TEST
+
+START_TEST(many_customers_fail_together_only_in_an_outage) {
+    // Of 100 customers, `stuck` fail since `began`, or are late. `others` have had a delivery. All are ages.
+    static const struct {
+        int stuck;
+        const char *began, *worked;
+        int others;
+        const char *delivered;
+        bool is_outage;
+    } cases[] = {
+        {10, "'1s'", "'2s'", 90, "'5s'", false},  // a tenth breaks at once
+        {10, "'1s'", "null", 0, "null", false},   // it has never worked, and the others get no events
+        {10, "'2d'", "'3d'", 90, "'8h'", false},  // a quiet night
+        {4, "'5m'", "'6m'", 0, "null", false},    // too few
+        {10, "'15m'", "'2d'", 90, "'16m'", true}, // no network, while most get no events
+        {10, "'2d'", "'49h'", 90, "'49h'", true}, // for days
+        {10, "null", "'3h'", 90, "'3h'", true},   // no proxy: they are late, and nothing fails
+        {10, "null", "'1s'", 0, "null", false},   // late, because they are slow
+        {50, "'1s'", "null", 0, "null", false},   {51, "'1s'", "null", 49, "'1s'", true},
+    };
+    PGconn *conn = with_customers();
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char sql[800];
+        snprintf(
+            sql, sizeof sql,
+            "delete from rowbell.jobs; insert into rowbell.jobs select 2 + n, 1 from generate_series(1, %d) n;"
+            "update rowbell.subscription_state set failing_since = null,"
+            "  last_success_at = case when subscription_id > 102 - %d then now() - %s::interval end;"
+            "update rowbell.subscription_state set failing_since = now() - %s::interval,"
+            "  last_success_at = now() - %s::interval where subscription_id in (select j.subscription_id from rowbell.jobs j)",
+            cases[i].stuck, cases[i].others, cases[i].delivered, cases[i].began, cases[i].worked);
+        sql_run(conn, sql);
+        ck_assert_msg(gauge(conn, "rowbell_customers_outage") == cases[i].is_outage, "case %zu", i);
+    }
+    ck_assert_str_eq(troubles(conn, false), "many customers fail");
+    sql_run(conn, "update rowbell.subscription_state set failing_since = null");
+    ck_assert_int_eq(sql_int(conn, "select rowbell.alert_backlog()"), 51);
 }
 END_TEST
 
@@ -277,6 +374,8 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, a_gateway_cannot_pose_as_a_relay_or_fill_the_table);
     add_long_test(tcase, a_relay_behind_a_pooler_is_seen_until_its_heartbeat_is_old);
     add_long_test(tcase, equal_findings_are_one_with_one_remedy);
+    add_long_test(tcase, a_customers_trouble_is_an_alarm_only_if_the_host_must_mend_it);
+    add_long_test(tcase, many_customers_fail_together_only_in_an_outage);
     add_long_test(tcase, doctor_warns_before_a_limit_is_reached);
     add_long_test(tcase, each_flawed_condition_is_named_among_similar_ones);
     add_long_test(tcase, a_remedy_needs_no_private_address_or_says_so);

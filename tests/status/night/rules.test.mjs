@@ -19,6 +19,7 @@ const CASES = {
   RowbellNoGateway: ['rowbell_stream_gap_fills_total', '0+0', '0 _'],
   RowbellDatabaseDisconnected: ['rowbell_database_connected', '1+0', '0+0'],
   RowbellShardsUnowned: ['rowbell_shards_owned{lane="webhook",instance="a"}', '32+0', '31+0'],
+  RowbellManyCustomersFailing: ['rowbell_customers_outage', '0+0', '1+0'],
   RowbellBacklogOld: ['rowbell_oldest_due_age_seconds{lane="outbox"}', '60+0', '61+0'],
   RowbellTimersOverdue: ['rowbell_timers_overdue_seconds', '60+0', '61+0'],
   RowbellTimersFailing: ['rowbell_timers_failing', '0+0', '1+0'],
@@ -26,6 +27,7 @@ const CASES = {
   RowbellSubscriptionDisabled: ['rowbell_subscriptions_unhealthy{lane="webhook",health="disabled"}', '0+0', '1+0'],
   RowbellJobsPoisoned: ['rowbell_backlog_jobs{lane="index",state="poisoned"}', '0+0', '1+0'],
   RowbellEventsPoisoned: ['rowbell_backlog_events{state="poisoned"}', '0+0', '1+0'],
+  RowbellOldEventsKept: ['rowbell_beyond_retention_seconds{subscription="partner"}', '_', '1+0'],
   RowbellManyRedeliveries: ['rowbell_attempts_total{lane="webhook",class="timeout"}', '0+19', '0+21'],
   RowbellRedisDisconnected: ['rowbell_redis_connected', '1+0', '0+0'],
   RowbellClockWrong: ['rowbell_clock_offset_seconds', '60+0', '-61+0'],
@@ -49,6 +51,17 @@ test('rules: each alert fires alone, only past its threshold, and not in the fir
     return [{ name, series, at: '1m', firing: [] }, { name, series, at: '35m', firing: [name] }];
   });
   assertAlerts([{ name: 'healthy', series: HEALTHY, at: '35m', firing: [] }, ...cases]);
+});
+
+test("rules: the totals fire only where no series leaves out customers' own trouble", () => {
+  const names = ['BacklogOld', 'SubscriptionFailing', 'SubscriptionDisabled', 'JobsPoisoned', 'ManyRedeliveries'].map(name => `Rowbell${name}`);
+  const own = series => series.replace('rowbell_', 'rowbell_own_');
+  const [theirs, ours, idle] = [1, 2, null].map(column => ({
+    ...HEALTHY,
+    'rowbell_own_attempts_total{lane="webhook",class="delivered"}': column ? '0+80x35' : '0+0x35',
+    ...Object.fromEntries(names.map(name => CASES[name]).flatMap(row => [[row[0], `${row[2]}x35`], [own(row[0]), `${row[column] ?? '0+0'}x35`]])),
+  }));
+  assertAlerts([[theirs, []], [idle, []], [ours, names]].map(([series, firing]) => ({ series, firing, at: '35m' })));
 });
 
 test('rules: the queries of the dashboard are valid', () => {
