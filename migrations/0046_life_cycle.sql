@@ -18,6 +18,7 @@ begin
          -- expiry
 
          -- tests and batches
+         'portal_test',
 
          -- tokens
 
@@ -52,6 +53,13 @@ create table rowbell.outages (
 
 
 -- tests and batches
+
+create table rowbell.endpoint_tests (
+  event_seq       bigint primary key,
+  subscription_id int not null,
+  attempt         smallint not null,
+  lease_until     timestamptz
+);
 
 
 -- tokens

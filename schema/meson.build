@@ -89,6 +89,7 @@ function_files = files(
   'jobs/ordering.sql',
   'jobs/culprits.sql',
   'jobs/screening.sql',
+  'jobs/tests.sql',
   'jobs/requeue.sql',
   'jobs/retry.sql',
   'jobs/cancel.sql',

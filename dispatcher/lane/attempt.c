@@ -168,7 +168,7 @@ void attempt_accept(struct lane *lane, const struct claimed_job *claimed) {
     queue_subject_grew(queue, chain_slots(&job->link));
 }
 
-static void reject(struct lane *lane, struct job *job, enum verdict verdict, const char *reason) {
+void attempt_reject(struct lane *lane, struct job *job, enum verdict verdict, const char *reason) {
     struct attempt_outcome outcome = {.verdict = verdict, .class = CLASS_REJECTED, .error = reason};
     outcome.dns_ms = outcome.connect_ms = outcome.tls_ms = outcome.first_byte_ms = outcome.total_ms = -1;
     attempt_end(lane, job, &outcome);
@@ -181,20 +181,20 @@ void attempt_begin(struct lane *lane, struct job *job) {
         job_move(&lane->jobs, other, JOB_SENDING, lane->now_ms);
     }
     if (!job->claim.event_id) {
-        reject(lane, job, VERDICT_REJECTED, "the event is not in rowbell.events any more");
+        attempt_reject(lane, job, VERDICT_REJECTED, "the event is not in rowbell.events any more");
     } else if (job->claim.denied) {
-        reject(lane, job, VERDICT_REJECTED, job->claim.denied);
+        attempt_reject(lane, job, VERDICT_REJECTED, job->claim.denied);
     } else if (job->claim.too_large) {
         char text[100];
         snprintf(text, sizeof text, "the event's data has %lld bytes; at most %d can be delivered",
                  (long long)job->claim.too_large, JOB_DATA_MOST_BYTES);
-        reject(lane, job, VERDICT_REJECTED, text);
+        attempt_reject(lane, job, VERDICT_REJECTED, text);
     } else if (job->claim.lost_alone >= JOB_MOST_LOST) {
-        reject(lane, job, VERDICT_REJECTED, "the dispatcher that sent it, and nothing else, died three times");
+        attempt_reject(lane, job, VERDICT_REJECTED, "the dispatcher that sent it, and nothing else, died three times");
     } else if (!job->version->prepared) {
         // The operator can supply a missing key, so that is no reason to give the job up.
         bool waits = fault->code == ERROR_KEY || lane->options.sink->batch > 0;
-        reject(lane, job, waits ? VERDICT_RETRY : VERDICT_REJECTED, fault->text);
+        attempt_reject(lane, job, waits ? VERDICT_RETRY : VERDICT_REJECTED, fault->text);
     } else {
         lane->options.sink->send(lane->options.sink->arg, &job->delivery, lane->options.on_outcome, job);
     }
@@ -289,6 +289,11 @@ void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcom
     lane->last_end_ms = lane->now_ms;
     if (outcome->batch_id) {
         job_note_batch(job, outcome->batch_id);
+    }
+    if (job->stage == JOB_TESTING) {
+        job_decide_test(job, outcome);
+        job_move(&lane->jobs, job, JOB_ENDED, lane->now_ms);
+        return;
     }
     if (is_result(outcome)) {
         queue_learn(job->queue, outcome, lane->now_ms, random_next(lane->options.random));

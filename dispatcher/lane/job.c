@@ -10,7 +10,7 @@
 enum { MOST_THROTTLED_ATTEMPTS = 10000 }; // attempt numbers are smallint
 
 static const unsigned allowed_moves[JOB_FREED] = {
-    [JOB_NEW] = 1 << JOB_BEHIND | 1 << JOB_CLAIMED | 1 << JOB_UNSENT,
+    [JOB_NEW] = 1 << JOB_BEHIND | 1 << JOB_CLAIMED | 1 << JOB_UNSENT | 1 << JOB_TESTING,
     [JOB_BEHIND] = 1 << JOB_DUE | 1 << JOB_UNSENT,
     [JOB_DUE] = 1 << JOB_SENDING | 1 << JOB_UNSENT,
     [JOB_CLAIMED] = 1 << JOB_SENDING,
@@ -19,6 +19,7 @@ static const unsigned allowed_moves[JOB_FREED] = {
     [JOB_CONFIRMING] = 1 << JOB_ENDED,
     [JOB_UNSENT] = 1 << JOB_RETURNING,
     [JOB_RETURNING] = 1 << JOB_UNSENT,
+    [JOB_TESTING] = 1 << JOB_ENDED,
 };
 
 // Copies the strings (a NULL-terminated list) into one block and points them at their copies. Returns the block's size.
@@ -94,6 +95,7 @@ void job_move(struct job_lists *lists, struct job *job, enum job_stage to, uint6
     lists->count[job->stage]--;
     if (to == JOB_FREED) {
         chain_leave(&lists->chains, &job->link);
+        subscription_version_unref(job->test_version);
         free(job->claim_texts);
         free(job->end_texts);
         free(job->batch_texts);
@@ -145,6 +147,13 @@ bool job_would_give_up(const struct job *job, const struct attempt_outcome *outc
     return fate_of_failure(&trial, outcome, 0) == JOB_POISONED;
 }
 
+static void keep_outcome(struct job *job, const struct attempt_outcome *outcome) {
+    struct job_end *end = &job->end;
+    end->outcome = *outcome;
+    pack(&job->end_texts, (const char **[]){&end->outcome.peer, &end->outcome.response_head,
+                                            &end->outcome.guarded_answer, &end->outcome.error, NULL});
+}
+
 void job_decide(struct job *job, const struct attempt_outcome *outcome, double unit) {
     static const enum job_fate final_fates[] = {
         [VERDICT_DELIVERED] = JOB_DELIVERED, [VERDICT_REJECTED] = JOB_POISONED, [VERDICT_ABORTED] = JOB_CANCELLED};
@@ -152,9 +161,13 @@ void job_decide(struct job *job, const struct attempt_outcome *outcome, double u
     end->fate = outcome->verdict == VERDICT_RETRY ? fate_of_failure(job, outcome, unit) : final_fates[outcome->verdict];
     end->pause_ms = outcome->pause_endpoint ? outcome->after_ms : 0;
     end->subject = job->version->subscription.ordered ? job_order_key(job) : NULL;
-    end->outcome = *outcome;
-    pack(&job->end_texts, (const char **[]){&end->outcome.peer, &end->outcome.response_head,
-                                            &end->outcome.guarded_answer, &end->outcome.error, NULL});
+    keep_outcome(job, outcome);
+}
+
+void job_decide_test(struct job *job, const struct attempt_outcome *outcome) {
+    keep_outcome(job, outcome);
+    job->end.fate = JOB_TESTED;
+    job->end.outcome.disable_subscription = false;
 }
 
 void job_note_batch(struct job *first, const char *batch_id) {

@@ -11,6 +11,10 @@
 //
 //   NEW --accepted--> BEHIND --the earlier job is delivered--> DUE --tick--> SENDING
 //
+// A customer's test (testing.c) has no queue and no slot:
+//
+//   NEW ----> TESTING --outcome--> ENDED
+//
 // The jobs of a webhook's batch move together. The first holds the slot, and the others share it.
 //
 // A failed round moves its jobs back. A job may be freed in any stage; its lease then runs out and it is claimed again.
@@ -34,6 +38,7 @@ enum job_stage {
     JOB_CONFIRMING,
     JOB_UNSENT,
     JOB_RETURNING,
+    JOB_TESTING,
     JOB_FREED
 };
 
@@ -41,8 +46,9 @@ struct job {
     struct job *prev, *next; // utlist
     enum job_stage stage;
     struct lane *lane;
-    struct queue *queue;                  // set it before it takes a slot; NULL after the slot is given back
-    struct subscription_version *version; // while it holds a slot
+    struct queue *queue;                       // set it before it takes a slot; NULL after the slot is given back
+    struct subscription_version *version;      // while it holds a slot
+    struct subscription_version *test_version; // owned; NULL unless it is a test
     enum { LEASE_HELD, LEASE_RENEWING, LEASE_LOST } lease;
     uint64_t renew_ms;    // when the lease should be renewed
     uint64_t send_by_ms;  // later, the lease of its claim would not cover a request
@@ -97,6 +103,8 @@ void job_lease(struct job *job, uint64_t since_ms, unsigned lease_ms);
 void job_decide(struct job *job, const struct attempt_outcome *outcome, double unit);
 // Notes in first->end that its batch was sent with this webhook-id.
 void job_note_batch(struct job *first, const char *batch_id);
+// The same for a test, whose outcome has no consequences.
+void job_decide_test(struct job *job, const struct attempt_outcome *outcome);
 // True if job_decide would poison or cancel the job.
 bool job_would_give_up(const struct job *job, const struct attempt_outcome *outcome);
 // Turns a delivery into a lost attempt, which is retried at once.

@@ -32,7 +32,8 @@ enum store_operation {
     STORE_HOLD_RETRIES,   // the same
     STORE_FIND_HELD,      // -> ids that have held jobs
     STORE_RELEASE_HELD,   // ids with count and seq -> ids that had some, with count and the seq to continue after
-    STORE_FIND_READY,     // -> ids that have jobs without a running lease, unsearched, hints_may_stop
+    STORE_FIND_READY,     // -> ids that have jobs without a running lease, unsearched, hints_may_stop, has_tests
+    STORE_CLAIM_TESTS,    // most -> tests, of any shard; a round ends them
     STORE_ROUND,          // round -> round
     STORE_OPERATIONS,
 };
@@ -57,6 +58,7 @@ struct job_ref {
 
 // A job's state after an attempt. A delivered job is deleted, so it has no state.
 enum job_fate {
+    JOB_TESTED = -2, // it was a test, and leaves only its attempt
     JOB_DELIVERED = -1,
     JOB_WAITING = JOB_STATE_WAITING,
     JOB_HELD = JOB_STATE_HELD,
@@ -145,11 +147,18 @@ struct subscription_change {
     int64_t idle_ms;    // since its last attempt ended; -1 if there was none
 };
 
+struct claimed_test {
+    struct subscription_change subscription;
+    struct claimed_job event;
+    bool is_sample; // as in struct delivery
+};
+
 struct store_request {
     enum store_operation operation;
     uint64_t shards;
     const struct store_item *items;
     size_t item_count;
+    int most;              // tests
     struct scan_range due; // due times, in milliseconds since 1970
     bool measured;         // a promotion or a round whose answer must have a walk
     struct job_round round;
@@ -163,12 +172,14 @@ struct store_answer {
     uint64_t shards;
     const struct store_item *items;
     const struct subscription_change *changes;
-    size_t item_count, change_count;
+    const struct claimed_test *tests;
+    size_t item_count, change_count, test_count;
     bool more;           // the statement reached its limit of rows
     int64_t next_due_ms; // until the next retry is due; -1 if none waits
     int64_t due_from;    // where the next promotion continues
     bool unsearched;     // vacuum is behind, so the search for ready jobs was left out
     bool hints_may_stop; // the server's queue of notifications is filling up
+    bool has_tests;      // a test waits for a claim
     struct scan_cost cost;
     struct job_round_result round;
 };

@@ -55,6 +55,7 @@ static const struct {
     [STORE_FIND_HELD] = {5 * SURVEY_MS, waiting_find, waiting_found, NULL, true},
     [STORE_RELEASE_HELD] = {SURVEY_MS, waiting_release, waiting_released, NULL, false},
     [STORE_FIND_READY] = {POLL_MS, polling_start, polling_answered, polling_failed, false},
+    [STORE_CLAIM_TESTS] = {SURVEY_MS, testing_claim, testing_claimed, NULL, false},
     [STORE_ROUND] = {0, round_start, round_committed, round_failed, false},
 };
 
@@ -110,7 +111,7 @@ void lane_on_up(struct lane *lane) {
         lane->operations[i].due_ms = lane->operations[i].succeeded_ms = 0;
     }
     lane->compare_ms = 0;
-    lane->may_have_due_retries = true;
+    lane->may_have_due_retries = lane->may_have_tests = true;
     queue_scan_recheck(&lane->retries);
     memset(lane->absences, 0, sizeof lane->absences);
 }
@@ -198,11 +199,12 @@ void lane_on_stop(struct lane *lane, uint64_t now_ms) {
 // ---- time
 
 static bool has_unwritten(const struct lane *lane) {
-    return lane->jobs.first[JOB_ENDED] || lane->jobs.first[JOB_UNSENT] || !is_idle(lane, STORE_ROUND);
+    return lane->jobs.first[JOB_ENDED] || lane->jobs.first[JOB_UNSENT] || !is_idle(lane, STORE_ROUND) ||
+           !is_idle(lane, STORE_CLAIM_TESTS);
 }
 
 static void finish_stop(struct lane *lane) {
-    int in_flight = lane_slots_used(lane);
+    int in_flight = lane_slots_used(lane) + lane->jobs.count[JOB_TESTING];
     if (in_flight > 0 || has_unwritten(lane)) {
         uint64_t last_end_ms =
             in_flight > 0 ? lane->stop_ms + lane->options.sink->deadline_ms : MAX(lane->stop_ms, lane->last_end_ms);
@@ -269,7 +271,8 @@ bool lane_is_stopped(const struct lane *lane) {
 
 bool lane_is_drained(const struct lane *lane, uint64_t now_ms) {
     return lane->state == RUNNING && !shard_set_settling(&lane->shards) && !lane->may_have_due_retries &&
-           lane_slots_used(lane) == 0 && !has_unwritten(lane) && lane->quarantine.state == QUARANTINE_NONE &&
+           !lane->may_have_tests && !lane->jobs.first[JOB_TESTING] && lane_slots_used(lane) == 0 &&
+           !has_unwritten(lane) && lane->quarantine.state == QUARANTINE_NONE &&
            !queue_table_has_held(&lane->queues, lane_claimable(lane)) &&
            !queue_table_has_work(&lane->queues, lane_claimable(lane), now_ms);
 }

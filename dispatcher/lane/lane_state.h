@@ -72,7 +72,7 @@ struct lane {
     struct quarantine quarantine;
     struct absence absences[MOST_ABSENCES];
     struct queue_scan retries; // its seqs are due times, in milliseconds since 1970
-    bool may_have_due_retries;
+    bool may_have_due_retries, may_have_tests;
     struct buffer items; // of the request that is being built
 
     uint64_t now_ms;     // of the input that is being handled
@@ -150,6 +150,9 @@ operation_done waiting_promoted, waiting_not_promoted, waiting_held, waiting_fou
 // polling.c
 operation_start polling_start;
 operation_done polling_answered, polling_failed;
+// testing.c
+operation_start testing_claim;
+operation_done testing_claimed;
 // round.c
 operation_start round_start;
 operation_done round_committed, round_failed;
@@ -157,4 +160,5 @@ operation_done round_committed, round_failed;
 void attempt_accept(struct lane *lane, const struct claimed_job *claimed);
 void attempt_begin(struct lane *lane, struct job *job);  // with the rest of its batch, as attempt_end
 void attempt_follow(struct lane *lane, struct job *job); // sends a job that is DUE, or gives it back
+void attempt_reject(struct lane *lane, struct job *job, enum verdict verdict, const char *reason); // without a request
 void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcome *outcome);

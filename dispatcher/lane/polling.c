@@ -47,6 +47,10 @@ void polling_answered(struct lane *lane, const struct store_answer *answer) {
             queue_wake(queue, INT64_MAX);
         }
     }
+    if (answer->has_tests) {
+        lane->may_have_tests = true;
+        lane_schedule(lane, STORE_CLAIM_TESTS, 0);
+    }
     if (answer->unsearched) {
         poll_without_query(lane, answer->hints_may_stop ? INT_MAX : TURN_QUEUES);
     }

@@ -194,7 +194,7 @@ static void confirm_ends(struct lane *lane, const struct job_round_result *resul
     bool all_ended = result->ended_count == (size_t)lane->jobs.count[JOB_CONFIRMING]; // then no search is needed
     for (struct job *job = lane->jobs.first[JOB_CONFIRMING]; job; job = job->next) {
         const struct job_end *end = &job->end;
-        if (!all_ended && !is_listed(job, result->ended, result->ended_count)) {
+        if (end->fate != JOB_TESTED && !all_ended && !is_listed(job, result->ended, result->ended_count)) {
             lose_lease(lane, job);
         } else if (end->fate == JOB_POISONED) {
             const char *class = attempt_class_name(end->outcome.class);

@@ -41,7 +41,7 @@ struct delivery {
     struct delivery *next;   // in the same request, if the subscription has a batch_size; else NULL
     // What sinks need to know of the data, as in struct webhook_event.
     const char *backfill_table, *row_version;
-    bool is_collection;
+    bool is_collection, is_sample;
 };
 
 enum verdict {

@@ -32,6 +32,7 @@ static inline struct webhook_event delivery_as_event(const struct delivery *deli
                                   .subscription_scope = delivery->subscription->scope,
                                   .data = delivery->data,
                                   .is_body = delivery->is_body,
+                                  .is_sample = delivery->is_sample,
                                   .traceparent = delivery->traceparent,
                                   .backfill_table = delivery->backfill_table,
                                   .row_version = delivery->row_version,

@@ -36,7 +36,7 @@ struct job_store_pg {
     int64_t owner;
     struct call calls[STORE_OPERATIONS];
     struct round_pg round;
-    struct buffer rows;     // the items or changes of the answer that is being read
+    struct buffer rows;     // the items, changes or tests of the answer that is being read
     struct buffer snapshot; // the lane has all changes of subscriptions that it shows; empty in a new session
     struct job_hints hints;
 };
@@ -45,25 +45,47 @@ struct job_store_pg {
 
 typedef void row_reader(const PGresult *result, int row, struct store_answer *answer, struct buffer *rows);
 
+static struct subscription_change change_of_row(const PGresult *result, int row) {
+    return (struct subscription_change){.id = db_int(result, row, 0),
+                                        .name = db_text(result, row, 1),
+                                        .kind = db_text(result, row, 2),
+                                        .state = db_text(result, row, 3),
+                                        .ordered = db_bool(result, row, 4),
+                                        .settings = db_text(result, row, 5),
+                                        .secrets = db_text(result, row, 6),
+                                        .version = db_text(result, row, 7),
+                                        .pause_ms = (uint64_t)db_int64(result, row, 8),
+                                        .failing_ms = db_int64(result, row, 9),
+                                        .idle_ms = db_int64(result, row, 10),
+                                        .seal_id = db_text(result, row, 11),
+                                        .source = db_text(result, row, 12),
+                                        .owner = db_text(result, row, 13),
+                                        .scope = db_text(result, row, 14),
+                                        .order_by_scope = db_bool(result, row, 15)};
+}
+
 static void read_change(const PGresult *result, int row, struct store_answer *answer, struct buffer *rows) {
-    struct subscription_change change = {.id = db_int(result, row, 0),
-                                         .name = db_text(result, row, 1),
-                                         .kind = db_text(result, row, 2),
-                                         .state = db_text(result, row, 3),
-                                         .ordered = db_bool(result, row, 4),
-                                         .settings = db_text(result, row, 5),
-                                         .secrets = db_text(result, row, 6),
-                                         .version = db_text(result, row, 7),
-                                         .pause_ms = (uint64_t)db_int64(result, row, 8),
-                                         .failing_ms = db_int64(result, row, 9),
-                                         .idle_ms = db_int64(result, row, 10),
-                                         .seal_id = db_text(result, row, 11),
-                                         .source = db_text(result, row, 12),
-                                         .owner = db_text(result, row, 13),
-                                         .scope = db_text(result, row, 14),
-                                         .order_by_scope = db_bool(result, row, 15)};
+    struct subscription_change change = change_of_row(result, row);
     buffer_append(rows, &change, sizeof change);
     answer->change_count++;
+}
+
+static void read_test(const PGresult *result, int row, struct store_answer *answer, struct buffer *rows) {
+    int seq = PQfnumber(result, "event_seq"); // the first column after those of the subscription
+    struct claimed_test test = {.subscription = change_of_row(result, row),
+                                .event = {.subscription_id = db_int(result, row, 0),
+                                          .event_seq = db_int64(result, row, seq),
+                                          .attempt = db_int(result, row, seq + 1),
+                                          .event_id = db_text(result, row, seq + 2),
+                                          .occurred_at = db_text(result, row, seq + 3),
+                                          .subject = db_text(result, row, seq + 4),
+                                          .scope = db_text(result, row, seq + 5),
+                                          .type = db_text(result, row, seq + 6),
+                                          .data = db_text(result, row, seq + 7),
+                                          .is_body = db_bool(result, row, seq + 8)},
+                                .is_sample = db_bool(result, row, seq + 9)};
+    buffer_append(rows, &test, sizeof test);
+    answer->test_count++;
 }
 
 // The columns are the first members of a store_item.
@@ -105,18 +127,20 @@ static void read_ready(const PGresult *result, int row, struct store_answer *ans
     const char *ids = db_text(result, row, 0);
     answer->unsearched = !ids;
     answer->hints_may_stop = db_bool(result, row, 1);
+    answer->has_tests = db_bool(result, row, 2);
     db_array_each_int(ids ? ids : "{}", add_id, rows);
     answer->item_count = rows->length / sizeof(struct store_item);
 }
 
 // ---- operations
 
-// Six scalars, then arrays. The last four have one element for each item of the request.
+// Seven scalars, then arrays. The last four have one element for each item of the request.
 enum parameter {
     NONE,
     LOCK_OFFSET,
     OUR_OWNER,
     STEP,
+    MOST,
     DUE_FROM,
     DUE_TO,
     SNAPSHOT,
@@ -149,6 +173,7 @@ static const struct operation_sql {
     [STORE_FIND_HELD] = {true, &sql_held_survey, {NONE}, read_item, NULL},
     [STORE_RELEASE_HELD] = {true, &sql_job_release, {IDS, COUNTS, SEQS}, read_item, NULL},
     [STORE_FIND_READY] = {true, &sql_ready_survey, {NONE}, read_ready, NULL},
+    [STORE_CLAIM_TESTS] = {true, &sql_test_claim, {KINDS, MOST}, read_test, NULL},
     [STORE_ROUND] = {.on_jobs = true, .cost = &sql_job_cost}, // round_pg.c
 };
 
@@ -157,6 +182,7 @@ static const char *write_parameter(struct buffer *text, enum parameter parameter
     const int64_t scalars[] = {[LOCK_OFFSET] = store->options.lock_offset,
                                [OUR_OWNER] = store->owner,
                                [STEP] = STEP_ROWS,
+                               [MOST] = request->most,
                                [DUE_FROM] = request->due.lowest,
                                [DUE_TO] = request->due.highest};
     if (parameter == SNAPSHOT) {
@@ -224,6 +250,7 @@ static void read_reply(const struct call *call, const struct db_reply *reply, st
     }
     answer->items = (const void *)store->rows.bytes;
     answer->changes = (const void *)store->rows.bytes;
+    answer->tests = (const void *)store->rows.bytes;
     answer->received_ms = db_conn_answered_ms(store->conn);
 }
 

@@ -109,7 +109,7 @@ static void put_status(struct db_column *column, int status) {
 }
 
 static const char *fate_name(enum job_fate fate) {
-    return fate == JOB_DELIVERED ? "delivered" : job_state_names[fate];
+    return fate == JOB_DELIVERED ? "delivered" : fate == JOB_TESTED ? "tested" : job_state_names[fate];
 }
 
 static bool have_same_answer(const struct job_end *a, const struct job_end *b) {

@@ -68,6 +68,8 @@ begin atomic values
   ('{dispatcher}', 'select, update (state) on rowbell.subscriptions'),
   ('{dispatcher}', 'select, insert, update, delete on rowbell.jobs, rowbell.jobs_waiting, rowbell.subscription_state'),
   ('{dispatcher}', 'select, insert on rowbell.attempts, rowbell.attempts_stored, rowbell.stream_log'),
+  ('{dispatcher}', 'select, delete on rowbell.endpoint_tests'),
+  ('{dispatcher}', 'execute on function rowbell.tests_claim, rowbell.jobs_announce_requeue'),
   ('{dispatcher}', 'select (batch_attempts) on rowbell.installation'),
   ('{dispatcher}', 'update (timeline, system_identifier) on rowbell.streams'),
   ('{dispatcher}', 'execute on function rowbell.answers_keep, rowbell.answers_keep_all, rowbell.answers_share,

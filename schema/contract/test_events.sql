@@ -1,4 +1,10 @@
--- The made-up events of `rowbell subscription test --type`. They come from schemas and examples, never from a row.
+-- The made-up events of `rowbell subscription test --type` and of the portal's tests. They come from schemas and
+-- examples, never from a row.
+
+-- Returns the subject of a made-up event.
+create or replace function rowbell.example_subject(type text, is_row boolean, example jsonb) returns text
+language sql immutable
+return case when is_row then example ->> 'table' else regexp_replace(type, '[.][^.]*$', '') end || '/rowbell-test';
 
 -- Returns a test event of a type that the caller's subscription gets. The columns are those of a claim.
 create or replace function rowbell.test_event(
@@ -23,8 +29,7 @@ begin
   event.seq := 0;
   event.occurred_at := now();
   event.scope := target.scope;
-  subject := case when sample.is_row then sample.example ->> 'table' else regexp_replace(type, '[.][^.]*$', '') end
-             || '/rowbell-test';
+  subject := rowbell.example_subject(type, sample.is_row, sample.example);
   is_body := sample.is_row and rowbell.format_needs_values(target.settings);
   data := case when is_body then rowbell.format_body(target, event, sample.example, null, 1) || '{"test": true}'
                else coalesce(sample.example, '{}') end::text;

@@ -35,14 +35,17 @@ returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   form        constant record := rowbell.format_of(target.settings);
-  type_name   constant text := (select t.type from rowbell.event_types t where t.id = event.type_id);
+  type_name   text := (select t.type from rowbell.event_types t where t.id = event.type_id);
   tenant      constant text := rowbell.scope_tenant(event.scope);
   has_scope   constant boolean := target.settings @> '{"scope_in_body": true}';
   body        text := coalesce(event.data::text, '{}');
   is_whole    boolean;
+  is_sample   boolean := false;
   traceparent text;
 begin
-  if target.settings ? 'include' or target.settings -> 'context' = 'true' then
+  if type_name = 'rowbell.test' then
+    select * into type_name, body, is_whole, is_sample from rowbell.test_content(target, event, attempt);
+  elsif target.settings ? 'include' or target.settings -> 'context' = 'true' then
     select v.data, v.is_body, v.traceparent into body, is_whole, traceparent
       from rowbell.values_of_jobs(target.id, array[event.seq], array[attempt]) v;
   elsif event.op is not null then
@@ -55,10 +58,10 @@ begin
       from jsonb_build_object(
              '$id', rowbell.event_id(event.occurred_at, event.seq), '$type', type_name, '$subject', event.subject,
              '$time', to_char(event.occurred_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
-             '$traceparent', traceparent, '$source', rowbell.source()) as facts,
+             '$traceparent', traceparent, '$source', rowbell.source(), '$test', true) as facts,
            json_each_text(form.envelope) with ordinality as m (name, fact, place),
            coalesce(facts -> m.fact, to_jsonb(m.fact)) as value
-     where m.fact <> '$test' and not (form.omits_empty and value in ('null', '""'));
+     where (m.fact <> '$test' or is_sample) and not (form.omits_empty and value in ('null', '""'));
   end if;
   return case when has_scope and (tenant is not null or not form.omits_empty)
               then format('%s,"scope":%s}', left(body, -1), coalesce(to_json(tenant), 'null')) else body end;

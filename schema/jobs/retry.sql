@@ -38,6 +38,9 @@ begin
   if exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
     return 'open';
   end if;
+  if (select rowbell.event_is_test(e) from rowbell.events e where e.seq = seq and target.id = any (e.fanout)) then
+    return case when rowbell.test_queue(target.id, seq) then 'delivered' else 'open' end;
+  end if;
   perform rowbell.lower_order_mark(target, seq);
   -- Writing the event's row makes concurrent retries create one job, as in replay_seqs.
   update rowbell.events e set fanout = e.fanout where e.seq = seq and target.id = any (e.fanout);

@@ -54,6 +54,7 @@ begin
                               when w.state is not null then w.state
                               when j.is_open then 'sending'
                               when a.was_delivered then 'delivered'
+                              when e.type = 'rowbell.test' then 'failed'
                               else 'cancelled' end)
       from unnest(entries) x
       join lateral (select t.started_at, t.class, t.status, t.token_status, t.token_error, t.total_ms,

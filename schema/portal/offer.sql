@@ -61,7 +61,8 @@ begin atomic
   select rowbell.event_id(e.occurred_at, e.seq), t.type, e.subject
     from rowbell.events e cross join lateral (select y.type from rowbell.event_types y where y.id = e.type_id limit 1) t
    where e.seq = event_seq and rowbell.scope_tenant(e.scope) in ((link).scope, '*')
-     and (t.type = 'rowbell.test' or case
+     and (case
+            when t.type = 'rowbell.test' then not e.data ? 'type' or rowbell.offer_covers(link, e.data ->> 'type')
             when t.type ^@ 'rowbell.backfill.'
               then exists (select from unnest('{.create,.update}'::text[]) as op
                             where rowbell.offer_covers(link, (e.data ->> 'table') || op))

@@ -24,7 +24,7 @@ begin atomic
        rowbell.endpoint_shape() || '{"state": "string"}'),
       ('remove_endpoint', 204, 'remove_subscription', true,  'changes', '{}'),
       ('rotate_secret',   200, 'rotate_secret',       true,  'changes', '{"grace_seconds": "number"}'),
-      ('send_test',       202, 'retry_job',           true,  'tests',   '{}'),
+      ('send_test',       202, 'retry_job',           true,  'tests',   '{"type": "string"}'),
       ('retry_attempt',   202, 'retry_job',           true,  'retries', '{}'),
       ('replay',          202, 'replay',              true,  'replays',
        '{"since": "string", "until": "string", "again": "boolean", "cursor": "string"}'))
@@ -77,7 +77,7 @@ begin
   when 'change_endpoint' then return rowbell.portal_change(link, endpoint, given);
   when 'remove_endpoint' then perform rowbell.remove_subscription_as(endpoint.name, rowbell.link_ticket(link));
   when 'rotate_secret' then return rowbell.portal_rotate(link, endpoint, given);
-  when 'send_test' then return rowbell.portal_test(endpoint);
+  when 'send_test' then return rowbell.portal_test(link, endpoint, given);
   when 'retry_attempt' then return rowbell.portal_retry(link, endpoint, parameters ->> 'attempt');
   when 'replay' then return rowbell.portal_replay(link, endpoint, given);
   end case;

@@ -1,4 +1,4 @@
--- What a customer can have sent: a test, one event again, or the events of a time range. Each only queues jobs.
+-- What a customer can have sent: a test, one event again, or the events of a time range. Each only queues work.
 
 -- Ends the request unless jobs of this endpoint would be sent now.
 create or replace function rowbell.endpoint_check_active(endpoint rowbell.subscriptions) returns void
@@ -6,16 +6,56 @@ language sql
 return rowbell.portal_refuse('conflict',
                              'The endpoint is ' || nullif((endpoint).state, 'active') || '. Resume it first.');
 
--- Answers send_test. No relay sees the event, so no other subscription gets it. It has no subject, and so no order.
-create or replace function rowbell.portal_test(endpoint rowbell.subscriptions) returns jsonb
+-- Returns the subject and the further data of a test that is an example of this type (jobs/tests.sql), or ends the
+-- request. Like the list of types, it leaves out a column that the link does not offer or its owner may not read.
+create or replace function rowbell.portal_test_example(
+  link rowbell.portal_links, endpoint rowbell.subscriptions, wanted text, out subject text, out data jsonb)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  shown  constant json := to_json(left(wanted, 60));
+  sample record;
+begin
+  perform rowbell.portal_refuse('not_offered', format('The event type %s is not on offer.', shown), 'type')
+    where not exists (select from rowbell.contract_types(link.owner, rowbell.offer_webhook(link), null) t
+                       where t.type = wanted and t.kind in ('row', 'declared'));
+  if endpoint.settings ? 'include' then
+    link.columns := link.columns || rowbell.offer_other_names(link, rowbell.values_columns(endpoint));
+    endpoint.settings := endpoint.settings || jsonb_build_object('include', array(
+      select c.name from rowbell.offer_columns(link) c
+       where c.type = wanted and c.denied is null and endpoint.settings -> 'include' ? c.name));
+  end if;
+  select * into sample from rowbell.contract_schemas(link.owner, endpoint, array[wanted]);
+  perform rowbell.portal_refuse('invalid', case
+            when sample.type is null then format('The endpoint does not get the event type %s.', shown)
+            when sample.example is null and sample.schema <> '{}'
+              then format('The event type %s has no example. Choose another type, or none.', shown) end, 'type');
+  subject := rowbell.example_subject(wanted, sample.is_row, sample.example);
+  data := jsonb_build_object('type', wanted, 'is_row', sample.is_row, 'example', coalesce(sample.example, '{}'));
+end $$;
+
+-- Answers send_test, also for an endpoint that is not active. No relay sees the event, so no other subscription gets it.
+create or replace function rowbell.portal_test(link rowbell.portal_links, endpoint rowbell.subscriptions, given jsonb)
+returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  seqs bigint[];
+  wanted  constant text := nullif(given ->> 'type', 'rowbell.test');
+  subject text;
+  data    jsonb := '{}'::jsonb;
+  seqs    bigint[];
 begin
-  perform rowbell.endpoint_check_active(endpoint);
-  seqs := rowbell.queue_direct(endpoint, rowbell.direct_events(
-    endpoint, 'rowbell.test', '{null}', array[jsonb_build_object('test', true, 'subscription', endpoint.name)],
-    scopes => array[endpoint.scope]));
+  if wanted is not null then
+    select * into subject, data from rowbell.portal_test_example(link, endpoint, wanted);
+  end if;
+  data := data || jsonb_build_object('test', true, 'subscription', endpoint.name);
+  perform convert_to(concat(endpoint.scope, data), 'UTF8');   -- or it would fail the claim of all tests
+  seqs := rowbell.direct_events(endpoint, 'rowbell.test', array[subject], array[data], scopes => array[endpoint.scope]);
+  -- Dispatchers of schema 41 know only jobs.
+  if wanted is null and endpoint.state = 'active' and exists (
+       select from rowbell.process_schemas() p where p.program = 'rowbell-dispatcher' and p.schema_version < 46) then
+    perform rowbell.queue_direct(endpoint, seqs);
+  else
+    perform rowbell.test_queue(endpoint.id, seqs[1]);
+  end if;
   return (select jsonb_build_object('event_id', rowbell.event_id(e.occurred_at, e.seq))
             from rowbell.events e where e.seq = seqs[1]);
 end $$;
@@ -24,12 +64,14 @@ end $$;
 create or replace function rowbell.portal_retry(link rowbell.portal_links, endpoint rowbell.subscriptions, id text)
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_variable
 declare
   seq   constant bigint := (rowbell.attempt_require(endpoint, id)).event_seq;
   event constant uuid := (select e.id from rowbell.offer_event(link, seq) e);
   gone  constant text := 'The event is no longer available.';
 begin
-  perform rowbell.endpoint_check_active(endpoint);
+  perform rowbell.endpoint_check_active(endpoint)
+    where (select rowbell.event_is_test(e) from rowbell.events e where e.seq = seq) is not true;
   perform rowbell.portal_refuse('conflict', gone) where event is null;
   perform rowbell.portal_refuse('conflict', case
             when w.blocked then 'The event waits for an earlier one of its subject. Retry that one.'

@@ -86,6 +86,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_kind_in_use', 1, 10, $$'sse'$$),
   ('dispatcher_kind_in_use', 0, 10, $$'broker'$$),
   ('dispatcher_ready_survey', 1, 100 + 2 * subscriptions() + 4 * dead(), ''),   -- here each subscription has a job
+  ('dispatcher_test_claim', 0, 10, $$'{webhook}', 64$$),
   ('dispatcher_lease_survey', 1, 500 + dead(), $$'{2}', 1$$),
   ('dispatcher_shard_join', 1, 0, '0, 1'),
   ('dispatcher_shard_take', 1, 0, $$'{1}', 0$$),

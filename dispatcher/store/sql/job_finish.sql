@@ -1,7 +1,7 @@
 -- Ends attempts, however they ended (job_finish_delivered has the usual case). It deletes delivered jobs, moves the
 -- others to jobs_waiting, and records the attempts. A job with another lease token is left alone and is not returned.
 -- Parameters: as in job_finish_delivered.sql
---   @fates        delivered, waiting, held, poisoned or cancelled
+--   @fates        delivered, waiting, held, poisoned or cancelled; tested for a test, which is not returned
 --   @delay_ms
 --   @classes
 --   @errors
@@ -34,6 +34,14 @@ done as (
      and j.lease_token = e.lease_token   -- checked again if the row changed meanwhile
   returning e.*, j.uncounted
 ),
+-- A test leaves only its attempt. If it has arrived, the owner of the shard probes the receiver at once.
+tested as (
+  delete from rowbell.endpoint_tests t
+   using ended e
+   where e.fate = 'tested' and t.event_seq = any (@seqs::bigint[])
+     and (t.event_seq, t.subscription_id, t.attempt) = (e.event_seq, e.subscription_id, e.attempt)
+  returning e.*, case when e.attempt > 1 then e.attempt else 0 end as uncounted
+),
 moved as (
   insert into rowbell.jobs_waiting as w
     (subscription_id, event_seq, state, run_at, attempts, uncounted, last_class, subject)
@@ -57,7 +65,9 @@ logged as (
          case when d.shared = 0 or not (select i.batch_attempts from rowbell.installation i limit 1)
               then d.response_head end,
          d.error, d.code, d.token_status, d.token_error, d.withheld = 1
-    from done d
+    from (select * from done union all select * from tested) d
+  returning case when class = 'delivered' and event_seq in (select t.event_seq from tested t)
+                 then rowbell.jobs_announce_requeue(subscription_id)::text end
 ),
 outcomes as materialized (
   select d.subscription_id,

@@ -70,7 +70,7 @@ test('a test, a retry and a replay reach that endpoint only', HANG, async t => {
   assert.deepEqual(new Set(hints.filter(hint => hint.startsWith('requeue'))), new Set([`requeue ${id}`]), 'others keep their back-off');
   for (const since of ['yesterday', '2020-02-30T00:00:00Z', '2020-01-01T00:00:00', null]) assert.equal(await acme.code('replay', at, { since }), 'invalid');
   await acme.ok('change_endpoint', at, { state: 'paused' });
-  assert.equal(await acme.code('send_test', at), 'conflict');
+  assert.equal(await acme.code('replay', at, EVER), 'conflict');
 
   await admin("insert into orders values (6, 'acme')");
   await settled();

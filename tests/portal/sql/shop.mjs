@@ -67,6 +67,7 @@ export async function shop(t, { delivers = false } = {}) {
       } };
   };
   const settled = () => until('all is sent', async () => (await admin(`select from rowbell.events where fanned_out_at is null union all
+    select from rowbell.endpoint_tests union all
     select from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id and s.kind = 'webhook'`)).length === 0);
   return { ...site, as, admin, app, link, receiver, warnings, hints, settled };
 }
