@@ -254,20 +254,26 @@ static void end_job(struct lane *lane, struct job *job, const struct attempt_out
 
 // The outcome of a batch does not say which event has caused it, so it never poisons or cancels a job. The jobs are
 // given back instead, and come again in batches of half the size, under new leases and the usual limits.
+//
+// A fault that one event may have caused must not make the others wait for their retries either. The first such fault
+// is recorded, and the jobs come again at once. Any later one splits their batch. The receiver's health counts each of
+// these requests, so one that is down is soon only probed.
 static void end_batch(struct lane *lane, struct job *first, struct attempt_outcome outcome) {
     if (outcome.disable_subscription && outcome.verdict != VERDICT_DELIVERED) {
         outcome.verdict = VERDICT_RETRY; // the jobs are held
     }
     int count = 0;
-    bool splits = false;
+    bool splits = false, repeats = !outcome.disable_subscription && health_may_blame_event(&outcome);
     for (const struct job *job = first; job; job = job_next_in_batch(job)) {
         splits = splits || (is_result(&outcome) && job_would_give_up(job, &outcome));
+        splits = splits || (repeats && job->end.attempt > 1);
         count++;
     }
     if (splits || outcome.class == CLASS_TIMEOUT) {
         batcher_halve(&first->queue->batcher, count);
     }
     if (splits) {
+        health_split(&first->queue->health);
         first->was_split = true;
         first->end.pause_ms = outcome.pause_endpoint ? outcome.after_ms : 0;
         queue_wake(first->queue, first->claim.event_seq);
@@ -280,6 +286,7 @@ static void end_batch(struct lane *lane, struct job *first, struct attempt_outco
         if (splits) {
             job_move(&lane->jobs, job, JOB_UNSENT, lane->now_ms);
         } else {
+            job->repeats = repeats;
             end_job(lane, job, &outcome);
         }
     }

@@ -1,6 +1,7 @@
 #include "dispatcher/lane/health.h"
 #include "common/base/backoff.h"
 #include <math.h>
+#include <string.h>
 #include <sys/param.h>
 
 void health_init(struct health *health, int max_in_flight, int concurrency_most, bool failing, uint64_t now_ms) {
@@ -35,6 +36,17 @@ void health_probe_now(struct health *health, uint64_t now_ms) {
     health->probe_wait_ms = HEALTH_PROBE_FIRST_MS;
 }
 
+void health_split(struct health *health) {
+    health->was_split = health->state == HEALTH_WELL;
+}
+
+bool health_may_blame_event(const struct attempt_outcome *outcome) {
+    const char *code = outcome->code ? outcome->code : "";
+    bool broke_off = strcmp(code, CODE_CONNECTION_CLOSED) == 0 || strcmp(code, CODE_INVALID_ANSWER) == 0;
+    bool threw = outcome->class == CLASS_HTTP_5XX && outcome->status != 503 && outcome->after_ms == 0;
+    return threw || broke_off || outcome->class == CLASS_TIMEOUT;
+}
+
 // Other 5xx answers may be about the job, not about the load.
 static bool is_overload(const struct attempt_outcome *outcome) {
     return outcome->class == CLASS_TIMEOUT || outcome->class == CLASS_CONNECT || outcome->status == 429 ||
@@ -61,11 +73,15 @@ static void on_fault(struct health *health, const struct attempt_outcome *outcom
     if (health->state == HEALTH_FAILING) {
         return; // this attempt began earlier, so it is not the probe
     }
-    if (health->state == HEALTH_PROBING || ++health->faults >= HEALTH_FAULTS) {
+    if (health->excuses > 0 && health_may_blame_event(outcome) && !is_overload(outcome)) {
+        health->excuses--;
+    } else if (health->state == HEALTH_PROBING || ++health->faults >= HEALTH_FAULTS) {
         health->probe_wait_ms = health->state == HEALTH_PROBING ? MIN(health->probe_wait_ms * 2, HEALTH_PROBE_MOST_MS)
                                                                 : HEALTH_PROBE_FIRST_MS;
         health->probe_ms = now_ms + jitter_ms(health->probe_wait_ms, 0.2, unit);
         health->state = HEALTH_FAILING;
+        health->was_split = false;
+        health->excuses = 0;
     } else if (!health->batches && is_overload(outcome) && now_ms >= health->shrink_ms) {
         health->concurrency = fmax(health->concurrency / 2, 1);
         health->shrink_ms = now_ms + (uint64_t)fmax(outcome->total_ms, 0) + 1;
@@ -95,6 +111,8 @@ void health_learn(struct health *health, const struct attempt_outcome *outcome, 
         health->concurrency = 1;
         ramp_begin(&health->ramp, now_ms);
     } else if (outcome->verdict == VERDICT_DELIVERED) {
+        health->excuses = health->was_split ? HEALTH_EXCUSES : health->excuses;
+        health->was_split = false;
         on_delivered(health, outcome->total_ms, in_flight);
     }
 }

@@ -6,12 +6,15 @@
 // delivered, up to concurrency_most while answers stay fast.
 // FAILING: one probe at a time, 500 ms apart at first; the wait doubles up to 30 s.
 // Slow start: a concurrency of one, and a ramp (rate_limit.h) that spreads the backlog over ten seconds.
+//
+// A search for the bad events of a batch causes faults too. So a delivery that follows a split, and thereby shows that
+// the receiver is up, excuses the next HEALTH_EXCUSES faults that an event may have caused.
 #pragma once
 #include "dispatcher/lane/rate_limit.h"
 #include "dispatcher/lane/sink.h"
 #include <stdint.h>
 
-enum { HEALTH_FAULTS = 5, HEALTH_PROBE_FIRST_MS = 500, HEALTH_PROBE_MOST_MS = 30000 };
+enum { HEALTH_FAULTS = 5, HEALTH_EXCUSES = 32, HEALTH_PROBE_FIRST_MS = 500, HEALTH_PROBE_MOST_MS = 30000 };
 
 struct health {
     enum { HEALTH_WELL, HEALTH_FAILING, HEALTH_PROBING } state;
@@ -21,6 +24,8 @@ struct health {
     double latency_ms;  // of the fastest delivery; drifts up slowly
     uint64_t shrink_ms; // the concurrency is not halved again before this: one overload hits all requests in flight
     int faults;         // in a row
+    bool was_split;     // a batch was, since the last delivery or outage
+    int excuses;        // that are left
     uint64_t probe_ms, probe_wait_ms;
     struct ramp ramp;
 };
@@ -31,6 +36,9 @@ int health_allows(const struct health *health, uint64_t now_ms); // requests tha
 uint64_t health_next_ms(const struct health *health);            // when health_allows is above 0
 void health_sent(struct health *health, int count);
 void health_probe_now(struct health *health, uint64_t now_ms);
+void health_split(struct health *health); // a batch was split
+// True for a fault that one event of the request may have caused, as by an exception, a crash or an endless loop.
+bool health_may_blame_event(const struct attempt_outcome *outcome);
 // in_flight includes this attempt. unit is a random number, uniform in [0, 1).
 void health_learn(struct health *health, const struct attempt_outcome *outcome, int in_flight, uint64_t now_ms,
                   double unit);

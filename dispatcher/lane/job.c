@@ -128,7 +128,7 @@ static enum job_fate fate_of_failure(struct job *job, const struct attempt_outco
     if (outcome->disable_subscription) {
         return JOB_HELD;
     }
-    if (is_throttled(job, outcome)) {
+    if (job->repeats || is_throttled(job, outcome)) {
         job->end.delay_ms = outcome->after_ms;
         job->end.uncounted = true;
         return JOB_WAITING;

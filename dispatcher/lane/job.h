@@ -54,6 +54,7 @@ struct job {
     uint64_t send_by_ms;  // later, the lease of its claim would not cover a request
     bool shares_slot;     // set it before the job is CLAIMED
     bool was_split;       // it was the first of a batch that is given back after its request
+    bool repeats;         // its batch has failed; it comes again at once, and uses no retry
     unsigned batch_epoch; // of its claim (batcher.h)
     struct chain_link link;
     struct claimed_job claim;

@@ -163,6 +163,15 @@ test('batches', async t => {
       }));
     },
 
+    async 'an event that gets a 500 waits for its retry alone'() {
+      const requests = await add('throws', { batch_size: 16, retry: [3600000] }, refusing(5, [500]));
+      await record('throws', 16);
+      const jobs = () => query(`select w.attempts - w.uncounted as retries from rowbell.jobs_waiting w
+        join rowbell.subscriptions s on s.id = w.subscription_id where s.name = 'throws' and w.run_at > now()`);
+      await until('the others arrive', async () => taken(requests).length === 15 && (await jobs()).length > 0);
+      assert.deepEqual(await jobs(), [{ retries: 1 }]);
+    },
+
     async '413 makes the batches smaller'() {
       const requests = await add('small', { batch_size: 100 }, ({ events }) => [events.length > 30 ? 413 : 200]);
       await record('small', 100);

@@ -104,6 +104,34 @@ START_TEST(a_probe_has_one_job) {
 }
 END_TEST
 
+// Returns how many of these answers the receiver gives before it is only probed.
+static int faults_until_probing(struct health *health, int status) {
+    const struct attempt_outcome fault = {.verdict = VERDICT_RETRY, .class = CLASS_HTTP_5XX, .status = status};
+    int faults = 0;
+    for (; health->state == HEALTH_WELL && faults < 100; faults++) {
+        health_learn(health, &fault, 1, NOW_MS, 0);
+        health_split(health);
+    }
+    return faults;
+}
+
+START_TEST(only_a_delivery_after_a_split_excuses_faults) {
+    const struct attempt_outcome delivery = {.verdict = VERDICT_DELIVERED, .class = CLASS_DELIVERED, .status = 200};
+    struct health health;
+    health_init(&health, 16, 16, false, NOW_MS);
+    for (int outage = 0; outage < 2; outage++) {
+        ck_assert_int_eq(faults_until_probing(&health, 500), HEALTH_FAULTS);
+        health_learn(&health, &delivery, 1, NOW_MS, 0); // the probe
+        health_learn(&health, &delivery, 1, NOW_MS, 0);
+    }
+    health_split(&health);
+    health_learn(&health, &delivery, 1, NOW_MS, 0);
+    struct health same = health;
+    ck_assert_int_eq(faults_until_probing(&health, 500), HEALTH_FAULTS + HEALTH_EXCUSES);
+    ck_assert_int_eq(faults_until_probing(&same, 503), HEALTH_FAULTS);
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "batches", 10);
     tcase_add_test(tcase, a_batch_is_filled_to_its_last_byte);
@@ -111,6 +139,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, many_webhooks_with_batches_make_no_longer_round);
     tcase_add_test(tcase, jobs_and_bytes_in_flight_are_bounded);
     tcase_add_test(tcase, a_probe_has_one_job);
+    tcase_add_test(tcase, only_a_delivery_after_a_split_excuses_faults);
 }
 
 int main(void) {
