@@ -684,6 +684,14 @@ create table rowbell.outages (
   ended           boolean not null default false        -- Whether rowbell.subscription.recovered has followed.
 );
 
+-- Customers' test events that wait for their attempt. A test has no job.
+create table rowbell.endpoint_tests (
+  event_seq       bigint primary key,                   -- The event, of the type rowbell.test.
+  subscription_id int not null,                         -- The endpoint to send it to.
+  attempt         smallint not null,                    -- The number that the attempt gets.
+  lease_until     timestamptz                           -- NULL until a dispatcher sends it. After this time, the attempt is lost.
+);
+
 -- The batches that were sent to the endpoints of customers.
 create table rowbell.endpoint_batches (
   sent_at         timestamptz not null,                 -- When its last request ended.

@@ -33,7 +33,7 @@ begin
   data := jsonb_build_object('type', wanted, 'is_row', sample.is_row, 'example', coalesce(sample.example, '{}'));
 end $$;
 
--- Answers send_test, also for an endpoint that is not active. No relay sees the event, so no other subscription gets it.
+-- Answers send_test, whatever the endpoint's state. No relay sees the event, so no other subscription gets it.
 create or replace function rowbell.portal_test(link rowbell.portal_links, endpoint rowbell.subscriptions, given jsonb)
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
