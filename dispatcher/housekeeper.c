@@ -39,6 +39,7 @@ enum chore_id {
     RELEASE_STREAM,
     PENDING_ALERTS,
     SAMPLE_HISTORY,
+    EXPIRE_JOBS,
     PRUNE_EVENTS,
     PRUNE_ATTEMPTS,
     PRUNE_STREAM,
@@ -77,6 +78,7 @@ static const struct chore {
     [RELEASE_STREAM] = {"stream_jobs_released", &sql_release_stream_jobs, 5000, WHILE_FULL, 1000, false},
     [PENDING_ALERTS] = {"poison_alerted", &sql_alert_pending, 5000, WHILE_FULL, 1000, false},
     [SAMPLE_HISTORY] = {"history_sampled", &sql_sample_history, 60000, ONE_STEP, 0, true},
+    [EXPIRE_JOBS] = {"jobs_expired", &sql_expire_jobs, 60000, SCAN_FROM_START, 0, true},
     [PRUNE_EVENTS] = {"events_pruned", &sql_prune_events, 60000, SCAN_FROM_START, 0, true},
     [PRUNE_ATTEMPTS] = {"attempts_pruned", &sql_prune_attempts, 60000, SCAN_FROM_START, 0, true},
     [PRUNE_STREAM] = {"stream_log_pruned", &sql_prune_stream_log, 60000, WHILE_FULL, 5000, true},
@@ -168,6 +170,9 @@ static bool is_scan(const struct chore *chore) {
 static bool note_progress(const struct chore *chore, struct chore_state *state, const PGresult *result) {
     int64_t rows = db_int64(result, 0, 0);
     state->rows += rows;
+    if (chore == &chores[EXPIRE_JOBS]) {
+        metric_add(METRIC_JOBS_EXPIRED, NULL, NULL, (double)rows);
+    }
     if (chore->stepping == AS_TOLD && !PQgetisnull(result, 0, 1)) {
         state->due_ms = clock_ms() + MIN((uint64_t)db_int64(result, 0, 1), chore->every_ms);
         return true;

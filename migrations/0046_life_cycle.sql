@@ -50,6 +50,22 @@ create table rowbell.outages (
 
 
 -- expiry
+-- There are no foreign keys, so that a change of a subscription never waits for the housekeeper.
+create table rowbell.expiries (
+  subscription_id int primary key,
+  began_at        timestamptz not null,
+  reached_seq     bigint not null,
+  expired         bigint not null,
+  unannounced     bigint not null,
+  announced_at    timestamptz not null
+);
+create index expiries_unannounced on rowbell.expiries (announced_at) where unannounced > 0;
+create table rowbell.expiry_restarts (
+  event_seq       bigint not null,
+  restarted_at    timestamptz not null,
+  subscription_id int not null,
+  primary key (event_seq, subscription_id)
+);
 
 
 -- tests and batches

@@ -70,7 +70,7 @@ begin
                      (44, 'condition_on_values', 'verdicts_of_pass'),
                      (44, 'condition_put_aside', 'conditions_alert_poisoned'), (45, 'doctor', 'doctor_report'),
                      (46, 'disable_failing', 'announce_outages'), (46, 'hold_jobs', 'disable_on_request'),
-                     (41, 'prune_orphans', 'prune_portal'),
+                     (41, 'prune_orphans', 'prune_portal'), (46, 'prune_orphans', 'expire_jobs'),
                      (41, 'housekeeping_result', 'sealing_due'), (41, 'housekeeping_result', 'sealing_store')) as n (version, known, added)
         join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a
        where a.grantee not in (0, f.proowner) and current_setting('rowbell.upgraded_from')::int < n.version loop

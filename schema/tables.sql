@@ -684,6 +684,25 @@ create table rowbell.outages (
   ended           boolean not null default false        -- Whether rowbell.subscription.recovered has followed.
 );
 
+-- The housekeeper's count and progress for each subscription with expire_after.
+create table rowbell.expiries (
+  subscription_id int primary key,                      -- The subscription.
+  began_at        timestamptz not null,                 -- When the present walk through its jobs began.
+  reached_seq     bigint not null,                      -- The walk continues after this seq.
+  expired         bigint not null,                      -- How many of its jobs have ever expired.
+  unannounced     bigint not null,                      -- How many of those no event has told of yet.
+  announced_at    timestamptz not null                  -- When the last such event was raised, or -infinity.
+);
+create index expiries_unannounced on rowbell.expiries (announced_at) where unannounced > 0;
+
+-- Jobs with an expire_after that were replayed, requeued or retried by hand.
+create table rowbell.expiry_restarts (
+  event_seq       bigint not null,                      -- The job's event, with which the row is pruned.
+  restarted_at    timestamptz not null,                 -- The job's period counts from then.
+  subscription_id int not null,                         -- The job's subscription.
+  primary key (event_seq, subscription_id)
+);
+
 -- Customers' test events that wait for their attempt. A test has no job.
 create table rowbell.endpoint_tests (
   event_seq       bigint primary key,                   -- The event, of the type rowbell.test.

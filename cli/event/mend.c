@@ -6,14 +6,24 @@
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
 #include "cli/sql.h"
+#include "cli/subscription/option_values.h"
 #include "cli/subscription/selection.h"
 #include "cli/subscription/subscription_test.h"
 #include "common/db/db_row.h"
 #include <stdio.h>
 #include <string.h>
 
-enum action { ACTION_TEST, ACTION_PAUSE, ACTION_RESUME, ACTION_RETRY, ACTION_REQUEUE, ACTION_BACKFILL, ACTIONS };
-static const char *const action_names[ACTIONS] = {"test", "pause", "resume", "retry", "requeue", "backfill"};
+enum action {
+    ACTION_TEST,
+    ACTION_PAUSE,
+    ACTION_RESUME,
+    ACTION_RETRY,
+    ACTION_REQUEUE,
+    ACTION_BACKFILL,
+    ACTION_SET,
+    ACTIONS
+};
+static const char *const action_names[ACTIONS] = {"test", "pause", "resume", "retry", "requeue", "backfill", "set"};
 
 struct mend {
     struct cli *cli;
@@ -21,6 +31,7 @@ struct mend {
     int action_count;
     struct outbound outbound;
     struct seal_keys keys;
+    json_object *changes; // the options of the action set
     PGresult *selected;
     int mended, failed;
     int64_t requeued;
@@ -83,6 +94,9 @@ static bool run_action(struct mend *mend, enum action action, const char *name, 
         return requeue(mend, &sql_requeue_jobs, name, "{waiting}", ret_error);
     case ACTION_REQUEUE:
         return requeue(mend, &sql_requeue_matching, name, "{poisoned}", ret_error);
+    case ACTION_SET:
+        return change_state(mend->cli, &sql_subscription_set, name, json_object_to_json_string(mend->changes),
+                            ret_error);
     default:
         return cli_query(mend->cli, &sql_backfill, DB_VALUES(name, NULL, NULL), NULL, ret_error);
     }
@@ -183,19 +197,26 @@ bool run_subscription_mend(struct cli *cli, struct error *ret_error) {
     struct mend mend = {.cli = cli};
     if (!option_each_part(cli->arguments[0], ',', add_action, &mend)) {
         return error_set(ret_error, ERROR_USAGE,
-                         "the actions are test, pause, resume, retry, requeue and backfill: give each at most once, "
-                         "as in test,resume");
+                         "the actions are test, pause, resume, retry, requeue, backfill and set: give each at most "
+                         "once, as in test,resume");
     }
     if (!selection_given(cli) && !option_given(cli, "all")) {
         return error_set(
             ret_error, ERROR_USAGE,
             "select the subscriptions with --health, --customer, --subscription, another filter, or --all");
     }
+    if (has_action(&mend, ACTION_SET) != option_given(cli, "expire-after")) {
+        return error_set(ret_error, ERROR_USAGE, "the action set and --expire-after need each other");
+    }
+    mend.changes = json_object_new_object();
     mend.failures = cli->json ? json_object_new_array() : NULL;
-    bool ok = (!has_action(&mend, ACTION_TEST) ||
-               (outbound_read(cli, &mend.outbound, ret_error) && secrets_keys(&mend.keys, ret_error))) &&
-              selection_read(cli, NULL, NULL, &mend.selected, ret_error) && mend_all(&mend, ret_error);
+    bool ok =
+        option_values_of_flag(cli, "expire-after", option_rule_find("expire_after_ms"), mend.changes, ret_error) &&
+        (!has_action(&mend, ACTION_TEST) ||
+         (outbound_read(cli, &mend.outbound, ret_error) && secrets_keys(&mend.keys, ret_error))) &&
+        selection_read(cli, NULL, NULL, &mend.selected, ret_error) && mend_all(&mend, ret_error);
     PQclear(mend.selected);
+    json_object_put(mend.changes);
     json_object_put(mend.failures);
     outbound_close(&mend.outbound);
     seal_keys_close(&mend.keys);

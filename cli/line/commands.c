@@ -78,6 +78,7 @@ static const struct command_option published_set_options[] = {
 static const char *const health_names[] = {"ok", "failing", "paused", "disabled", NULL};
 #define SELECTION_OPTIONS                                                                                              \
     FLAG("customer", "NAME", "only the webhooks that this customer manages in the portal"),                            \
+        FLAG("all-customers", NULL, "only the webhooks that any customer manages in the portal"),                      \
         FLAG("search", "TEXT", "only if the name, customer, kind, types, scope or URL have this text, in any case"),   \
         FLAG("health", "HEALTH,...", "only subscriptions in these states", health_names),                              \
         FLAG("finding", "NAME", "only those for which doctor has this finding: disabled, 'copy is out of date'"),      \
@@ -138,6 +139,7 @@ static const struct command_option mend_options[] = {
     SELECTION_OPTIONS,
     FLAG("all", NULL, "confirm that no filter is wanted"),
     FLAG("dry-run", NULL, "print the count without changing anything"),
+    FLAG("expire-after", "DURATION", "for the action set: give up events that are still undelivered after this time"),
     OUTBOUND_OPTIONS,
     {0},
 };
@@ -465,7 +467,7 @@ const struct command commands[] = {
     {"subscription enable", "NAME", 1, 1, "Enable a disabled subscription, held jobs first", resume_options,
      run_subscription_resume},
     {"subscription mend", "ACTION,...", 1, 1,
-     "For each selected subscription: test, pause, resume, retry, requeue or backfill; goes on if one fails",
+     "For each selected subscription: test, pause, resume, retry, requeue, backfill or set; goes on if one fails",
      mend_options, run_subscription_mend},
     {"subscription replay", "SUBSCRIPTION", 1, 1,
      "Send matching past events that a subscription never received, or has lost", replay_options, run_replay},

@@ -7,6 +7,7 @@
 --   @finding    a problem that doctor reports
 --   @after      the last name of the page before
 --   @row_limit
+--   @all_customers  true for only those that have a customer
 -- Rows: by name. Locks: none.
 select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url,
        b.ready as open, b.oldest_due_seconds as oldest_seconds, b.waiting, b.held, b.poisoned,
@@ -21,6 +22,7 @@ select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url
  cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.settings ->> 'url' as url
                        from rowbell.subscription_health k where k.id = b.id limit 1) h
  where (@customer::text is null or h.customer = @customer)
+   and (not @all_customers::boolean or h.customer is not null)
    and (@search::text is null
         or strpos(lower(concat_ws(' ', b.name, h.customer, b.kind, array_to_string(h.types, ' '), h.scope, h.url)),
                   lower(@search)) > 0)

@@ -6,7 +6,7 @@
 
 bool selection_given(const struct cli *cli) {
     return option_given(cli, "subscription") || option_given(cli, "customer") || option_given(cli, "search") ||
-           option_given(cli, "health") || option_given(cli, "finding");
+           option_given(cli, "health") || option_given(cli, "finding") || option_given(cli, "all-customers");
 }
 
 // An unset shell variable must not select everything, nor pass unnoticed.
@@ -25,7 +25,8 @@ bool selection_read(struct cli *cli, const char *after, const char *limit, PGres
               cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
               cli_query(cli, &sql_subscription_find,
                         DB_VALUES(names, option_value(cli, "customer"), option_value(cli, "search"), healths,
-                                  option_value(cli, "finding"), after, limit),
+                                  option_value(cli, "finding"), after, limit,
+                                  option_given(cli, "all-customers") ? "true" : "false"),
                         ret_rows, ret_error);
     buffer_free(&name_array);
     buffer_free(&health_array);

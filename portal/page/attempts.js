@@ -16,6 +16,7 @@ const DELIVERIES = {
   held: "It is on hold.",
   failed: "No more automatic tries.",
   cancelled: "It was cancelled.",
+  expired: "It has expired. A retry or a replay sends it again.",
 };
 
 /** @param {Attempt} attempt */

@@ -48,6 +48,9 @@ export interface Endpoint {
   last_success_at: string | null;
   failing_since: string | null;
   failed_events: number;
+  waiting: number;
+  expired: number;
+  expire_after_seconds: number | null;
 }
 
 export interface Attempt {
@@ -61,7 +64,7 @@ export interface Attempt {
   succeeded: boolean;
   status: number | null;
   message: string;
-  delivery: "delivered" | "sending" | "waiting" | "held" | "failed" | "cancelled";
+  delivery: "delivered" | "sending" | "waiting" | "held" | "failed" | "cancelled" | "expired";
   next_attempt_at: string | null;
 }
 

@@ -79,6 +79,7 @@ begin atomic values
     rowbell.stream_signing_key'),
   ('{dispatcher}', 'execute on function rowbell.disable_on_request, rowbell.announce_outages'),
   -- Housekeeping.
+  ('{dispatcher}', 'execute on function rowbell.expire_jobs'),
   ('{dispatcher}', 'execute on function rowbell.prune_attempts_after, rowbell.prune_set_aside, rowbell.prune_orphans,
     rowbell.prune_portal, rowbell.list_set_aside, rowbell.raise_order_marks, rowbell.unblock_subjects,
     rowbell.disable_failing, rowbell.follow_failover, rowbell.alert_backlog, rowbell.alert_pending, rowbell.sealing_due,

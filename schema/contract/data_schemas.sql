@@ -85,6 +85,8 @@ return case type
   when 'rowbell.subscription.recovered' then rowbell.schema_object(
     '{"subscription": {"type": "string"}, "since": {"type": "string", "format": "date-time"}}'
     || rowbell.life_members())
+  when 'rowbell.subscription.expired' then rowbell.schema_object(
+    '{"subscription": {"type": "string"}, "jobs": {"type": "integer"}}' || (rowbell.life_members() - 'class'))
   when 'rowbell.backlog' then rowbell.schema_object(
     '{"what": {"type": "string"}, "oldest_seconds": {"type": "number"}}')
   when 'rowbell.backfill.done' then rowbell.schema_object(

@@ -1,13 +1,13 @@
 -- Retention: deletes what has expired or has lost its subscription, in bounded steps.
 
--- Deletes the values, answers, join steps, runs and rewrites in a range of seqs whose event is gone, also by hand.
+-- Deletes the values, answers and other notes in a range of seqs whose event is gone, also by hand.
 create or replace function rowbell.prune_event_parts(after_seq bigint, highest bigint, most bigint) returns void
 language plpgsql as $$
 declare
   part    name;
   orphans tid[];
 begin
-  foreach part in array '{event_values, answers, join_steps, schedule_runs, rewrites}'::name[] loop
+  foreach part in array '{event_values, answers, join_steps, schedule_runs, rewrites, expiry_restarts}'::name[] loop
     execute format($sql$
       select array(select k.ctid from rowbell.%I k
                     where k.event_seq > $1 and k.event_seq <= $2
@@ -19,10 +19,25 @@ begin
   end loop;
 end $$;
 
+-- True if an event has jobs, and all of them are cancelled. prune_events explains the form of the lookups.
+create or replace function rowbell.event_is_cancelled(seq bigint, fanout int[]) returns boolean
+language plpgsql stable as $$
+begin
+  if (select w.state = 'cancelled' from rowbell.jobs_waiting w
+       where w.event_seq between seq and seq order by w.event_seq limit 1) is not true then
+    return false;
+  end if;
+  return (select true from rowbell.jobs_waiting w
+           where w.event_seq between seq and seq and w.state || '' <> 'cancelled' order by w.event_seq limit 1) is null
+     and not exists (select from unnest(fanout) as f (id)
+                      cross join lateral (select from rowbell.jobs j
+                                           where j.subscription_id = f.id and j.event_seq = seq limit 1) j);
+end $$;
+
 -- Deletes fanned-out events that are past their retention. Examines at most `most` events after after_seq (0 at first).
 -- Keeps events that are not fanned out (including poisoned ones), that a job refers to, or that are locked. Cancelled
--- jobs expire with their event and are deleted first. Returns the number of deleted events and the last seq examined
--- (NULL if the remaining events are too young).
+-- jobs go with their event, and no earlier, or they would look delivered. Returns the number of deleted events and the
+-- last seq examined (NULL if the remaining events are too young).
 create or replace function rowbell.prune_events(older_ms bigint, after_seq bigint default 0, most int default 1000)
 returns table (pruned bigint, last_seq bigint)
 language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_sort = off set jit = off as $$
@@ -37,14 +52,17 @@ begin
   -- state from the partial indexes, and `offset 0` keeps the outer conditions out of the subquery.
   perform rowbell.prune_rows('jobs_waiting', array(
            select k.at
-             from (select e.seq, e.fanned_out_at from rowbell.events e
-                    where e.seq > after_seq order by e.seq limit most) l
+             from (select o.seq
+                     from (select e.seq, e.fanned_out_at, e.fanout from rowbell.events e
+                            where e.seq > after_seq order by e.seq limit most) o
+                    where case when o.fanned_out_at < before then rowbell.event_is_cancelled(o.seq, o.fanout) end
+                   offset 0) l
             cross join lateral (
               select j.ctid as at, j.state from rowbell.jobs_waiting j
                where j.event_seq >= l.seq and j.event_seq <= l.seq and j.state || '' = 'cancelled'
                order by j.event_seq offset 0
                  for update skip locked) k
-            where l.fanned_out_at < before and k.state = 'cancelled'));
+            where k.state = 'cancelled'));
   with looked as materialized (
     select e.ctid as at, e.seq, e.occurred_at, e.fanned_out_at, e.fanout
       from rowbell.events e where e.seq > after_seq order by e.seq limit most)
@@ -141,7 +159,9 @@ create or replace function rowbell.prune_orphans(most int default 1000) returns 
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
   -- Dispatchers read a removal within a second, and compare all subscriptions in a new session.
-  delete from rowbell.subscription_writes w where w.removed_at < now() - interval '1 day';
+  with forgotten as (
+    delete from rowbell.subscription_writes w where w.removed_at < now() - interval '1 day' returning w.subscription_id)
+  delete from rowbell.expiries x where x.subscription_id = any (array(select f.subscription_id from forgotten f));
   with recursive ids as (
     (select j.subscription_id as id from rowbell.jobs j order by j.subscription_id limit 1)
     union all

@@ -144,6 +144,7 @@ begin
         from chosen c where target.state <> 'active' or rate is not null
       on conflict do nothing)
   select count(*) into queued from chosen;
+  perform rowbell.expiry_restart(target, seqs, start_at + coalesce(queued / rate, 0) * interval '1 second');
   if rate is null then
     perform rowbell.jobs_announce(target, seqs[1]);
   else

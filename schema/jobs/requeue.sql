@@ -39,6 +39,7 @@ end $$;
 -- States are poisoned, cancelled, waiting (retried now) and held (only of active subscriptions, and not blocked by an earlier job). The
 -- next attempt counts as manual. The retry schedule then restarts, and attempt numbers continue.
 -- If a job was poisoned by its condition, the condition is evaluated again, and the job is removed if the result is false or null.
+-- The same holds for an expired job, because its condition may have poisoned it before.
 -- While the condition is set aside, the job stays unchanged.
 -- Returns the number of requeued and removed jobs. dry_run only counts.
 create or replace function rowbell.requeue_jobs(subscription text default null, ids bigint[] default null,
@@ -123,6 +124,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   found_count bigint;
   lowest      bigint;
+  seqs_taken  bigint[];
 begin
   with selected as materialized (
     select w.at
@@ -135,14 +137,15 @@ begin
                         when 'held' then target.state = 'active' and not w.blocked
                         when 'poisoned' then not (target.condition_aside and w.last_class is not distinct from 'condition')
                         else true end
-       and case when matching and w.last_class = 'condition' then rowbell.condition_wants(target, s.seq) is not null else true end
+       and case when matching and w.last_class in ('condition', 'expired')
+                then rowbell.condition_wants(target, s.seq) is not null else true end
        and ((since, until) is null
             or (select e.occurred_at >= coalesce(since, '-infinity') and e.occurred_at < coalesce(until, 'infinity')
                   from rowbell.events e where e.seq = s.seq limit 1))
      order by s.seq limit most),
   chosen as materialized (
-    select w.ctid as at,
-           case when (w.state = 'poisoned' or matching) and w.last_class = 'condition'
+    select w.ctid as at, w.event_seq,
+           case when (w.state = 'poisoned' or matching) and w.last_class = 'condition' or w.last_class = 'expired'
                 then rowbell.condition_wants(target, w.event_seq) end is false as unwanted
       from rowbell.jobs_waiting w
      where not dry_run and w.ctid = any (array(select s.at from selected s)) for update of w skip locked),
@@ -159,8 +162,9 @@ begin
      where target.state <> 'active' and w.ctid = any (array(select c.at from chosen c where not c.unwanted))
     returning 1)
   select case when dry_run then (select count(*) from selected) else count(*) + (select count(*) from due) + (select count(*) from ended) end,
-         min(m.event_seq)
-    into found_count, lowest from moved m;
+         min(m.event_seq), array(select c.event_seq from chosen c)
+    into found_count, lowest, seqs_taken from moved m;
+  perform rowbell.expiry_restart(target, seqs_taken, now());
   if lowest is not null then
     perform rowbell.jobs_announce(target, lowest);
   end if;

@@ -32,6 +32,7 @@ begin
   elsif found then
     update rowbell.jobs_waiting w set state = 'waiting', run_at = now(), uncounted = w.attempts + 1
      where w.subscription_id = target.id and w.event_seq = seq;
+    perform rowbell.expiry_restart(target, array[seq], now());
     perform rowbell.jobs_announce_requeue(target.id);
     return was.state;
   end if;
@@ -54,6 +55,7 @@ begin
      where not exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq)
     on conflict do nothing;
   get diagnostics made = row_count;
+  perform rowbell.expiry_restart(target, array[seq], now());
   perform rowbell.jobs_announce_requeue(target.id);
   return case when made > 0 then 'delivered' else 'open' end;
 end $$;

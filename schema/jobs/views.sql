@@ -38,7 +38,8 @@ create or replace view rowbell.subscription_health as
                 (select jsonb_object_agg(k.name, '...') from jsonb_object_keys(s.settings -> 'headers') as k(name))) else '{}' end
            || (select coalesce(jsonb_object_agg(key, '...'::text), '{}')
                  from unnest(rowbell.secret_settings()) key where s.settings ? key) as settings,
-         s.customer
+         s.customer,
+         coalesce((select x.expired from rowbell.expiries x where x.subscription_id = s.id), 0) as jobs_expired
     from rowbell.subscriptions s left join rowbell.subscription_state st on st.subscription_id = s.id;
 
 -- The settings of a subscription: complete if the caller may read the column, otherwise redacted as in the view. Runs with the caller's

@@ -42,6 +42,8 @@ begin atomic
     ('retry_forever', '{index}',
      '{"type": "boolean", "since": 6, "traits": ["derived", "default_stored"],
        "default": true}'),
+    ('expire_after_ms', '{webhook, worker, kafka, nats, redis}',
+     '{"type": "duration", "since": 46, "traits": ["tuning"], "min": 60000, "max": 3.1536e+10}'),
     ('deadline_ms', '{webhook}',
      '{"type": "duration", "since": 6, "traits": ["tuning"], "min": 100, "max": 20000}'),
     ('connect_timeout_ms', '{webhook}',

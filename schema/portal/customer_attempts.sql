@@ -51,6 +51,7 @@ begin
              'message', rowbell.attempt_message(a.class, a.code, a.status, a.token_status, a.token_error),
              'next_attempt_at', case when w.state = 'waiting' then w.run_at end,
              'delivery', case when w.state = 'poisoned' then 'failed'
+                              when w.state = 'cancelled' and w.last_class = 'expired' then 'expired'
                               when w.state is not null then w.state
                               when j.is_open then 'sending'
                               when a.was_delivered then 'delivered'
@@ -64,7 +65,7 @@ begin
                      order by (t.started_at, t.attempt) = (x.started_at, x.attempt) desc limit 1) a
         on a.started_at = x.started_at
       left join lateral rowbell.offer_event(link, x.event_seq) e on true
-      left join lateral (select k.state, k.run_at from rowbell.jobs_waiting k
+      left join lateral (select k.state, k.run_at, k.last_class from rowbell.jobs_waiting k
                           where k.subscription_id = x.subscription_id and k.event_seq = x.event_seq limit 1) w on true
       left join lateral (select true as is_open from rowbell.jobs k
                           where k.subscription_id = x.subscription_id and k.event_seq = x.event_seq limit 1) j on true

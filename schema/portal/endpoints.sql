@@ -30,11 +30,8 @@ begin
                 'health', rowbell.life_state(s.state, h.failing_since),
                 'include', coalesce(s.settings -> 'include', '[]'), 'condition', s.condition::text,
                 'header_names', array(select jsonb_object_keys(s.settings -> 'headers') order by 1),
-                -- A job whose condition has no result fails without an attempt, so only this number tells of it.
-                'failed_events', (select count(*) filter (where job.state = 'poisoned')
-                                    from (select w.state from rowbell.jobs_waiting w where w.subscription_id = s.id
-                                           order by w.event_seq limit 1000) job),
                 'created_at', s.created_at, 'last_success_at', h.last_success_at, 'failing_since', h.failing_since)
+           || rowbell.endpoint_backlog(s)
       from rowbell.subscriptions s left join rowbell.subscription_state h on h.subscription_id = s.id
      where s.id = endpoint_id);
 end $$;
@@ -93,7 +90,8 @@ begin
     changes := changes || '{"allow_http": true}';
   end loop;
   if was.id is null then
-    changes := changes || jsonb_build_object('scope', link.scope, 'keep_answers', true);
+    changes := changes || jsonb_build_object('scope', link.scope, 'keep_answers', true)
+               || jsonb_strip_nulls(jsonb_build_object('expire_after_ms', link.options -> 'expire_after_ms'));
   end if;
   perform rowbell.refuse('rowbell', rowbell.subscription_release_problem(was.settings, jsonb_strip_nulls(changes)));
   wanted := rowbell.endpoint_changed(was, changes);

@@ -75,7 +75,8 @@ begin
   perform rowbell.portal_refuse('conflict', gone) where event is null;
   perform rowbell.portal_refuse('conflict', case
             when w.blocked then 'The event waits for an earlier one of its subject. Retry that one.'
-            when w.state = 'cancelled' and w.last_class is distinct from 'aborted' then 'The event was cancelled.' end)
+            when w.state = 'cancelled' and (w.last_class in ('aborted', 'expired')) is not true
+              then 'The event was cancelled.' end)
      from rowbell.jobs_waiting w where w.subscription_id = endpoint.id and w.event_seq = seq;
   if rowbell.retry_job_as(endpoint.name, seq, rowbell.link_ticket(link)) is null then
     perform rowbell.portal_refuse('conflict', gone);
@@ -83,7 +84,7 @@ begin
   return jsonb_build_object('event_id', event);
 end $$;
 
--- Answers replay. A customer wants what has not arrived, so it also requeues the jobs that have failed. Events have no
+-- Answers replay. A customer wants what has not arrived, so it also requeues failed and expired jobs. Events have no
 -- index by scope: one call walks those of all tenants for half a second, and the cursor is the seq that it reached.
 create or replace function rowbell.portal_replay(link rowbell.portal_links, endpoint rowbell.subscriptions, given jsonb)
 returns jsonb
@@ -109,8 +110,9 @@ begin
     queued := queued + step.queued + rowbell.requeue_jobs_as(
       endpoint.name,
       array(select w.event_seq from rowbell.jobs_waiting w cross join lateral rowbell.offer_event(link, w.event_seq) e
-             where w.subscription_id = endpoint.id and w.event_seq > reached and w.event_seq <= step.last_seq),
-      since, until, dry_run => false, states => '{poisoned,waiting}', most => null, matching => true,
+             where w.subscription_id = endpoint.id and w.event_seq > reached and w.event_seq <= step.last_seq
+               and (w.state <> 'cancelled' or w.last_class = 'expired')),
+      since, until, dry_run => false, states => '{poisoned,waiting,cancelled}', most => null, matching => true,
       ticket => rowbell.link_ticket(link));
     reached := case when step.looked_at = size then step.last_seq end;
     exit when reached is null or queued >= size or clock_timestamp() > stop_at;

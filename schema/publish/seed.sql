@@ -46,6 +46,7 @@ insert into rowbell.event_types (type, description, webhook)
     ('rowbell.subscription.disabled', 'A subscription was disabled: by its receiver, or after days without a success', true),
     ('rowbell.subscription.failing', 'A webhook has been failing for minutes', true),
     ('rowbell.subscription.recovered', 'A webhook that was failing has taken an event again', true),
+    ('rowbell.subscription.expired', 'Events were given up, because they were not delivered within expire_after', true),
     ('rowbell.backlog', 'Work waits for longer than it should', true),
     ('rowbell.backfill.read', 'An existing row, for the subscription that asked for a backfill', false),
     ('rowbell.backfill.done', 'A backfill has delivered the rows of a table', false),

@@ -17,6 +17,12 @@ test_scripts += {'portal_process-e2e': {
   'suites': ['portal'],
 }}
 
+test_scripts += {'portal_expiry-e2e': {
+  'sources': files('expiry.test.mjs'),
+  'needs': ['npm'],
+  'suites': ['portal', 'long'],
+}}
+
 # .ci/release installs the program and runs this.
 test_scripts += {'schemathesis-e2e': {
   'sources': files('schemathesis.test.mjs'),

@@ -15,6 +15,7 @@ select rowbell.add_webhook(name, 'https://w.example/', '{posts.*}') from unnest(
 select rowbell.add_index('search', '{posts.*}', null, '{"target": "postgres"}');
 select rowbell.add_worker('worker', '{posts.*}');
 update rowbell.subscriptions set ordered = (name = 'ordered'), "coalesce" = false;
+update rowbell.subscriptions set settings = settings || '{"expire_after_ms": 60000}' where name = 'retrying';
 update rowbell.subscriptions set state = 'paused', scope = '1' where name = 'paused';
 insert into rowbell.subscriptions (name, kind, types, scope)
   select 'tenant' || i, 'webhook', '{posts.*}', 'tenant' || i from generate_series(1, unit(1) / 10) i;

@@ -141,6 +141,7 @@ static const char *const periodic[][2] = {
     {"dispatcher_alert_backlog", ""},
     {"dispatcher_alert_pending", ""},
     {"dispatcher_backfill_step", ""},
+    {"dispatcher_expire_jobs", "(0)"},
     {"dispatcher_follow_failover", ""},
     {"dispatcher_held_survey", ""},
     {"dispatcher_job_promote", "(100, 0, 9223372036854775807)"},
@@ -267,7 +268,7 @@ START_TEST(a_report_reads_a_few_rows_for_each_endpoint) {
         {"cli/sql/status_failing.sql", "execute it(10)", 1},
         {"cli/sql/status_health.sql", "execute it", 5},
         {"cli/sql/status_worst.sql", "execute it(10)", 5},
-        {"cli/sql/subscription_find.sql", "execute it(null, null, 'ep', null, null, null, 10)", 5},
+        {"cli/sql/subscription_find.sql", "execute it(null, null, 'ep', null, null, null, 10, false)", 5},
     };
     enum { REPORTS = sizeof reports / sizeof *reports, FEW = 20, MANY = 200 };
     fixture_database();
