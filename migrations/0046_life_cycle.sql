@@ -25,7 +25,7 @@ begin
          -- page
 
          -- conditions
-         'input_body',
+         'input_body', 'condition_check', 'comparison_faults',
 
          -- columns
 

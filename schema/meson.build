@@ -69,6 +69,7 @@ function_files = files(
   'routing/retired_routes.sql',
   'routing/join_routes.sql',
   'routing/conditions.sql',
+  'routing/condition_corrections.sql',
   'routing/verdicts.sql',
   'routing/condition_types.sql',
   'routing/flaws.sql',

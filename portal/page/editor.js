@@ -1,6 +1,7 @@
 // The form that adds or changes an endpoint. Its fields have the names of the API's members, which checks them.
 import { showSecret } from "./actions.js";
 import { Problem, endpointPath, request } from "./api.js";
+import { conditionFields } from "./condition.js";
 import { checkbox, field, form, input, select, toast } from "./controls.js";
 import { div, make, section, small } from "./dom.js";
 import { code, heading, link, searchBox } from "./parts.js";
@@ -27,6 +28,10 @@ function typeChoices(session, catalog, chosen = []) {
   return group("Events", "Choose what this endpoint gets.", searchBox("Search event types", boxes), div("choices", boxes));
 }
 
+/** Without patterns, returns all types. @param {EventType[]} catalog @param {string[]} patterns */
+const typesMatching = (catalog, patterns) => catalog.filter(({ type }) => patterns.length === 0 || patterns.some((it) =>
+  it.endsWith("*") ? type.startsWith(it.slice(0, -1)) : it.startsWith("*") ? type.endsWith(it.slice(1)) : type === it));
+
 /** @param {Session} session @param {string[]} chosen */
 function columnChoices(session, chosen = []) {
   const boxes = [...new Set([...session.columns, ...chosen])].map((value) =>
@@ -44,10 +49,10 @@ function headerFields(names = []) {
     checkbox("Remove the present headers", { name: "remove_headers" })];
 }
 
-/** @param {Partial<Endpoint>} it */
-const advancedFields = (it) => folded("Advanced", it.condition || it.header_names?.length || it.ordered || it.batch_size,
-  field("Condition", input("condition", it.condition, { placeholder: '$.new.status == "paid"' }),
-    "A JSON path on the event's data. An event is sent only if the result is true."),
+/** @param {Partial<Endpoint>} it @param {Content} condition */
+const advancedFields = (it, condition) => folded("Advanced",
+  it.condition || it.header_names?.length || it.ordered || it.batch_size,
+  condition,
   headerFields(it.header_names),
   field("Batch size", input("batch_size", it.batch_size, { type: "number", min: 1 }),
     "The most events in one request, whose body is then a JSON array. If it is empty, each event has its own request."),
@@ -126,14 +131,19 @@ export async function editorView(session, id) {
     toast("Your changes were saved.");
   }
   const cancel = link(id ? endpointPath(id) : "/", "Cancel", { className: "button" });
+  const condition = conditionFields(endpoint.condition);
+  const types = typeChoices(session, catalog.data, endpoint.types);
   const editor = form([
     field("Endpoint URL", input("url", endpoint.url, { type: "url", required: true, placeholder: "https://example.com/webhooks" })),
     field("Description", input("description", endpoint.description, { placeholder: "Optional" })),
-    typeChoices(session, catalog.data, endpoint.types),
+    types,
     columnChoices(session, endpoint.include),
-    advancedFields(endpoint),
+    advancedFields(endpoint, condition.content),
     oauthFields(endpoint),
   ], cancel, id ? { label: "Save", action: save } : { label: "Add endpoint", action: add });
   const initial = new FormData(editor);
+  const offer = () => condition.offer(typesMatching(catalog.data, new FormData(editor).getAll("types").map(String)));
+  types.onchange = offer;
+  offer();
   return div("narrow", heading(id ? "Edit endpoint" : "New endpoint"), section(null, editor));
 }

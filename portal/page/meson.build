@@ -6,6 +6,7 @@ portal_page_files = files(
   'attempts.js',
   'brand.js',
   'catalog.js',
+  'condition.js',
   'controls.js',
   'editor.js',
   'endpoints.js',

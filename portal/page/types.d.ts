@@ -14,6 +14,8 @@ export interface Schema {
   type?: string | string[];
   const?: unknown;
   enum?: unknown[];
+  examples?: unknown[];
+  items?: Schema;
   description?: string;
   anyOf?: Schema[];
   oneOf?: Schema[];

@@ -38,7 +38,7 @@ begin
   secret := coalesce(secret, options ->> 'secret', options ->> 'authorization');
   options := rowbell.references_set(options - 'authorization', rowbell.references_to_store(options -> 'references'));
   options := options || jsonb_strip_nulls(jsonb_build_object(
-    'condition', rowbell.condition_check(options ->> 'condition')::text,
+    'condition', rowbell.condition_check(options ->> 'condition', rowbell.call_texts(options, 'types'))::text,
     'secret', case when secret ~ '^(plain|sealed):' then secret else 'plain:' || secret end));
   return options || jsonb_build_object('fingerprints',
     (select coalesce(jsonb_object_agg(key, array[encode(sha256(convert_to(options ->> key, 'UTF8')), 'hex')]), '{}')

@@ -52,6 +52,38 @@ exception when invalid_parameter_value or program_limit_exceeded then
   return null;
 end $$;
 
+-- Ends the request unless the changes give a valid endpoint within the link's offer.
+create or replace function rowbell.endpoint_check(link rowbell.portal_links, was rowbell.subscriptions, changes jsonb)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  wanted rowbell.subscriptions;
+begin
+  wanted := rowbell.endpoint_changed(was, changes);
+  perform rowbell.offer_check(link, wanted);
+  perform rowbell.offer_check_known(link, was, wanted);
+  wanted.condition_aside := false;
+  perform rowbell.offer_check_condition(wanted) where wanted.condition is not null and changes ?| '{condition,types}';
+  perform rowbell.offer_check_backlog(link, was) where was.id is not null and changes ?| '{url,types}';
+end $$;
+
+-- Ends a request whose condition was refused, if that has a corrected form. A customer is shown the form only if the
+-- link accepts it, and otherwise why the link does not.
+create or replace function rowbell.endpoint_correct_condition(
+  link rowbell.portal_links, was rowbell.subscriptions, changes jsonb)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  corrected constant text := rowbell.condition_corrected(
+    changes ->> 'condition', coalesce(rowbell.call_texts(changes, 'types'), was.types));
+begin
+  if corrected is not null then
+    perform rowbell.endpoint_check(link, was, changes || jsonb_build_object('condition', corrected));
+    perform rowbell.portal_refuse(
+      'invalid', 'The condition cannot be used as it is written. Did you mean: ' || corrected, 'condition');
+  end if;
+end $$;
+
 -- Turns what a customer has sent into checked options of a webhook. Members that change nothing are left out,
 -- and so are those that are only shown, because a client may send back what it has read.
 create or replace function rowbell.endpoint_changes(link rowbell.portal_links, was rowbell.subscriptions, given jsonb)
@@ -61,7 +93,7 @@ declare
   before  constant jsonb := rowbell.endpoint_json(was.id);
   changes jsonb;
   plain   text;
-  wanted  rowbell.subscriptions;
+  field   text;
 begin
   perform rowbell.portal_refuse('invalid', 'A description has at most 500 characters.', 'description')
     where length(given ->> 'description') > 500;
@@ -94,13 +126,12 @@ begin
                || jsonb_strip_nulls(jsonb_build_object('expire_after_ms', link.options -> 'expire_after_ms'));
   end if;
   perform rowbell.refuse('rowbell', rowbell.subscription_release_problem(was.settings, jsonb_strip_nulls(changes)));
-  wanted := rowbell.endpoint_changed(was, changes);
-  perform rowbell.offer_check(link, wanted);
-  perform rowbell.offer_check_known(link, was, wanted);
-  wanted.condition_aside := false;
-  perform rowbell.offer_check_condition(wanted) where wanted.condition is not null and changes ?| '{condition,types}';
-  perform rowbell.offer_check_backlog(link, was) where was.id is not null and changes ?| '{url,types}';
+  perform rowbell.endpoint_check(link, was, changes);
   return changes;
+exception when sqlstate 'RBP00' then
+  get stacked diagnostics field = column_name;
+  perform rowbell.endpoint_correct_condition(link, was, changes) where field = 'condition';
+  raise;
 end $$;
 
 -- Answers add_endpoint.

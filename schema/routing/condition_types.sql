@@ -112,7 +112,9 @@ declare
   attribute   pg_attribute;
   is_array    boolean := parts[2] in ('changed', 'omitted');
 begin
-  if parts[2] is not null then
+  if path in ('$."old"', '$."new"') then
+    kind := 'object';
+  elsif parts[2] is not null then
     kind := 'string';
   elsif column_name = any (rowbell.included_names(publication)) then
     attribute := rowbell.column_meant(publication, rowbell.included_column(publication, column_name));
@@ -150,15 +152,18 @@ return format('Column %I has the type %s, whose %s are JSON %ss%s.',
                        case when type = 'bpchar'::regtype then ', padded with spaces' end));
 
 -- Judges each comparison of a subscription's condition for one table, where path_finds knows the path.
---   fault      `kind` if the sides have different JSON types, `value` if the column never has that value, or NULL
+--   fault      `kind` if the sides have different JSON types, `value` if the column never has that value, `whole` if
+--              it compares a whole array or JSON column, or NULL
+--   name       the column as the condition spells it, if the path ends there
 --   of_column  the path leads to a column
 --   hint       names the type and its labels, so it is NULL unless the role `reader` may read the column
 create or replace function rowbell.comparison_faults(
   target rowbell.subscriptions, publication rowbell.published, reader name)
-returns table (written text, fault text, of_column boolean, hint text)
-language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp as $$
+returns table (written text, fault text, name text, of_column boolean, hint text)
+language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   is_strict constant boolean := target.condition::text ^@ 'strict ';
+  whole     constant text := '^\$\."(?:old|new)"\.("(?:[^"\\]|\\.)*")$';
 begin
   return query
   select c.written,
@@ -166,15 +171,20 @@ begin
               when v.value = 'null' then null
               when v.value in ('"NaN"', '"Infinity"', '"-Infinity"')
                    and f.type = any ('{float4,float8,numeric}'::regtype[]) then null
-              when f.kind <> coalesce(jsonb_typeof(v.value), o.kind) or f.kind = 'array' then 'kind'
+              when n.name is not null and (f.kind is null or rowbell.type_element(a.atttypid) is not null)
+                   and c.sign in ('==', '!=')
+                   and (c.other ~ '^"([{].*[}]|[[].*[]])"$' or c.other ~ whole and coalesce(o.kind, 'array') = 'array')
+                then 'whole'
+              when f.kind <> coalesce(jsonb_typeof(v.value), o.kind) or f.kind in ('array', 'object') then 'kind'
               when not rowbell.type_may_match(f.type, a.atttypmod, c.sign, v.value #>> '{}')
                 then 'value' end,
-         f.source is not null,
+         n.name, f.source is not null,
          case when f.type is null then format('%s is %s.', c.path, coalesce('a ' || nullif(f.kind, 'nothing'), 'empty'))
               when rowbell.columns_denied(reader, publication.relation, array[f.source]) is null
                 then rowbell.column_json_hint(a, f.type) end
     from rowbell.condition_comparisons(target.condition) c
    cross join lateral (select case when not c.other ^@ '$' then c.other::jsonb end) as v (value)
+   cross join substring(c.path, whole) as n (name)
    cross join rowbell.path_finds(target.owner, publication, c.path, is_strict) f
     left join pg_attribute a on a.attrelid = publication.relation and a.attname = f.source
     left join rowbell.path_finds(target.owner, publication, c.other, is_strict) o on true;

@@ -111,13 +111,15 @@ begin
     else 'it is not made of comparisons, exists and starts with' end;
 end $$;
 
--- Parses and validates a condition. Returns the form to store.
-create or replace function rowbell.condition_check(condition text) returns jsonpath
+-- Parses and validates a condition. Returns the form to store. Given the subscription's types, an error ends
+-- with the corrected form if there is one.
+create or replace function rowbell.condition_check(condition text, types text[] default null) returns jsonpath
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   most_characters constant int := 1000;
   path jsonpath;
   problem text;
+  corrected text;
 begin
   if length(condition) > most_characters then   -- before it is parsed
     raise exception 'rowbell: the condition has % characters, more than %', length(condition), most_characters
@@ -126,16 +128,24 @@ begin
   begin
     path := condition::jsonpath;
   exception when others then
-    raise exception 'rowbell: the condition is not a jsonpath: %', sqlerrm using errcode = 'invalid_parameter_value',
-      column = 'condition', hint = 'For example: $.plan == "pro"';
+    problem := sqlerrm;
   end;
-  problem := rowbell.condition_problem(path);
-  if problem is not null then
+  problem := coalesce(problem, rowbell.condition_problem(path));
+  if problem is null then
+    return path::text::jsonpath;   -- the form that was checked
+  end if;
+  corrected := rowbell.condition_corrected(condition, types);
+  if corrected is not null then
+    raise exception 'rowbell: the condition cannot be used as it is written. Did you mean: %', corrected
+      using errcode = 'invalid_parameter_value', column = 'condition';
+  elsif path is null then
+    raise exception 'rowbell: the condition is not a jsonpath such as $.new.status == "paid" && $.new.total > 5 (%)',
+      problem using errcode = 'invalid_parameter_value', column = 'condition';
+  else
     raise exception 'rowbell: the condition cannot be used: %', problem using errcode = 'invalid_parameter_value', column = 'condition', hint =
       'Allowed: paths such as $.a.b, $.list[*], $.list[0]; == != < <= > >= with a text, number, true, false or null; starts with; '
       'exists($.list[*] ? (@.a == 1)); size(), type(); && || ! and brackets; is unknown.';
   end if;
-  return path::text::jsonpath;   -- the form that was checked
 end $$;
 
 -- Returns a row if a condition looks for a member, or an op, that no event of its subscription has. Only the data of
@@ -167,8 +177,19 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   member    text;
   operation text;
+  corrected text;
 begin
   select * into member, operation from rowbell.condition_unknowns(s);
+  -- A path that starts at a request's body is a mistake also if the subscription gets domain events too.
+  if member is not null or s.condition::text ~ '[$][.]"data"[.]"(old|new|changed)"' then
+    corrected := rowbell.condition_corrected(s.condition::text, s.types);
+    s.condition := corrected::jsonpath;
+    if corrected is not null and not exists (select from rowbell.condition_unknowns(s)) then
+      raise warning 'rowbell: the condition of % reads %, which a row change does not have. Did you mean: %',
+        s.name, coalesce(member, '$."data"'), corrected;
+      return;
+    end if;
+  end if;
   if member is not null then
     raise warning 'rowbell: the condition of % reads %, but the data of a row change has only table, key and op', s.name, member
       using hint = 'A table adds old, new and changed with --include. A subscription adds context with --context.';

@@ -55,13 +55,15 @@ returns table (detail text, hint text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-  select format('its condition has %s, but table %s never has such a value there',
-                c.written, min(p.name) filter (where c.fault is not null)),
+  select format('its condition has %s, but %s', c.written, coalesce(
+           'whole arrays and objects cannot be compared ($.changed[*] == '
+             || min(c.name) filter (where c.fault = 'whole') || ' finds a change)',
+           format('table %s never has such a value there', min(p.name) filter (where c.fault is not null)))),
          (array_agg(c.hint order by p.name) filter (where c.fault is not null))[1]
     from unnest(tables) p cross join rowbell.comparison_faults(target, p, reader) c
    where c.of_column or not (select rowbell.gets_domain_events(target))
    group by c.written
-  having bool_and(c.fault is not null) or bool_or(c.fault = 'kind') and target.condition::text !~ '[|][|]|[.]"table"';
+  having bool_and(c.fault is not null) or bool_or(c.fault <> 'value') and target.condition::text !~ '[|][|]|[.]"table"';
 end $$;
 
 -- Finds the comparisons that need an event which the subscription's types leave out, such as $.old of a create. Under

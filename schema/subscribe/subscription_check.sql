@@ -130,7 +130,7 @@ begin
     wanted.scope := rowbell.scope_named(changes ->> 'scope');
   end if;
   if changes ? 'condition' then
-    wanted.condition := rowbell.condition_check(changes ->> 'condition');
+    wanted.condition := rowbell.condition_check(changes ->> 'condition', wanted.types);
   end if;
   if is_new or changes ? 'ordered' then
     wanted.ordered := coalesce(options -> 'ordered', rules #> '{ordered,default}', 'false')::boolean;

@@ -200,6 +200,31 @@ test('the form sets each option, points at a mistake, and keeps the values that 
   assert.deepEqual(Object.keys((await save()).settings).filter(key => /oauth|headers|batch/.test(key)), []);
 });
 
+test('a condition is edited as fields, which alter only the comparison that is edited', LONG, async () => {
+  const picky = await customer('picky'), labelled = label => page.getByLabel(label, { exact: true });
+  const condition = () => labelled('Condition').inputValue();
+  const stored = '($."new"."total" > 12345678901234567890.10 && $."new"."status" != "a \\" && b")';
+  await portal.request(picky.token, 'PATCH', `/endpoints/${picky.id}`, { condition: stored });
+  await openEndpoint(picky);
+  await click('Edit');
+  assert.deepEqual([await labelled('Value 2').inputValue(), await condition()], ['a " && b', stored]);
+  await fill('Value 2', 'paid');
+  await click('Add comparison');
+  await labelled('Column 3').selectOption('total');
+  await labelled('Comparison 3').selectOption('changes');
+  await labelled('Comparisons that must be true').selectOption('One must be true');
+  assert.equal(await condition(), '$.new.total > 12345678901234567890.10 || $.new.status != "paid" || $.changed[*] == "total"');
+  await click('Save');
+  await sees('$."changed"[*] == "total"');
+
+  await click('Edit');
+  for (const text of ['$.new.total > 1 && $.new.total < 5 || $.new.total == 9', '!($.new.total > 1 && $.new.total < 5)',
+    'strict $.new.total > 1', '$.new.total == "1"', '$.new.status == "a\\nb"']) {
+    await fill('Condition', text);
+    assert.deepEqual([await labelled('Column 1').count(), await condition()], [0, text]);
+  }
+});
+
 test('a POST whose answer was lost acts once when the customer tries again', LONG, async () => {
   await page.goto((await link('unlucky')).link);
   await click('Add endpoint');

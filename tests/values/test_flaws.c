@@ -59,6 +59,11 @@ START_TEST(a_comparison_is_a_flaw_only_if_its_column_never_has_the_value) {
         {"strict $.new.past == `open`", "$.new.past == `open`"},
         {"$.new.past.size() == `1`", "$.new.past.size() == 1"},
         {"strict $.new.n != $.new.status", "strict $.new.stage != $.new.status"},
+        {"strict $.old.doc != $.new.doc", "strict $.new.doc.key == $.new.doc.key"},
+        {"strict $.old.past != $.new.past", "$.new.past != null"},
+        {"strict $.old != $.new", "$.new != null && $.new.vip == true"},
+        {"$.new.doc == `{}`", "$.new.doc != null"},
+        {"$.new.past == `{open}`", "$.new.past[*] == `open`"},
         {"$.new.pair.a == 1", "exists($.new.doc ? (@.key == 1).new ? (@.n == `x`))"},
         {"$.new.uid == `A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11`", "$.new.uid == `a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11`"},
         {"$.new.at == `2030-01-31T00:00:00Z`", "$.new.at == `2030-01-31T00:00:00+00:00` && $.new.at > `2030`"},
@@ -77,6 +82,18 @@ START_TEST(a_comparison_is_a_flaw_only_if_its_column_never_has_the_value) {
         EXPECT(admin, "true",
                "select rowbell.condition_on_values(s.id, e.seq) from rowbell.subscriptions s, rowbell.events e "
                "where s.name = 'w' and e.key = '7'");
+    }
+    // What the warning advises finds the change of its column, and no other.
+    sql_run(admin, "update orders set doc = '[1]' where id = 7; update orders set past = '{open,paid}' where id = 7");
+    static const char *const changes[][2] = {{"doc", "true,false"}, {"past", "false,true"}};
+    for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
+        const char *name = changes[i][0], *advice = text("$.changed[*] == \"%s\"", name);
+        set_condition(text("strict $.old.%s != $.new.%s", name, name));
+        CONTAINS(warnings, advice);
+        set_condition(advice);
+        EXPECT(admin, changes[i][1],
+               "select string_agg(rowbell.condition_on_values(s.id, e.seq)::text, ',' order by e.seq) "
+               "from rowbell.subscriptions s, rowbell.events e where s.name = 'w' and e.key = '7' and e.op = 'update'");
     }
 }
 END_TEST

@@ -127,6 +127,35 @@ test('an endpoint stays within the offer, and bad input names its field', HANG, 
   assert.equal((await narrow.ok('change_endpoint', at, { ...usual, state: 'paused' })).state, 'paused');
 });
 
+test('a condition as people type it is refused with a corrected form that is accepted', { ...HANG, ...LONG }, async t => {
+  const { admin, app, link, warnings } = await shop(t);
+  const acme = await link('acme'), at = await acme.add();
+  const meant = message => message.split('Did you mean: ')[1];
+  const told = async condition => (await acme.call('change_endpoint', at, { condition })).answer.detail;
+  for (const [typed, corrected] of [
+    ['Total > 5 AND op = ‘update’;', '$.new.total > 5 && $.op == "update"'],
+    ['total <> +05 or not total is null', '$.new.total != 5 || !($.new.total == null)'],
+    ['orders.total in (1, 2) and "total" not in (3)', '($.new.total == 1 || $.new.total == 2) && ($.new.total != 3)'],
+    ['$.data.new.total > 5', '$.new.total > 5'], ['$.total > 5', '$.new.total > 5'],
+    ['OLD.total is distinct from NEW.total', '$.changed[*] == "total"'],
+    [`key = 'it''s "a" or b'`, '$.key == "it\'s \\"a\\" or b"'],
+  ]) {
+    assert.equal(meant(await told(typed)), corrected);
+    await acme.ok('change_endpoint', at, { condition: corrected });
+  }
+  assert.equal(await told('margin > 5'), 'The column "margin" is not on offer.');
+  for (const typed of ["total = 'many'", 'total + 1 > 5', "key like '%a'", 'total is empty', `total in (${[...Array(17).keys()]})`]) {
+    assert.equal(meant(await told(typed)), undefined, typed);
+  }
+
+  const add = (condition, type) => app("select rowbell.add_worker('w', $1, 'acme', $2)", [type], { condition });
+  await assert.rejects(add('plan = “pro”', 'audit.seen'), error => meant(error.message) === '$.plan == "pro"');
+  const file = { subscriptions: { w: { kind: 'worker', types: ['later.update'], condition: 'n between 1 and 2' } } };
+  await assert.rejects(admin('select rowbell.apply($1)', file), /Did you mean: \$.new.n >= 1 && \$.new.n <= 2/);
+  await add('$.data.new.total > 5', '*');
+  assert.deepEqual(warnings.map(meant).filter(Boolean), ['$.new.total > 5']);
+});
+
 test('limits and keys hold across links and sessions', { ...HANG, ...LONG }, async t => {
   const { as, admin, link } = await shop(t);
   const options = { max_endpoints: 3, tests_per_hour: 2, replays_per_hour: 0 };
