@@ -2,10 +2,10 @@
 # Signed deliveries compared with graphile-worker and undici: rate and CPU by receiver delay, for 1 or 1,000 endpoints; isolation.
 # [--jobs N] per run (20000; tripled when the receiver has no delay or gets batches, so that a run takes seconds); [--rounds N] (3);
 # [--seconds N] of the isolation runs (15). CPU is that of the sending process.
-# [--only PART,...] of https, 0ms, 20ms, 100ms, batched, isolation; [--baseline PROGRAM] alternates the https runs with another build of the dispatcher.
+# [--only PART,...] of https, 0ms, 20ms, 100ms, batched, varying, isolation; [--baseline PROGRAM] alternates the https runs with another build of the dispatcher.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-usual=20000 rounds=3 seconds=15 parts=(https 0ms 20ms 100ms batched isolation) baseline=''
+usual=20000 rounds=3 seconds=15 parts=(https 0ms 20ms 100ms batched varying isolation) baseline=''
 while [ $# -gt 0 ]; do
     case $1 in
     --jobs) usual=$2 ;;
@@ -161,6 +161,26 @@ part_batched() {
         printf '%-22s %10.0f %10.0f\n' 'after 20 ms' "$single" "$speed"
     done
     results+=("$(ratio webhook_batched "$(median <"$run/speeds")")")
+}
+
+# One endpoint with default settings, and a quarter of the jobs: a receiver that needs 100 to 300 ms against one that always needs 200.
+part_varying() {
+    local delay rates
+    printf '%-22s %10s %10s\n' receiver constant/s varying/s
+    jobs=$((usual / 4))
+    : >"$run/speeds"
+    for ((round = 0; round < rounds; round++)); do
+        rates=()
+        for delay in 200 100-300; do
+            receiver $delay && endpoints 1
+            sql "select rowbell.set_webhook('w1', '{\"max_in_flight\": null}')" >/dev/null
+            ours
+            rates+=("$speed")
+        done
+        divide "${rates[1]}" "${rates[0]}" >>"$run/speeds"
+        printf '%-22s %10.0f %10.0f\n' 'after 200 ms' "${rates[@]}"
+    done
+    results+=("$(ratio webhook_varying "$(median <"$run/speeds")")")
 }
 
 # 100 endpoints get 200 jobs per second. Either all are healthy, or one refuses connections and one answers after 30 s.

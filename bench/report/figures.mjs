@@ -148,6 +148,7 @@ export const TABLES = {
         ['https', 'webhooks over https, to 1,000 endpoints', cell('kept 1000', 0, unit('/s'))],
         ['https', 'webhooks with a TLS handshake for each', cell('one per delivery 1', 0, unit('/s'))],
         ['batched', 'webhooks in batches of 100 against single requests, if the receiver needs 20 ms', factor('webhook_batched')],
+        ['varying', 'webhooks to a receiver that needs 100 to 300 ms, against one that always needs 200 ms', factor('webhook_varying')],
         ['worker', '`rowbell/worker` with prefetch', cell('rowbell 500', 0, unit(' jobs/s'))],
         ['worker', '`rowbell/worker` without prefetch', cell('rowbell 1', 0, unit(' jobs/s'))],
         ['sse_fanout', 'a gateway with 5,000 streams', cell('one rowbell', 0, unit(' frames/s'))],

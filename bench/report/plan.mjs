@@ -8,6 +8,7 @@ export const RUNS = {
     webhook: { command: 'webhook --only 0ms', smoke: '--rounds 1 --jobs 300' },
     https: { command: 'webhook --only https', smoke: '--rounds 1 --jobs 300' },
     batched: { command: 'webhook --only batched', smoke: '--rounds 1 --jobs 300' },
+    varying: { command: 'webhook --only varying', smoke: '--rounds 1 --jobs 300' },
     sse_latency: { command: 'sse_latency --pause 20', smoke: '--rounds 1 --count 20' },
     ordinary: { command: 'ordinary', smoke: '--seconds 1' },
     path: { command: 'path', smoke: '--seconds 3' },

@@ -1,10 +1,11 @@
 #include "dispatcher/lane/fair_share.h"
 #include <assert.h>
+#include <limits.h>
 #include <math.h>
 #include <stdbool.h>
+#include <sys/param.h>
 
 static const double half_life_ms = 60000;
-enum { LEVEL_MOST = 16 * 1000 }; // the most slots of a receiver, all at the greatest weight
 
 void slot_use_begin(struct slot_use *use, uint64_t started_ms) {
     use->running++;
@@ -68,105 +69,150 @@ enum slot_class slot_use_note(struct slot_use *use, uint64_t now_ms, double *ret
     return class_of(use, *ret_held_ms);
 }
 
-static int least(int a, int b) {
-    return a < b ? a : b;
+// ---- the pool
+
+static int not_quick(const struct slot_pool *pool) {
+    return pool->held[SLOT_SLOW] + pool->held[SLOT_UNKNOWN];
 }
 
-// Its slots at a level: the first at once, the others by its weight.
-static int share_at(const struct slot_want *want, int level) {
-    if (want->class != SLOT_SLOW) {
-        return level;
-    }
-    double weight = fmin(fmax(want->held_ms / FAIR_SHARE_SLOW_MS, 1), FAIR_SHARE_WEIGHT_MOST);
-    int slots = (int)(level / weight);
-    return level > 0 && slots < 1 ? 1 : slots;
+static int all_held(const struct slot_pool *pool) {
+    return not_quick(pool) + pool->held[SLOT_QUICK];
 }
 
-static int grant_at(const struct slot_want *want, int level) {
-    int more = share_at(want, level) - want->holds;
-    return more > 0 ? least(more, want->wants) : 0;
+// A customer's quick endpoints have a share of their own, so that its slow ones do not delay them.
+static struct slot_share *share_of(const struct slot_want *want) {
+    return want->class == SLOT_QUICK ? &want->customer->quick : &want->customer->others;
 }
 
-// How many slots the wants of these classes would get.
-static int sum_at(const struct slot_want *wants, size_t count, unsigned classes, const int levels[SLOT_CLASSES]) {
-    int sum = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (classes & 1u << wants[i].class) {
-            sum += grant_at(&wants[i], levels[wants[i].class]);
-        }
-    }
-    return sum;
+// The slots of its customer's share, or its own if it has no customer.
+static int holder_slots(const struct slot_want *want) {
+    return want->customer ? share_of(want)->slots : want->holds + want->granted;
 }
 
-// Lowers the levels of these classes until their slots fit into the room.
-static void level_find(const struct slot_want *wants, size_t count, unsigned classes, int room,
-                       int levels[SLOT_CLASSES]) {
-    if (sum_at(wants, count, classes, levels) <= room) {
-        return;
-    }
-    int lowest = 0, highest = 1; // lowest fits; highest does not
-    for (bool found = false; highest - lowest > 1 || !found;) {
-        int middle = found ? (lowest + highest) / 2 : highest, tried[SLOT_CLASSES];
-        for (int i = 0; i < SLOT_CLASSES; i++) {
-            tried[i] = least(middle, levels[i]);
-        }
-        if (sum_at(wants, count, classes, tried) > room) {
-            highest = middle;
-            found = true;
-        } else {
-            lowest = middle;
-            highest = found ? highest : highest * 2;
-        }
-    }
-    for (int i = 0; i < SLOT_CLASSES; i++) {
-        if (classes & 1u << i) {
-            levels[i] = least(levels[i], lowest);
-        }
-    }
-}
-
-// Free slots for the slow class, for the unknown class, and for all. A subscription's first slot has more room. So a
-// new receiver can become known, and a healthy one is served when many others become slow at once.
-enum { ROOM_SLOW, ROOM_UNKNOWN, ROOM_UNKNOWN_FIRST, ROOM_ALL, ROOM_ALL_FIRST, ROOMS };
-
-static void rooms_of(const struct slot_pool *pool, int room, int rooms[ROOMS]) {
-    int slow = pool->held[SLOT_SLOW], unknown = slow + pool->held[SLOT_UNKNOWN];
-    rooms[ROOM_SLOW] = pool->total - pool->total / 2 - slow;
-    rooms[ROOM_UNKNOWN] = pool->total - pool->total / 4 - unknown;
-    rooms[ROOM_UNKNOWN_FIRST] = pool->total - pool->total / 8 - unknown;
-    rooms[ROOM_ALL_FIRST] = pool->total - unknown - pool->held[SLOT_QUICK];
-    rooms[ROOM_ALL] = rooms[ROOM_ALL_FIRST] - pool->total / 8;
-    for (int i = 0; i < ROOMS; i++) {
-        rooms[i] = least(rooms[i], least(room, rooms[ROOM_ALL_FIRST]));
-        rooms[i] = rooms[i] > 0 ? rooms[i] : 0;
-    }
-}
-
-static void rooms_take(int rooms[ROOMS], enum slot_class class, int slots) {
-    rooms[ROOM_ALL] -= slots;
-    rooms[ROOM_ALL_FIRST] -= slots;
-    if (class != SLOT_QUICK) {
-        rooms[ROOM_UNKNOWN] -= slots;
-        rooms[ROOM_UNKNOWN_FIRST] -= slots;
-    }
-    if (class == SLOT_SLOW) {
-        rooms[ROOM_SLOW] -= slots;
-    }
-}
-
-static int rooms_leave(const int rooms[ROOMS], const struct slot_want *want) {
-    bool first = want->holds + want->granted == 0;
-    int left = rooms[first ? ROOM_ALL_FIRST : ROOM_ALL];
-    if (want->class == SLOT_SLOW) {
-        left = least(left, rooms[ROOM_SLOW]);
-    }
+static void count_slots(struct slot_pool *pool, const struct slot_want *want, int slots, bool are_first) {
+    pool->held[want->class] += slots;
     if (want->class != SLOT_QUICK) {
-        left = least(left, rooms[first ? ROOM_UNKNOWN_FIRST : ROOM_UNKNOWN]);
+        pool->slow_holders += are_first;
+        pool->slow_of_customers += want->customer ? slots : 0;
     }
-    return left;
+    if (want->customer) {
+        pool->of_customers += slots;
+        share_of(want)->slots += slots;
+    }
 }
 
-// How many slots a slow receiver may hold by borrowing.
+void slot_pool_add(struct slot_pool *pool, const struct slot_want *want, size_t bytes) {
+    count_slots(pool, want, want->holds, want->holds > 0 && (!want->customer || share_of(want)->slots == 0));
+    pool->lent += want->class == SLOT_SLOW && want->use && want->use->borrows ? want->holds : 0;
+    pool->bytes[want->class] += bytes;
+    if (want->customer) {
+        share_of(want)->bytes += bytes;
+    }
+}
+
+static void grant(struct slot_pool *pool, struct slot_want *want) {
+    count_slots(pool, want, 1, holder_slots(want) == 0);
+    want->granted++;
+}
+
+// ---- the limits
+
+// A customer takes at most twice what it leaves free. So busy customers end up with equal shares, however many
+// endpoints they have, and the next one finds free slots. An endpoint's first slot has more room.
+static bool customer_has_room(const struct slot_pool *pool, const struct slot_want *want) {
+    const struct slot_share *share = share_of(want);
+    int total = pool->total;
+    if (share->slots == 0) { // the last slots are for idle customers, and the very last for the application
+        bool is_idle = want->customer->quick.slots + want->customer->others.slots == 0;
+        return pool->of_customers < total - total / (is_idle ? 32 : 16);
+    }
+    if (share->bytes * 4 >= pool->bytes_most) {
+        return false;
+    }
+    int left = total * 3 / 4 - pool->of_customers;
+    if (want->class != SLOT_QUICK) {
+        left = MIN(left, total * 3 / 8 - pool->slow_of_customers);
+    }
+    if (want->holds + want->granted == 0) {
+        return share->slots < 2 * (left + total / 16);
+    }
+    return share->slots < MIN(2 * left, total / 4);
+}
+
+// A subscription's first slot has more room. So a new receiver can become known, and a healthy one is served when many
+// others become slow at once.
+static bool class_has_room(const struct slot_pool *pool, const struct slot_want *want) {
+    int total = pool->total;
+    bool first = want->holds + want->granted == 0;
+    if (all_held(pool) >= (first ? total : total - total / 8)) {
+        return false;
+    }
+    if (want->class != SLOT_QUICK && not_quick(pool) >= (first ? total - total / 8 : total - total / 4)) {
+        return false;
+    }
+    return want->class != SLOT_SLOW || pool->held[SLOT_SLOW] < total - total / 2;
+}
+
+// Beyond its class's limit, a receiver leaves a sixteenth of the slots for the first slots of quick ones.
+static bool may_exceed_class(const struct slot_pool *pool) {
+    return all_held(pool) < pool->total - pool->total / 16;
+}
+
+// True if a slow or unknown receiver gets a slot although its class is full. The application's may go further
+// than any customer, and leave a few slots for its quick ones.
+static bool is_owed(const struct slot_pool *pool, const struct slot_want *want) {
+    int total = pool->total, of_application = not_quick(pool) - pool->slow_of_customers;
+    if (!want->customer && of_application < MIN(total / 16, pool->slow_of_customers)) {
+        return all_held(pool) < total - total / 64;
+    }
+    return holder_slots(want) == 0 && pool->slow_holders < total / 2 && may_exceed_class(pool);
+}
+
+static bool may_take(const struct slot_pool *pool, const struct slot_want *want) {
+    if (want->granted >= want->wants || pool->bytes[want->class] >= pool->bytes_most ||
+        (want->customer && !customer_has_room(pool, want))) {
+        return false;
+    }
+    return class_has_room(pool, want) || (want->class != SLOT_QUICK && is_owed(pool, want));
+}
+
+// ---- sharing
+
+// The level at which it gets its next slot: the first at once, the others by its weight.
+static int next_level(const struct slot_want *want) {
+    int slots = want->holds + want->granted + 1;
+    if (want->class != SLOT_SLOW || slots == 1) {
+        return slots;
+    }
+    return (int)ceil(slots * fmin(fmax(want->held_ms / FAIR_SHARE_SLOW_MS, 1), FAIR_SHARE_WEIGHT_MOST));
+}
+
+// Grants slots one by one, lowest level first. Returns what is left of the room.
+static int fill(struct slot_pool *pool, int room, struct slot_want *wants, size_t count) {
+    struct slot_want *open = NULL; // those that may get more
+    for (size_t i = count; i-- > 0;) {
+        wants[i].next = open;
+        open = &wants[i];
+    }
+    for (int level = 1, next; open && room > 0; level = next) {
+        next = INT_MAX;
+        for (struct slot_want **link = &open, *want; (want = *link) && room > 0;) {
+            if (!may_take(pool, want)) {
+                *link = want->next;
+                continue;
+            }
+            if (next_level(want) <= level) {
+                grant(pool, want);
+                room--;
+            }
+            next = MIN(next, next_level(want));
+            link = &want->next;
+        }
+    }
+    return room;
+}
+
+// How many slots a slow receiver, or its customer, may hold by borrowing.
 static int credit_of(const struct slot_use *use, int total) {
     if (!use->was_quick) {
         return 0;
@@ -176,62 +222,34 @@ static int credit_of(const struct slot_use *use, int total) {
 
 // Lends up to `room` slots to slow wants that got none. Half of what can be lent is kept for the first two slots of
 // each.
-static void lend(const struct slot_pool *pool, int room, struct slot_want *wants, size_t count) {
-    int lent = pool->lent;
+static void lend(struct slot_pool *pool, int room, struct slot_want *wants, size_t count) {
     for (struct slot_want *want = wants; want < wants + count; want++) {
         if (want->class != SLOT_SLOW || want->granted > 0 || !want->use) {
             continue;
         }
-        int slots = least(want->wants, credit_of(want->use, pool->total) - want->holds);
-        for (; want->granted < slots && room > 0; want->granted++, lent++, room--) {
-            bool preferred = want->holds + want->granted < 2;
-            if (lent >= pool->total / (preferred ? 8 : 16)) {
-                break;
-            }
+        while (room > 0 && want->granted < want->wants && holder_slots(want) < credit_of(want->use, pool->total) &&
+               pool->lent < pool->total / (holder_slots(want) < 2 ? 8 : 16) && may_exceed_class(pool)) {
+            grant(pool, want);
+            pool->lent++;
+            room--;
         }
         want->borrows = want->granted > 0;
     }
 }
 
-// What may be lent after the grants. A sixteenth of all slots stays free for quick receivers.
-static int room_to_lend(const struct slot_pool *pool, int room, const struct slot_want *wants, size_t count) {
-    int held = pool->held[SLOT_QUICK] + pool->held[SLOT_UNKNOWN] + pool->held[SLOT_SLOW];
-    room = least(room, pool->total - pool->total / 16 - held);
-    for (size_t i = 0; i < count; i++) {
-        room -= wants[i].granted;
-    }
-    return pool->bytes[SLOT_SLOW] < pool->bytes_most ? room : 0;
-}
-
 void fair_share(const struct slot_pool *pool, int room, struct slot_want *wants, size_t count) {
-    int rooms[ROOMS], levels[SLOT_CLASSES];
-    rooms_of(pool, room, rooms);
+    struct slot_pool after = *pool;
     for (size_t i = 0; i < count; i++) {
         wants[i].granted = 0;
         wants[i].borrows = false;
     }
-    for (int i = 0; i < SLOT_CLASSES; i++) {
-        levels[i] = pool->bytes[i] < pool->bytes_most ? LEVEL_MOST : 0;
+    room = fill(&after, room, wants, count);
+    if (pool->bytes[SLOT_SLOW] < pool->bytes_most) {
+        lend(&after, room, wants, count);
     }
-    level_find(wants, count, 1u << SLOT_SLOW, rooms[ROOM_SLOW], levels);
-    level_find(wants, count, 1u << SLOT_UNKNOWN, rooms[ROOM_UNKNOWN], levels);
-    level_find(wants, count, 1u << SLOT_SLOW | 1u << SLOT_UNKNOWN, rooms[ROOM_UNKNOWN], levels);
-    level_find(wants, count, (1u << SLOT_CLASSES) - 1, rooms[ROOM_ALL], levels);
-    for (size_t i = 0; i < count; i++) {
-        wants[i].granted = grant_at(&wants[i], levels[wants[i].class]);
-        rooms_take(rooms, wants[i].class, wants[i].granted);
-    }
-    // Remaining slots go to wants that the next level would serve, first to those without a slot.
-    for (int held = 0; held < 2; held++) {
-        for (size_t i = 0; i < count && rooms[ROOM_ALL_FIRST] > 0; i++) {
-            struct slot_want *want = &wants[i];
-            if ((want->holds + want->granted > 0) != held || pool->bytes[want->class] >= pool->bytes_most ||
-                grant_at(want, levels[want->class] + 1) <= want->granted || rooms_leave(rooms, want) < 1) {
-                continue;
-            }
-            want->granted++;
-            rooms_take(rooms, want->class, 1);
+    for (size_t i = 0; i < count; i++) { // the caller may ask again
+        if (wants[i].customer) {
+            share_of(&wants[i])->slots -= wants[i].granted;
         }
     }
-    lend(pool, room_to_lend(pool, room, wants, count), wants, count);
 }

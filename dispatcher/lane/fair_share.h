@@ -12,6 +12,16 @@
 // So slow receivers never fill the process, and a healthy one starts at once. Within these limits the sharing is
 // max-min fair: the subscription with the fewest slots comes first. A slow receiver's slot counts once for each second.
 //
+// A request cannot be interrupted, so fairness needs free slots. A *holder* is a customer with all its endpoints, or
+// one of the application's own subscriptions:
+//
+//   - A slow holder gets its first slot even if the slow half is taken, unless there are as many holders as that half
+//   - A customer gets a quarter of the slots for its quick endpoints, and a quarter for its others. All customers
+//   together
+//     get more than their first slots only within 3/4 of the slots, and within 3/8 for slow and unknown endpoints
+//   - Beside customers, the application's slow and unknown subscriptions can have a sixteenth of the slots. Customers
+//     never take the last 1/32, even if hundreds of them hang at once
+//
 // One long hold makes a receiver with little traffic slow for minutes, and the slow half may be taken for as long as a
 // request can last. So a receiver that has been quick before may borrow a few slots, until it has been slow several
 // times in a row. At most an eighth of the slots is lent.
@@ -47,10 +57,21 @@ enum slot_class slot_use_class(const struct slot_use *use, uint64_t now_ms);
 // the receiver look quick.
 enum slot_class slot_use_note(struct slot_use *use, uint64_t now_ms, double *ret_held_ms);
 
+// What the endpoints of one customer hold.
+struct slot_customer {
+    struct slot_share {
+        int slots;
+        size_t bytes;
+    } quick, others;
+};
+
 struct slot_pool {
     int total;                  // of the process
     int held[SLOT_CLASSES];     // by the class of their holder
     int lent;                   // of those, held by slow receivers that borrow
+    int slow_holders;           // holders with a slow or unknown receiver in flight
+    int of_customers;           // slots that customers hold
+    int slow_of_customers;      // of those, slots of slow and unknown receivers
     size_t bytes_most;          // of event data in memory; a class that holds as much gets no slot
     size_t bytes[SLOT_CLASSES]; // held now
 };
@@ -58,10 +79,14 @@ struct slot_pool {
 struct slot_want {
     enum slot_class class;
     double held_ms;
-    int holds, wants;           // wants: in addition to those that it holds
-    const struct slot_use *use; // its past; without one it cannot borrow
-    int granted;                // the answer
-    bool borrows;               // the granted slots are lent
+    int holds, wants;               // wants: in addition to those that it holds
+    const struct slot_use *use;     // its past; without one it cannot borrow
+    struct slot_customer *customer; // borrows; NULL for the application's own
+    struct slot_want *next;         // working memory of fair_share
+    int granted;                    // the answer
+    bool borrows;                   // the granted slots are lent
 };
+// Counts what a subscription holds, in the pool and for its customer. Call it also for those that want nothing.
+void slot_pool_add(struct slot_pool *pool, const struct slot_want *want, size_t bytes);
 // Grants at most `room` slots. Slots that remain after equal shares go to the first wants.
 void fair_share(const struct slot_pool *pool, int room, struct slot_want *wants, size_t count);

@@ -142,6 +142,7 @@ struct subscription_change {
     const char *secrets;  // a JSON array
     const char *seal_id, *source, *owner, *scope;
     const char *version;
+    int64_t customer;   // a hash that the endpoints of one customer share; 0 if it has no customer
     uint64_t pause_ms;  // what is left of the pause that its receiver asked for
     int64_t failing_ms; // how long it has failed; -1 if it does not fail
     int64_t idle_ms;    // since its last attempt ended; -1 if there was none

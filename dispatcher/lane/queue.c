@@ -86,7 +86,8 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     queue->hold_ready = queue->hold_retries = (struct hold_progress){0};
     // The change may have repaired the receiver. So its health starts again, with a probe if it was failing.
     bool failing = !table->sink->backs_off_itself && change->failing_ms > FAILING_MS;
-    health_init(&queue->health, version->max_in_flight, version->concurrency_most, failing, now_ms);
+    health_init(&queue->health, version->max_in_flight, version->max_in_flight, failing, now_ms);
+    queue->headroom = (struct headroom){.most = version->concurrency_most - version->max_in_flight};
     queue->health.batches = table->sink->batch > 0;
     rate_limit_set(&queue->rate_limit, version->rate, now_ms);
     if (change->idle_ms >= 0) {
@@ -100,9 +101,6 @@ static void set_activity(struct queue *queue, enum queue_activity activity) {
     struct queue_table *table = queue->table;
     if (activity == queue->activity) {
         return;
-    }
-    if (queue->activity == QUEUE_AWAKE && queue->id == table->last_served) {
-        table->last_served = queue->prev->id; // the turn stays with the queue after it
     }
     DL_DELETE(table->by_activity[queue->activity], queue);
     queue->activity = activity;
@@ -206,12 +204,16 @@ void queue_table_wake_some(struct queue_table *table, uint64_t shards, int most)
 
 // ---- slots
 
+static int concurrency(const struct queue *queue) {
+    return health_concurrency(&queue->health) + (int)queue->headroom.slots;
+}
+
 // The slots that it could fill, if time were no limit.
 static int open_slots(const struct queue *queue, uint64_t shards) {
     if (!queue->may_have_jobs || !queue_is_served(queue, shards)) {
         return 0;
     }
-    int slots = health_concurrency(&queue->health) - queue->in_flight - queue->foreign_leases;
+    int slots = concurrency(queue) - queue->in_flight - queue->foreign_leases;
     if (queue->batcher.size_most > 0) {
         int jobs = BATCH_QUEUE_JOBS - queue->in_flight - queue->sharing;
         slots = MIN(slots, jobs / batcher_expected_jobs(&queue->batcher));
@@ -295,8 +297,17 @@ void queue_learn(struct queue *queue, const struct attempt_outcome *outcome, uin
     if (outcome->pause_endpoint) {
         queue_pause(queue, now_ms + outcome->after_ms);
     }
-    if (!queue->table->sink->backs_off_itself) {
-        health_learn(&queue->health, outcome, queue->in_flight, now_ms, unit);
+    if (queue->table->sink->backs_off_itself) {
+        return;
+    }
+    int before = health_concurrency(&queue->health);
+    health_learn(&queue->health, outcome, queue->in_flight, now_ms, unit);
+    int after = health_concurrency(&queue->health), limit = concurrency(queue);
+    if (after < before) {
+        headroom_cut(&queue->headroom, after > 1 ? (double)after / before : 0);
+    } else if (outcome->verdict == VERDICT_DELIVERED) {
+        bool may_grow = after == queue->version->max_in_flight && queue->in_flight * 2 >= limit;
+        headroom_learn(&queue->headroom, outcome->total_ms, limit, may_grow);
     }
 }
 
@@ -341,12 +352,23 @@ static bool may_join(const struct queue *queue, const struct queue **first_order
     return *first_ordered == queue || (!queue->slow && !(*first_ordered)->slow);
 }
 
-// The awake queues as a ring. After any other queue, or NULL, comes the first.
-static struct queue *next_awake(const struct queue_table *table, const struct queue *queue) {
-    return queue && queue->activity == QUEUE_AWAKE && queue->next ? queue->next : table->by_activity[QUEUE_AWAKE];
+// NULL for the application's own subscriptions.
+static struct slot_customer *customer_of(struct queue *queue, struct queue **firsts) {
+    const int64_t *key = &queue->version->customer;
+    if (*key == 0) {
+        return NULL;
+    }
+    struct queue *first;
+    HASH_FIND(by_customer, *firsts, key, sizeof *key, first);
+    if (!first) {
+        first = queue;
+        first->customer = (struct slot_customer){0};
+        HASH_ADD_KEYPTR(by_customer, *firsts, key, sizeof *key, first);
+    }
+    return &first->customer;
 }
 
-// Lists the queues that want slots, starting after the one that was served last. Adds the held slots to the pool.
+// Lists the queues that want slots, in the order of their turns. Adds the held slots to the pool.
 static size_t list_wants(struct queue_table *table, uint64_t shards, uint64_t now_ms, struct slot_pool *pool) {
     size_t queues = HASH_COUNT(table->by_id), count = 0;
     if (queues > table->capacity) {
@@ -354,34 +376,34 @@ static size_t list_wants(struct queue_table *table, uint64_t shards, uint64_t no
         table->wants = memory_resize(table->wants, table->capacity, sizeof *table->wants);
         table->wanting = memory_resize(table->wanting, table->capacity, sizeof *table->wanting);
     }
-    struct queue *first = next_awake(table, queue_find(table, table->last_served));
-    const struct queue *first_ordered = NULL;
-    for (struct queue *queue = first, *next; queue; queue = next == first ? NULL : next) {
-        next = next_awake(table, queue);
+    struct queue *firsts = NULL;
+    QUEUE_FOREACH_AWAKE (table, queue) {
         if (!queue->may_have_jobs && queue->in_flight == 0) {
             continue;
         }
-        double held_ms;
-        enum slot_class class = slot_use_note(&queue->use, now_ms, &held_ms);
-        pool->lent += class == SLOT_SLOW && queue->use.borrows ? queue->in_flight : 0;
-        pool->held[class] += queue->in_flight;
-        pool->bytes[class] += queue->bytes;
         bool is_full = queue->batcher.size_most > 0 && queue->bytes >= pool->bytes_most / BATCH_MEMORY_SHARE;
         int slots = is_full ? 0 : slots_now(queue, shards, now_ms);
-        if (slots > 0 && may_join(queue, &first_ordered)) {
+        struct slot_want want = {
+            .holds = queue->in_flight, .wants = slots, .use = &queue->use, .customer = customer_of(queue, &firsts)};
+        want.class = slot_use_note(&queue->use, now_ms, &want.held_ms);
+        slot_pool_add(pool, &want, queue->bytes);
+        if (slots > 0) {
             table->wanting[count] = queue;
-            table->wants[count++] = (struct slot_want){
-                .class = class, .held_ms = held_ms, .holds = queue->in_flight, .wants = slots, .use = &queue->use};
+            table->wants[count++] = want;
         }
     }
+    HASH_CLEAR(by_customer, firsts);
     return count;
 }
 
-// A queue that waits for DNS wants no slots. Only queues that got slots are asked: asking costs more than sharing.
+// A queue that waits for DNS, or may not join this round, wants no slots. Only queues that got slots are asked: asking
+// costs more than sharing, and a queue without slots must keep no other out of the round.
 static bool drop_waiting(struct queue_table *table, size_t wanting, uint64_t now_ms) {
+    const struct queue *first_ordered = NULL;
     bool dropped = false;
     for (size_t i = 0; i < wanting; i++) {
-        if (table->wants[i].granted > 0 && queue_waits_for_name(table->wanting[i], now_ms)) {
+        struct queue *queue = table->wanting[i];
+        if (table->wants[i].granted > 0 && (queue_waits_for_name(queue, now_ms) || !may_join(queue, &first_ordered))) {
             table->wants[i].wants = 0;
             dropped = true;
         }
@@ -443,8 +465,11 @@ size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total,
         }
     }
     widen_claims(table, ret_claims, count);
-    if (count > 0) { // if all were served, the order rotates by one
-        table->last_served = ret_claims[count == wanting ? 0 : count - 1].subscription_id;
+    // Those that were served go to the end of the line. If all were, the order rotates by one.
+    for (size_t i = 0; i < (count == wanting ? 1 : count); i++) {
+        struct queue *queue = queue_find(table, ret_claims[i].subscription_id);
+        DL_DELETE(table->by_activity[QUEUE_AWAKE], queue);
+        DL_APPEND(table->by_activity[QUEUE_AWAKE], queue);
     }
     return count;
 }

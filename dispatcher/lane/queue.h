@@ -11,6 +11,7 @@
 #pragma once
 #include "dispatcher/lane/batcher.h"
 #include "dispatcher/lane/fair_share.h"
+#include "dispatcher/lane/headroom.h"
 #include "dispatcher/lane/health.h"
 #include "dispatcher/lane/job_store.h"
 #include "dispatcher/lane/rate_limit.h"
@@ -48,11 +49,16 @@ struct queue {
     size_t bytes;        // of the events in flight
     struct slot_use use; // how long it holds slots
     struct health health;
+    struct headroom headroom;
     struct rate_limit rate_limit; // settings.rate
     uint64_t quiet_until_ms;      // no claims before this
     uint64_t rest_until_ms;       // the same, but --once waits for it, and a change of the subscription keeps it
     int depth;                    // of a broker: the jobs of one subject that it sends in about half a second
     bool slow;                    // its latest ordered claim was in a slow round
+
+    // While slots are shared, the first queue of each customer counts for all of them.
+    UT_hash_handle by_customer;
+    struct slot_customer customer;
 
     struct batcher batcher;
     struct delivery *batch_last; // of the batch that is being filled
@@ -80,10 +86,9 @@ struct queue {
 
 struct queue_table {
     struct queue *by_id;
-    struct queue *by_activity[QUEUE_AWAKE + 1];
-    const struct sink *sink; // borrows
-    int last_served;         // an id; the next round begins after it
-    int last_polled;         // an id; the next turn of polls begins after it
+    struct queue *by_activity[QUEUE_AWAKE + 1]; // the awake ones in the order of their turns
+    const struct sink *sink;                    // borrows
+    int last_polled;                            // an id; the next turn of polls begins after it
     // Working memory of queue_table_choose.
     struct slot_want *wants;
     struct queue **wanting;

@@ -55,6 +55,7 @@ struct subscription_version *subscription_version_new(const struct sink *sink,
                                                   .source = memory_copy_text(change->source)};
     read_secrets(&version->subscription, change->secrets);
     version->row_version = memory_copy_text(change->version);
+    version->customer = change->customer;
     version->sink = sink;
     version->references = 1;
     version->active = strcmp(change->state, "active") == 0;

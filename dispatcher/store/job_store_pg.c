@@ -61,7 +61,8 @@ static struct subscription_change change_of_row(const PGresult *result, int row)
                                         .source = db_text(result, row, 12),
                                         .owner = db_text(result, row, 13),
                                         .scope = db_text(result, row, 14),
-                                        .order_by_scope = db_bool(result, row, 15)};
+                                        .order_by_scope = db_bool(result, row, 15),
+                                        .customer = db_int64(result, row, 16)};
 }
 
 static void read_change(const PGresult *result, int row, struct store_answer *answer, struct buffer *rows) {

@@ -10,6 +10,12 @@ test_programs += {'sim_neighbours-unit': {
   'suites': ['sim', 'dispatcher'],
 }}
 
+test_programs += {'sim_receivers-unit': {
+  'sources': files('sim.c', 'lane/test_receivers.c'),
+  'links': [dispatcher_dependency],
+  'suites': ['sim', 'dispatcher'],
+}}
+
 test_programs += {'sim_relay-unit': {
   'sources': files('sim.c', 'relay/node.c', 'relay/outbox.c', 'relay/test_relay.c'),
   'links': [relay_dependency],

@@ -6,7 +6,8 @@
 --   @shards
 -- Rows: id, name, kind, state, ordered, settings, secrets (JSON array), version, milliseconds that its endpoint still
 -- asked to be left alone, milliseconds since it fails (-1: it does not), milliseconds since its last attempt ended (-1:
--- none), seal_id, the installation's id, owner, scope, order_by_scope; name is NULL when the subscription is gone.
+-- none), seal_id, the installation's id, owner, scope, order_by_scope, a hash of its customer (0: none); name is NULL
+-- when the subscription is gone.
 -- Locks: none. Index: none; subscriptions is read whole.
 \ir subscription_row.sql
   from rowbell.subscriptions s
@@ -17,5 +18,5 @@
                                       from unnest((select @known_ids::int[]), (select @known_versions::text[]))
                                            k(id, version))
 union all
-select gone.id, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null
+select gone.id, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null
   from (select unnest(@known_ids::int[]) except select s.id from rowbell.subscriptions s) gone(id);

@@ -26,16 +26,20 @@ START_TEST(healthy_deliveries_complete_while_slow_endpoints_are_held) {
     receiver_answer(slow, 200, NULL, HOLD_MS);
     webhooks(conn, "slow", 20, receiver_url(slow), "");
     webhooks(conn, "well", 20, receiver_url(well), "");
+    bool of_one_customer = _i == 1;
+    if (of_one_customer) {
+        sql_run(conn, "update rowbell.subscriptions set customer = 'acme' where name like 'slow%'");
+    }
     // An endpoint's first slot has more room, so each takes it before the others can fill the share.
     queue_matching(conn, "slow%", 1);
     start(webhook_only);
     receiver_wait(slow, 20, HANG_MS);
     queue_matching(conn, "slow%", 29);
     // Unknown endpoints may hold 192 slots. If the second round comes a second late, they are slow and keep 128.
-    receiver_wait(slow, 128, HANG_MS);
+    receiver_wait(slow, of_one_customer ? 64 : 128, HANG_MS);
     queue_matching(conn, "well%", 40);
     sql_wait(conn, HANG_MS, "select " DELIVERED("well%") " = 800");
-    ck_assert_int_le(receiver_max_in_flight(slow), 192);
+    ck_assert_int_le(receiver_max_in_flight(slow), of_one_customer ? 64 : 192);
     ck_assert_int_eq(sql_int(conn, "select " DELIVERED("slow%")), 0);
 }
 END_TEST
@@ -217,7 +221,7 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "fairness", 240);
-    tcase_add_test(tcase, healthy_deliveries_complete_while_slow_endpoints_are_held);
+    add_sampled_loop_test(tcase, healthy_deliveries_complete_while_slow_endpoints_are_held, 0, 2);
     add_long_test(tcase, more_slow_endpoints_than_slots_leave_room_for_newcomers);
     tcase_add_test(suite_long_case(suite, "sizes", 600), events_of_any_size_stop_nobody);
     add_long_test(tcase, a_429_with_retry_after_uses_no_step_of_the_schedule);

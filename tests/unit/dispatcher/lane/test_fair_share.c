@@ -37,7 +37,7 @@ static void step(struct neighbour *all, size_t count, uint64_t now_ms) {
         struct neighbour *one = &all[i];
         double held_ms;
         enum slot_class class = slot_use_note(&one->use, now_ms, &held_ms);
-        pool.held[class] += one->use.running;
+        slot_pool_add(&pool, &(struct slot_want){.class = class, .holds = one->use.running}, 0);
         held += one->use.running;
         int slots = one->concurrency - one->use.running;
         if (one->unstarted >= 0 && slots > one->unstarted) {
@@ -237,7 +237,8 @@ START_TEST(borrowing_is_bounded_and_ends_with_repeated_slow_answers) {
     for (size_t i = 0; i < 100; i++) {
         wants[i] = (struct slot_want){.class = SLOT_SLOW, .held_ms = 2000, .wants = 16, .use = &use};
     }
-    struct slot_pool pool = {.total = TOTAL, .held = {[SLOT_SLOW] = TOTAL / 2}, .bytes_most = 1};
+    struct slot_pool pool = {
+        .total = TOTAL, .held = {[SLOT_SLOW] = TOTAL / 2}, .slow_holders = TOTAL / 2, .bytes_most = 1};
     fair_share(&pool, ROUND, wants, 100);
     for (size_t i = 0; i < 100; i++) {
         pool.lent += wants[i].granted;
@@ -258,6 +259,20 @@ START_TEST(a_class_that_fills_its_memory_stops_only_itself) {
     ck_assert_int_eq(wants[0].granted, 0);
     ck_assert_int_eq(wants[1].granted, 4);
     ck_assert_int_eq(wants[2].granted, 4);
+}
+END_TEST
+
+START_TEST(a_customer_gets_a_quarter_of_the_memory) {
+    struct slot_customer customers[2] = {0};
+    struct slot_pool pool = {.total = TOTAL, .bytes_most = 1000};
+    struct slot_want wants[2];
+    for (size_t i = 0; i < 2; i++) {
+        wants[i] = (struct slot_want){.class = SLOT_SLOW, .holds = 1, .wants = 4, .customer = &customers[i]};
+        slot_pool_add(&pool, &wants[i], 250 - i);
+    }
+    fair_share(&pool, ROUND, wants, 2);
+    ck_assert_int_eq(wants[0].granted, 0);
+    ck_assert_int_eq(wants[1].granted, 4);
 }
 END_TEST
 
@@ -336,6 +351,7 @@ void add_fair_share_tests(Suite *suite) {
     tcase_add_test(tcase, slowness_is_measured_by_slot_time_not_by_count);
     tcase_add_loop_test(tcase, borrowing_is_bounded_and_ends_with_repeated_slow_answers, 0, 6);
     tcase_add_test(tcase, a_class_that_fills_its_memory_stops_only_itself);
+    tcase_add_test(tcase, a_customer_gets_a_quarter_of_the_memory);
     tcase_add_test(tcase, slow_and_unknown_endpoints_share_three_quarters);
     tcase_add_test(tcase, quick_endpoints_that_turn_slow_together_leave_room_for_others);
     tcase_add_loop_test(tcase, the_room_is_never_passed, 0, 300);

@@ -298,14 +298,24 @@ START_TEST(the_window_follows_the_receiver) {
         ends(&table, slots(&table, now), &delivered, now);
     }
     ck_assert_int_eq(slots(&table, now), SUBSCRIPTION_CONCURRENCY_MOST);
-    // Answers that became slow take back what was above 16.
+    // Answers that became slow take back what was above 16. It is regained if fewer requests are no quicker.
     struct attempt_outcome slow = delivered;
     slow.total_ms = 100;
+    int fewest = SUBSCRIPTION_CONCURRENCY_MOST;
     for (int i = 0; i < 200; i++) {
         now += 100;
-        ends(&table, slots(&table, now), &slow, now);
+        int count = slots(&table, now);
+        fewest = count < fewest ? count : fewest;
+        ends(&table, count, &slow, now);
     }
-    ck_assert_int_le(slots(&table, now), SUBSCRIPTION_MAX_IN_FLIGHT + 1);
+    ck_assert_int_eq(fewest, SUBSCRIPTION_MAX_IN_FLIGHT);
+    ck_assert_int_eq(slots(&table, now), SUBSCRIPTION_CONCURRENCY_MOST);
+    // Overload halves all of it, and a receiver that is down keeps none.
+    ends(&table, 1, &overloaded, now);
+    ck_assert_int_eq(slots(&table, now), SUBSCRIPTION_CONCURRENCY_MOST / 2);
+    ends(&table, HEALTH_FAULTS, &broken, now);
+    ends(&table, 1, &delivered, now += HEALTH_PROBE_MOST_MS);
+    ck_assert_int_eq(slots(&table, now + 60000), 1);
     // max_in_flight is where it begins and what it never passes.
     add(&table, 1, "active", "{\"max_in_flight\": 100}");
     ck_assert_int_eq(slots(&table, now), 100);

@@ -1,0 +1,55 @@
+#include "dispatcher/lane/headroom.h"
+#include <math.h>
+
+enum {
+    RECENT_ANSWERS = 64,
+    SKIPPED_ANSWERS = 32, // before a base: they may have met a cold cache, or more requests
+    BASE_ANSWERS = 256,   // fewer suffice if they vary little
+    ANSWERS_PER_SLOT =
+        16, // the headroom changes slowly, because the recent mean lags behind it. It shrinks 3 times as fast
+};
+
+static void times_add(struct answer_times *times, double took_ms, int count_most) {
+    times->count += times->count < count_most;
+    double weight = 1.0 / times->count, off_ms = took_ms - times->mean_ms;
+    times->mean_ms += weight * off_ms;
+    times->variance = (1 - weight) * (times->variance + weight * off_ms * off_ms);
+}
+
+// True if the standard error of the mean is at most 5 %, or further answers would not lower it.
+static bool is_measured(const struct answer_times *base) {
+    return base->count == BASE_ANSWERS ||
+           (base->count >= RECENT_ANSWERS && sqrt(base->variance / base->count) <= base->mean_ms / 20);
+}
+
+// True if `times` exceeds `other` by a quarter, 5 ms and so many standard errors. The greater variance counts, because
+// rare long answers may be missing from either.
+static bool is_longer(const struct answer_times *times, const struct answer_times *other, double errors) {
+    double error_ms = sqrt(fmax(times->variance, other->variance) / RECENT_ANSWERS);
+    return times->mean_ms > 1.25 * other->mean_ms + 5 + errors * error_ms;
+}
+
+void headroom_learn(struct headroom *headroom, double took_ms, int limit, bool may_grow) {
+    struct answer_times *recent = &headroom->recent, *base = &headroom->base;
+    times_add(recent, took_ms, RECENT_ANSWERS);
+    if (headroom->slots == 0 && recent->count > SKIPPED_ANSWERS) {
+        times_add(base, took_ms, BASE_ANSWERS);
+    }
+    if (!is_measured(base)) {
+        return;
+    }
+    bool has_sped_up = is_longer(base, recent, 4); // the old base would hide a queue
+    if (has_sped_up || is_longer(recent, base, 1.5)) {
+        headroom->slots = has_sped_up ? 0 : fmax(headroom->slots - 3.0 / ANSWERS_PER_SLOT, 0);
+        if (headroom->slots == 0) {
+            base->count = recent->count = 0;
+        }
+    } else if (may_grow) {
+        headroom->slots = fmin(headroom->slots + 1.0 / (headroom->cautious ? limit : ANSWERS_PER_SLOT), headroom->most);
+    }
+}
+
+void headroom_cut(struct headroom *headroom, double kept) {
+    headroom->slots = floor(headroom->slots * kept);
+    headroom->cautious = true;
+}
