@@ -169,6 +169,7 @@ function_files = files(
   'contract/documents.sql',
 
   'portal/problems.sql',
+  'portal/sentences.sql',
   'portal/input.sql',
   'portal/offer.sql',
   'portal/endpoint_attempts.sql',

@@ -254,7 +254,7 @@ create table rowbell.attempts_stored (
   batch_first_byte_ms real[],                           -- first_byte_ms for each of them.
   batch_total_ms      real[],                           -- total_ms for each of them.
   token_status        smallint,                         -- The HTTP status with which a token server refused.
-  token_error         text,                             -- The OAuth2 error code of that refusal.
+  token_error         text,                             -- Why there was no token, such as invalid_client or timeout.
   withheld            boolean                           -- Whether the answer of a failure was left out, as it may quote row values.
 );
 create index attempts_event on rowbell.attempts_stored (event_seq, subscription_id);

@@ -305,7 +305,8 @@ static void send_event(struct test *test, const PGresult *row) {
     struct http_call call =
         webhook_settings_call(&test->settings, &batch.shared, db_int64(row, 0, 7), &batch.body, &headers, list);
     test->done = false;
-    oauth_send(test->settings.oauth, client, &call, on_answer, test);
+    oauth_send(test->settings.oauth, client, &call, (struct oauth_occasion){.now_s = db_int64(row, 0, 7)}, on_answer,
+               test);
     while (!test->done) {
         uv_run(&test->loop, UV_RUN_ONCE);
     }

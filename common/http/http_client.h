@@ -61,8 +61,9 @@ struct http_outcome {
     size_t answer_length;
     char error[256];  // one line when failure is not HTTP_OK
     const char *code; // the cause from common/rules/attempt_codes.def, or NULL
-    int token_status; // with CODE_OAUTH_FAILED: these two are those of struct oauth_refusal
+    int token_status; // with CODE_OAUTH_FAILED: these two are those of struct oauth_failure
     const char *token_error;
+    unsigned token_pause_ms; // and the time until a token is asked for again
     unsigned proxy_pause_ms; // with HTTP_PROXY: when to try again; it grows while the proxy fails
 };
 typedef void http_done(void *arg,

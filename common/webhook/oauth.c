@@ -3,15 +3,17 @@
 //   oauth_send --> (waiting for a token) --> sent --> done
 //                     ^       \               |
 //                     |        `--> failed    |
-//                     `---- the first 401 ----'
+//                     `--- a first refusal ---'
 //
-// All waiting requests share one token request. They fail with it, or alone at their own deadline. A token that is
-// near its end is still used while the next one is fetched, so a short outage of the token server fails nothing.
+// All waiting requests share one token request. They fail with it, or alone at their own deadline. token_rule.c decides
+// each step.
 #include "common/webhook/oauth.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/http/retry_after.h"
 #include "common/webhook/oauth_token.h"
 #include "common/webhook/seal.h"
+#include "common/webhook/token_rule.h"
 #include <assert.h>
 #include <curl/curl.h>
 #include <openssl/evp.h>
@@ -20,23 +22,15 @@
 #include <string.h>
 #include <utlist.h>
 
-enum {
-    REFRESH_PERCENT = 75, // of a token's lifetime
-    EXPIRY_PERCENT = 95,  // the rest is for the request's way to the receiver
-    REST_MS = 5000,       // without token requests that are unlikely to help
-    SENDS_MOST = 2,
-};
-
 struct oauth {
-    int references; // the owner, each request, and the token request
+    int references; // each owner, each request, and the token request
     char *url;
     struct buffer form, authorization; // of the token request; the header may be empty
     unsigned fetch_deadline_ms;
-    bool is_fetching;
-    uint64_t fetch_began_ms;
-    struct oauth_token *token;      // NULL before the first
-    uint64_t refresh_ms, expiry_ms; // of the token
-    uint64_t futile_until_ms;       // the receiver refuses new tokens too, so a 401 fetches none
+    int64_t fetch_began_s;        // Unix time
+    struct oauth_token *token;    // NULL before the first
+    struct oauth_failure failure; // of the last token request
+    struct token_rule rule;
     struct request *waiting;
 };
 
@@ -49,9 +43,11 @@ struct request {
     http_done *done;
     void *arg;
     uint64_t began_ms, sent_ms;
-    struct oauth_token *tokens[SENDS_MOST]; // of each send
-    int sends;
-    uv_timer_t deadline; // runs while it waits
+    struct oauth_token *tokens[TOKEN_SENDS_MOST]; // of each send
+    struct token_use use;
+    int64_t began_s;             // Unix time
+    struct http_outcome *paused; // owned; the outcome if a pause of the token requests fails it
+    uv_timer_t deadline;         // runs while it waits
     struct request *prev, *next;
 };
 
@@ -97,6 +93,11 @@ struct oauth *oauth_new(const struct settings *settings, const char *client_secr
     return oauth;
 }
 
+struct oauth *oauth_ref(struct oauth *oauth) {
+    oauth->references++;
+    return oauth;
+}
+
 void oauth_unref(struct oauth *oauth) {
     if (oauth && --oauth->references == 0) {
         oauth_token_unref(oauth->token);
@@ -133,10 +134,11 @@ static void request_free(uv_handle_t *deadline) {
     for (size_t i = 0; i < request->header_count; i++) {
         free((char *)request->headers[i]);
     }
-    for (int i = 0; i < request->sends; i++) {
+    for (int i = 0; i < request->use.sends; i++) {
         oauth_token_unref(request->tokens[i]);
     }
     oauth_unref(request->oauth);
+    free(request->paused);
     free(request);
 }
 
@@ -150,29 +152,37 @@ static void request_end(struct request *request, const struct http_outcome *outc
     request->done(request->arg, outcome);
 }
 
-// Ends a request for which there is no token. `fetch` is the outcome of the token request, or NULL.
-static void request_fail(struct request *request, const char *reason, const struct http_outcome *fetch,
-                         struct oauth_refusal refusal) {
-    struct http_outcome outcome = {.failure = HTTP_CONNECT, .total_ms = (double)(clock_ms() - request->began_ms)};
-    outcome.dns_ms = outcome.connect_ms = outcome.tls_ms = outcome.first_byte_ms = -1;
+// Returns the outcome of a request for which there is no token.
+static struct http_outcome outcome_without_token(const struct oauth_failure *failure, uint64_t pause_ms) {
+    struct http_outcome outcome = {.failure = HTTP_CONNECT,
+                                   .code = CODE_OAUTH_FAILED,
+                                   .token_status = failure->status,
+                                   .token_error = failure->error,
+                                   .token_pause_ms = (unsigned)pause_ms};
+    snprintf(outcome.error, sizeof outcome.error, "no OAuth2 token: %s", failure->text);
+    return outcome;
+}
+
+// The same, if the endpoint is not at fault.
+static struct http_outcome outcome_of_our_fault(enum http_failure failure, const char *reason, unsigned pause_ms) {
+    struct http_outcome outcome = {.failure = failure, .proxy_pause_ms = pause_ms};
     snprintf(outcome.error, sizeof outcome.error, "no OAuth2 token: %.230s", reason);
+    return outcome;
+}
+
+static void request_fail(struct request *request, struct http_outcome outcome) {
     if (http_client_is_closing(request->client)) {
-        outcome.failure = HTTP_CANCELLED;
-    } else if (fetch && fetch->failure == HTTP_PROXY) { // the endpoint is not at fault
-        outcome.failure = HTTP_PROXY;
-        outcome.proxy_pause_ms = fetch->proxy_pause_ms;
-    } else {
-        outcome.code = CODE_OAUTH_FAILED;
-        outcome.token_status = refusal.status;
-        outcome.token_error = refusal.error;
+        outcome = outcome_of_our_fault(HTTP_CANCELLED, "the process is closing", 0);
     }
+    outcome.dns_ms = outcome.connect_ms = outcome.tls_ms = outcome.first_byte_ms = -1;
+    outcome.total_ms = (double)(clock_ms() - request->began_ms);
     request_end(request, &outcome);
 }
 
 // Returns an owned copy, or NULL for NULL.
 static char *without_tokens(const struct request *request, const char *text) {
     char *copy = memory_copy_text(text);
-    for (int i = 0; text && i < request->sends; i++) {
+    for (int i = 0; text && i < request->use.sends; i++) {
         oauth_token_hide(request->tokens[i], text, copy);
     }
     return copy;
@@ -197,27 +207,18 @@ static void request_start(struct request *request);
 
 static void on_answer(void *arg, const struct http_outcome *outcome) {
     struct request *request = arg;
-    struct oauth *oauth = request->oauth;
-    // Of many requests that are refused together, none may drop the token that replaces theirs.
-    bool is_current = request->tokens[request->sends - 1] == oauth->token;
-    if (outcome->status != 401) {
-        oauth->futile_until_ms = 0;
-    } else if (request->sends == SENDS_MOST) {
-        oauth->futile_until_ms = is_current ? clock_ms() + REST_MS : oauth->futile_until_ms;
-    } else if (!is_current || clock_ms() >= oauth->futile_until_ms) {
-        if (is_current) {
-            oauth->expiry_ms = 0;
-        }
+    if (token_rule_answered(&request->oauth->rule, &request->use, outcome->status, clock_ms())) {
         request_start(request);
-        return;
+    } else {
+        request_answer(request, *outcome);
     }
-    request_answer(request, *outcome);
 }
 
 // If no time is left, the client sends nothing and reports a timeout.
 static void request_send(struct request *request) {
     struct oauth_token *token = oauth_token_ref(request->oauth->token);
-    request->tokens[request->sends++] = token;
+    request->tokens[request->use.sends] = token;
+    token_rule_sent(&request->oauth->rule, &request->use);
     request->headers[request->header_count] = token->header.bytes;
     request->sent_ms = clock_ms();
     struct http_call call = request->call;
@@ -225,31 +226,43 @@ static void request_send(struct request *request) {
     http_client_send(request->client, &call, on_answer, request);
 }
 
-static void on_fetched(void *arg, const struct http_outcome *outcome) {
-    struct oauth *oauth = arg;
-    struct error error = {0};
-    struct oauth_refusal refusal = {0};
-    bool is_answered = outcome->failure == HTTP_OK;
-    struct oauth_token *token =
-        is_answered ? oauth_token_read(outcome->status, outcome->answer, outcome->answer_length, &refusal, &error)
-                    : NULL;
-    if (token) {
-        oauth_token_unref(oauth->token);
-        oauth->token = token;
-        oauth->refresh_ms = oauth->fetch_began_ms + token->lifetime_ms * REFRESH_PERCENT / 100;
-        oauth->expiry_ms = oauth->fetch_began_ms + token->lifetime_ms * EXPIRY_PERCENT / 100;
-    } else {
-        oauth->refresh_ms = clock_ms() + REST_MS;
+static uint64_t asked_pause_ms(const struct oauth *oauth, const struct http_outcome *fetch) {
+    int64_t now_s = oauth->fetch_began_s + (int64_t)(fetch->total_ms / 1000);
+    return fetch->retry_after ? retry_after_ms(fetch->retry_after, fetch->date, now_s) : 0;
+}
+
+// True if the token request has given a token. Otherwise writes the outcome of the requests that have waited for it.
+static bool take_token(struct oauth *oauth, const struct http_outcome *fetch, struct http_outcome *ret_outcome) {
+    if (fetch->failure == HTTP_PROXY || fetch->failure == HTTP_CANCELLED) {
+        token_rule_abandoned(&oauth->rule);
+        *ret_outcome = outcome_of_our_fault(fetch->failure, fetch->error, fetch->proxy_pause_ms);
+        return false;
     }
+    struct oauth_token *token = oauth_token_read(fetch, &oauth->failure);
+    if (!token) {
+        uint64_t pause_ms =
+            token_rule_failed(&oauth->rule, oauth->failure.has_cost, asked_pause_ms(oauth, fetch), clock_ms());
+        *ret_outcome = outcome_without_token(&oauth->failure, pause_ms);
+        return false;
+    }
+    oauth_token_unref(oauth->token);
+    oauth->token = token;
+    token_rule_granted(&oauth->rule, token->lifetime_ms, clock_ms());
+    return true;
+}
+
+static void on_fetched(void *arg, const struct http_outcome *fetch) {
+    struct oauth *oauth = arg;
+    struct http_outcome failed = {0};
+    bool has_token = take_token(oauth, fetch, &failed);
     struct request *waiting = oauth->waiting, *request, *next;
     oauth->waiting = NULL; // a callback may send the next request
-    oauth->is_fetching = false;
     DL_FOREACH_SAFE(waiting, request, next) {
         uv_timer_stop(&request->deadline);
-        if (token && !http_client_is_closing(request->client)) {
+        if (has_token && !http_client_is_closing(request->client)) {
             request_send(request);
         } else {
-            request_fail(request, is_answered ? error.text : outcome->error, outcome, refusal);
+            request_fail(request, failed);
         }
     }
     oauth_unref(oauth);
@@ -266,44 +279,67 @@ static void fetch_start(struct oauth *oauth, const struct request *request) {
     call.deadline_ms = oauth->fetch_deadline_ms;
     call.answer_max_bytes = OAUTH_ANSWER_MOST_BYTES;
     oauth->references++;
-    oauth->is_fetching = true;
-    oauth->fetch_began_ms = clock_ms();
+    oauth->fetch_began_s = request->began_s + (int64_t)(clock_ms() - request->began_ms) / 1000;
     http_client_send(request->client, &call, on_fetched, oauth);
 }
 
 static void on_deadline(uv_timer_t *timer) {
+    static const struct oauth_failure late = {.error = TOKEN_ERROR_TIMEOUT,
+                                              .text = "the token server did not answer before the request's deadline"};
     struct request *request = timer->data;
     DL_DELETE(request->oauth->waiting, request);
-    request_fail(request, "the token server did not answer before the request's deadline", NULL,
-                 (struct oauth_refusal){0});
+    request_fail(request, outcome_without_token(&late, 0));
+}
+
+static void on_paused(void *arg, const struct http_outcome *unsent) {
+    struct request *request = arg;
+    request_fail(request, *request->paused);
+}
+
+// Fails a request during a pause of the token requests. Its callback must come in a later turn of the loop, and before
+// the client has closed. The client does just that for a call that it cannot send.
+static void request_refuse(struct request *request, struct token_step step) {
+    static const struct oauth_failure refusing = {.error = TOKEN_ERROR_ALL_REFUSED,
+                                                  .text = "the receiver refuses every token"};
+    struct http_outcome *outcome = request->paused = memory_alloc(sizeof *outcome);
+    *outcome =
+        outcome_without_token(step.action == TOKEN_REFUSING ? &refusing : &request->oauth->failure, step.pause_ms);
+    size_t length = strlen(outcome->error);
+    snprintf(outcome->error + length, sizeof outcome->error - length, "; none is asked for in the next %u s",
+             outcome->token_pause_ms / 1000 + 1);
+    http_client_send(request->client, &(struct http_call){.url = "", .body = ""}, on_paused, request);
 }
 
 static void request_start(struct request *request) {
     struct oauth *oauth = request->oauth;
     if (http_client_is_closing(request->client)) {
-        request_fail(request, "the process is closing", NULL, (struct oauth_refusal){0});
+        request_fail(request, (struct http_outcome){0});
         return;
     }
-    bool has_token = clock_ms() < oauth->expiry_ms;
-    if (!oauth->is_fetching && (!has_token || clock_ms() >= oauth->refresh_ms)) {
+    struct token_step step = token_rule_next(&oauth->rule, &request->use, clock_ms());
+    if (step.fetches) {
         fetch_start(oauth, request);
     }
-    if (has_token) {
+    if (step.action == TOKEN_SEND) {
         request_send(request);
-    } else {
+    } else if (step.action == TOKEN_WAIT) {
         DL_APPEND(oauth->waiting, request);
         uv_timer_start(&request->deadline, on_deadline, request_left_ms(request), 0);
+    } else {
+        request_refuse(request, step);
     }
 }
 
-void oauth_send(struct oauth *oauth, struct http_client *client, const struct http_call *call, http_done *done,
-                void *arg) {
+void oauth_send(struct oauth *oauth, struct http_client *client, const struct http_call *call,
+                struct oauth_occasion occasion, http_done *done, void *arg) {
     if (!oauth) {
         http_client_send(client, call, done, arg);
         return;
     }
     struct request *request = memory_alloc(sizeof *request);
     *request = (struct request){.oauth = oauth, .client = client, .done = done, .arg = arg, .began_ms = clock_ms()};
+    request->use.is_requested = occasion.is_requested;
+    request->began_s = occasion.now_s;
     oauth->references++;
     request_copy_call(request, call);
     uv_timer_init(http_client_loop(client), &request->deadline);

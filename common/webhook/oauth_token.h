@@ -2,7 +2,7 @@
 // other texts. Pure.
 #pragma once
 #include "common/base/buffer.h"
-#include "common/base/error.h"
+#include "common/http/http_client.h"
 
 enum {
     OAUTH_ANSWER_MOST_BYTES = 65536,
@@ -21,16 +21,22 @@ struct oauth_token {
     uint64_t pieces[]; // each run of piece_bytes bytes of the token, sorted
 };
 
-// How a token server has refused a request.
-struct oauth_refusal {
-    int status;        // 0 if it has not
-    const char *error; // an error code that OAuth2 defines, or NULL. Static storage.
+// Why there is no token. It quotes nothing of the answer but its status and a standard error code.
+struct oauth_failure {
+    int status;        // with which the token server has refused, or 0
+    const char *error; // a name of common/rules/token_errors.def. Static storage.
+    bool has_cost;     // the server has reported a success, so it may count or bill a token
+    char text[200];
 };
 
-// Returns an owned token, or NULL with ERROR_PROTOCOL. The error quotes nothing of the answer but the refusal, which is
-// written only if there is one.
-struct oauth_token *oauth_token_read(int status, const char *body, size_t length, struct oauth_refusal *ret_refusal,
-                                     struct error *ret_error);
+#define ROW(constant, ...) extern const char TOKEN_ERROR_##constant[];
+#define STANDARD ROW
+#include "common/rules/token_errors.def"
+#undef STANDARD
+#undef ROW
+
+// Takes the outcome of a token request. Returns an owned token, or NULL and the failure.
+struct oauth_token *oauth_token_read(const struct http_outcome *outcome, struct oauth_failure *ret_failure);
 struct oauth_token *oauth_token_ref(struct oauth_token *token);
 void oauth_token_unref(struct oauth_token *token); // NULL is allowed
 

@@ -81,6 +81,14 @@ static const struct code_row {
 #undef ROW
     {0}};
 
+static const struct code_row token_errors[] = {
+#define ROW(constant, name, words) {name, CLASS_CONNECT, words},
+#define STANDARD ROW
+#include "common/rules/token_errors.def"
+#undef STANDARD
+#undef ROW
+    {0}};
+
 static const struct type_row {
     const char *type;
     bool webhook;
@@ -155,6 +163,13 @@ static void codes_markdown(struct buffer *text, const void *rows) {
     for (const struct code_row *row = rows; row->name; row++) {
         buffer_format(text, "| `%s` | `%s` | %s |\n", row->name, attempt_class_name(row->class),
                       row->words ? row->words : "as for the class");
+    }
+}
+
+static void token_errors_markdown(struct buffer *text, const void *rows) {
+    buffer_text(text, "| `token_error` | the portal says |\n|---|---|\n");
+    for (const struct code_row *row = rows; row->name; row++) {
+        buffer_format(text, "| `%s` | %s |\n", row->name, row->words);
     }
 }
 
@@ -341,6 +356,8 @@ static const struct part {
     {"attempt classes", states_markdown, attempt_classes},
     {"attempt codes", codes_markdown, attempt_codes},
     {"generated from common/rules/attempt_codes.def", codes_sql, attempt_codes},
+    {"token errors", token_errors_markdown, token_errors},
+    {"generated from common/rules/token_errors.def", codes_sql, token_errors},
     {"event types", types_markdown, event_types},
     {"generated from common/rules/settings.h", retry_sql, NULL},
     {"generated from common/rules/event_types.def", types_sql, event_types},

@@ -5,16 +5,9 @@
 #include "dispatcher/lane/sink.h"
 #include <stdint.h>
 
-enum { RETRY_AFTER_MAX_MS = 24 * 60 * 60 * 1000 };
-
 // The outcome's strings are views of `http`. `error` is NULL if there was an answer. now_s is the database's Unix time,
 // used for a Retry-After date if the answer has no Date header.
 struct attempt_outcome outcome_of_answer(const struct http_outcome *http, int64_t now_s);
 // The same, with a webhook's own policy, which may be NULL. Other statuses keep their default meaning.
 struct attempt_outcome outcome_by_policy(const struct http_outcome *http, const struct status_policy *policy,
                                          int64_t now_s);
-
-// Parses Retry-After: seconds or an HTTP date (RFC 9110, 10.2.3 and 5.6.7). Returns milliseconds, at most
-// RETRY_AFTER_MAX_MS, or 0 if it is malformed or in the past. A date is compared with the answer's `date` header,
-// because the receiver's clock may be wrong. If that header is NULL or invalid, now_s is used.
-uint64_t retry_after_ms(const char *text, const char *date, int64_t now_s);

@@ -9,12 +9,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
+
+enum { OAUTH_LISTS = 256 };
+
+// The sink_state of one version of a subscription.
+struct prepared {
+    struct webhook_settings settings; // first, so that sending needs only this
+    const struct subscription *subscription;
+    struct prepared **list, *prev, *next; // list: NULL without OAuth2, and when the sink has closed
+};
 
 struct webhook {
     struct http_client *client;
     const struct database_clock *clock;
     bool allow_http;
     struct seal_keys keys;
+    struct prepared *with_oauth[OAUTH_LISTS]; // by the subscription's id
     struct send *free_sends;
     struct webhook_batch batch; // these three are kept between sends for their memory
     struct buffer headers, measured;
@@ -34,16 +45,38 @@ struct send {
 
 // ---- settings
 
+// A test brings its own copy of the subscription. Equal copies share the token, so that a test costs none, and so that
+// deliveries get the token with which a test has succeeded.
+static void share_oauth(struct webhook *webhook, struct prepared *prepared) {
+    const struct subscription *own = prepared->subscription;
+    struct prepared **list = &webhook->with_oauth[own->id % OAUTH_LISTS];
+    for (const struct prepared *other = *list; other; other = other->next) {
+        const struct subscription *its = other->subscription;
+        if (its->id == own->id && strcmp(its->settings, own->settings) == 0 &&
+            strcmp(its->secrets[0], own->secrets[0]) == 0) {
+            oauth_unref(prepared->settings.oauth);
+            prepared->settings.oauth = oauth_ref(other->settings.oauth);
+            break;
+        }
+    }
+    prepared->list = list;
+    DL_APPEND(*list, prepared);
+}
+
 static bool webhook_prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
-    const struct webhook *webhook = arg;
-    struct webhook_settings *settings = memory_alloc(sizeof *settings);
+    struct webhook *webhook = arg;
+    struct prepared *prepared = memory_alloc(sizeof *prepared);
+    struct webhook_settings *settings = &prepared->settings;
+    prepared->subscription = subscription;
     bool good =
         webhook_settings_init(settings, subscription->settings, subscription->secrets, subscription->secret_count,
                               subscription->seal_id, &webhook->keys, webhook->allow_http, ret_error);
     if (!good) {
         webhook_settings_close(settings);
-        free(settings);
+        free(prepared);
         settings = NULL;
+    } else if (settings->oauth) {
+        share_oauth(webhook, prepared);
     }
     if (settings && settings->secret_has_blanks) {
         log_warn("secret_has_blanks", LOG_TEXT("name", subscription->name),
@@ -54,11 +87,14 @@ static bool webhook_prepare(void *arg, struct subscription *subscription, struct
 }
 
 static void webhook_forget(void *arg, struct subscription *subscription) {
-    struct webhook_settings *settings = subscription->sink_state; // sends in flight have their own copies
-    if (settings) {
-        webhook_settings_close(settings);
+    struct prepared *prepared = subscription->sink_state; // sends in flight have their own copies
+    if (prepared && prepared->list) {
+        DL_DELETE(*prepared->list, prepared);
     }
-    free(settings);
+    if (prepared) {
+        webhook_settings_close(&prepared->settings);
+    }
+    free(prepared);
     subscription->sink_state = NULL;
 }
 
@@ -142,6 +178,16 @@ static struct send *send_take(struct webhook *webhook) {
     return send;
 }
 
+// True if the delivery is a test, or if somebody has asked for an event of its batch.
+static bool is_requested(const struct delivery *delivery) {
+    for (; delivery; delivery = delivery->next) {
+        if (delivery->is_requested || delivery->is_sample || strcmp(delivery->type, "rowbell.test") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void webhook_send(void *arg, const struct delivery *delivery, sink_done *done, void *done_arg) {
     struct webhook *webhook = arg;
     const struct webhook_settings *settings = delivery->subscription->sink_state;
@@ -152,18 +198,19 @@ static void webhook_send(void *arg, const struct delivery *delivery, sink_done *
     struct http_call call = {
         .url = "", .body = "", .deadline_ms = SETTINGS_DEADLINE_MS, .connect_ms = SETTINGS_DEADLINE_MS};
     const char *headers[HTTP_CALL_MAX_HEADERS + 1];
+    struct oauth_occasion occasion = {is_requested(delivery), database_clock_now_s(webhook->clock)};
     if (settings) { // else prepare failed, and the empty URL is refused
         write_batch(&webhook->batch, &settings->values, delivery);
         if (settings->values.batch_size > 0) {
             memcpy(send->batch_id, webhook->batch.shared.id, sizeof send->batch_id);
         }
         send->has_values = settings->values.include != NULL;
-        call = webhook_settings_call(settings, &webhook->batch.shared, database_clock_now_s(webhook->clock),
-                                     &webhook->batch.body, &webhook->headers, headers);
+        call = webhook_settings_call(settings, &webhook->batch.shared, occasion.now_s, &webhook->batch.body,
+                                     &webhook->headers, headers);
         send->statuses = settings->statuses;
         send->keeps_answers = settings->values.keep_answers;
     }
-    oauth_send(settings ? settings->oauth : NULL, webhook->client, &call, on_answer, send);
+    oauth_send(settings ? settings->oauth : NULL, webhook->client, &call, occasion, on_answer, send);
 }
 
 // ---- life
@@ -176,6 +223,11 @@ static void on_client_closed(void *arg) {
         struct send *send = webhook->free_sends;
         webhook->free_sends = send->next_free;
         free(send);
+    }
+    for (size_t i = 0; i < OAUTH_LISTS; i++) { // the lane forgets its subscriptions later
+        for (struct prepared *prepared = webhook->with_oauth[i]; prepared; prepared = prepared->next) {
+            prepared->list = NULL;
+        }
     }
     webhook_batch_close(&webhook->batch);
     buffer_free(&webhook->measured);

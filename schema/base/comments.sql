@@ -309,7 +309,7 @@ begin
       ('attempts_stored', 'code',
        'The exact failure, if class and status do not tell it. Read it with rowbell.attempt_code.'),
       ('attempts_stored', 'token_status', 'The HTTP status with which a token server refused.'),
-      ('attempts_stored', 'token_error', 'The OAuth2 error code of that refusal.'),
+      ('attempts_stored', 'token_error', 'Why there was no token, such as invalid_client or timeout.'),
       ('attempts_stored', 'withheld', 'Whether the answer of a failure was left out, as it may quote row values.'),
       ('attempts_stored', 'batch_offsets', 'In a batch: each event''s distance from event_seq. Otherwise NULL.'),
       ('attempts_stored', 'batch_first_byte_ms', 'first_byte_ms for each of them.'),

@@ -7,8 +7,7 @@ returns text
 language sql stable
 return case
   when class = 'aborted' then 'Your server declined the event.'
-  when token_status is not null
-    then format('Your token server answered %s%s. Check the OAuth2 settings.', token_status, ', ' || token_error)
+  when token_status is not null or token_error is not null then rowbell.token_sentence(token_status, token_error)
   when class <> 'delivered' and status between 300 and 399
     then format('Your server answered %s. Redirects are not followed, so use the final URL.', status)
   when status is not null then format('Your server answered %s.', status)

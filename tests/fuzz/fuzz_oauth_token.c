@@ -17,13 +17,14 @@ FUZZ_TARGET(oauth_token) {
     static const int statuses[] = {200, 302, 400};
     char *body = input_copy(bytes, length);
     for (size_t i = 0; i < sizeof statuses / sizeof *statuses; i++) {
-        struct error error = {0};
-        struct oauth_token *token = oauth_token_read(statuses[i], body, length, &(struct oauth_refusal){0}, &error);
+        struct oauth_failure failure;
+        struct http_outcome outcome = {.status = statuses[i], .answer = body, .answer_length = length};
+        struct oauth_token *token = oauth_token_read(&outcome, &failure);
         if (token) {
             require(statuses[i] == 200);
             check_token(token);
         } else {
-            require(error.code == ERROR_PROTOCOL && !strstr(error.text, "SECRET"));
+            require(failure.error && !strstr(failure.text, "SECRET"));
         }
         oauth_token_unref(token);
     }

@@ -1,5 +1,5 @@
 // What a receiver's answer says about the next attempt: Retry-After and Date, a line each.
-#include "dispatcher/sink/outcome.h"
+#include "common/http/retry_after.h"
 #include "tests/fuzz/fuzz.h"
 
 FUZZ_TARGET(outcome) {

@@ -10,7 +10,7 @@ fuzz_targets = [
   ['index_answer', [dispatcher_dependency]],
   ['jwt', [gateway]],
   ['oauth_token', []],
-  ['outcome', [dispatcher_dependency]],
+  ['outcome', []],
   ['pem', [gateway]],
   ['portal', [portal]],
   ['redis', []],

@@ -26,9 +26,9 @@ export async function serve(t, handler, tls, host = '127.0.0.1') {
 
 /**
  * Starts oidc-provider, and a receiver that accepts only its valid tokens.
- * @param {Test} t @param {{ lifetime?: number, tls?: import('node:https').ServerOptions }} [options]
+ * @param {Test} t @param {{ tls?: import('node:https').ServerOptions }} [options]
  */
-export async function partner(t, { lifetime = 600, tls } = {}) {
+export async function partner(t, { tls } = {}) {
   const provider = new Provider('http://127.0.0.1', {
     clients: ['basic', 'post'].map(method => ({
       client_id: `shop:${method}`, client_secret: CLIENT_SECRET, token_endpoint_auth_method: `client_secret_${method}`,
@@ -36,7 +36,7 @@ export async function partner(t, { lifetime = 600, tls } = {}) {
     })),
     features: { clientCredentials: { enabled: true }, devInteractions: { enabled: false } },
     scopes: ['read', 'write'],
-    ttl: { ClientCredentials: lifetime },
+    ttl: { ClientCredentials: 600 },
   });
   const state = {
     tokenRequests: 0,

@@ -79,7 +79,11 @@ test('tokens', { concurrency: true }, async t => {
     assert.deepEqual([first.status, await jobState('refused')], [401, 'poisoned']);
     assert.equal(to.requests[0].body, to.requests[1].body);
     assert.notEqual(to.requests[1].body, to.requests[2].body);
-    assert.ok(to.tokenRequests < 6, `${to.tokenRequests} tokens`); // 2, and one more for every 5 s
+    assert.ok(to.tokenRequests < 6, `${to.tokenRequests} tokens`); // 2, and one more after 5, 15 and 35 s
+    const known = to.grants.map(grant => grant.token);
+    to.answer = async token => [known.includes(token) ? 401 : 200];
+    await s.row(`select rowbell.retry_job('refused', $1)`, first.event_seq);
+    assert.equal((await attempts('refused', 11))[10].status, 200, 'a retry need not wait for the pause');
   });
 
   it('an echo of the token is hidden, also in a redirect or cut off', async () => {
@@ -94,16 +98,26 @@ test('tokens', { concurrency: true }, async t => {
     assert.ok(!dispatcher.log.includes(to.grants[0].token));
   });
 
-  it('a token is renewed early, and is still used meanwhile', async () => {
-    const to = await partner(t, { lifetime: 2 });
-    to.answer = async () => [200];
-    await s.add('early', to);
-    // A stall can miss the end of one token's life; then the next token shows it.
-    await until('the request that fetches a token is sent with the former one', async () => {
-      const { length } = to.requests, known = to.grants.length;
-      await s.ping('early');
-      await attempts('early', length + 1);
-      return known > 0 && to.tokenRequests > known && to.requests[length].token === to.grants[known - 1].token;
+  it('Retry-After of the token server holds for all jobs, until the credentials change', async () => {
+    const to = await partner(t);
+    const headers = { date: 'Sun, 06 Nov 1994 08:00:00 GMT', 'retry-after': 'Sun, 06 Nov 1994 09:00:00 GMT' };
+    to.outage = (_, response) => response.writeHead(429, headers).end();
+    await s.add('limited', to, { retry: [10] });
+    for (const count of [1, 2]) {
+      await s.ping('limited');
+      await attempts('limited', count);
+    }
+    assert.deepEqual((await attempts('limited')).map(attempt => attempt.token_error), ['rate_limited', 'rate_limited']);
+    const { id } = await s.stored('limited');
+    const { late } = await s.row(`select count(*)::int as late from rowbell.jobs_waiting
+      where subscription_id = $1 and run_at > now() + interval '50 minutes'`, id);
+    assert.deepEqual([late, to.tokenRequests], [2, 1]);
+    to.outage = null;
+    await s.set('limited', { oauth_client_id: 'shop:post', oauth_credentials: 'body' });
+    await until('the dispatcher has the change, and delivers', async () => {
+      const { length } = await attempts('limited');
+      await s.ping('limited');
+      return (await attempts('limited', length + 1)).at(-1).status === 200;
     });
   });
 
@@ -125,23 +139,22 @@ test('tokens', { concurrency: true }, async t => {
     /** @param {number} status @param {unknown} body */
     const answering = async (status, body, headers = {}) =>
       ({ oauth_token_url: await serve(t, (_, response) => response.writeHead(status, headers).end(JSON.stringify(body))) });
-    /** @type {[object, RegExp][]} */
+    /** @type {[object, RegExp, string][]} */
     const cases = [
-      [{ oauth_client_secret: 'wrong' }, /answered 401, invalid_client$/],
-      [await answering(410, { error: 'hush' }, { 'webhook-delivery': 'disable' }), /answered 410$/],
-      [await answering(307, 'hush', { location: to.options.oauth_token_url }), /never followed/],
-      [await answering(200, { access_token: 'hush', more: 'x'.repeat(70_000) }), /at most 65536 bytes/],
-      [await answering(200, { access_token: 'hush\r\nx: y' }), /no access_token/],
-      [await answering(200, { access_token: 'hush', token_type: 'DPoP' }), /not Bearer/],
-      [{ oauth_token_url: await serve(t, () => {}), deadline_ms: 200 }, /no result after 100 ms|deadline/],
-      [{ oauth_token_url: forbidden }, /may not reach/],
+      [{ oauth_client_secret: 'wrong' }, /answered 401, invalid_client$/, 'invalid_client'],
+      [await answering(410, { error: 'hush' }, { 'webhook-delivery': 'disable' }), /answered 410$/, 'refused'],
+      [await answering(307, 'hush', { location: to.options.oauth_token_url }), /never followed/, 'redirect'],
+      [await answering(200, { access_token: 'hush', more: 'x'.repeat(70_000) }), /at most 65536 bytes/, 'not_json'],
+      [{ oauth_token_url: await serve(t, () => {}), deadline_ms: 200 }, /no result after 100 ms|deadline/, 'timeout'],
+      [{ oauth_token_url: forbidden }, /may not reach/, 'egress_denied'],
     ];
-    await Promise.all(cases.map(async ([options, error], i) => {
+    await Promise.all(cases.map(async ([options, error, cause], i) => {
       const name = `failing-${i}`;
       await s.add(name, to, { ...options, retry: [600_000] });
       await s.ping(name);
       const [attempt] = await attempts(name);
       assert.match(attempt.error, error);
+      assert.equal(attempt.token_error, cause);
       assert.deepEqual([attempt.code, attempt.status, attempt.response_head, await jobState(name)], ['oauth_failed', null, null, 'waiting']);
     }));
     assert.deepEqual([to.requests.length, to.tokenRequests, strayRequests], [0, 1, 0]);

@@ -64,6 +64,8 @@ test_programs += {'webhook-unit': {
     'common/webhook/test_status_policy.c',
     'common/webhook/test_webhook_header.c',
     'common/webhook/test_pem.c',
+    'common/webhook/test_oauth_token.c',
+    'common/webhook/test_token_rule.c',
     'common/base/test_plain_text.c',
     'dispatcher/store/test_event_id.c',
     '../../dispatcher/store/event_id.c',

@@ -220,13 +220,16 @@ test('a customer learns why its token server failed, and mends the URL of a back
     oauth_token_url: `http://127.0.0.1:${tokens.address().port}`, oauth_client_id: 'a', oauth_client_secret: 'b' });
   await admin('select rowbell.backfill($1)', at.endpoint);
   const [{ id: attempt, type, message }] = await acme.attempts(at, 1);
-  assert.deepEqual([type, message], ['rowbell.backfill.read', 'Your token server answered 401, invalid_client. Check the OAuth2 settings.']);
+  assert.deepEqual([type, message], ['rowbell.backfill.read',
+    'Your token server refused the client ID or secret (invalid_client). It answered 401.']);
   const shownAfter = async change => {
     await admin(`update rowbell.attempts_stored set ${change}`);
     const { code, message } = await acme.ok('get_attempt', { ...at, attempt });
     return [code, message];
   };
   assert.deepEqual(await shownAfter("error = 'in other words'"), ['oauth_failed', message]);
+  assert.deepEqual(await shownAfter("token_status = null, token_error = 'egress_denied', error = 'at 10.1.2.3'"),
+    ['oauth_failed', 'We do not send to the address of the token URL. Use one on the public internet.']);
   // Earlier releases stored the causes only in the error.
   const earlier = 'token_status = null, token_error = null, withheld = null';
   assert.deepEqual(

@@ -1,4 +1,5 @@
 // The settings that the sink accepts and refuses.
+#include "common/webhook/webhook_settings.h"
 #include "tests/webhook/sink/world.h"
 #include <stdio.h>
 #include <string.h>
@@ -69,9 +70,35 @@ START_TEST(http_for_all_is_an_option) {
 }
 END_TEST
 
+#define WITH_CLIENT(secret)                                                                                            \
+    "{\"url\":\"https://127.0.0.1\",\"oauth_token_url\":\"https://127.0.0.1\",\"oauth_client_id\":\"a\","              \
+    "\"oauth_client_secret\":\"plain:" secret "\"}"
+
+static bool shares_token(struct subscription copy) {
+    ck_assert(sink.prepare(sink.arg, &copy, &(struct error){0}));
+    const struct webhook_settings *first = subscription.sink_state, *second = copy.sink_state;
+    bool shares = first->oauth == second->oauth;
+    sink.forget(sink.arg, &copy);
+    return shares;
+}
+
+START_TEST(only_equal_copies_of_a_subscription_share_their_token) {
+    start(true);
+    ck_assert(prepare(&(struct error){0}, WITH_CLIENT("old")));
+    struct subscription other = subscription, changed = subscription, rotated = subscription;
+    other.id += 65536; // in the same list
+    changed.settings = (char *)WITH_CLIENT("new");
+    rotated.secrets = (char *[]){"plain:whsec_" SECRET_1 SECRET_2};
+    ck_assert(shares_token(subscription));
+    ck_assert(!shares_token(other) && !shares_token(changed) && !shares_token(rotated));
+    stop();
+}
+END_TEST
+
 void settings_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "settings", 20);
     tcase_add_loop_test(tcase, bad_settings_are_refused, 0, (int)(sizeof refusals / sizeof *refusals));
     tcase_add_test(tcase, a_subscription_without_secrets_is_refused);
     tcase_add_test(tcase, http_for_all_is_an_option);
+    add_long_test(tcase, only_equal_copies_of_a_subscription_share_their_token);
 }

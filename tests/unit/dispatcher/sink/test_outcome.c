@@ -1,3 +1,4 @@
+#include "common/http/retry_after.h"
 #include "dispatcher/sink/outcome.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/dispatcher/webhook/tests.h"

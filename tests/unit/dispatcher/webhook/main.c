@@ -7,6 +7,8 @@ static void add_tests(Suite *suite) {
     status_policy_tests(suite);
     webhook_header_tests(suite);
     pem_tests(suite);
+    oauth_token_tests(suite);
+    token_rule_tests(suite);
     plain_text_tests(suite);
     event_id_tests(suite);
 }
