@@ -4,32 +4,34 @@
 create or replace function rowbell.url_problem(url text) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
-  authority text := lower(substring(url collate "C" from '^[hH][tT][tT][pP][sS]?://([^/?]+)'));
-  host text := substring(authority from '^(\[[0-9a-f:.]+\]|[a-z0-9._-]+)(:[1-9][0-9]{0,4})?$');
-  port text := substring(authority from ':([0-9]+)$');
+  authority constant text := lower(substring(url collate "C" from '^[hH][tT][tT][pP][sS]?://([^/?]*)'));
+  host      constant text := substring(authority from '^(\[[^]]*\]?|[^:]*)');
+  port      constant text := substr(authority, length(host) + 1);   -- with its colon
 begin
-  if url is null or octet_length(url) > 2048 or url collate "C" !~ '^[!-~]*$' or url ~ '[\\#]' or authority is null then
-    return 'it is not https://host/path in printable ASCII, with no fragment, no backslash and at most 2048 characters';
-  elsif authority ~ '@' then
-    return 'it has a user or a password; send them in an Authorization header instead';
-  elsif host is null then
-    return 'its host is not written with letters, digits, dots, - and _ (others: xn--...), or its port is not 1 to 65535';
-  elsif host like '[%' then
-    if family(trim(both '[]' from host)::inet) = 6 and (right(authority, 1) = ']' or port::int <= 65535) then
-      return null;
-    end if;
-    return '[ and ] must enclose an IPv6 address, and the port must be 1 to 65535';
-  elsif port::int > 65535 then
-    return 'a port is 1 to 65535';
-  elsif host ~ '^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\.(?!$)|$)){4}$' then
-    return null;
-  elsif host ~ '(^|\.)([0-9]+|0x[0-9a-f]*)$' then
-    return 'its host reads as an address; write it as 192.0.2.1';
-  elsif length(host) > 253 or host !~ '^([a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.(?!$)|$))+$' then
-    return 'its host has an empty label, one of more than 63 characters, or one that begins or ends with -, or is too long';
-  end if;
-  return null;
+  return case
+    when authority is null then 'it does not begin with https://'
+    when octet_length(url) > 2048 then 'it is longer than 2048 characters'
+    when authority ~ '@' then 'it has a user or a password; send them in an Authorization header instead'
+    when url ~ '[ \t\r\n]' then 'it has a space or a line break; remove it, or write a space as %20'
+    when url ~ '\\' then 'it has a backslash; write / instead, or %5C'
+    when url ~ '#' then 'it has a fragment (#), which a server never gets; remove it'
+    when host collate "C" !~ '^[!-~]*$' then 'its host has a character that is not ASCII; use its Punycode form (xn--)'
+    when url collate "C" !~ '^[!-~]*$' then 'it has a character that is not printable ASCII; percent-encode it'
+    when host = '' then 'it has no host name after https://'
+    when authority in ('http:', 'https:') then 'it has https:// or http:// twice'
+    when port !~ '^(:[1-9][0-9]{0,4})?$' or substring(port from '^:([0-9]{1,5})$')::int > 65535
+      then 'its port is not a number from 1 to 65535'
+    when host like '[%' then case
+      when family(substring(host from '^\[([0-9a-f:.]+)\]$')::inet) is distinct from 6
+        then '[ and ] must enclose an IPv6 address' end
+    when host collate "C" !~ '^[a-z0-9._-]+$' then 'its host may have only letters, digits, dots, - and _'
+    when host ~ '^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\.(?!$)|$)){4}$' then null
+    when host ~ '(^|\.)([0-9]+|0x[0-9a-f]*)$' then 'its host reads as an address; write it as 192.0.2.1'
+    when host ~ '^\.|\.\.|\.$' then 'its host begins or ends with a dot, or has two dots in a row'
+    when host ~ '(^|\.)-|-(\.|$)' then 'a part of its host begins or ends with -'
+    when length(host) > 253 or host ~ '[^.]{64}'
+      then 'its host is longer than 253 characters, or has more than 63 between two dots' end;
 exception
   when invalid_text_representation then
-    return 'between [ and ] stands an IPv6 address';
+    return '[ and ] must enclose an IPv6 address';
 end $$;

@@ -47,8 +47,10 @@ begin
   return rowbell.subscription_checked(was.owner, was, changes, planning => true);
 exception when invalid_parameter_value or program_limit_exceeded then
   get stacked diagnostics blamed = column_name;
-  perform rowbell.portal_refuse('invalid', regexp_replace(sqlerrm, '^rowbell[a-z_.]*: ', '') || '.', coalesce(
-    (select key from string_to_table(blamed, ',') as key where changes ? key limit 1), ''));
+  perform rowbell.portal_refuse('invalid',
+    coalesce(rowbell.refusal_sentence(was.settings, rowbell.options_read(changes), string_to_array(blamed, ',')),
+             regexp_replace(sqlerrm, '^rowbell[a-z_.]*: ', '') || '.'),
+    coalesce((select key from string_to_table(blamed, ',') as key where changes ? key limit 1), ''));
   return null;
 end $$;
 
@@ -117,7 +119,8 @@ begin
 
   for plain in select key from unnest('{url,oauth_token_url}'::text[]) as key
                 where rowbell.trimmed(changes ->> key) ~* '^http:' loop
-    perform rowbell.portal_refuse('invalid', 'The URL must begin with https://.', plain)
+    perform rowbell.portal_refuse('invalid', format(
+      'The %s must begin with https://, because http:// is not encrypted.', rowbell.member_label(plain)), plain)
       where link.options -> 'allow_http' <> 'true';
     changes := changes || '{"allow_http": true}';
   end loop;

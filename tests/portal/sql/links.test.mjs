@@ -109,17 +109,28 @@ test('an endpoint stays within the offer, and bad input names its field', HANG, 
   }
   assert.match((await acme.call('change_endpoint', at, { types: ['orders.delete'] })).answer.detail, /true for no event of its types/);
   for (const body of ['{', '[]', '{"url": "\\u0000"}', '['.repeat(60_000)]) assert.equal(await acme.code('add_endpoint', {}, body), 'malformed');
-  assert.match((await acme.call('change_endpoint', at, { url: 'https://other.example' })).answer.detail, /headers/);
+  assert.match((await acme.call('change_endpoint', at, { url: 'https://other.example' })).answer.detail, /Enter the headers again/);
+  assert.match((await acme.call('change_endpoint', at, { oauth_client_id: 'id' })).answer.detail, /Enter a token URL too/);
 
   const oauth = await acme.add({ ...usual, oauth_token_url: 'https://id.example',
     oauth_client_id: 'id', oauth_client_secret: 's' });
-  for (const [field, value] of [
-    ['oauth_client_id', null], ['oauth_client_secret', null], ['oauth_client_secret', 'x'.repeat(8193)],
-    ['oauth_audience', 'é'], ['headers', { authorization: 'a' }],
-    ['oauth_token_url', 'https://other.example'], ['url', 'https://other.example'],
+  for (const [field, value, sentence] of [
+    ['oauth_client_id', null, /also need the client ID\.$/], ['oauth_client_secret', null, /also need the client secret/],
+    ['oauth_client_secret', 'x'.repeat(8193), /^The client secret must/], ['oauth_audience', 'é', /^The audience must/],
+    ['headers', { authorization: 'a' }, /Remove your own header/], ['headers', { host: 'a' }, /valid: host is reserved/],
+    ['batch_size', 0, /^The batch size must be 1 to/], ['oauth_token_url', 'https://u:p@id.example', /as the client ID/],
+    ['oauth_token_url', 'https://other.example', /token URL has changed/], ['oauth_token_url', 'id', /^The token URL is not/],
+    ['url', 'https://other.example', /Enter the client secret again/], ['url', 'http://a.example', /not encrypted/],
+    ['url', 'a.example', /does not begin with/], ['url', 'https:///a', /no host/], ['url', 'https://a.example/a b', /space/],
+    ['url', 'https://a.example/#a', /fragment/], ['url', 'https://a.example\\a', /backslash/],
+    ['url', 'https://ä.example', /Punycode/], ['url', 'https://a.example/ä', /percent-encode/],
+    ['url', `https://a.example/${'a'.repeat(2048)}`, /longer than 2048/], ['url', 'https://a.example:0', /port/],
+    ['url', 'https://a,example', /only letters/], ['url', 'https://a..example', /two dots in a row/],
+    ['url', 'https://https://a.example', /twice/],
   ]) {
     const { answer } = await acme.call('change_endpoint', oauth, { url: 'https://acme.example/new', [field]: value });
     assert.equal(answer.field, field, JSON.stringify(answer));
+    assert.match(answer.detail, sentence);
   }
 
   const narrow = await link('acme', { include: [] });
