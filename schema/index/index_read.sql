@@ -129,7 +129,8 @@ returns table (published_id int, name text, seqs bigint[], keys text[])
 language sql stable
 begin atomic
   select t.published_id, min(rowbell.event_table(t.type, e.op)), array_agg(e.seq order by e.seq), array_agg(e.key order by e.seq)
-    from rowbell.events e join rowbell.event_types t on t.id = e.type_id
+    from rowbell.events e   -- a join may read all types for each event
+   cross join lateral (select y.published_id, y.type from rowbell.event_types y where y.id = e.type_id limit 1) t
    where e.seq = any (batch) and e.key is not null group by t.published_id order by t.published_id;
 end;
 
