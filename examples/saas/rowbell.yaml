@@ -21,3 +21,9 @@ subscriptions:
     kind: worker
     types: task.due
     owner: saas_app
+  outages:
+    kind: worker
+    types: rowbell.subscription.*
+    condition: $.customer != null
+    ordered: true   # a recovery must not overtake its outage
+    owner: saas_app

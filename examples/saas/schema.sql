@@ -43,10 +43,12 @@ grant select on tenants to saas_app;
 -- run as saas_deploy, and confine their caller to the current tenant.
 
 -- Makes a link to the portal, where the tenant manages its webhooks. Plain HTTP is only for trying it on this machine.
+-- Undelivered events expire, so that an abandoned endpoint does not fill the disk.
 create function webhook_portal() returns text
 language sql security definer set search_path = pg_catalog, pg_temp as $$
   select link from rowbell.portal_link('http://127.0.0.1:8090', public.current_tenant(), '{tasks.*,comments.*}',
-    include => '{title,done,task_id,body}', options => '{"max_endpoints": 10, "allow_http": true}')
+    include => '{title,done,task_id,body}',
+    options => '{"max_endpoints": 10, "expire_after": "5 days", "allow_http": true}')
 $$;
 
 -- Finds tasks by the words of their titles and comments.

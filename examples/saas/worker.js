@@ -1,9 +1,9 @@
-// Reminds of open tasks, with a comment. One worker serves all tenants: a job's scope is its tenant.
+// Reminds of open tasks, and tells tenants of their broken webhook endpoints. Each worker serves all tenants.
 import { startWorker } from 'rowbell/worker';
 import { pool, setTenant } from './database.js';
 
-const worker = startWorker(pool, 'reminders', {
-  // The comment commits together with the job's completion, so it is written once.
+const reminders = startWorker(pool, 'reminders', {
+  // The comment commits together with the job's completion, so it is written once. A job's scope is its tenant.
   'task.due': job => job.transaction(async client => {
     await setTenant(client, job.scope);
     await client.query(
@@ -12,6 +12,26 @@ const worker = startWorker(pool, 'reminders', {
   }),
 });
 
-for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => worker.stop());
-await worker.done;
+/**
+ * Returns a handler that gives the endpoint's tenant a task. Your application would send a mail.
+ * @param {string} news
+ * @param {boolean} done
+ * @returns {import('rowbell/worker').Handler}
+ */
+const tell = (news, done) => job => job.transaction(async client => {
+  await setTenant(client, job.data.scope);
+  await client.query('insert into tasks (title, done) values ($1, $2)',
+    [`Your endpoint ${job.data.subscription} ${news}`, done]);
+});
+
+const outages = startWorker(pool, 'outages', {
+  'rowbell.subscription.failing': tell('is failing: see its attempts in the portal', false),
+  'rowbell.subscription.recovered': tell('works again', true),
+  'rowbell.subscription.disabled': tell('is disabled: repair it, and resume it in the portal', false),
+  'rowbell.subscription.expired': tell('has missed events, which have expired', false),
+});
+
+const workers = [reminders, outages];
+for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => workers.forEach(worker => worker.stop()));
+await Promise.all(workers.map(worker => worker.done));
 await pool.end();

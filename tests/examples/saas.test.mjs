@@ -11,7 +11,7 @@ import { blocks, freePort, path, psql, root, server, until, world } from '../doc
 const HANG = { timeout: 900_000 };
 const ports = { 3000: await freePort(), 4000: await freePort(), 8080: await freePort(), 8090: await freePort() };
 const withPorts = text => text.replace(/\b(3000|4000|8080|8090)\b/g, port => ports[port]);
-const [LOGIN, CREATE, DEPLOY, START, TENANTS, ENDPOINT, WRITE, SEARCH, REMOVE, ...OTHERS] =
+const [LOGIN, CREATE, DEPLOY, START, TENANTS, ENDPOINT, WRITE, SEARCH, GONE, REMOVE, ...OTHERS] =
   blocks('docs/saas.md', 'sh').map(withPorts);
 const IDLE = `select not exists (select from rowbell.job_states)
                  and not exists (select from rowbell.events where fanned_out_at is null)`;
@@ -144,6 +144,9 @@ test('docs/saas.md: a tenant gets only its own webhooks, results and changes, an
   await receives(() => webhooks(shell.output, 'acme'), life('tasks: Order anvils', 'comments: Reminder: still open'));
   await receives(() => webhooks(shell.output, 'globex'),
     [...life('tasks: Order lasers', 'comments: Green ones'), 'update tasks: Order lasers']);
+
+  const [gone] = (await run(GONE)).match(/ep_[0-9a-f]+/);
+  await globex.shows('Order mirrors', `Your endpoint ${gone} is disabled: repair it, and resume it in the portal`);
 
   await browser.close();
   const [stop, drop] = REMOVE.split('\n'), anywhere = statement => psql(`${server}/postgres`, statement);
