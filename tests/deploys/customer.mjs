@@ -1,7 +1,8 @@
 // The tenant `a` as a customer of the portal. Its endpoint has the owner that applies the file, and must outlive each deploy.
 import assert from 'node:assert/strict';
+import { until } from '../docs/world.mjs';
 
-// Returns the endpoint's id, a repair, and a check that takes the bodies which the tenant's own webhook has got.
+// Returns the endpoint's id, a repair, a check that takes the bodies which the tenant's own webhook has got, and its end.
 export async function addCustomer(site) {
   const [{ token }] = await site.deploy(`select token from rowbell.portal_link('https://hooks.example', 'a', '{*}',
     include => '{status}', options => '{"allow_http": true, "replays_per_hour": 10000, "retries_per_hour": 10000, "changes_per_hour": 10000}')`);
@@ -37,5 +38,20 @@ export async function addCustomer(site) {
     assert.deepEqual(listed, new Set(got.keys()));
     assert.doesNotMatch(JSON.stringify(await call('list_types', {})), /"(total|card)"/);
   }
-  return { endpoint, repair, check };
+
+  // The receiver asks to be disabled. Its owner's worker hears of that, and no stranger's.
+  async function leave() {
+    const addWorker = (name, scope) => `select rowbell.add_worker('${name}', '{rowbell.subscription.*}', ${scope});`;
+    await site.deploy(addWorker('told', "'a'"));
+    await site.partner(addWorker('untold', "'a'") + addWorker('untold-all', 'all_scopes => true'));
+    site.customer.isGone = true;
+    await site.deploy("select rowbell.record('due', 'the end', scope => 'a')");
+    let told;
+    await until('the owner is told', async () =>
+      (told = await site.deploy("select scope, data from rowbell.worker_fetch('told', 9)")).length > 0, 3);
+    const data = { subscription: endpoint, customer: 'a', scope: 'a', class: 'http_4xx', reason: 'the receiver said so' };
+    assert.deepEqual(told, [{ scope: 'a', data }]);
+    assert.deepEqual(await site.partner("select from unnest('{untold,untold-all}'::text[]) w, rowbell.worker_fetch(w)"), []);
+  }
+  return { endpoint, repair, check, leave };
 }

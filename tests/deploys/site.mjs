@@ -23,11 +23,12 @@ const RELAY = ['rowbell-relay'], DISPATCHER = ['rowbell-dispatcher', '--allow-eg
 
 export async function openSite(t) {
   const clients = [], requests = [], folder = mkdtempSync(`${tmpdir()}/rowbell-deploys-`);
-  const customer = { token: 0, rejects: false }; // its server takes only the present token
+  const customer = { token: 0, rejects: false, isGone: false }; // its server takes only the present token
   const receiver = createServer((request, response) => {
     const path = request.url;
     if (path === '/token') return response.end(JSON.stringify({ access_token: `t${customer.token}`, token_type: 'Bearer', expires_in: 3600 }));
     if (path === '/customer' && request.headers.authorization !== `Bearer t${customer.token}`) return response.writeHead(401).end();
+    if (path === '/customer' && customer.isGone) return response.writeHead(410).end();
     json(request).then(body => {
       const rejects = path === '/customer' && customer.rejects;
       if (!rejects) requests.push(...[body].flat().map(event => ({ path, body: event })));
@@ -73,6 +74,7 @@ export async function openSite(t) {
       await admin('select rowbell.cancel_timer(id) from rowbell.timers');
       await redis('del', stream, ...['a', 'b', '--all', '--none'].map(scope => `${stream}.${scope}`));
       requests.length = 0;
+      customer.isGone = false;
     },
   };
 }

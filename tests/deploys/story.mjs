@@ -4,6 +4,7 @@
 //   - no receiver has got an event that its condition or scope excludes, or a value that its owner may not read;
 //   - a customer's endpoint has got its tenant's events, despite revoked OAuth2 tokens and rejected batches, and the portal lists them;
 //   - each tenant's topic has its own rows, and a worker that is down has only the latest run of a schedule.
+// At the end the customer's endpoint is disabled, and only its owner is told.
 // A seed fixes the deploys. The timing of writers and processes differs from run to run.
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
@@ -58,6 +59,7 @@ export class Story {
       undo = { release: this.#release, statements: migrations.map(({ down = [] }) => down).reverse().flat() };
       await this.#deploy({ release, statements: migrations.flatMap(({ up = [] }) => up), poisons: migrations.some(({ poisons }) => poisons) });
     }
+    await this.#customer.leave();
   }
 
   async #deploy({ release, statements, poisons }) {

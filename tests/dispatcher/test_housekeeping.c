@@ -64,8 +64,14 @@ START_TEST(what_nobody_would_notice_is_noticed) {
         "interval '10 min' from rowbell.event_types where type = 'thing.happened'",
         dead);
     sql_run(conn, sql);
+    webhook(conn, "down", receiver, "");
+    sql_run(conn, "update rowbell.subscription_state h set failing_since = now() - interval '1 h' "
+                  "from rowbell.subscriptions s where s.id = h.subscription_id and s.name = 'down';"
+                  "insert into rowbell.jobs_waiting (subscription_id, event_seq, state) select s.id, e.seq, 'poisoned' "
+                  "from rowbell.subscriptions s, rowbell.events e where s.name = 'down' and e.subject = 'x'");
     struct daemon *daemon = start(webhook_only);
     sql_wait(conn, WAIT_MS, "select count(*) = 0 from rowbell.jobs");
+    sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.outages");
     sql_wait(conn, WAIT_MS, "select state = 'disabled' from rowbell.subscriptions where name = 'dead'");
     sql_wait(conn, WAIT_MS,
              "select count(*) = 2 from rowbell.events e join rowbell.event_types t on t.id = e.type_id where "

@@ -46,3 +46,12 @@ test('common/rules/findings.def has the findings that the checks return', () => 
   found.push(...captures(sources(['cli/sql'], /\.sql$/), /'critical'(?: as severity)?, '([^']+)'/g));
   assert.deepEqual(new Set(found), new Set(captures(read('common/rules/findings.def'), /^FINDING\("([^"]+)"/gm)));
 });
+
+test('docs/endpoints.md has the changes of rowbell.life_changes', () => {
+  const changes = read('schema/jobs/life_cycle.sql').matchAll(/^ {4}\('(.+?)', +'\{(.+?)\}'\S* +'(\w+)', +(?:'(.+)'|null)/gm);
+  const rows = [...changes].map(([, cause, was, becomes, event]) =>
+    `| ${cause} | ${was.replaceAll(',', ', ')} | ${becomes} | ${event ? `\`${event}\` ` : ''}|`);
+  assert.ok(rows.length > 0);
+  const table = read('docs/endpoints.md').split('\n\n').find(block => block.startsWith('| cause |')) ?? '';
+  assert.deepEqual(captures(table, /^((?:\| [^|]*){4}\|)/gm).slice(1), rows);
+});

@@ -159,6 +159,13 @@ START_TEST(a_table_without_a_scope_is_a_flaw_if_a_tenant_names_it) {
     hear(one, "select rowbell.add_worker('w', '{orders.*,items.*}', 'a')");
     CONTAINS(warnings, "a table without one: items.");
     ck_assert_str_eq(finding("table has no scope", "subject"), "subscription w");
+
+    hear(one, "select rowbell.add_worker('told', '{rowbell.subscription.*}', 'a')");
+    ck_assert_str_eq(warnings, "");
+    hear(one, "select rowbell.set_worker('told', '{\"types\": [\"rowbell.*\", \"rowbell.backlog\"]}')");
+    CONTAINS(warnings, "so it never gets rowbell.backlog\n");
+    hear(one, "select rowbell.add_webhook('deaf', 'https://127.0.0.1/', '{rowbell.subscription.*}', 'a')");
+    CONTAINS(warnings, "so it never gets rowbell.subscription.*\n");
 }
 END_TEST
 

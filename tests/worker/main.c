@@ -4,6 +4,7 @@ static void add_tests(Suite *suite) {
     job_tests(suite);
     subscription_tests(suite);
     isolation_tests(suite);
+    life_cycle_tests(suite);
     vacuum_tests(suite);
     kill_tests(suite);
     runner_tests(suite);

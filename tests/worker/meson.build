@@ -7,6 +7,7 @@ test_programs += {'worker-e2e': {
     'test_isolation.c',
     'test_jobs.c',
     'test_kills.c',
+    'test_life_cycle.c',
     'test_runner.c',
     'test_subscriptions.c',
     'test_vacuum.c',

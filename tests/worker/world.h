@@ -30,6 +30,7 @@ extern const char *tokens;
 void job_tests(Suite *suite);
 void subscription_tests(Suite *suite);
 void isolation_tests(Suite *suite);
+void life_cycle_tests(Suite *suite);
 void vacuum_tests(Suite *suite);
 void kill_tests(Suite *suite);
 void runner_tests(Suite *suite);
