@@ -18,7 +18,7 @@ test_scripts += {'portal_process-e2e': {
 }}
 
 test_scripts += {'portal_expiry-e2e': {
-  'sources': files('expiry.test.mjs'),
+  'sources': files('expiry.test.mjs', 'month.test.mjs'),
   'needs': ['npm'],
   'suites': ['portal', 'long'],
 }}
