@@ -1,10 +1,11 @@
 // What a customer can do to an endpoint, apart from editing it.
 import { Problem, endpointPath, request, withQuery } from "./api.js";
-import { checkbox, field, input, openDialog, select, toast } from "./controls.js";
+import { typesMatching } from "./catalog.js";
+import { checkbox, choiceOf, field, input, localTime, openDialog, select, toast } from "./controls.js";
 import { div, make, snippet } from "./dom.js";
 import { code, notice, paragraph } from "./parts.js";
 
-/** @import { Endpoint } from "./types.js" */
+/** @import { Endpoint, EventType, List } from "./types.js" */
 
 const DAY_MS = 86_400_000;
 
@@ -32,10 +33,26 @@ export function rotateSecret({ id }) {
   ], { submit: { label: "Rotate", action } });
 }
 
-/** The endpoint's view shows the result of the test that its address names. @param {Endpoint} endpoint */
-export async function sendTest({ id }) {
-  const { event_id } = await request("POST", `${endpointPath(id)}/test`);
+/**
+ * The endpoint's view shows the result of the test that its address names.
+ * @param {Endpoint} endpoint @param {string} [type] of which an example is sent
+ */
+export async function sendTest({ id }, type) {
+  const { event_id } = await request("POST", `${endpointPath(id)}/test`, type ? { type } : undefined);
   location.hash = withQuery(endpointPath(id), { test: event_id });
+}
+
+/** @param {Endpoint} endpoint */
+export async function sendExample({ id }) {
+  /** @type {[List<EventType>, Endpoint]} */
+  const [catalog, endpoint] = await Promise.all([request("GET", "/types"), request("GET", endpointPath(id))]);
+  const types = typesMatching(catalog.data, endpoint.types).map((it) => it.type);
+  if (types.length === 0) throw new Problem("None of this endpoint's event types has an example. Send a test instead.");
+  openDialog("Send an example event", [
+    paragraph("Your server gets a signed event of this type with made-up data. Its body has ",
+      code('"test": true'), ", so that your server can tell it from a real one. It is tried once."),
+    field("Event type", select("type", types.map(choiceOf))),
+  ], { submit: { label: "Send", action: (values) => sendTest(endpoint, `${values.get("type")}`) } });
 }
 
 /** @param {Endpoint} endpoint @param {"active" | "paused"} state */
@@ -55,9 +72,6 @@ export function remove({ id, url }) {
     paragraph(code(url), " gets no more events, not even those that are waiting. This cannot be undone."),
     { submit: { label: "Remove", className: "danger", action } });
 }
-
-/** The value of a datetime-local input. @param {number} ms since 1970 */
-const localTime = (ms) => new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 
 /** @param {Endpoint} endpoint */
 export function replay({ id }) {

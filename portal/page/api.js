@@ -46,6 +46,15 @@ export function withQuery(path, parameters) {
   return query.size > 0 ? `${path}?${query}` : path;
 }
 
+/**
+ * Returns the page's address with other parameters, at the start of its list.
+ * @param {Record<string, ?string>} changes
+ */
+export function changedAddress(changes) {
+  const [path, query] = location.hash.slice(1).split("?");
+  return withQuery(path, { ...Object.fromEntries(new URLSearchParams(query)), cursor: null, test: null, ...changes });
+}
+
 /** @param {Response} response @param {?{ detail?: string, field?: string }} answer null if it is a proxy's own page */
 function problemOf({ status, headers }, answer) {
   const seconds = Number(headers.get("retry-after"));

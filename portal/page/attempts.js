@@ -1,12 +1,11 @@
-// An endpoint's attempts: the list with its filters, one attempt with its body and answer, and the result of a test.
-import { Problem, endpointPath, request, withQuery } from "./api.js";
-import { button, input, openDialog, toast } from "./controls.js";
+// An endpoint's attempts: the list, one attempt with its body and answer, and the result of a test.
+import { Problem, changedAddress, endpointPath, request, withQuery } from "./api.js";
+import { button, openDialog, toast } from "./controls.js";
 import { div, make, record, section, small, snippet, table } from "./dom.js";
 import { badge, code, jsonSnippet, link, notice, time } from "./parts.js";
+import { FILTERS, filterBar, findAttempts, isUnfinished } from "./search.js";
 
-/** @import { Attempt, AttemptDetails, List } from "./types.js" */
-
-const PAGE_SIZE = "20";
+/** @import { Attempt, AttemptDetails, List, Session } from "./types.js" */
 
 /** What has become of an event since an attempt failed. */
 const DELIVERIES = {
@@ -49,42 +48,34 @@ async function openAttempt(path, mayRetry) {
   ], { className: "drawer", closeLabel: "Close", submit: mayRetry && attempt.event_id !== null && { label: "Retry", action } });
 }
 
-/** @param {string} path of the endpoint @param {Record<string, string>} query */
-function filters(path, { failed = "", event }) {
-  const choices = [["", "All"], ["false", "Succeeded"], ["true", "Failed"]].map(([value, label]) =>
-    link(withQuery(path, { failed: value, event }), label, { "aria-current": value === failed, data: { key: label } }));
-  const label = "Find an event ID";
-  const search = input("event", event, { type: "search", placeholder: label, "aria-label": label, data: { key: label, failed, event } });
-  search.onchange = () => (location.hash = withQuery(path, { failed, event: search.value.trim() }));
-  return div("actions", search, div("segments", choices));
-}
-
-/** @param {string} id of the endpoint @param {Record<string, string>} query @param {boolean} mayRetry */
-export async function attemptList(id, query, mayRetry) {
-  const { failed, event, cursor } = query;
+/** @param {Session} session @param {string} id @param {Record<string, string>} query @param {boolean} mayRetry */
+export async function attemptList(session, id, query, mayRetry) {
   const path = endpointPath(id);
-  let empty = failed || event || cursor ? "No attempts match." : "Nothing has been sent to this endpoint yet.";
-  /** @type {List<Attempt>} */
-  const { data, next_cursor } = await request("GET", withQuery(`${path}/attempts`, { failed, event, cursor, limit: PAGE_SIZE }))
-    .catch((error) => {
-      if (!(error instanceof Problem && error.status === 422)) throw error;
-      empty = error.message; // the filters stay, so that they can be corrected
-      return { data: [] };
-    });
+  let empty = FILTERS.some((name) => query[name]) ? "No attempts match."
+    : "Nothing has been sent to this endpoint yet.";
+  const found = await findAttempts(session, id, query).catch((error) => {
+    if (!(error instanceof Problem && error.status === 422)) throw error;
+    empty = error.message; // the filters stay, so that they can be corrected
+    return { data: [], next_cursor: null, reached_at: null };
+  });
+  const { data, next_cursor, reached_at } = found, isSearching = isUnfinished(found);
   /** @param {Attempt} it */
   const opener = (it) => button(it.type ?? "Unavailable event", () => openAttempt(`${path}/attempts/${it.id}`, mayRetry),
     { className: "opener", key: `${it.id} ${mayRetry}` });
   return section(null,
-    div("toolbar", make("h2", {}, "Attempts"), filters(path, query)),
+    filterBar(query),
     table("attempts", data, [
       ["Event", (it) => [opener(it), small(it.subject)], "name"],
       ["Result", (it) => (it.succeeded ? badge("good", "Succeeded") : badge("bad", "Failed")), "status"],
       ["Details", (it) => [it.message, outlook(it)]],
       ["Sent", (it) => time(it.started_at), "when"],
-    ], empty),
+    ], isSearching ? "Nothing found so far." : empty),
     div("pages actions",
-      cursor && link(withQuery(path, { failed, event }), "Newest", { className: "button" }),
-      next_cursor && link(withQuery(path, { failed, event, cursor: next_cursor }), "Older", { className: "button", data: { key: "Older" } })));
+      isSearching &&
+        div("searching", make("progress", { "aria-label": "Searching" }), "Searched back to ", time(reached_at)),
+      query.cursor && link(changedAddress({}), "Newest", { className: "button" }),
+      next_cursor && !isSearching &&
+        link(changedAddress({ cursor: next_cursor }), "Older", { className: "button", data: { key: "Older" } })));
 }
 
 /** @param {string} id of the endpoint @param {string} event */
@@ -92,5 +83,9 @@ export async function testResult(id, event) {
   /** @type {List<Attempt>} */
   const { data: [attempt] } = await request("GET", withQuery(`${endpointPath(id)}/attempts`, { event, limit: "1" }));
   if (!attempt) return notice("busy", "The test is on its way…");
-  return attempt.succeeded ? notice("good", "The test arrived. ", attempt.message) : notice("bad", "The test failed. ", attempt.message);
+  const { succeeded, message, duration_ms } = attempt;
+  return notice(succeeded ? "good" : "bad", succeeded ? "The test arrived. " : "The test failed. ", message,
+    duration_ms !== null && ` It took ${duration_ms} ms. `,
+    button("Show the request and the answer", () => openAttempt(`${endpointPath(id)}/attempts/${attempt.id}`, false),
+      { className: "inline", key: `test ${attempt.id}` }));
 }

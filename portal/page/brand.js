@@ -38,12 +38,15 @@ function setColour(hex) {
   for (const [name, shade] of Object.entries(shades)) document.documentElement.style.setProperty(name, `rgb(${shade})`);
 }
 
-/** Shows the brand, and returns the origins that may frame the page. @returns {Promise<string[]>} */
+/**
+ * Shows the brand. Returns the origins that may frame the page, and the way back to the application.
+ * @returns {Promise<{ origins: string[], return_url?: string }>}
+ */
 export async function loadBrand() {
-  const { name, colour, logo, origins } = await (await fetch("brand.json", { credentials: "omit" })).json();
+  const { name, colour, logo, ...host } = await (await fetch("brand.json", { credentials: "omit" })).json();
   document.title = name;
   fill(element("brand"), logo && make("img", { src: "logo", alt: "" }), name);
   if (logo) document.head.append(make("link", { rel: "icon", href: "logo" }));
   if (colour) setColour(colour);
-  return origins;
+  return host;
 }

@@ -5,6 +5,11 @@ import { code, heading, jsonSnippet, searchBox } from "./parts.js";
 
 /** @import { EventType, List, Schema, View } from "./types.js" */
 
+/** Without patterns, returns all types. @param {EventType[]} catalog @param {string[]} patterns */
+export const typesMatching = (catalog, patterns) => catalog.filter(({ type }) => patterns.length === 0 ||
+  patterns.some((it) => (it.endsWith("*") ? type.startsWith(it.slice(0, -1))
+    : it.startsWith("*") ? type.endsWith(it.slice(1)) : type === it)));
+
 /** Returns the forms that a value can have. @param {Schema} schema @returns {Schema[]} */
 const formsOf = (schema) => [schema, ...(schema.anyOf ?? schema.oneOf ?? []).flatMap(formsOf)];
 

@@ -41,6 +41,12 @@ export function button(label, action, { className, key = label } = {}) {
 export const input = (name, value, properties) =>
   make("input", { name, spellcheck: false, autocomplete: "off", autocapitalize: "off", ...properties, value: value ?? "" });
 
+/** The value of a datetime-local input. @param {number} ms since 1970, or NaN */
+export const localTime = (ms) => new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toJSON()?.slice(0, 16);
+
+/** A choice that is its own label. @param {string} value @returns {[string, string]} */
+export const choiceOf = (value) => [value, value];
+
 /** @param {string} name @param {[value: string, label: string][]} choices @param {?string} [chosen] */
 export const select = (name, choices, chosen) =>
   make("select", { name }, choices.map(([value, label]) => make("option", { value, selected: value === chosen }, label)));

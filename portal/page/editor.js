@@ -1,6 +1,7 @@
 // The form that adds or changes an endpoint. Its fields have the names of the API's members, which checks them.
 import { showSecret } from "./actions.js";
 import { Problem, endpointPath, request } from "./api.js";
+import { typesMatching } from "./catalog.js";
 import { conditionFields } from "./condition.js";
 import { checkbox, field, form, input, select, toast } from "./controls.js";
 import { div, make, section, small } from "./dom.js";
@@ -27,10 +28,6 @@ function typeChoices(session, catalog, chosen = []) {
       value.endsWith("*") ? "All such events, including future types" : descriptions.get(value)));
   return group("Events", "Choose what this endpoint gets.", searchBox("Search event types", boxes), div("choices", boxes));
 }
-
-/** Without patterns, returns all types. @param {EventType[]} catalog @param {string[]} patterns */
-const typesMatching = (catalog, patterns) => catalog.filter(({ type }) => patterns.length === 0 || patterns.some((it) =>
-  it.endsWith("*") ? type.startsWith(it.slice(0, -1)) : it.startsWith("*") ? type.endsWith(it.slice(1)) : type === it));
 
 /** @param {Session} session @param {string[]} chosen */
 function columnChoices(session, chosen = []) {

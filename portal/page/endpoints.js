@@ -1,29 +1,63 @@
 // The list of endpoints, and the view of one.
-import { remove, replay, rotateSecret, sendTest, setState } from "./actions.js";
+import { remove, replay, rotateSecret, sendExample, sendTest, setState } from "./actions.js";
 import { endpointPath, request } from "./api.js";
 import { attemptList, testResult } from "./attempts.js";
+import { chart } from "./chart.js";
 import { button } from "./controls.js";
 import { div, make, record, section, small, table } from "./dom.js";
-import { badge, chips, code, heading, link, notice, paragraph, time, wrapping } from "./parts.js";
+import { badge, chips, code, count, heading, link, notice, paragraph, time, wrapping } from "./parts.js";
 
 /** @import { Endpoint, List, View } from "./types.js" */
 
 const TYPES_LISTED = 3;
+const MOST_COUNTED = 1000;
+
+/** @type {Record<Endpoint["health"], [import("./parts.js").Tone, string]>} */
+const BADGES = {
+  healthy: ["good", "Healthy"], failing: ["bad", "Failing"], paused: ["warn", "Paused"], disabled: ["bad", "Disabled"],
+};
 
 /** @param {Endpoint} endpoint */
-function health({ state, failing_since, last_success_at }) {
-  if (state === "disabled") return badge("bad", "Disabled");
-  if (state === "paused") return badge("warn", "Paused");
-  if (failing_since) return badge("bad", "Failing");
-  return last_success_at ? badge("good", "Healthy") : badge("plain", "Ready");
-}
+const status = ({ health }) => badge(...BADGES[health]);
 
 /** @param {Endpoint} endpoint */
-function advice({ state, failing_since }) {
-  if (state === "disabled") return notice("bad", "This endpoint is disabled, and gets no events. Repair your server, then resume it.");
-  if (state === "paused") return notice("warn", "This endpoint is paused. Its events wait until it is resumed.");
-  return failing_since && notice("bad", "Deliveries have been failing since ", time(failing_since), ". Open an attempt to see why.");
+function advice({ health, failing_since }) {
+  if (health === "disabled") {
+    return notice("bad", "This endpoint is disabled, so its events wait. Repair your server, test it, then resume it.");
+  }
+  if (health === "paused") return notice("warn", "This endpoint is paused. Its events wait until it is resumed.");
+  return health === "failing" &&
+    notice("bad", "Deliveries have been failing since ", time(failing_since), ". Open an attempt to see why.");
 }
+
+/** A count of undelivered events, which the API stops. @param {number} number */
+const backlog = (number) => count(number) + (number >= MOST_COUNTED ? "+" : "");
+
+/** Returns words such as "3 days". @param {number} seconds */
+function duration(seconds) {
+  const units = Object.entries({ day: 86_400, hour: 3600, minute: 60 });
+  const [unit, size] = units.find(([, length]) => seconds % length === 0) ?? ["second", 1];
+  return (seconds / size).toLocaleString("en", { style: "unit", unit, unitDisplay: "long" });
+}
+
+/** @param {string} name @param {import("./dom.js").Content} value @param {import("./dom.js").Content} note */
+const figure = (name, value, note) => div("", make("dt", {}, name), make("dd", {}, value, small(note)));
+
+/** @param {Endpoint} it */
+const figures = (it) => make("dl", { className: "figures" },
+  figure("Status", status(it), it.last_success_at ? ["Last delivery ", time(it.last_success_at)] : "No delivery yet"),
+  figure("Waiting", backlog(it.waiting), it.waiting > 0 ? "Events still to be sent" : "No event waits"),
+  figure("Given up", backlog(it.failed_events),
+    it.failed_events > 0 ? "A replay sends them again" : "None needs a replay"),
+  (it.expire_after_seconds !== null || it.expired > 0) && figure("Expired", count(it.expired),
+    it.expire_after_seconds !== null && `After ${duration(it.expire_after_seconds)}`));
+
+/** @param {Endpoint} it */
+const undelivered = ({ waiting, failed_events, expired }) => [
+  waiting > 0 && small(backlog(waiting), " waiting"),
+  failed_events > 0 && small(backlog(failed_events), " given up"),
+  expired > 0 && small(count(expired), " expired"),
+];
 
 /** @param {Endpoint} endpoint */
 const firstTypes = ({ types }) =>
@@ -46,7 +80,7 @@ export async function endpointsView({ rights, limits }) {
   }
   return [top, section(null, table("endpoints", data, [
     ["Endpoint", (it) => [link(endpointPath(it.id), wrapping(it.url), { className: "opener", "aria-label": it.url }), small(it.description)], "name"],
-    ["Status", health, "status"],
+    ["Status", (it) => [status(it), undelivered(it)], "status"],
     ["Events", firstTypes],
     ["Last delivery", (it) => time(it.last_success_at), "when"],
   ]))];
@@ -54,9 +88,6 @@ export async function endpointsView({ rights, limits }) {
 
 /** @param {Endpoint} it */
 const settings = (it) => record([
-  ["Status", health(it)],
-  ["Last delivery", time(it.last_success_at)],
-  ["Given up", it.failed_events > 0 && `At least ${it.failed_events}. A replay sends them again.`],
   ["Events", chips(it.types)],
   ["Columns", chips(it.include)],
   ["Condition", code(it.condition)],
@@ -68,13 +99,14 @@ const settings = (it) => record([
 ]);
 
 /** @type {View} */
-export async function endpointView({ rights }, id, query) {
+export async function endpointView(session, id, query) {
   /** @type {Endpoint} */
   const endpoint = await request("GET", endpointPath(id));
-  const mayManage = rights === "manage";
+  const mayManage = session.rights === "manage";
   const isActive = endpoint.state === "active";
   const test = query.test && await testResult(id, query.test); // first, so that the list has the attempt that it reports
-  const attempts = await attemptList(id, query, mayManage && isActive);
+  const [attempts, activity] =
+    await Promise.all([attemptList(session, id, query, mayManage && isActive), chart(id, query)]);
   return [
     link("/", "All endpoints", { className: "back" }),
     heading(wrapping(endpoint.url), endpoint.description, mayManage && [
@@ -82,10 +114,12 @@ export async function endpointView({ rights }, id, query) {
       isActive ? [
         button("Pause", () => setState(endpoint, "paused"), { key: "state" }),
         button("Replay", () => replay(endpoint)),
-        button("Send test", () => sendTest(endpoint), { className: "primary" }),
       ] : button("Resume", () => setState(endpoint, "active"), { key: "state", className: "primary" }),
+      button("Send example", () => sendExample(endpoint)),
+      button("Send test", () => sendTest(endpoint), { className: isActive ? "primary" : undefined }),
     ]),
     make("div", { role: "status" }, test, advice(endpoint)),
+    make("section", { className: "overview" }, figures(endpoint), activity),
     div("columns", attempts, section(null, div("side", make("h2", {}, "Settings"), settings(endpoint), mayManage && div("actions",
       button("Rotate secret", () => rotateSecret(endpoint)),
       button("Remove", () => remove(endpoint), { className: "danger", key: `remove ${endpoint.url}` }))))),

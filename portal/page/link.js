@@ -1,28 +1,29 @@
 // Where the token comes from: the fragment of a link (#token=...&theme=dark), this tab's storage, or the parent frame.
 
-const STORAGE_KEY = `rowbell-portal ${location.pathname}`;
+const STORAGE_KEYS = { link: `rowbell-portal ${location.pathname}`, draft: `rowbell-draft ${location.pathname}` };
 const MIN_RENEWAL_MS = 2000;
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 let link = new URLSearchParams();
 let renewal = 0;
 
-// A frame stores nothing: the next frame in this tab may be for another user of the application.
-function store() {
+/** @param {"link" | "draft"} name @param {string} text */
+export function store(name, text) {
+  // A frame stores nothing: the next frame in this tab may be for another user of the application.
   if (parent !== window) return;
   try {
-    sessionStorage.setItem(STORAGE_KEY, `${link}`);
+    sessionStorage.setItem(STORAGE_KEYS[name], text);
   } catch {
-    // A browser can deny storage. The token then lasts until a reload.
+    // A browser can deny storage. The text then lasts until a reload.
   }
 }
 
-function stored() {
-  if (parent !== window) return link;
+/** @param {"link" | "draft"} name */
+export function stored(name) {
   try {
-    return new URLSearchParams(sessionStorage.getItem(STORAGE_KEY) ?? "");
+    return parent === window ? sessionStorage.getItem(STORAGE_KEYS[name]) : null;
   } catch {
-    return link;
+    return null;
   }
 }
 
@@ -32,10 +33,10 @@ export const hasNewLink = () => location.hash.startsWith("#token=");
 export function takeLink() {
   if (hasNewLink()) {
     link = new URLSearchParams(location.hash.slice(1));
-    store();
+    store("link", `${link}`);
     history.replaceState(null, "", "#/");
   } else {
-    link = stored();
+    link = new URLSearchParams(stored("link") ?? link);
   }
   return { token: link.get("token") ?? "", theme: link.get("theme") ?? "" };
 }
@@ -43,7 +44,7 @@ export function takeLink() {
 /** @param {string} token */
 export function keepToken(token) {
   link.set("token", token);
-  store();
+  store("link", `${link}`);
 }
 
 /** The message holds nothing private, and only allowed origins can frame the page. */

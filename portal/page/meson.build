@@ -6,8 +6,10 @@ portal_page_files = files(
   'attempts.js',
   'brand.js',
   'catalog.js',
+  'chart.js',
   'condition.js',
   'controls.js',
+  'draft.js',
   'editor.js',
   'endpoints.js',
   'index.html',
@@ -16,4 +18,5 @@ portal_page_files = files(
   'portal.css',
   'portal.js',
   'redraw.js',
+  'search.js',
 )

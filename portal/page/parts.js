@@ -1,4 +1,5 @@
 // The small parts that views are made of.
+import { changedAddress } from "./api.js";
 import { div, make, snippet } from "./dom.js";
 
 /** @import { Content } from "./dom.js" */
@@ -23,6 +24,16 @@ export const chips = (names) => names.length > 0 && div("chips", names.map(code)
 export const link = (path, content, properties) =>
   make("a", { href: `#${path}`, data: { key: path }, ...properties }, content);
 
+/**
+ * Links that set a parameter of the address.
+ * @param {string} name @param {string} chosen @param {string[][]} choices values with their labels
+ */
+export const segments = (name, chosen, choices) => div("segments", choices.map(([value, label]) =>
+  link(changedAddress({ [name]: value }), label, { "aria-current": value === chosen, data: { key: label } })));
+
+/** @param {number} number */
+export const count = (number) => number.toLocaleString();
+
 /** A URL that wraps after its slashes. @param {string} url */
 export const wrapping = (url) => url.split(/(?<=\w\/)/).map((part) => [part, make("wbr")]);
 
@@ -30,9 +41,18 @@ export const wrapping = (url) => url.split(/(?<=\w\/)/).map((part) => [part, mak
 export const heading = (title, subtitle, ...buttons) =>
   div("heading", div("", make("h1", { tabIndex: -1 }, title), subtitle && paragraph(subtitle)), div("actions", buttons));
 
-/** A time in the reader's zone. @param {?string} iso */
+/** A time in the reader's zone. @param {?string} [iso] */
 export const time = (iso) => iso && make("time", { dateTime: iso, title: iso },
   new Date(iso).toLocaleString([], { month: "short", day: "numeric", hour: "numeric", minute: "2-digit", second: "2-digit" }));
+
+const MINUTES = new Intl.DateTimeFormat([], { month: "short", day: "numeric", hour: "numeric", minute: "2-digit" });
+
+/** A period in the reader's zone. One of its ends may be open. @param {string} [since] @param {string} [until] */
+export function timeRange(since = "", until = "") {
+  const [start, end] = [since, until].map(Date.parse);
+  if (start < end) return MINUTES.formatRange(start, end);
+  return start ? `From ${MINUTES.format(start)}` : end ? `Until ${MINUTES.format(end)}` : since + until;
+}
 
 /** Indents JSON. It works on the text, because JSON.parse would round long numbers. @param {string} json */
 export function jsonSnippet(json) {

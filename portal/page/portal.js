@@ -3,6 +3,7 @@ import { Problem, abortRequests, isAborted, request, setToken } from "./api.js";
 import { loadBrand } from "./brand.js";
 import { catalogView } from "./catalog.js";
 import { div, element, fill, make } from "./dom.js";
+import { draftPath, hasDraft, keepDraft, restoreDraft } from "./draft.js";
 import { editorView } from "./editor.js";
 import { endpointView, endpointsView } from "./endpoints.js";
 import { askBefore, askForToken, hasNewLink, keepToken, listenToParent, takeLink } from "./link.js";
@@ -23,6 +24,8 @@ const ROUTES = [
 // Refreshes are quick after an action, whose result is about to appear, and then slow down.
 const FIRST_REFRESH_MS = 500;
 const LAST_REFRESH_MS = 10_000;
+
+const brand = loadBrand();
 
 /** @type {?Session} */
 let session = null;
@@ -45,10 +48,16 @@ function clear() {
 
 /** @param {string} title */
 function showClosed(title) {
+  if (session && shownPath) keepDraft(session.customer_id, shownPath);
   clear();
   setToken("");
   hasToken = false;
-  fill(element("view"), div("welcome", heading(title, "Open the webhook settings in your account to get a new link.")));
+  const wayBack = div("actions");
+  fill(element("view"), div("welcome", heading(title, ["Open the webhook settings in your account to get a new link.",
+    hasDraft() && " If you do that in this tab, what you have typed comes back."]), wayBack));
+  // Only the portal's flag names the way back. If the link did, anyone could make this page point to any site.
+  brand.then(({ return_url: href }) =>
+    fill(wayBack, href && make("a", { href, target: "_top", className: "button primary" }, "Back to the application")));
 }
 
 /** @param {Session} session @param {string} path */
@@ -66,6 +75,7 @@ function showView(path, content) {
   fill(element("view"), content);
   if (shownPath !== null) document.querySelector("h1")?.focus(); // at first, a frame must not take its parent's focus
   shownPath = path;
+  restoreDraft();
 }
 
 /** @param {number} delayMs */
@@ -89,12 +99,14 @@ async function load(refreshMs = FIRST_REFRESH_MS) {
       session = /** @type {Session} */ (await request("GET", "/session"));
       askBefore(session.expires_at);
     }
+    const unfinished = draftPath(session.customer_id);
+    if (unfinished && unfinished !== path) return location.replace(`#${unfinished}`);
     showHeader(session, path);
     const id = decodeURIComponent(pattern.exec(path)?.[1] ?? "");
     const content = await view(session, id, Object.fromEntries(new URLSearchParams(query)));
     if (thisLoad !== latestLoad) return;
     showView(path, content);
-    if (isLive) refreshAfter(refreshMs);
+    if (isLive) refreshAfter(document.querySelector(".searching") ? FIRST_REFRESH_MS : refreshMs);
   } catch (error) {
     if (thisLoad !== latestLoad) return;
     const { message, status } = /** @type {Problem} */ (error);
@@ -170,5 +182,5 @@ addEventListener("token-refused", () => {
   showClosed("This link has expired");
   askForToken();
 });
-listenToParent(loadBrand(), renew);
+listenToParent(brand.then(({ origins }) => origins), renew);
 openLink();

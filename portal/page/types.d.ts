@@ -3,6 +3,7 @@ import type { Content } from "./dom.js";
 
 export interface Session {
   customer: string;
+  customer_id: string;
   rights: "view" | "manage";
   expires_at: string;
   types: string[];
@@ -35,6 +36,7 @@ export interface Endpoint {
   url: string;
   description: string | null;
   state: "active" | "paused" | "disabled";
+  health: "healthy" | "failing" | "paused" | "disabled";
   types: string[];
   include: string[];
   condition: string | null;
@@ -71,6 +73,14 @@ export interface Attempt {
 }
 
 export type AttemptDetails = Attempt & Record<"body" | "body_note" | "answer" | "answer_note", string | null>;
+
+export interface Step {
+  since: string;
+  until: string;
+  succeeded: number;
+  failed: number;
+  exact: boolean;
+}
 
 export interface List<Item> {
   data: Item[];

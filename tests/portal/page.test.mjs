@@ -27,7 +27,8 @@ const allowed = await applicationStart(), stranger = await applicationStart();
 const logo = fileURLToPath(new URL('logo.svg', import.meta.url));
 // White text cannot be read on this yellow, nor this yellow on white.
 const { sql, link, portal, receiver, stop } =
-  await fixtureStart({ flags: ['--allow-origin', allowed, '--name', 'Shop <b>', '--colour', '#ffdd00', '--logo', logo] });
+  await fixtureStart({ flags: ['--allow-origin', allowed, '--name', 'Shop <b>', '--colour', '#ffdd00', '--logo', logo,
+    '--return-url', `${allowed}/#webhooks`] });
 const browser = await chromiumStart();
 let page, view, errors; // view: the page, or the portal's frame in it
 
@@ -134,12 +135,19 @@ test('a customer goes from the link to a mended endpoint', async () => {
   await hasRows(7);
   assert.deepEqual(received('/right').map(({ body, headers }) => new Webhook(secret).verify(body, headers).type),
     ['rowbell.test', 'orders.create', 'orders.create', 'orders.create']);
+  await click('Send example');
+  await page.getByLabel('Event type').selectOption('orders.create');
+  await confirm('Send');
+  await hasRows(8);
+  await click('Show the request and the answer');
+  assert.match(await page.getByRole('dialog').innerText(), /"type": "orders.create".*"test": true/s);
+  await click('Close');
   await click('All endpoints');
   await page.locator('#endpoints').getByText('Healthy').waitFor();
   assert.deepEqual(await page.context().cookies(), []);
 });
 
-test('attempts are paged and filtered, and a failure tells of its next try', LONG, async () => {
+test('attempts are counted, paged and found, and a failure tells of its next try', LONG, async () => {
   const busy = await customer('busy');
   await sql(`select rowbell.set_webhook($1, '{"retry": [3600000]}')`, [busy.id]);
   await dispatcherKnowsChanges();
@@ -157,13 +165,61 @@ test('attempts are paged and filtered, and a failure tells of its next try', LON
   assert.match(await page.locator('tbody').innerText(), /Your server answered 503\.\s+Next try: .*\d:\d\d/);
   await click('All');
   await hasRows(20);
-  const { id, subject } = JSON.parse(received('/busy')[0].body);
-  for (const [text, result] of [['nonsense', 'must be the id of an event'], [id, subject]]) {
-    await fill('Find an event ID', text);
+  assert.match(await page.locator('.overview').innerText(), /Failing.*Waiting\s+1\s.*22 delivered\s+1 failed/s);
+  const [first, second] = received('/busy').map(({ body }) => JSON.parse(body));
+  async function find(text, result) {
+    await fill('Subject, event ID or batch ID', text);
     await page.keyboard.press('Enter');
-    await sees(result);
+    await page.locator('#attempts').getByText(result, { exact: true }).waitFor();
   }
+  await find(`batch_${'0'.repeat(32)}`, 'No attempts match.');
+  await find(` ${first.id} `, first.subject);
   await hasRows(1);
+
+  // The search for this key needs three requests.
+  await sql(`insert into rowbell.endpoint_attempts select now(), 1000000 + n, id, 1, false
+               from rowbell.subscriptions, generate_series(1, 20000) n where name = $1`, [busy.id]);
+  await find(second.subject.split('/')[1], second.subject);
+  await hasRows(1);
+  await click('Filter');
+  await page.getByLabel('Event type').selectOption('orders.update');
+  await confirm('Apply');
+  await sees('No attempts match.');
+  await click('Remove the filter orders.update');
+  await hasRows(1);
+  await page.locator('.step').first().click(); // a day ago
+  await sees('No attempts match.');
+});
+
+test('an ended link leads back to the application, and the same customer gets back what was typed', LONG, async () => {
+  const slow = await customer('slow');
+  async function typeTooLong() {
+    await openEndpoint({ ...slow, ...await link('slow') });
+    await click('Edit');
+    await fill('Description', 'half done');
+    await tick('total');
+    await page.locator('summary', { hasText: 'Advanced' }).click();
+    await fill('Headers', 'x-key: hush');
+    await revoke('slow');
+    await click('Save');
+    await click('Back to the application');
+    await page.waitForURL(`${allowed}/#webhooks`);
+  }
+  await typeTooLong();
+  await portal.request((await link('slow')).token, 'PATCH', `/endpoints/${slow.id}`, { ordered: true }); // a colleague
+  await page.goto(portal.url);
+  assert.doesNotMatch(await page.evaluate(() => JSON.stringify(sessionStorage)), /hush/);
+  await page.goto((await link('slow')).link);
+  await click('Save');
+  await sees('Your changes were saved.');
+  assert.deepEqual(await portal.request((await link('slow')).token, 'GET', `/endpoints/${slow.id}`)
+    .then(({ body }) => [body.description, body.include, body.ordered]), ['half done', ['total'], true]);
+
+  await portal.request((await link('slow')).token, 'PATCH', `/endpoints/${slow.id}`, { description: null, ordered: false });
+  await typeTooLong();
+  await page.goto((await link('quick')).link);
+  await sees('No endpoints yet');
+  assert.doesNotMatch(await page.evaluate(() => JSON.stringify(sessionStorage)), /half done/);
 });
 
 test('the form sets each option, points at a mistake, and keeps the values that it cannot show', LONG, async () => {
@@ -278,7 +334,7 @@ test('a link for viewing offers no change', LONG, async () => {
   await click(viewer.url);
   await click('orders.create');
   await sees('This link does not show bodies');
-  assert.deepEqual(await page.locator('button, .button').allTextContents(), ['orders.create', 'Close']);
+  assert.deepEqual(await page.locator('button, .button').allTextContents(), ['Filter', 'orders.create', 'Close']);
 });
 
 test('an allowed parent frames the page and renews its token, and no other window can', LONG, async () => {
@@ -356,7 +412,7 @@ test('the keyboard alone adds, pauses, resumes and removes an endpoint', LONG, a
   await press(control('Pause'));
   assert.ok(await isFocused(control('Resume')), 'a redraw keeps the focus');
   await page.keyboard.press('Enter');
-  await sees('Send test');
+  await control('Pause').waitFor();
   await press(control('Remove'));
   await page.keyboard.press('Escape');
   assert.ok(await isFocused(control('Remove')), 'a dialog returns the focus');
