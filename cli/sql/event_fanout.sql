@@ -19,10 +19,12 @@ with chosen as materialized (
 select coalesce(s.name, '#' || f.id) as subscription, s.kind,
        case when j.state is not null then j.state
             when s.id is null and not a.delivered then 'removed'
+            when t.is_test and not a.delivered then case when a.attempts is null then 'ready' else 'cancelled' end
             else 'delivered' end as state,
        coalesce(j.attempts, a.attempts) as attempts, j.run_at, j.lease_until, j.last_class,
-       j.state is null and s.id is not null and not a.delivered as inferred,
+       j.state is null and s.id is not null and not a.delivered and not t.is_test as inferred,
        case when s.id is null then 'the subscription was removed'
+            when j.state is null and t.is_test then 'it is a test, which is tried once'
             when j.state is null and s.kind = 'sse' then 'the job is gone, and the stream keeps no attempts'
             when j.state is null and not a.delivered then 'the job is gone, but no successful attempt is on record'
             when j.state = 'poisoned' and j.last_class = 'condition' then 'the condition could not be evaluated'
@@ -34,6 +36,8 @@ select coalesce(s.name, '#' || f.id) as subscription, s.kind,
             when j.state is not null and a.delivered then 'it was delivered before, and then queued again'
        end as detail, s.customer
   from rowbell.events e cross join chosen f
+ cross join lateral (select (select y.type = 'rowbell.test' from rowbell.event_types y where y.id = e.type_id) is true
+                     as is_test) t
   left join lateral (select k.id, k.name, k.kind, k.state, k.customer from rowbell.subscriptions k
                       where k.id = f.id limit 1) s on true
   left join lateral (select * from rowbell.job_states k

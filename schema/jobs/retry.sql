@@ -40,7 +40,9 @@ begin
     return 'open';
   end if;
   if (select rowbell.event_is_test(e) from rowbell.events e where e.seq = seq and target.id = any (e.fanout)) then
-    return case when rowbell.test_queue(target.id, seq) then 'delivered' else 'open' end;
+    return case when not rowbell.test_queue(target.id, seq) then 'open'
+                when exists (select from rowbell.attempts_of(seq) a where a.class = 'delivered') then 'delivered'
+                else 'cancelled' end;
   end if;
   perform rowbell.lower_order_mark(target, seq);
   -- Writing the event's row makes concurrent retries create one job, as in replay_seqs.
