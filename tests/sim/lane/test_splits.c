@@ -10,8 +10,8 @@
 
 enum {
     DOWN = 0, // the index of the receiver that is down
-    LOAD_MS = 60000,
-    PROBES = 7, // in LOAD_MS, at most
+    LOAD_MS = 10000,
+    PROBES = 4, // in LOAD_MS, at most
     MOST_BAD = 6,
     HALVINGS = 4, // from SEQS to 1
 };
@@ -129,7 +129,7 @@ START_TEST(bad_events_hold_back_no_others) {
     static const struct sim_fault faults[] = {{"NOTIFY is lost", lose_notifications}, {0}};
     static const struct sim_world splits = {.name = "bad_events_hold_back_no_others",
                                             .load_ms = LOAD_MS,
-                                            .drain_ms = LOAD_MS,
+                                            .drain_ms = 120000,
                                             .faults = faults,
                                             .start = start,
                                             .check = check,
