@@ -15,6 +15,11 @@ with chosen as materialized (
    order by f.id in (select w.subscription_id from rowbell.jobs_waiting w
                       where w.event_seq between @seq and @seq order by w.event_seq) desc, f.id
    limit @row_limit::int
+),
+kind as materialized (
+  select (select y.type from rowbell.event_types y
+           where y.id = (select v.type_id from rowbell.events v where v.seq = @seq))
+         is not distinct from 'rowbell.test' as is_test
 )
 select coalesce(s.name, '#' || f.id) as subscription, s.kind,
        case when j.state is not null then j.state
@@ -35,9 +40,7 @@ select coalesce(s.name, '#' || f.id) as subscription, s.kind,
             when j.state = 'held' then 'it waits to be released'
             when j.state is not null and a.delivered then 'it was delivered before, and then queued again'
        end as detail, s.customer
-  from rowbell.events e cross join chosen f
- cross join lateral (select (select y.type = 'rowbell.test' from rowbell.event_types y where y.id = e.type_id) is true
-                     as is_test) t
+  from rowbell.events e cross join chosen f cross join kind t
   left join lateral (select k.id, k.name, k.kind, k.state, k.customer from rowbell.subscriptions k
                       where k.id = f.id limit 1) s on true
   left join lateral (select * from rowbell.job_states k

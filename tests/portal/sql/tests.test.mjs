@@ -1,15 +1,17 @@
 // A customer's test events (schema/jobs/tests.sql, dispatcher/lane/testing.c).
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
+import { promisify } from 'node:util';
 import { until } from '../../docs/world.mjs';
 import { LONG } from '../../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
 test('a test passes whatever waits, is tried once, and leaves only its attempt', { ...HANG, ...LONG }, async t => {
-  const { admin, link, hints } = await shop(t, { delivers: true });
+  const { admin, link, hints, env } = await shop(t, { delivers: true });
   /** @type {string[]} */
   const bodies = [];
   let status = 503;
@@ -54,10 +56,13 @@ test('a test passes whatever waits, is tried once, and leaves only its attempt',
   await admin("insert into orders values (2, 'acme', 77, 88)");
   await until('the second job', async () => (await state())[0].jobs.length === 2);
   before = await state();
-  const example = await tested({ type: 'orders.create' }), { type, subject, test: isTest, data } = JSON.parse(bodies[4]);
+  const example = await tested({ type: 'orders.create' });
+  const { type, subject, test: isTest, data } = JSON.parse(bodies[4]);
   assert.deepEqual([type, subject, isTest, data.key], ['orders.create', 'orders/rowbell-test', true, 'rowbell-test']);
   assert.deepEqual([data.new, example.body, example.answer], [{ total: 0 }, bodies[4], 'said the receiver']);
   assert.deepEqual(await state(), before);
+  const shown = await promisify(execFile)('rowbell', ['event', 'show', example.event_id], { env });
+  assert.match(shown.stdout, /cancelled .* it is a test, which is tried once/);
   const narrow = await link('acme', { by: admin, types: ['audit.*'] });
   assert.equal((await narrow.ok('get_attempt', { ...at, attempt: example.id })).body, null);
   assert.equal(await narrow.code('send_test', at, { type: 'orders.create' }), 'not_offered');
