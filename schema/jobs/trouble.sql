@@ -19,7 +19,8 @@ return (select greatest(s.created_at, h.last_success_at, h.last_failure_at, h.no
                      where j.subscription_id = s.id and j.event_seq >= (select rowbell.queue_start(s.id))
                      order by j.event_seq limit 1) is not true
           from rowbell.subscriptions s
-          left join lateral (select * from rowbell.subscription_state k where k.subscription_id = s.id limit 1) h on true
+          left join lateral (select * from rowbell.subscription_state k
+                              where k.subscription_id = s.id limit 1) h on true
          where s.id = subscription);
 
 -- Returns the rows of rowbell.backlog_rows without idle subscriptions, and these columns:
@@ -106,5 +107,6 @@ begin atomic
   with stuck as materialized (select * from rowbell.trouble_rows(10000) t where t.stuck_since is not null)
   select s.id from stuck s
    where not s.of_customer
-      or (select o.is_outage from rowbell.customers_outage((select jsonb_object_agg(k.id, k.stuck_since) from stuck k)) o);
+      or (select o.is_outage
+            from rowbell.customers_outage((select jsonb_object_agg(k.id, k.stuck_since) from stuck k)) o);
 end;

@@ -162,6 +162,15 @@ START_TEST(a_customers_trouble_is_an_alarm_only_if_the_host_must_mend_it) {
                   "select rowbell.sample_growth('events', 3600000)");
     ck_assert_str_eq(finding(conn, "keeps old events", "severity || ' ' || subject"), "warning subscription ep_1");
     ck_assert_int_eq(gauge(conn, "rowbell_beyond_retention_seconds"), 3600);
+
+    // The condition of ep_3 has no value, because the host has dropped its column.
+    sql_run(conn, "create table t (id int primary key, n int);"
+                  "select rowbell.publish_table('t', '{\"include\": [\"n\"]}');"
+                  "update rowbell.subscriptions set types = '{t.*}', condition = '$.new.n > 1' where id = 5;"
+                  "alter table t drop column n; insert into t values (1);"
+                  "update rowbell.jobs_waiting set event_seq = (select max(seq) from rowbell.events) "
+                  "where subscription_id = 5");
+    ck_assert_str_eq(troubles(conn, true), "disabled \"c4\"|failing \"c1\"");
 }
 END_TEST
 
