@@ -81,6 +81,7 @@ struct lane *lane_new(const struct lane_options *options, uint64_t now_ms) {
     // Prometheus misses the first increase of a series that does not start at 0.
     for (const char *const *class = attempt_class_names; *class; class ++) {
         metric_add(METRIC_ATTEMPTS, options->name, *class, 0);
+        metric_add(METRIC_OWN_ATTEMPTS, options->name, *class, 0);
         metric_add(METRIC_JOBS_POISONED, options->name, *class, 0);
     }
     return lane;

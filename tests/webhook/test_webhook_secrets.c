@@ -200,6 +200,7 @@ START_TEST(field_11_customers_errors_are_told_apart) {
                        "select subscription_id from rowbell.add_webhook('nobody', 'https://127.0.0.2:1/', '{*}', null, "
                        "'{\"retry\": []}')"),
           1);
+    sql_run(conn, "update rowbell.subscriptions set customer = 'Acme' where name = 'nobody'");
     struct daemon *daemon = start(webhook_only);
     sql_wait(conn, WAIT_MS, "select count(*) = 4 from rowbell.jobs_waiting where state = 'poisoned'");
     ck_assert_str_eq(sql_text(conn, "select string_agg(last_class, ' ' order by last_class) from rowbell.jobs_waiting"),
@@ -211,6 +212,8 @@ START_TEST(field_11_customers_errors_are_told_apart) {
     ck_assert_ptr_nonnull(strstr(metrics, "rowbell_attempts_total{lane=\"webhook\",class=\"http_4xx\"} 2\n"));
     ck_assert_ptr_nonnull(strstr(metrics, "rowbell_attempts_total{lane=\"webhook\",class=\"http_5xx\"} 1\n"));
     ck_assert_ptr_nonnull(strstr(metrics, "rowbell_attempts_total{lane=\"webhook\",class=\"egress_denied\"} 1\n"));
+    ck_assert_ptr_nonnull(strstr(metrics, "rowbell_own_attempts_total{lane=\"webhook\",class=\"http_5xx\"} 1\n"));
+    ck_assert_ptr_nonnull(strstr(metrics, "rowbell_own_attempts_total{lane=\"webhook\",class=\"egress_denied\"} 0\n"));
     // What wakes the operator can leave the customers' out.
     wait_for(has_counted_the_poisoned, url, WAIT_MS, "the poisoned jobs in /metrics, by class");
     program_run("rowbell", (const char *const[]){"doctor", NULL}, &out, &err);
