@@ -107,7 +107,8 @@ test('G4: jobs expire in every state but running, and what is sent again gets a 
 
 test('the rows of a backfill do not expire', async () => {
   await sql(`select rowbell.add_worker('copy', '{orders.*}', 'acme', '{"expire_after_ms": 60000}');
-             select rowbell.queue_direct(s, rowbell.direct_events(s, 'rowbell.backfill.read', '{a,b}', null, '{1,NULL}'))
+             select rowbell.queue_direct(s,
+                      rowbell.direct_events(s, 'rowbell.backfill.read', '{a,b}', null, '{1,NULL}'))
                from rowbell.subscriptions s where name = 'copy'`);
   await pass('1 hour');
   await expire();

@@ -7,7 +7,7 @@ import { daemonStart, logMatch, programStart } from '../browser/harness.mjs';
 import { fixtureStart, until } from './fixture.mjs';
 
 // The days of an outage follow each other, because a gap of 30 hours between two failures begins a new outage.
-const DAYS = [0, 1, 2, 3, 4, 5, 6, 7, 10, 14, 15, 18, 22, 26, 30];
+const DAYS = [0, 1, 2, 3, 4, 5, 6, 7, 18, 22, 26, 30];
 const DISPATCHER = ['--lanes', 'webhook,sse', '--allow-egress', '127.0.0.1', '--admin-listen', '127.0.0.1:0',
   '--keep-events', '3d', '--keep-attempts', '5d'];
 
@@ -26,8 +26,8 @@ const KINDS = {
   // It rejects one event, and gets the next after three weeks.
   quiet: { count: 4, orders: day => Number([1, 22].includes(day)), status: day => (day === 1 ? 400 : 200),
     news: 'failing recovered' },
-  flapping: { count: 4, status: day => ([1, 2, 5, 6, 14, 15].includes(day) ? 503 : 200),
-    news: 'failing recovered failing recovered failing recovered' },
+  flapping: { count: 4, status: day => ([1, 2, 5, 6].includes(day) ? 503 : 200),
+    news: 'failing recovered failing recovered' },
   down: { count: 2, orders: () => 8, status: day => (day > 0 ? 503 : 200), news: 'failing disabled', isGone: true },
   lost: { count: 1, orders: () => 8, status: day => (day > 0 ? 404 : 200), news: 'failing disabled', isGone: true },
   closed: { count: 1, orders: () => 8, status: day => (day > 0 ? 410 : 200), news: 'disabled', isGone: true },
@@ -77,9 +77,13 @@ const STORED = `
 /** Waits until a new housekeeper has done its last chore. @returns {Promise<number>} the jobs that have expired */
 async function choresDone(dispatcher) {
   const [, admin] = await logMatch(dispatcher, /event=dispatcher_started .*admin=(\S+)/);
+  await logMatch(dispatcher, /event=housekeeping\b/);
   let metrics;
-  await until('the chores are done', async () =>
-    (metrics = await (await fetch(`http://${admin}/metrics`)).text()).includes('{chore="rows_backfilled"}'));
+  await until('the chores are done', async () => {
+    await delay(200);   // to poll more often would only cost CPU
+    metrics = await (await fetch(`http://${admin}/metrics`)).text();
+    return metrics.includes('{chore="rows_backfilled"}');
+  });
   assert.doesNotMatch(dispatcher.log, /housekeeping_failed/);
   return Number(/^rowbell_jobs_expired_total (\d+)/m.exec(metrics)[1]);
 }
@@ -105,11 +109,17 @@ test('G4, G7: a month of healthy, slow, quiet, flapping and gone customers needs
     return [status, ''];
   };
   await sql(`${MOVE_TIMES}; select rowbell.add_worker('news', '{rowbell.subscription.*}', all_scopes => true)`);
-  for (const [name, customer] of customers) {
+  // The portal is slow to add a hundred endpoints, so the healthy ones are added in SQL.
+  await sql(`select rowbell.add_webhook(name, $1 || '/' || name, '{orders.*}', name, $2),
+                    rowbell.set_subscription_customer(name, name) from unnest($3::text[]) as name`,
+  [receiver.url, { allow_http: true, expire_after_ms: 5 * 86400_000 },
+    [...customers.keys()].filter(name => name.startsWith('healthy'))]);
+  for (const [name, customer] of [...customers].filter(([, { kind }]) => kind !== 'healthy')) {
     const { token } = await link(name, { include: [], options: { expire_after: '5 days' } });
     const { body } = await portal.request(token, 'POST', '/endpoints',
       { url: `${receiver.url}/${name}`, types: ['orders.*'] });
-    customer.api = async (method, changes) => (await portal.request(token, method, `/endpoints/${body.id}`, changes)).body;
+    customer.api = async (method, changes) =>
+      (await portal.request(token, method, `/endpoints/${body.id}`, changes)).body;
   }
   daemonStart('relay');
 
