@@ -10,8 +10,8 @@ import { blocks, freePort, psql, until, world } from '../docs/world.mjs';
 
 const ports = { 3000: await freePort(), 8090: await freePort() };
 const withPorts = text => text.replace(/\b(3000|8090)\b/g, port => ports[port]);
-const [FIVE, API, LIST, REMOVE, SERVE, ...OTHER_SHELL] = blocks('docs/portal.md', 'sh').map(withPorts);
-const [WRITE, VIEW, GIVE, REVOKE, LOGIN, ...OTHER_SQL] = blocks('docs/portal.md', 'sql');
+const [FIVE, API, LIST, REMOVE, SERVE, EXPIRE_ALL, ...OTHER_SHELL] = blocks('docs/portal.md', 'sh').map(withPorts);
+const [WRITE, VIEW, GIVE, REVOKE, LOGIN, EXPIRING, ...OTHER_SQL] = blocks('docs/portal.md', 'sql');
 
 // Reads the endpoints, or adds one, with the token in a command's output.
 const endpoints = (output, added) => fetch(withPorts('http://127.0.0.1:8090/api/v1/endpoints'),
@@ -65,4 +65,8 @@ test('docs/portal.md leads from an empty database to a link, and on to productio
   const { data } = await (await endpoints(sql(VIEW))).json();
   assert.deepEqual(data.map(endpoint => endpoint.url), [hooks.url]);
   await portal.stop();
+
+  assert.equal(data[0].expire_after_seconds, 5 * 86400);
+  assert.match(sql(EXPIRING), /#token=/);
+  assert.match(sh(EXPIRE_ALL), /^2 subscriptions mended/);
 });
