@@ -68,7 +68,7 @@ struct attempt_outcome {
     const char *error;       // one line for people, NULL when delivered. It is stored, so it must not contain secrets.
     const char *code;        // a cause that is more exact than class and status, or NULL; see attempt_codes.def
     int token_status;        // of a token server that gave no token, else 0
-    const char *token_error; // its OAuth2 error code, or NULL. Static storage.
+    const char *token_error; // why there was no token (token_errors.def), or NULL. Static storage.
     bool withheld;           // the answer of this failure may quote row values, so it is not in response_head or error
 };
 
