@@ -118,7 +118,7 @@ begin atomic
     left join defined d on d.problem = f.problem and d.variant = f.remedies[1].variant
    cross join lateral (
      select case when f.of_customers then 'notice' else coalesce(d.severity, 'warning') end as severity,
-            case when f.of_customers then 'This is for the customer to mend, and does not count as a problem.' else d.advice end as advice) v
+            case when f.of_customers then 'This is usually for the customer to mend, so it does not count as a problem.' else d.advice end as advice) v
    cross join rowbell.remedies_worded(
      f.remedies, f.file, d.advises_options,
      replace(replace(replace(v.advice, '{names}', coalesce(rowbell.names_listed(f.names), 'NAME,...')), '{name}', coalesce(f.names[1], '')),
