@@ -16,9 +16,8 @@
 // one of the application's own subscriptions:
 //
 //   - A slow holder gets its first slot even if the slow half is taken, unless there are as many holders as that half
-//   - A customer gets a quarter of the slots for its quick endpoints, and a quarter for its others. All customers
-//   together
-//     get more than their first slots only within 3/4 of the slots, and within 3/8 for slow and unknown endpoints
+//   - A customer gets a quarter of the slots for its quick endpoints, and a quarter for its others. Beyond their first
+//     slots, all customers together get 3/4 of the slots, and 3/8 for slow and unknown endpoints
 //   - Beside customers, the application's slow and unknown subscriptions can have a sixteenth of the slots. Customers
 //     never take the last 1/32, even if hundreds of them hang at once
 //

@@ -4,11 +4,9 @@
 #include <string.h>
 #include <sys/param.h>
 
-void health_init(struct health *health, int max_in_flight, int concurrency_most, bool failing, uint64_t now_ms) {
-    *health = (struct health){.state = failing ? HEALTH_FAILING : HEALTH_WELL,
-                              .max_in_flight = max_in_flight,
-                              .concurrency_most = concurrency_most,
-                              .concurrency = max_in_flight};
+void health_init(struct health *health, int max_in_flight, bool failing, uint64_t now_ms) {
+    *health = (struct health){
+        .state = failing ? HEALTH_FAILING : HEALTH_WELL, .max_in_flight = max_in_flight, .concurrency = max_in_flight};
     health_probe_now(health, now_ms);
 }
 
@@ -53,20 +51,12 @@ static bool is_overload(const struct attempt_outcome *outcome) {
            outcome->status == 503;
 }
 
-static void on_delivered(struct health *health, double latency_ms, int in_flight) {
-    static const double drift = 1.00002, slower = 1.5, slower_ms = 5;
-    bool fastest = health->latency_ms == 0 || latency_ms < health->latency_ms;
-    health->latency_ms = fastest ? latency_ms : health->latency_ms * drift;
+static void on_delivered(struct health *health, int in_flight) {
     if (in_flight * 2 < (int)health->concurrency) {
         return; // the concurrency is not the limit
     }
-    bool slowed = latency_ms > health->latency_ms * slower + slower_ms;
-    double step = health->ramp.began_ms && health->concurrency < health->max_in_flight ? 1 : 1 / health->concurrency;
-    if (health->concurrency < health->max_in_flight || !slowed) {
-        health->concurrency = fmin(health->concurrency + step, health->concurrency_most);
-    } else if (health->concurrency > health->max_in_flight) {
-        health->concurrency -= step;
-    }
+    double step = health->ramp.began_ms ? 1 : 1 / health->concurrency;
+    health->concurrency = fmin(health->concurrency + step, health->max_in_flight);
 }
 
 static void on_fault(struct health *health, const struct attempt_outcome *outcome, uint64_t now_ms, double unit) {
@@ -113,6 +103,6 @@ void health_learn(struct health *health, const struct attempt_outcome *outcome, 
     } else if (outcome->verdict == VERDICT_DELIVERED) {
         health->excuses = health->was_split ? HEALTH_EXCUSES : health->excuses;
         health->was_split = false;
-        on_delivered(health, outcome->total_ms, in_flight);
+        on_delivered(health, in_flight);
     }
 }

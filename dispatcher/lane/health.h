@@ -3,7 +3,7 @@
 //   WELL --5 faults in a row--> FAILING <--> PROBING --an answer that is no fault--> WELL, with a slow start
 //
 // WELL: the concurrency starts at max_in_flight. Overload halves it. It grows by one each time that so many were
-// delivered, up to concurrency_most while answers stay fast.
+// delivered, up to max_in_flight. headroom.h decides on more.
 // FAILING: one probe at a time, 500 ms apart at first; the wait doubles up to 30 s.
 // Slow start: a concurrency of one, and a ramp (rate_limit.h) that spreads the backlog over ten seconds.
 //
@@ -18,10 +18,9 @@ enum { HEALTH_FAULTS = 5, HEALTH_EXCUSES = 32, HEALTH_PROBE_FIRST_MS = 500, HEAL
 
 struct health {
     enum { HEALTH_WELL, HEALTH_FAILING, HEALTH_PROBING } state;
-    int max_in_flight, concurrency_most;
+    int max_in_flight;
     bool batches; // set after health_init: as in struct sink, and the concurrency is always max_in_flight
     double concurrency;
-    double latency_ms;  // of the fastest delivery; drifts up slowly
     uint64_t shrink_ms; // the concurrency is not halved again before this: one overload hits all requests in flight
     int faults;         // in a row
     bool was_split;     // a batch was, since the last delivery or outage
@@ -30,7 +29,7 @@ struct health {
     struct ramp ramp;
 };
 
-void health_init(struct health *health, int max_in_flight, int concurrency_most, bool failing, uint64_t now_ms);
+void health_init(struct health *health, int max_in_flight, bool failing, uint64_t now_ms);
 int health_concurrency(const struct health *health);             // requests that may be in flight
 int health_allows(const struct health *health, uint64_t now_ms); // requests that may begin now; INT_MAX: any number
 uint64_t health_next_ms(const struct health *health);            // when health_allows is above 0

@@ -86,7 +86,7 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     queue->hold_ready = queue->hold_retries = (struct hold_progress){0};
     // The change may have repaired the receiver. So its health starts again, with a probe if it was failing.
     bool failing = !table->sink->backs_off_itself && change->failing_ms > FAILING_MS;
-    health_init(&queue->health, version->max_in_flight, version->max_in_flight, failing, now_ms);
+    health_init(&queue->health, version->max_in_flight, failing, now_ms);
     queue->headroom = (struct headroom){.most = version->concurrency_most - version->max_in_flight};
     queue->health.batches = table->sink->batch > 0;
     rate_limit_set(&queue->rate_limit, version->rate, now_ms);

@@ -118,7 +118,7 @@ static int faults_until_probing(struct health *health, int status) {
 START_TEST(only_a_delivery_after_a_split_excuses_faults) {
     const struct attempt_outcome delivery = {.verdict = VERDICT_DELIVERED, .class = CLASS_DELIVERED, .status = 200};
     struct health health;
-    health_init(&health, 16, 16, false, NOW_MS);
+    health_init(&health, 16, false, NOW_MS);
     for (int outage = 0; outage < 2; outage++) {
         ck_assert_int_eq(faults_until_probing(&health, 500), HEALTH_FAULTS);
         health_learn(&health, &delivery, 1, NOW_MS, 0); // the probe
