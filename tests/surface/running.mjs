@@ -124,8 +124,10 @@ async function openapiLines(program, origin, schemaPrefix) {
       lines.push(...facts.map(fact => `route ${program} ${method.toUpperCase()} ${path} ${fact}`));
     }
   }
+  const members = schema => (schema.$ref ? members(components.schemas[schema.$ref.split('/').at(-1)]) :
+    [...Object.keys(schema.properties ?? {}), ...schema.enum ?? [], ...(schema.allOf ?? []).flatMap(members)]);
   for (const [name, schema] of Object.entries(components.schemas)) {
-    lines.push(...[...Object.keys(schema.properties ?? {}), ...schema.enum ?? []].map(member => `openapi ${schemaPrefix}${name} ${member}`));
+    lines.push(...members(schema).map(member => `openapi ${schemaPrefix}${name} ${member}`));
   }
   return lines;
 }
