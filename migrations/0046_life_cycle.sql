@@ -10,31 +10,12 @@ begin
   for earlier in
       select f.oid::regprocedure as signature, f.proname from pg_proc f
        where f.pronamespace = 'rowbell'::regnamespace and f.proname in (
-         -- life cycle
-
-         -- alarms
-         'backlog_rows', 'doctor_jobs', 'doctor_merged', 'doctor_report', 'job_counts',
-
-         -- expiry
-
-         -- tests and batches
-         'portal_test',
-
-         -- tokens
-
-         -- page
-
-         -- conditions
-         'input_body', 'condition_check', 'comparison_faults',
-
-         -- columns
-
-         '') loop
+         'backlog_rows', 'comparison_faults', 'condition_check', 'doctor_jobs', 'doctor_merged', 'doctor_report',
+         'input_body', 'job_counts', 'portal_test') loop
     execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_46');
   end loop;
 end $$;
 
--- life cycle
 alter table rowbell.subscriptions add column own_alerts boolean not null default false;
 create index subscriptions_own_alerts on rowbell.subscriptions (id) where own_alerts;
 alter table rowbell.subscription_state add column last_class text;
@@ -45,12 +26,7 @@ create table rowbell.outages (
   ended           boolean not null default false
 );
 
-
--- alarms
-
-
--- expiry
--- There are no foreign keys, so that a change of a subscription never waits for the housekeeper.
+-- The following tables have no foreign keys, so that a change of a subscription never waits for a dispatcher.
 create table rowbell.expiries (
   subscription_id int primary key,
   began_at        timestamptz not null,
@@ -67,9 +43,6 @@ create table rowbell.expiry_restarts (
   primary key (event_seq, subscription_id)
 );
 
-
--- tests and batches
-
 create table rowbell.endpoint_tests (
   event_seq       bigint primary key,
   subscription_id int not null,
@@ -77,11 +50,6 @@ create table rowbell.endpoint_tests (
   lease_until     timestamptz
 );
 
-
--- tokens
-
-
--- page
 create table rowbell.endpoint_batches (
   sent_at         timestamptz not null,
   subscription_id int not null,
@@ -90,10 +58,3 @@ create table rowbell.endpoint_batches (
   primary key (subscription_id, id)
 );
 create index endpoint_batches_age on rowbell.endpoint_batches (sent_at);
-
-
--- conditions
-
-
--- columns
-

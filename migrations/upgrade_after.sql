@@ -63,18 +63,24 @@ begin
                      (40, 'attempt_log', 'job_body'), (40, 'attempt_log', 'job_answers'),
                      (40, 'attempt_code', 'job_answers'), (40, 'declare_type', 'set_type_schema'),
                      (40, 'condition_alone', 'runs_supersede'),
-                     (45, 'values_of_jobs', 'claim_values'), (46, 'hold_jobs', 'batches_note'),
+                     (45, 'values_of_jobs', 'claim_values'),
                      (44, 'hold_jobs', 'answers_keep_all'), (44, 'hold_jobs', 'answers_share'),
                      (44, 'hold_jobs', 'overrun_counts'), (44, 'hold_jobs', 'subscriptions_written'),
                      (44, 'subscription_backlog', 'backlog_rows'), (44, 'doctor', 'subscriptions_with_finding'),
                      (44, 'condition_on_values', 'verdicts_of_pass'),
                      (44, 'condition_put_aside', 'conditions_alert_poisoned'), (45, 'doctor', 'doctor_report'),
                      (46, 'disable_failing', 'announce_outages'), (46, 'hold_jobs', 'disable_on_request'),
-                     (41, 'prune_orphans', 'prune_portal'), (46, 'prune_orphans', 'expire_jobs'),
+                     (46, 'hold_jobs', 'batches_note'), (46, 'prune_orphans', 'expire_jobs'),
+                     (46, 'prune_orphans', 'trouble_rows'), (46, 'prune_orphans', 'customers_outage'),
+                     (46, 'hold_jobs', 'tests_claim'), (46, 'hold_jobs', 'jobs_announce_requeue'),
+                     (41, 'prune_orphans', 'prune_portal'),
                      (41, 'housekeeping_result', 'sealing_due'), (41, 'housekeeping_result', 'sealing_store')) as n (version, known, added)
         join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a
        where a.grantee not in (0, f.proowner) and current_setting('rowbell.upgraded_from')::int < n.version loop
     execute format('grant execute on function rowbell.%I to %s', needed.added, needed.grantee);
+    if needed.added = 'tests_claim' then
+      execute format('grant select, delete on rowbell.endpoint_tests to %s', needed.grantee);
+    end if;
   end loop;
 end $$;
 
