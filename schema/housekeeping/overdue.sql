@@ -97,13 +97,8 @@ begin atomic
     select (select j.subscription_id from rowbell.jobs j
              where j.subscription_id > i.id order by j.subscription_id limit 1)
       from ids i where i.id is not null),
-  late as (
-    select 'events' as subject, extract(epoch from now() - e.occurred_at)::int as seconds
-      from (select v.occurred_at from rowbell.events v
-             where v.fanned_out_at is null and v.poisoned_at is null and v.retry_at is null order by v.seq limit 1) e
-     where e.occurred_at < now() - events_ms * interval '1 millisecond'
-    union all
-    select 'subscription/' || s.name, extract(epoch from now() - o.occurred_at)::int
+  behind as materialized (
+    select s.id, s.name, s.customer, o.occurred_at
       from ids i
      cross join lateral (select k.id, k.name, k.customer from rowbell.subscriptions k
                           where k.id = i.id and k.state = 'active' limit 1) s
@@ -115,8 +110,19 @@ begin atomic
         where j.subscription_id = s.id
           and (j.uncounted > j.lost and j.lease_until > now()) is not true   -- a postponed job that runs is not late
         order by j.event_seq limit 1) o
-     where o.occurred_at < now() - jobs_ms * interval '1 millisecond' and h.failing_since is null
-       and (s.customer is null or s.id in (select rowbell.endpoints_to_alert()))),
+     where o.occurred_at < now() - jobs_ms * interval '1 millisecond' and h.failing_since is null),
+  late as (
+    select 'events' as subject, extract(epoch from now() - e.occurred_at)::int as seconds
+      from (select v.occurred_at from rowbell.events v
+             where v.fanned_out_at is null and v.poisoned_at is null and v.retry_at is null order by v.seq limit 1) e
+     where e.occurred_at < now() - events_ms * interval '1 millisecond'
+    union all
+    select 'subscription/' || b.name, extract(epoch from now() - b.occurred_at)::int from behind b
+     -- One slow customer is no alarm (jobs/trouble.sql).
+     where case when b.customer is null or rowbell.subscription_is_neglected(b.id) then true
+                else (select o.is_outage
+                        from rowbell.customers_outage((select jsonb_object_agg(k.id, k.occurred_at) from behind k)) o)
+           end),
   noted as (
     insert into rowbell.backlog_alerts (subject) select l.subject from late l on conflict do nothing returning subject),
   alerted as (

@@ -99,14 +99,3 @@ begin atomic
                  count(*) filter (where c.has_stopped and not c.delivers) as stopped
             from by_customer c) t;
 end;
-
--- Returns the ids of the customers' endpoints whose lateness is an alarm, for rowbell.alert_backlog.
-create or replace function rowbell.endpoints_to_alert() returns setof int
-language sql stable set search_path = pg_catalog, pg_temp
-begin atomic
-  with stuck as materialized (select * from rowbell.trouble_rows(10000) t where t.stuck_since is not null)
-  select s.id from stuck s
-   where not s.of_customer
-      or (select o.is_outage
-            from rowbell.customers_outage((select jsonb_object_agg(k.id, k.stuck_since) from stuck k)) o);
-end;

@@ -115,8 +115,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_index_walk_step', 20, 300, $$7, 1, 'posts', 20, null$$),
   ('dispatcher_index_write', 20, 300, '7, seqs(2), null'),
 
-  -- A customer's endpoint is late here, so it also counts jobs as the survey does.
-  ('dispatcher_alert_backlog', 100, 100000 + 30 * subscriptions() + 12 * dead(), ''),
+  ('dispatcher_alert_backlog', 100, 20 * subscriptions() + 8 * dead(), ''),
   ('dispatcher_alert_pending', 1, 50, ''),
   ('dispatcher_announce_outages', 1, 4 * subscriptions(), ''),
   ('dispatcher_backfill_step', 40, 300, ''),
