@@ -5,6 +5,7 @@
 #include "dispatcher/sql.h"
 #include "gateway/sql.h"
 #include "relay/sql.h"
+#include "tests/support/support.h"
 #include "tests/work/world.h"
 #include <stdio.h>
 #include <string.h>
@@ -42,27 +43,36 @@ static const char *sql_of(const char *name_or_query) {
 }
 
 // The CLI's statements are not linked, because the processes have statements of the same names.
-static void read_cli_statement(struct buffer *sql, const char *file) {
+// Starting Python costs more than most cases, so each is read once.
+static const char *cli_statement(const char *file) {
+    static struct {
+        const char *file, *sql;
+    } known[300];
+    size_t i = 0;
+    for (; known[i].file; i++) {
+        if (strcmp(known[i].file, file) == 0) {
+            return known[i].sql;
+        }
+    }
+    ck_assert_uint_lt(i + 1, sizeof known / sizeof *known);
+    struct buffer sql = {0};
     char command[1000], line[1000];
     snprintf(command, sizeof command, "cd '%s' && python3 common/base/embed.py print cli/sql/%s", SOURCE_ROOT, file);
     FILE *output = popen(command, "r");
     ck_assert_ptr_nonnull(output);
     while (fgets(line, sizeof line, output)) {
-        buffer_text(sql, line);
+        buffer_text(&sql, line);
     }
     ck_assert_msg(pclose(output) == 0, "failed: %s", command);
+    known[i].file = support_keep_text(file);
+    known[i].sql = support_keep_text(buffer_cstr(&sql));
+    buffer_free(&sql);
+    return known[i].sql;
 }
 
 static void prepare_case(PGconn *conn, const char *name) {
-    struct buffer sql = {0};
     char file[100];
-    if (sscanf(name, "cli/sql/%99s", file) == 1) {
-        read_cli_statement(&sql, file);
-    } else {
-        buffer_text(&sql, sql_of(name));
-    }
-    prepare_statement(conn, "it", buffer_cstr(&sql));
-    buffer_free(&sql);
+    prepare_statement(conn, "it", sscanf(name, "cli/sql/%99s", file) == 1 ? cli_statement(file) : sql_of(name));
 }
 
 // Rolls the case back. Returns how it broke its limits, or "" (owned by the fixture).
