@@ -73,8 +73,10 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
         }
         return;
     }
-    subscription_version_unref(queue->version);
+    // Both exist for a moment, so that a row which is only read again keeps what its sink has, such as a token.
+    struct subscription_version *former = queue->version;
     const struct subscription_version *version = queue->version = subscription_version_new(table->sink, change);
+    subscription_version_unref(former);
     batcher_set(&queue->batcher, version->prepared ? version->batch_size : 0, version->batch_bytes);
     queue_recheck(queue);
     queue_scan_recheck(&queue->scan);

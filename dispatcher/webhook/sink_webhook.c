@@ -46,13 +46,13 @@ struct send {
 // ---- settings
 
 // A test brings its own copy of the subscription. Equal copies share the token, so that a test costs none, and so that
-// deliveries get the token with which a test has succeeded.
+// deliveries get the token with which a test has succeeded. A resumed webhook starts without its pauses.
 static void share_oauth(struct webhook *webhook, struct prepared *prepared) {
     const struct subscription *own = prepared->subscription;
     struct prepared **list = &webhook->with_oauth[own->id % OAUTH_LISTS];
     for (const struct prepared *other = *list; other; other = other->next) {
         const struct subscription *its = other->subscription;
-        if (its->id == own->id && strcmp(its->settings, own->settings) == 0 &&
+        if (its->id == own->id && strcmp(its->state, own->state) == 0 && strcmp(its->settings, own->settings) == 0 &&
             strcmp(its->secrets[0], own->secrets[0]) == 0) {
             oauth_unref(prepared->settings.oauth);
             prepared->settings.oauth = oauth_ref(other->settings.oauth);

@@ -193,7 +193,7 @@ test('tokens', { concurrency: true }, async t => {
       to.outage = null;
       await s.add(name += '_', to, { deadline_ms: 2000, retry: [600_000] });
       await s.ping(name);
-      return (await attempts(name))[0].error.includes("before the request's deadline");
+      return (await attempts(name))[0].error?.includes("before the request's deadline");
     });
     assert.equal(await jobState(name), 'waiting');
   });
@@ -215,4 +215,19 @@ test('a dispatcher that is stopping finishes a request that waits for its token'
   await until('the token request', () => to.tokenRequests === 1);
   assert.deepEqual(await dispatcher.stop(), [0, null], dispatcher.log);
   assert.deepEqual(to.requests.map(request => request.token), ['late']);
+});
+
+test('a token outlasts the loss of the database', LONG, async t => {
+  const s = await sender(t), to = await partner(t);
+  await s.add('hook', to);
+  s.dispatcher();
+  for (const count of [1, 2]) {
+    await s.ping('hook');
+    s.sh('rowbell-relay --once');
+    await until('it is delivered', async () =>
+      (await s.row("select count(distinct event_seq)::int from rowbell.attempts where class = 'delivered'")).count === count);
+    await s.row(`select count(pg_terminate_backend(pid, 60000)) from pg_stat_activity
+                  where datname = current_database() and application_name like 'rowbell-dispatcher%'`);
+  }
+  assert.equal(to.tokenRequests, 1);
 });

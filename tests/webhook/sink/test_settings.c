@@ -84,13 +84,15 @@ static bool shares_token(struct subscription copy) {
 
 START_TEST(only_equal_copies_of_a_subscription_share_their_token) {
     start(true);
+    subscription.state = "paused";
     ck_assert(prepare(&(struct error){0}, WITH_CLIENT("old")));
-    struct subscription other = subscription, changed = subscription, rotated = subscription;
+    struct subscription other = subscription, changed = subscription, rotated = subscription, resumed = subscription;
+    resumed.state = "active";
     other.id += 65536; // in the same list
     changed.settings = (char *)WITH_CLIENT("new");
     rotated.secrets = (char *[]){"plain:whsec_" SECRET_1 SECRET_2};
     ck_assert(shares_token(subscription));
-    ck_assert(!shares_token(other) && !shares_token(changed) && !shares_token(rotated));
+    ck_assert(!shares_token(other) && !shares_token(changed) && !shares_token(rotated) && !shares_token(resumed));
     stop();
 }
 END_TEST
