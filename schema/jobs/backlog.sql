@@ -73,7 +73,9 @@ begin atomic
      group by 1, 2, 3
   ),
   -- Without the subquery, the planner would call the function for an estimate, even if this is never read.
-  with_jobs as materialized (select unnest((select rowbell.subscriptions_with_jobs())) as id),
+  with_jobs as materialized (
+    select s.id, (select x.expired > 0 from rowbell.expiries x where x.subscription_id = s.id) is true as expires
+      from unnest((select rowbell.subscriptions_with_jobs())) as s (id)),
   share as materialized (select greatest(most / greatest(count(*), 1), 10) as jobs from with_jobs),
   by_subscription as (
     select s.id, f.state, f.class, count(*) as jobs, min(f.untried) as first_untried, min(f.run_at) as first_run_at,
@@ -87,8 +89,13 @@ begin atomic
        union all
        -- A range instead of =, so that jobs_waiting_event cannot supply the order.
        (select w.subscription_id, w.state, w.last_class, null, w.run_at, w.event_seq
-          from rowbell.jobs_waiting w where w.subscription_id between s.id and s.id
-         order by w.subscription_id, w.event_seq limit (select jobs from share))) f
+          from rowbell.jobs_waiting w where w.subscription_id between s.id and s.id and not s.expires
+         order by w.subscription_id, w.event_seq limit (select jobs from share))
+       union all
+       -- Expired jobs fill the front of a queue.
+       (select w.subscription_id, w.state, w.last_class, null, w.run_at, w.event_seq
+          from rowbell.jobs_waiting w where w.subscription_id between s.id and s.id and s.expires
+         order by w.subscription_id desc, w.event_seq desc limit (select jobs from share))) f
      where exists (select from by_state b group by b.state having sum(b.jobs) >= most)
      group by 1, 2, 3
   )

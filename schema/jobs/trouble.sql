@@ -72,7 +72,8 @@ end;
 -- customer is stuck if an endpoint of its own is, and no other has had a delivery for ten minutes. Many fail together
 -- if at least five are stuck, and
 --   - they are more than half of all customers, or
---   - five of them have stopped, and those outnumber the customers that had a delivery in the last ten minutes.
+--   - five of them have stopped, and those outnumber the customers that had a delivery in the last ten minutes, or
+--     after half of them had stopped. With events in bursts, the healthy have had no delivery since the last burst.
 -- The second case finds an outage while most customers are quiet. An endpoint has stopped if it once worked, gets
 -- nothing now, and became stuck at most an hour before the last delivery to any customer. That leaves out the endpoints
 -- that are always broken, and still holds when an outage lasts for days.
@@ -86,15 +87,20 @@ begin atomic
       from rowbell.subscriptions s
       left join lateral (select * from rowbell.subscription_state k where k.subscription_id = s.id limit 1) h on true
      where s.customer is not null),
+  judged as (
+    select e.*, e.since > e.last_delivery_at - interval '1 hour' and e.last_success_at is not null
+                and (e.failing_since is not null or e.last_success_at < now() - interval '1 minute') as has_stopped
+      from endpoints e),
+  stop (at) as (select percentile_disc(0.5) within group (order by j.since) from judged j where j.has_stopped),
   by_customer as (
-    select bool_or(e.since is not null) as has_stuck,
-           bool_or(e.since is null and e.last_success_at > now() - interval '10 minutes') is true as delivers,
-           bool_or(e.since > e.last_delivery_at - interval '1 hour' and e.last_success_at is not null
-                   and (e.failing_since is not null or e.last_success_at < now() - interval '1 minute')) as has_stopped
-      from endpoints e group by e.customer collate "C")
+    select bool_or(j.since is not null) as has_stuck, bool_or(j.has_stopped) as has_stopped,
+           bool_or(j.since is null and j.last_success_at > now() - interval '10 minutes') is true as delivers,
+           bool_or(j.since is null and j.last_success_at > (select s.at from stop s)) as went_on
+      from judged j group by j.customer collate "C")
   select t.customers, t.stuck, t.delivering,
-         (t.stuck >= 5 and t.stuck * 2 > t.customers) or (t.stopped >= 5 and t.stopped > t.delivering)
+         (t.stuck >= 5 and t.stuck * 2 > t.customers) or (t.stopped >= 5 and t.stopped > t.working)
     from (select count(*) as customers, count(*) filter (where c.delivers) as delivering,
+                 count(*) filter (where c.delivers or c.went_on) as working,
                  count(*) filter (where c.has_stuck and not c.delivers) as stuck,
                  count(*) filter (where c.has_stopped and not c.delivers) as stopped
             from by_customer c) t;

@@ -183,15 +183,16 @@ START_TEST(many_customers_fail_together_only_in_an_outage) {
         const char *delivered;
         bool is_outage;
     } cases[] = {
-        {10, "'1s'", "'2s'", 90, "'5s'", false},  // a tenth breaks at once
-        {10, "'1s'", "null", 0, "null", false},   // it has never worked, and the others get no events
-        {10, "'2d'", "'3d'", 90, "'8h'", false},  // a quiet night
-        {4, "'5m'", "'6m'", 0, "null", false},    // too few
-        {10, "'15m'", "'2d'", 90, "'16m'", true}, // no network, while most get no events
-        {10, "'2d'", "'49h'", 90, "'49h'", true}, // for days
-        {10, "null", "'3h'", 90, "'3h'", true},   // no proxy: they are late, and nothing fails
-        {10, "null", "'1s'", 0, "null", false},   // late, because they are slow
-        {50, "'1s'", "null", 0, "null", false},   {51, "'1s'", "null", 49, "'1s'", true},
+        {10, "'1s'", "'2s'", 90, "'5s'", false},   // a tenth breaks at once
+        {10, "'1s'", "null", 0, "null", false},    // it has never worked, and the others get no events
+        {10, "'2d'", "'3d'", 90, "'8h'", false},   // a quiet night
+        {10, "'20m'", "'1d'", 90, "'19m'", false}, // all got one nightly event
+        {4, "'5m'", "'6m'", 0, "null", false},     // too few
+        {10, "'15m'", "'2d'", 90, "'16m'", true},  // no network, while most get no events
+        {10, "'2d'", "'49h'", 90, "'49h'", true},  // for days
+        {10, "null", "'3h'", 90, "'3h'", true},    // no proxy: they are late, and nothing fails
+        {10, "null", "'1s'", 0, "null", false},    // late, because they are slow
+        {50, "'1s'", "null", 0, "null", false},    {51, "'1s'", "null", 49, "'1s'", true},
     };
     PGconn *conn = with_customers();
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

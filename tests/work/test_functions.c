@@ -75,6 +75,10 @@ START_TEST(the_backlog_is_sampled_and_a_large_one_hides_no_small_one) {
                  "from rowbell.subscription_backlog(100) where kind = 'webhook'",
                  "large 100 100 100 100, small 1 0 0 1, idle 0 0 0 0", 600);
     assert_reads(conn, "select pending from rowbell.event_backlog(100)", "100", 200);
+
+    sql_run(conn, "insert into rowbell.jobs_waiting select 3, generate_series(1, 200), 'cancelled';"
+                  "insert into rowbell.expiries values (3, now(), 200, 200, 0, now())");
+    assert_reads(conn, "select poisoned from rowbell.subscription_backlog(100) where name = 'small'", "1", 600);
 }
 END_TEST
 
