@@ -135,10 +135,11 @@ begin
             'op is create, update or delete, and never ' || u.unknown_op || '.'), 'condition')
      from rowbell.condition_unknowns(wanted) u;
   -- The hint of a flaw has the column's real name and type, so the customer does not get it.
-  perform rowbell.portal_refuse('invalid', format(
-            'The endpoint would miss events: %s. See the examples of the event types.', f.detail), 'condition')
-     from rowbell.subscription_flaws(wanted, array(select p from rowbell.contract_tables(wanted) p)) f
-    where f.problem = 'condition cannot match';
+  perform rowbell.portal_refuse('invalid', 'The endpoint would miss events: ' || case f.problem
+            when 'condition cannot match' then f.detail || '. See the examples of the event types.'
+            when 'column is not watched' then 'the condition waits for a change that makes no event by itself.'
+          end, 'condition')
+     from rowbell.subscription_flaws(wanted, array(select p from rowbell.contract_tables(wanted) p)) f;
 end $$;
 
 -- Answers list_types. It leaves out a column that the owner may not read, so types are described in groups that lack

@@ -42,8 +42,9 @@ begin atomic
     select * from rowbell.doctor_jobs()
     union all
     select f.*, null, f.detail,
-           -- A customer chooses its condition and its secret.
-           f.problem in ('condition put aside', 'condition cannot match', 'column is not watched', 'secret has blanks')
+           -- A customer chooses its condition and its secret. The portal refuses a condition with a flaw, so one that
+           -- has got a flaw since is the host's doing.
+           f.problem in ('condition put aside', 'secret has blanks')
       from (select * from rowbell.doctor_subscriptions()
             union all select * from rowbell.doctor_flaws()
             union all select * from rowbell.doctor_copies()

@@ -165,6 +165,13 @@ test('a condition as people type it is refused with a corrected form that is acc
   await assert.rejects(admin('select rowbell.apply($1)', file), /Did you mean: \$.new.n >= 1 && \$.new.n <= 2/);
   await add('$.data.new.total > 5', '*');
   assert.deepEqual(warnings.map(meant).filter(Boolean), ['$.new.total > 5']);
+
+  // A flaw that the application causes later is its own alarm, and no customer can store one.
+  await acme.ok('change_endpoint', at, { condition: '$.changed[*] == "total"' });
+  await admin(`select rowbell.set_published('orders', '{"watch": ["margin"]}')`);
+  assert.deepEqual(await admin("select of_customers from rowbell.doctor_report() where problem = 'column is not watched'"),
+    [{ of_customers: false }]);
+  assert.match(await told('$.old.total != $.new.total'), /waits for a change that makes no event/);
 });
 
 test('limits and keys hold across links and sessions', { ...HANG, ...LONG }, async t => {
