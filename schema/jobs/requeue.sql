@@ -136,7 +136,7 @@ begin
        and case w.state when 'waiting' then w.run_at > now()
                         when 'held' then target.state = 'active' and not w.blocked
                         when 'poisoned' then not (target.condition_aside and w.last_class is not distinct from 'condition')
-                        else true end
+                        else not (target.condition_aside and w.last_class is not distinct from 'expired') end
        and case when matching and w.last_class in ('condition', 'expired')
                 then rowbell.condition_wants(target, s.seq) is not null else true end
        and ((since, until) is null

@@ -90,6 +90,12 @@ test('G4: jobs expire in every state but running, and what is sent again gets a 
   await sql('select rowbell.prune_events(86400000)');
   assert.match((await rowbell('event', 'show', seqs[0], '--subscription', id)).log, /expired before it was delivered/);
 
+  const requeued = () => value(`select rowbell.requeue_jobs('${id}', '{${seqs[0]}}', dry_run => true, states => '{cancelled}')::int`);
+  for (const [aside, count] of [[true, 0], [false, 1]]) { // a condition that is set aside has accepted nothing
+    await sql(`update rowbell.subscriptions set condition_aside = ${aside} where name = '${id}'`);
+    assert.equal(await requeued(), count);
+  }
+
   const { id: late } = await api('POST', '', { url: receiver.url, types: ['orders.create'] });
   await sql(`select rowbell.retry_job('${id}', ${seqs[0]}), rowbell.replay('${late}', now() - interval '1 week')`);
   assert.equal((await api('POST', `/${id}/replay`, { since: '2020-01-01T00:00:00Z' })).queued, 4);
