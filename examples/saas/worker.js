@@ -13,14 +13,16 @@ const reminders = startWorker(pool, 'reminders', {
 });
 
 /**
- * Returns a handler that gives the endpoint's tenant a task. Your application would send a mail.
+ * Returns a handler that gives the endpoint's tenant a task. Your application would send a mail. An open task is not
+ * repeated: its own event can expire at the broken endpoint, and that would make the next one.
  * @param {string} news
  * @param {boolean} done
  * @returns {import('rowbell/worker').Handler}
  */
 const tell = (news, done) => job => job.transaction(async client => {
   await setTenant(client, job.data.scope);
-  await client.query('insert into tasks (title, done) values ($1, $2)',
+  await client.query(
+    'insert into tasks (title, done) select $1, $2 where not exists (select from tasks where title = $1 and not done)',
     [`Your endpoint ${job.data.subscription} ${news}`, done]);
 });
 
