@@ -74,8 +74,13 @@ const STORED = `
              ::text::int)::int
     from pg_class where relnamespace = 'rowbell'::regnamespace and relkind = 'r' and relname !~ 'history'`;
 
-/** Waits until a new housekeeper has done its last chore. @returns {Promise<number>} the jobs that have expired */
-async function choresDone(dispatcher) {
+// What the dispatchers have counted. It can lack a step of a session that was lost.
+const metric = { expired: 0, isWhole: true };
+
+/** Starts a dispatcher, and waits until its housekeeper has done the last chore. @returns {Promise<any>} */
+async function choresDone() {
+  const dispatcher = programStart(`${process.env.ROWBELL_TEST_BIN}/dispatcher/rowbell-dispatcher`, DISPATCHER,
+    { REDIS_URL: undefined });
   const [, admin] = await logMatch(dispatcher, /event=dispatcher_started .*admin=(\S+)/);
   await logMatch(dispatcher, /event=housekeeping\b/);
   let metrics;
@@ -84,8 +89,16 @@ async function choresDone(dispatcher) {
     metrics = await (await fetch(`http://${admin}/metrics`)).text();
     return metrics.includes('{chore="rows_backfilled"}');
   });
+  metric.expired += Number(/^rowbell_jobs_expired_total (\d+)/m.exec(metrics)[1]);
+  // A stall of ten seconds ends the session, and the chore that it has hit would wait for a minute.
+  if (/event=db_disconnected/.test(dispatcher.log)) {
+    metric.isWhole = false;
+    dispatcher.kill('SIGTERM');
+    await dispatcher.ended;
+    return choresDone();
+  }
   assert.doesNotMatch(dispatcher.log, /housekeeping_failed/);
-  return Number(/^rowbell_jobs_expired_total (\d+)/m.exec(metrics)[1]);
+  return dispatcher;
 }
 
 /** The application's worker reads what has been announced. */
@@ -100,7 +113,7 @@ async function hearNews() {
 }
 
 test('G4, G7: a month of healthy, slow, quiet, flapping and gone customers needs no operator', async () => {
-  let day = 0, expiredByMetric = 0;
+  let day = 0;
   const stored = [];
   receiver.answer = async ({ path, body }) => {
     const customer = customers.get(path.slice(1)), status = customer.status(day);
@@ -132,8 +145,7 @@ test('G4, G7: a month of healthy, slow, quiet, flapping and gone customers needs
     const tenants = [...customers].flatMap(([name, customer]) => Array(customer.orders(day)).fill(name));
     for (const name of tenants) customers.get(name).written++;
     await sql('insert into orders (tenant) select unnest($1::text[])', [tenants]);
-    const dispatcher = daemonStart('dispatcher', ...DISPATCHER);
-    expiredByMetric += await choresDone(dispatcher);
+    const dispatcher = await choresDone();
     const down = tenants.filter(name => customers.get(name).status(day) !== 200);
     await until(`day ${day} is delivered`, () => value(SETTLED, [down, began]));
     await hearNews();
@@ -154,7 +166,8 @@ test('G4, G7: a month of healthy, slow, quiet, flapping and gone customers needs
     assert.equal(customer.expired, customer.isGone ? missed - 2 * 8 : missed, name);
     if (missed > 0) assert.equal((await customer.api('GET')).expired, customer.expired, name);
   }
-  assert.equal(expiredByMetric, [...customers.values()].reduce((sum, { expired }) => sum + expired, 0));
+  const expired = [...customers.values()].reduce((sum, customer) => sum + customer.expired, 0);
+  assert.ok(metric.isWhole ? metric.expired === expired : metric.expired <= expired, `${metric.expired} of ${expired}`);
   // Without expiry, the events and jobs of the gone customers would add 160 rows.
   assert.ok(stored[1] <= stored[0] + 60, `rows on the days 22 and 30: ${stored}`);
   assert.ok(await value("select min(occurred_at) > now() - interval '5 days' from rowbell.events"));
