@@ -518,7 +518,7 @@ const struct command commands[] = {
     {"prune", "", 0, 0, "Delete expired rows now; dispatchers also do this regularly", prune_options, run_prune},
     {"history", "", 0, 0, "Show backlog, outcomes and rates over time", history_options, run_history},
     {"status", "", 0, 0, "Show an overview of the installation", status_options, run_status},
-    {"doctor", "", 0, 0, "List problems and their remedies; exit with 5 if there are any", doctor_options, run_doctor},
+    {"doctor", "", 0, 0, "List problems and their remedies; exit with 5 if any is yours", doctor_options, run_doctor},
     {"check", "relay|dispatcher|gateway|portal", 1, 1,
      "Check the variables and the database of a process before it starts", NULL, run_check},
     {"tail", "", 0, 0, "Follow the stream of a gateway as a client does", tail_options, run_tail},
