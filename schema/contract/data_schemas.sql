@@ -66,6 +66,14 @@ language sql immutable
 return '{"customer": {"type": ["string", "null"]}, "scope": {"type": ["string", "null"]},
          "class": {"type": ["string", "null"]}}'::jsonb;
 
+-- Returns the schema of the events at an outage's start and end.
+create or replace function rowbell.outage_schema() returns jsonb
+language sql stable
+return rowbell.schema_object(
+  '{"subscription": {"type": "string"},
+    "since": {"type": "string", "format": "date-time", "examples": ["2030-01-31T14:00:00+00:00"]}}'
+  || rowbell.life_members());
+
 -- Returns the schema of one of Rowbell's own types (common/rules/event_types.def), unless it is about a row.
 create or replace function rowbell.own_type_schema(type text) returns jsonb
 language sql stable
@@ -79,12 +87,8 @@ return case type
   when 'rowbell.subscription.disabled' then rowbell.schema_object(
     '{"subscription": {"type": "string"}, "reason": {"type": "string"}}',
     '{"error": {"type": ["string", "null"]}, "condition": {"type": "string"}}' || rowbell.life_members())
-  when 'rowbell.subscription.failing' then rowbell.schema_object(
-    '{"subscription": {"type": "string"}, "since": {"type": "string", "format": "date-time"}}'
-    || rowbell.life_members())
-  when 'rowbell.subscription.recovered' then rowbell.schema_object(
-    '{"subscription": {"type": "string"}, "since": {"type": "string", "format": "date-time"}}'
-    || rowbell.life_members())
+  when 'rowbell.subscription.failing' then rowbell.outage_schema()
+  when 'rowbell.subscription.recovered' then rowbell.outage_schema()
   when 'rowbell.subscription.expired' then rowbell.schema_object(
     '{"subscription": {"type": "string"}, "jobs": {"type": "integer"}}' || (rowbell.life_members() - 'class'))
   when 'rowbell.backlog' then rowbell.schema_object(
