@@ -58,7 +58,7 @@ testEachLogin('docs/row-values.md: a webhook only when an order becomes paid, an
 test('docs/schema-changes.md: what a receiver gets after each migration', { timeout: 300_000 }, async t => {
   const { sh, sql, env } = await world(t, 'select', [], { roles: false });
   const { requests, here } = await receiver(t);
-  const [rename, keepName, newName, add, drop, retype, ...others] = blocks('docs/schema-changes.md', 'sh');
+  const [rename, keepName, newName, add, fill, drop, retype, ...others] = blocks('docs/schema-changes.md', 'sh');
   assert.equal(others.length, 0, 'each block is run here');
   const delivered = async () => {
     await promisify(execFile)('rowbell', ['deliver'], { env });
@@ -67,7 +67,8 @@ test('docs/schema-changes.md: what a receiver gets after each migration', { time
 
   sh(here(rename));
   assert.deepEqual((await delivered()).map(data => data.new), [{ status: 'open', total: 5 }]);
-  for (const [commands, values] of [[keepName, { total: 6 }], [newName, { amount: 7 }], [add, { amount: 8, note: null }], [drop, { amount: 9 }]]) {
+  for (const [commands, values] of [[keepName, { total: 6 }], [newName, { amount: 7 }], [add, { amount: 8, note: null }],
+    [fill, { amount: 9, note: 'invoice 1' }], [drop, { amount: 10 }]]) {
     sh(commands);
     sql('update invoices set amount = amount + 1');
     assert.deepEqual((await delivered()).map(data => data.new), [{ status: 'open', ...values }], commands);
