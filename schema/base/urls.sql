@@ -10,7 +10,7 @@ declare
 begin
   return case
     when authority is null then 'it does not begin with https://'
-    when octet_length(url) > 2048 then 'it is longer than 2048 characters'
+    when octet_length(url) > 2048 then 'it may have at most 2048 characters'
     when authority ~ '@' then 'it has a user or a password; send them in an Authorization header instead'
     when url ~ '[ \t\r\n]' then 'it has a space or a line break; remove it, or write a space as %20'
     when url ~ '\\' then 'it has a backslash; write / instead, or %5C'

@@ -124,7 +124,7 @@ test('an endpoint stays within the offer, and bad input names its field', HANG, 
     ['url', 'a.example', /does not begin with/], ['url', 'https:///a', /no host/], ['url', 'https://a.example/a b', /space/],
     ['url', 'https://a.example/#a', /fragment/], ['url', 'https://a.example\\a', /backslash/],
     ['url', 'https://ä.example', /Punycode/], ['url', 'https://a.example/ä', /percent-encode/],
-    ['url', `https://a.example/${'a'.repeat(2048)}`, /longer than 2048/], ['url', 'https://a.example:0', /port/],
+    ['url', `https://a.example/${'a'.repeat(2048)}`, /at most 2048/], ['url', 'https://a.example:0', /port/],
     ['url', 'https://a,example', /only letters/], ['url', 'https://a..example', /two dots in a row/],
     ['url', 'https://https://a.example', /twice/],
   ]) {
