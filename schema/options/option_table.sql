@@ -42,8 +42,6 @@ begin atomic
     ('retry_forever', '{index}',
      '{"type": "boolean", "since": 6, "traits": ["derived", "default_stored"],
        "default": true}'),
-    ('expire_after_ms', '{webhook, worker, kafka, nats, redis}',
-     '{"type": "duration", "since": 46, "traits": ["tuning"], "min": 60000, "max": 3.1536e+10}'),
     ('deadline_ms', '{webhook}',
      '{"type": "duration", "since": 6, "traits": ["tuning"], "min": 100, "max": 20000}'),
     ('connect_timeout_ms', '{webhook}',
@@ -163,7 +161,9 @@ begin atomic
     ('authorization', '{index}',
      '{"type": "secret", "since": 6, "traits": ["no_setting", "secret", "add_only", "trimmed"]}'),
     ('backfill', '{webhook, worker, kafka, nats, redis}',
-     '{"type": "boolean", "since": 35, "traits": ["no_setting", "transient", "add_only"]}')
+     '{"type": "boolean", "since": 35, "traits": ["no_setting", "transient", "add_only"]}'),
+    ('expire_after_ms', '{webhook, worker, kafka, nats, redis}',
+     '{"type": "duration", "since": 46, "traits": ["tuning"], "min": 60000, "max": 3.1536e+10}')
     -- end
   ) as o (key, kinds, rule);
 end;
