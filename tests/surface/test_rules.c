@@ -97,6 +97,14 @@ static void expect_option(PGconn *conn, const char *kind, const char *key, const
     ck_assert_msg(strcmp(answers, valid ? "ok" : "22023") == 0, "%s: %s", sql, answers);
 }
 
+// The dispatcher reads only these options.
+static bool is_setting(const char *key) {
+    bool found = false;
+#define SETTING(name, ...) found = found || strcmp(key, #name) == 0;
+#include "common/rules/options.def"
+    return found;
+}
+
 static void expect_number(PGconn *conn, const char *kind, const struct option_rule *rule, double number, bool valid) {
     char value[100], json[200];
     // With decimal places: 500.000000 is a whole number.
@@ -105,6 +113,9 @@ static void expect_number(PGconn *conn, const char *kind, const struct option_ru
         snprintf(json, sizeof json, "%s, \"%s\": %f", value, rule->part_of, option_rule_find(rule->part_of)->least);
     }
     expect_option(conn, kind, rule->key, rule->part_of ? json : value, valid);
+    if (!is_setting(rule->key)) {
+        return;
+    }
     bool of_another_kind = number > rule->most && number <= option_rule_find(rule->key)->most;
     struct settings settings;
     struct error error = {0};

@@ -127,5 +127,7 @@ export async function makeCalls(installation, release) {
 export function narrowedTo(earlier, value) {
   if (Array.isArray(earlier) && Array.isArray(value)) return value.map((item, index) => narrowedTo(earlier[index], item));
   if (earlier?.constructor !== Object || value?.constructor !== Object || !Object.keys(earlier).every(key => key in value)) return value;
-  return Object.fromEntries(Object.keys(earlier).map(key => [key, narrowedTo(earlier[key], value[key])]));
+  // The list of all options grows at its end.
+  const known = key => (key === 'options' && Array.isArray(value[key]) ? value[key].slice(0, earlier[key]?.length) : value[key]);
+  return Object.fromEntries(Object.keys(earlier).map(key => [key, narrowedTo(earlier[key], known(key))]));
 }
