@@ -583,7 +583,7 @@ static struct name *name_want(struct resolver *resolver, const char *host, bool 
 struct resolver_wait *resolver_lookup(struct resolver *resolver, const char *host, bool ours, resolver_done *done,
                                       void *arg) {
     struct resolver_wait *wait = memory_alloc(sizeof *wait);
-    *wait = (struct resolver_wait){.resolver = resolver, .done = done, .arg = arg, .since_ms = clock_ms()};
+    *wait = (struct resolver_wait){.resolver = resolver, .done = done, .arg = arg};
     struct resolver_answer known;
     enum name_fault fault;
     if (is_known(host, &known)) {
@@ -591,6 +591,7 @@ struct resolver_wait *resolver_lookup(struct resolver *resolver, const char *hos
         return wait;
     }
     wait->name = name_want(resolver, host, ours, &fault);
+    wait->since_ms = clock_ms(); // not before its query's start, or it could end as busy just before that times out
     if (!wait->name) {
         wait_fail(wait, host, fault);
         return wait;
