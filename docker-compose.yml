@@ -1,7 +1,7 @@
 # A production setup: any number of each process, and one proxy. Only the proxy is published, on loopback.
 #   docker compose up --build --scale relay=2 --scale dispatcher=3 --scale gateway=2 --scale portal=2
 # Only PostgreSQL holds durable data. The service `setup` generates all passwords and keys at the first start
-# and gives each service only its own (docs/compose.md).
+# and gives each service only its own (docs/setup/compose.md).
 x-hardened: &hardened
   # The user ID in the postgres and redis images, so that these services can read their secrets.
   user: "999:999"
@@ -120,7 +120,7 @@ services:
   redis:
     <<: *hardened
     image: redis:7
-    # No persistence: losing Redis adds latency but loses no event (docs/guarantees.md, G9).
+    # No persistence: losing Redis adds latency but loses no event (docs/start/guarantees.md, G9).
     command: ["redis-server", "--save", "", "--appendonly", "no", "--aclfile", "/secrets/users.acl"]
     tmpfs: [/data]
     volumes:
@@ -199,7 +199,7 @@ services:
       # Tokens that the application signs with ROWBELL_JWT_SECRET (HS256). For keys of your own, from a file in a volume:
       #   ROWBELL_JWT_SECRET: ""
       #   ROWBELL_JWT_KEY: /keys/jwt.pem
-      # Other ways: docs/auth.md.
+      # Other ways: docs/browsers/auth.md.
       ROWBELL_AUTH: jwt
       # The proxy, which passes the client's address in X-Forwarded-For.
       ROWBELL_TRUSTED_PROXY: ${ROWBELL_FRONT_NET:-172.29.208}.2/32
@@ -210,7 +210,7 @@ services:
     networks: [front, database, redis]
     depends_on: *after-migrate
 
-  # The page and the API for customers, which the proxy serves below /portal/ (docs/portal.md). Its login is in no group.
+  # The page and the API for customers, which the proxy serves below /portal/ (docs/delivery/portal.md). Its login is in no group.
   portal:
     <<: *rowbell
     command: ["rowbell-portal"]
@@ -252,7 +252,7 @@ services:
       - secrets-operator:/secrets:ro
     networks: [database]
 
-  # The web console, on loopback: docker compose up -d console (docs/console.md)
+  # The web console, on loopback: docker compose up -d console (docs/operations/console.md)
   console:
     <<: *rowbell
     profiles: [console]

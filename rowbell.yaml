@@ -1,4 +1,4 @@
-# Your tables and subscriptions, for docker-compose.yml (docs/apply.md). After a change: docker compose run --rm apply
+# Your tables and subscriptions, for docker-compose.yml (docs/setup/apply.md). After a change: docker compose run --rm apply
 tables:
 #  posts:
 #    scope: tenant

@@ -1,5 +1,5 @@
 // generate client: writes TypeScript for an application. `queryKeys` builds query keys. `keysByTable` maps a change to
-// the keys that it affects, for client/rowbell.js. See docs/stream.md.
+// the keys that it affects, for client/rowbell.js. See docs/browsers/stream.md.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"

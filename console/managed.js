@@ -1,4 +1,4 @@
-// What the page says about an object that a rowbell.yaml manages (docs/apply.md).
+// What the page says about an object that a rowbell.yaml manages (docs/setup/apply.md).
 
 /**
  * Returns the warning for an action that the next apply would undo, or null without a file.

@@ -173,7 +173,7 @@ static bool note_progress(const struct chore *chore, struct chore_state *state, 
     } else if (loss) {
         log_warn("failover", LOG_TEXT("loss", loss), LOG_TEXT("since", db_text(result, 0, 2)),
                  LOG_TEXT("remedy", "receivers may have events of lost commits: rebuild the copies that they keep, "
-                                    "as docs/failover.md describes"));
+                                    "as docs/operations/failover.md describes"));
     }
     if (chore->stepping == AS_TOLD && !PQgetisnull(result, 0, 1)) {
         state->due_ms = clock_ms() + MIN((uint64_t)db_int64(result, 0, 1), chore->every_ms);

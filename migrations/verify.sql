@@ -60,7 +60,7 @@ objects as (
   select 'statistics', format('rowbell.%I', e.stxname), e.stxowner from home h join pg_statistic_ext e on e.stxnamespace = h.oid),
 problems as (
   select 1 as rank, 'the server' as place, format('it is PostgreSQL %s, and Rowbell needs 14 or newer', current_setting('server_version')) as problem,
-         'see docs/installing.md, "Versions of PostgreSQL"' as remedy
+         'see docs/setup/installing.md, "Versions of PostgreSQL"' as remedy
    where current_setting('server_version_num')::int < 140000
   union all
   select 1, format('database %I', current_database()),

@@ -1,7 +1,8 @@
 // low_water: decides where a claim starts in the index of waiting events. Pure.
 //
 // Events that were fanned out stay in that index until vacuum removes them, and any old snapshot stops vacuum. A claim
-// that starts at the front reads all of them. The window lets it start later (docs/decisions/0003 has the proof):
+// that starts at the front reads all of them. The window lets it start later (docs/internals/decisions/0003 has the
+// proof):
 //
 //   seq  0 ........... floor of A ........... floor of B ........... top ...........>
 //          all done    | only the open        | only A and B can     | not examined

@@ -194,7 +194,7 @@ create table rowbell.subscription_state (
 ) with (fillfactor = 50);
 
 -- Ready and running jobs. A delivered job is deleted. It has only a primary key, so that a claim is a HOT update
--- (docs/decisions/0002-jobs.md).
+-- (docs/internals/decisions/0002-jobs.md).
 create table rowbell.jobs (
   subscription_id int not null,                         -- The subscription to deliver to.
   event_seq       bigint not null,                      -- The event to deliver.

@@ -1,5 +1,5 @@
 # Every test is a row of one of two tables, in the meson.build of its folder. A row's name is SUITE-LEVEL, and
-# `dev/test --suite` takes either part. The levels are unit, integration, e2e and browser (docs/testing.md).
+# `dev/test --suite` takes either part. The levels are unit, integration, e2e and browser (docs/internals/testing.md).
 #
 # Both tables have these keys:
 #   sources    its files

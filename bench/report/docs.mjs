@@ -5,7 +5,7 @@ import { COLUMNS, HEADLINE, TABLES } from './figures.mjs';
 /** @typedef {Record<string, {command: string, versions: string, output: string[]}>} Results */
 /** @typedef {import('./figures.mjs').Figure} Figure */
 
-const DOCUMENTS = ['README.md', 'docs/performance.md'];
+const DOCUMENTS = ['README.md', 'docs/reference/performance.md'];
 const SECTION = /(<!-- bench:(\w+) -->\n).*?(<!-- \/bench -->)/gs;
 
 /** @type {(figures: Figure[], results: Results) => {run: string, what: string, result: string}[]} */
@@ -26,7 +26,7 @@ function table(figures, results, columns = ['result']) {
 function headline(results) {
     const figures = recorded(HEADLINE, results);
     const cores = figures.length > 0 ? ` on ${/\d+ cores/.exec(machineOf(results, figures[0].run))}` : '';
-    return `[Measured](docs/performance.md)${cores}, PostgreSQL included:\n\n`
+    return `[Measured](docs/reference/performance.md)${cores}, PostgreSQL included:\n\n`
         + figures.map(({ what, result }) => `- ${result} ${what}`).join('\n');
 }
 

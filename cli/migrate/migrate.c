@@ -405,7 +405,7 @@ static bool migrate_once(struct cli *cli, struct error *ret_error) {
     if (ok && !cli->json) {
         print_summary(&plan, changes);
         if (!roles && !option_given(cli, "no-roles")) {
-            puts("this installation does not use Rowbell's roles; docs/roles.md says how to change that");
+            puts("this installation does not use Rowbell's roles; docs/setup/roles.md says how to change that");
         }
     }
 done:

@@ -11,7 +11,7 @@ with chosen as materialized (
     from rowbell.events e cross join unnest(e.fanout) as f (id)
    where e.seq = @seq::bigint
      and (@subscription::text is null or f.id = (select s.id from rowbell.subscriptions s where s.name = @subscription))
-   -- A range with an order, so that only jobs_waiting_event can serve it (docs/decisions/0006).
+   -- A range with an order, so that only jobs_waiting_event can serve it (docs/internals/decisions/0006).
    order by f.id in (select w.subscription_id from rowbell.jobs_waiting w
                       where w.event_seq between @seq and @seq order by w.event_seq) desc, f.id
    limit @row_limit::int

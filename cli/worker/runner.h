@@ -1,4 +1,4 @@
-// runner: fetches the jobs of a worker subscription and runs a command for each (docs/workers.md).
+// runner: fetches the jobs of a worker subscription and runs a command for each (docs/delivery/workers.md).
 #pragma once
 #include "common/base/error.h"
 #include <stdint.h>

@@ -4,7 +4,7 @@
 #include <string.h>
 
 // Aborts on failure. Otherwise every caller would need an untestable error path. A restarted daemon loses nothing
-// (docs/guarantees.md, G9).
+// (docs/start/guarantees.md, G9).
 static void *require(void *block, size_t count, size_t size) {
     if (!block) {
         fprintf(stderr, "rowbell: out of memory (%zu x %zu bytes)\n", count, size);

@@ -1,6 +1,7 @@
-// rotation: follows the files that hold passwords and keys, so that they change without a restart (docs/rotation.md).
-// A new text goes to the file's `take`. If it cannot be read or is refused, the old text stays. Each outcome is logged
-// once, without the content. A pipe is read only at the start. All calls are for the loop's thread.
+// rotation: follows the files that hold passwords and keys, so that they change without a restart
+// (docs/setup/rotation.md). A new text goes to the file's `take`. If it cannot be read or is refused, the old text
+// stays. Each outcome is logged once, without the content. A pipe is read only at the start. All calls are for the
+// loop's thread.
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/error.h"

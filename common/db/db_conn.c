@@ -717,7 +717,7 @@ static void note_slot(struct db_conn *conn, struct error *error) {
     if (lacks) {
         size_t length = strlen(error->text);
         snprintf(error->text + length, sizeof error->text - length,
-                 " (raise that limit, or end other sessions: see docs/connections.md)");
+                 " (raise that limit, or end other sessions: see docs/setup/connections.md)");
     }
     if (lacks && !conn->lacks_slot) {
         log_warn("too_many_connections", LOG_TEXT("application", conn->options.application_name),

@@ -31,7 +31,7 @@ static const struct {
     {"row_security", "row_security", "off"},
     {"jit", "jit", "off"},
     // Our statements read few rows of large tables, in the order of an index, whatever the statistics say: see
-    // docs/decisions/0006.
+    // docs/internals/decisions/0006.
     {"enable_bitmapscan", "enable_bitmapscan", "off"},
     {"enable_seqscan", "enable_seqscan", "off"},
     {"plan_cache_mode", "plan_cache_mode", "auto"},

@@ -1,4 +1,5 @@
-// queue_scan: decides which range of a queue the next claim covers. Pure. docs/decisions/0003 has the reasons.
+// queue_scan: decides which range of a queue the next claim covers. Pure. docs/internals/decisions/0003 has the
+// reasons.
 //
 // Finished rows stay in a queue's index until vacuum removes them, and any old snapshot stops vacuum. A claim that
 // starts at seq 0 reads all of them. So a claim is one of three:

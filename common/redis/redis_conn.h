@@ -1,6 +1,6 @@
 // redis_conn: one Redis connection on a libuv loop (hiredis async with our own adapter) that reconnects automatically,
 // with a timeout on everything and a PING when nothing arrives. Either a publisher or a subscriber. Losing it is never
-// an error for the caller: Redis is fast, the log is complete (docs/guarantees.md, G9). Redis is not trusted:
+// an error for the caller: Redis is fast, the log is complete (docs/start/guarantees.md, G9). Redis is not trusted:
 // redis_guard limits its replies, and error texts that may quote our commands are not repeated.
 #pragma once
 #include "common/base/error.h"

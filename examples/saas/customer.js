@@ -1,4 +1,4 @@
-// Stands in for your customers' servers, and prints what they get. A real one checks the signature: docs/webhooks.md.
+// Stands in for your customers' servers, and prints what they get. A real one checks the signature: docs/delivery/webhooks.md.
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 

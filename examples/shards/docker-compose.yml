@@ -1,4 +1,4 @@
-# Two PostgreSQL servers, each with its own relay and dispatcher, and one rowbell.yaml for both (docs/several-databases.md).
+# Two PostgreSQL servers, each with its own relay and dispatcher, and one rowbell.yaml for both (docs/operations/several-databases.md).
 #   export WEBHOOK_URL=https://... WEBHOOK_SECRET=whsec_$(openssl rand -base64 32)
 #   docker compose up --build -d
 #   docker compose exec postgres-eu psql -U app -c "insert into orders values (1, 'acme', 'open')"

@@ -1,5 +1,5 @@
-// auth: decides who may subscribe, and to what, by the method that --auth selects (docs/auth.md). It fails closed: only
-// a clear yes admits a client. An expired credential is refused; it never gets a narrower stream.
+// auth: decides who may subscribe, and to what, by the method that --auth selects (docs/browsers/auth.md). It fails
+// closed: only a clear yes admits a client. An expired credential is refused; it never gets a narrower stream.
 //
 // No credential, ticket or cookie reaches a log line, an error or an answer.
 #pragma once

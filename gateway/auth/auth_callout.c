@@ -1,6 +1,6 @@
 // auth_callout: the application decides. Each connection causes one GET with the client's Cookie and Authorization.
 //
-//   200 {"scopes": ["acme"], "tables": ["posts"], "expires_in": 300, "subject": "7"}   admitted (docs/auth.md)
+//   200 {"scopes": ["acme"], "tables": ["posts"], "expires_in": 300, "subject": "7"}   admitted (docs/browsers/auth.md)
 //   401, 403                       refused with the same status
 //   anything else, or a timeout    the client should try again later
 //

@@ -1,4 +1,4 @@
-// subject: the name of a row, `table/key`, as requests and grants write it (docs/rows.md). Pure.
+// subject: the name of a row, `table/key`, as requests and grants write it (docs/browsers/rows.md). Pure.
 #pragma once
 #include <stdbool.h>
 

@@ -1,4 +1,5 @@
-// receipts_route: GET /receipts/{token}?wait=2s&for=index reports the progress of one transaction (docs/receipts.md).
+// receipts_route: GET /receipts/{token}?wait=2s&for=index reports the progress of one transaction
+// (docs/events/receipts.md).
 //
 // It answers when the changes are fanned out (for=index: and indexed), when the wait ends, or at once if too many
 // requests wait. All waiters share one statement, on a connection of readers.h.

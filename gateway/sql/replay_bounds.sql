@@ -1,5 +1,5 @@
 -- A fragment of the three replay statements: the bounds of the log. @position is the client's, @head the gateway's.
--- Uses index probes, because min, max and exists may scan the whole log: docs/decisions/0006.
+-- Uses index probes, because min, max and exists may scan the whole log: docs/internals/decisions/0006.
 -- oldest is NULL while @position is held, because its search walks the index entries of pruned rows until they are
 -- vacuumed.
   select asked.holds,

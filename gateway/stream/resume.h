@@ -1,5 +1,5 @@
 // resume: decides from a Last-Event-ID whether a client starts fresh, gets a replay, or is reset. Pure. The rules are
-// in docs/stream.md.
+// in docs/browsers/stream.md.
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>

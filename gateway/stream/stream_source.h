@@ -1,4 +1,4 @@
-// stream_source: the port between the gateway's core and the log. docs/stream-source.md explains how to write one.
+// stream_source: the port between the gateway's core and the log. gateway/stream-source.md explains how to write one.
 //
 // A source has two halves. The log answers reads, and its answers are the truth. The feed pushes entries and hints to a
 // listener; it may lose, repeat or reorder them.

@@ -1,5 +1,5 @@
 # Prometheus alert rules for any number of Rowbell installations. Scrape the --admin-listen address of every process.
-# Each alert has a section in docs/runbook.md (in the package: /usr/share/doc/rowbell/docs).
+# Each alert has a section in docs/operations/runbook.md (in the package: /usr/share/doc/rowbell/docs).
 #
 # Each process names its installation in rowbell_installation_info, and the rules join that label to its other metrics.
 # The label is "unknown" until the process has reached its database. It is absent up to release 0.3.0: such a process
@@ -65,7 +65,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}No relay is running."
-          runbook: docs/runbook.md#rowbellnorelay
+          runbook: docs/operations/runbook.md#rowbellnorelay
 
       - alert: RowbellNoDispatcher
         expr: |
@@ -76,7 +76,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}No dispatcher is running."
-          runbook: docs/runbook.md#rowbellnodispatcher
+          runbook: docs/operations/runbook.md#rowbellnodispatcher
 
       - alert: RowbellNoGateway
         expr: |
@@ -88,7 +88,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}Every gateway is gone."
-          runbook: docs/runbook.md#rowbellnogateway
+          runbook: docs/operations/runbook.md#rowbellnogateway
 
       - alert: RowbellNoPortal
         expr: |
@@ -100,7 +100,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}Every portal is gone."
-          runbook: docs/runbook.md#rowbellnoportal
+          runbook: docs/operations/runbook.md#rowbellnoportal
 
       - alert: RowbellDatabaseDisconnected
         expr: |
@@ -110,7 +110,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}{{ $labels.instance }} has lost its database."
-          runbook: docs/runbook.md#rowbelldatabasedisconnected
+          runbook: docs/operations/runbook.md#rowbelldatabasedisconnected
 
       - alert: RowbellNotWorking
         expr: |
@@ -120,7 +120,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}{{ $labels.instance }} runs, but cannot work."
-          runbook: docs/runbook.md#rowbellnotworking
+          runbook: docs/operations/runbook.md#rowbellnotworking
 
       - alert: RowbellFailover
         expr: |
@@ -132,7 +132,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             The database has failed over, with a {{ $labels.loss }} loss of commits that receivers have events of.
-          runbook: docs/runbook.md#rowbellfailover
+          runbook: docs/operations/runbook.md#rowbellfailover
 
       - alert: RowbellShardsUnowned
         expr: |
@@ -145,7 +145,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             Some {{ $labels.lane }} subscriptions have no dispatcher.
-          runbook: docs/runbook.md#rowbellshardsunowned
+          runbook: docs/operations/runbook.md#rowbellshardsunowned
 
       - alert: RowbellManyCustomersFailing
         expr: |
@@ -157,7 +157,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             Many customers fail together, so the cause is probably on your side.
-          runbook: docs/runbook.md#rowbellmanycustomersfailing
+          runbook: docs/operations/runbook.md#rowbellmanycustomersfailing
 
       - alert: RowbellBacklogOld
         expr: |
@@ -171,7 +171,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             The oldest due work in {{ $labels.lane }} is {{ $value | humanizeDuration }} old.
-          runbook: docs/runbook.md#rowbellbacklogold
+          runbook: docs/operations/runbook.md#rowbellbacklogold
 
       - alert: RowbellTimersOverdue
         expr: |
@@ -183,7 +183,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             A timer has been due for {{ $value | humanizeDuration }}.
-          runbook: docs/runbook.md#rowbelltimersoverdue
+          runbook: docs/operations/runbook.md#rowbelltimersoverdue
 
       - alert: RowbellTimersFailing
         expr: |
@@ -193,7 +193,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}{{ $value }} timers or schedules cannot fire."
-          runbook: docs/runbook.md#rowbelltimersfailing
+          runbook: docs/operations/runbook.md#rowbelltimersfailing
 
       - alert: RowbellSubscriptionFailing
         expr: |
@@ -207,7 +207,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             {{ $value }} {{ $labels.lane }} subscriptions are failing.
-          runbook: docs/runbook.md#rowbellsubscriptionfailing
+          runbook: docs/operations/runbook.md#rowbellsubscriptionfailing
 
       - alert: RowbellSubscriptionDisabled
         expr: |
@@ -221,7 +221,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             {{ $value }} {{ $labels.lane }} subscriptions are disabled.
-          runbook: docs/runbook.md#rowbellsubscriptiondisabled
+          runbook: docs/operations/runbook.md#rowbellsubscriptiondisabled
 
       - alert: RowbellJobsPoisoned
         expr: |
@@ -235,7 +235,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             {{ $value }} {{ $labels.lane }} jobs wait for an operator.
-          runbook: docs/runbook.md#rowbelljobspoisoned
+          runbook: docs/operations/runbook.md#rowbelljobspoisoned
 
       - alert: RowbellEventsPoisoned
         expr: |
@@ -245,7 +245,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}{{ $value }} events wait for an operator."
-          runbook: docs/runbook.md#rowbelleventspoisoned
+          runbook: docs/operations/runbook.md#rowbelleventspoisoned
 
       - alert: RowbellOldEventsKept
         expr: |
@@ -257,7 +257,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             {{ $labels.subscription }} keeps events {{ $value | humanizeDuration }} beyond the retention.
-          runbook: docs/runbook.md#rowbelloldeventskept
+          runbook: docs/operations/runbook.md#rowbelloldeventskept
 
       - alert: RowbellManyRedeliveries
         expr: |
@@ -275,7 +275,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             {{ $value | humanizePercentage }} of {{ $labels.lane }} attempts must be repeated.
-          runbook: docs/runbook.md#rowbellmanyredeliveries
+          runbook: docs/operations/runbook.md#rowbellmanyredeliveries
 
       - alert: RowbellRedisDisconnected
         expr: |
@@ -285,7 +285,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}{{ $value }} processes cannot reach Redis."
-          runbook: docs/runbook.md#rowbellredisdisconnected
+          runbook: docs/operations/runbook.md#rowbellredisdisconnected
 
       - alert: RowbellClockWrong
         expr: |
@@ -297,7 +297,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             The clock of {{ $labels.instance }} differs from that of the database.
-          runbook: docs/runbook.md#rowbellclockwrong
+          runbook: docs/operations/runbook.md#rowbellclockwrong
 
       - alert: RowbellHousekeepingFailing
         expr: |
@@ -307,7 +307,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}The chore {{ $labels.chore }} is failing."
-          runbook: docs/runbook.md#rowbellhousekeepingfailing
+          runbook: docs/operations/runbook.md#rowbellhousekeepingfailing
 
       - alert: RowbellNoBacklogGauges
         expr: |
@@ -319,7 +319,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}No dispatcher measures the backlog."
-          runbook: docs/runbook.md#rowbellnobackloggauges
+          runbook: docs/operations/runbook.md#rowbellnobackloggauges
 
       - alert: RowbellLongTransaction
         expr: |
@@ -331,7 +331,7 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             A transaction has been open for {{ $value | humanizeDuration }}.
-          runbook: docs/runbook.md#rowbelllongtransaction
+          runbook: docs/operations/runbook.md#rowbelllongtransaction
 
       - alert: RowbellInactiveReplicationSlot
         expr: |
@@ -343,4 +343,4 @@ groups:
           summary: >-
             {{ with $labels.installation }}{{ . }}: {{ end -}}
             An inactive replication slot holds {{ $value | humanize1024 }}B of WAL.
-          runbook: docs/runbook.md#rowbellinactivereplicationslot
+          runbook: docs/operations/runbook.md#rowbellinactivereplicationslot

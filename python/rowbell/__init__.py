@@ -1,4 +1,4 @@
-"""Workers for Rowbell's job queues, and the context of a transaction. The manual is docs/python.md."""
+"""Workers for Rowbell's job queues, and the context of a transaction. The manual is docs/delivery/python.md."""
 
 from .job import Aborted, Job, PermanentError, Postpone
 from .request_context import async_context, context

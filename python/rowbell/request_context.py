@@ -1,4 +1,4 @@
-"""Says who is acting, and in which trace, for the events of a transaction (docs/row-values.md).
+"""Says who is acting, and in which trace, for the events of a transaction (docs/events/row-values.md).
 
 The settings end with their transaction, so under autocommit they would be gone before the first write. That is why
 these functions begin a transaction.

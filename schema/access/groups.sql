@@ -1,4 +1,4 @@
--- Gives logins the rights of Rowbell's groups, without a role for the group (docs/roles.md, "Without roles").
+-- Gives logins the rights of Rowbell's groups, without a role for the group (docs/setup/roles.md, "Without roles").
 
 -- A login is in a group if it has SELECT on the group's column. A privilege does better than a row of a table: it
 -- follows a renamed role, goes with a dropped one, and is in a dump exactly if the login's other privileges are.

@@ -1,4 +1,5 @@
--- Who is in a team (docs/roles.md). A team gives no rights: its roles are only told of each other's timers and indexes.
+-- Who is in a team (docs/setup/roles.md). A team gives no rights: its roles are only told of each other's timers and
+-- indexes.
 
 -- True for the groups of Rowbell and of PostgreSQL. Strangers share them.
 create or replace function rowbell.group_is_common(role oid) returns boolean

@@ -121,8 +121,8 @@ begin
 end $$;
 
 -- PUBLIC
--- Makes the database match a document, in the caller's transaction, and returns what it changed (docs/apply.md). It
--- takes the same arguments as rowbell.plan. A table whose triggers change stays locked until the transaction ends.
+-- Makes the database match a document, in the caller's transaction, and returns what it changed (docs/setup/apply.md).
+-- It takes the same arguments as rowbell.plan. A table whose triggers change stays locked until the transaction ends.
 create or replace function rowbell.apply(document jsonb, prune boolean default false, adopt boolean default false,
                                          schemas name[] default current_schemas(false))
 returns table (action text, object text, name text, changes text[], effects text[])

@@ -1,4 +1,4 @@
--- What the database has, in the form of a document of rowbell.apply (docs/apply.md).
+-- What the database has, in the form of a document of rowbell.apply (docs/setup/apply.md).
 
 -- Returns true if a subscription is an endpoint that the application added for one of its tenants. A file must not take
 -- over such a subscription by accident.

@@ -176,7 +176,7 @@ end $$;
 
 -- PUBLIC
 -- Returns what rowbell.apply would change, with its side effects, and raises the warnings and the error that it would
--- raise (docs/apply.md).
+-- raise (docs/setup/apply.md).
 -- schemas: where tables without a schema are looked for; the default is the search_path.
 create or replace function rowbell.plan(document jsonb, prune boolean default false, adopt boolean default false,
                                         schemas name[] default current_schemas(false))

@@ -52,7 +52,8 @@ declare
   most_looked constant int := 10000;
   live_jobs   int;
 begin
-  -- Unlike `=`, `= any` keeps subscription_id in the order, so only one index fits (docs/decisions/0006-plans.md).
+  -- Unlike `=`, `= any` keeps subscription_id in the order, so only one index fits
+  -- (docs/internals/decisions/0006-plans.md).
   if (select count(*) from (
         select from (select j.blocked from rowbell.jobs_waiting j
                       where j.subscription_id = any (array[backfill.subscription_id])

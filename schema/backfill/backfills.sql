@@ -1,4 +1,4 @@
--- Starts, pauses, cancels and shows the backfill of a webhook, a broker or a worker (docs/backfill.md).
+-- Starts, pauses, cancels and shows the backfill of a webhook, a broker or a worker (docs/delivery/backfill.md).
 -- backfill_step.sql does the work.
 --
 -- Each table has a walk (rows/walks.sql). A walk in the phase `done` that covers nothing was cancelled.

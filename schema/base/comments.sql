@@ -270,7 +270,7 @@ begin
 
       ('jobs', null, 'Ready and running jobs. '
        'A delivered job is deleted. '
-       'It has only a primary key, so that a claim is a HOT update (docs/decisions/0002-jobs.md).'),
+       'It has only a primary key, so that a claim is a HOT update (docs/internals/decisions/0002-jobs.md).'),
       ('jobs', 'subscription_id', 'The subscription to deliver to.'),
       ('jobs', 'event_seq', 'The event to deliver.'),
       ('jobs', 'lease_until', 'The job is running until then. NULL or in the past: it is ready.'),

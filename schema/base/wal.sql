@@ -1,4 +1,4 @@
--- The only callers of PostgreSQL's WAL functions, which a hosted service may refuse (docs/hosted.md).
+-- The only callers of PostgreSQL's WAL functions, which a hosted service may refuse (docs/setup/hosted.md).
 
 -- Returns how far this server has written or replayed the WAL, or NULL if it does not tell.
 create or replace function rowbell.wal_position() returns pg_lsn

@@ -1,4 +1,4 @@
--- For the tests of an application (docs/application-tests.md).
+-- For the tests of an application (docs/setup/application-tests.md).
 
 -- PUBLIC
 -- Returns the events that the application has caused, oldest first, including the events of this transaction. `data` is

@@ -48,8 +48,8 @@ declare
   expired tid[];
 begin
   -- Each lookup here can only be an index probe for one event, whatever the statistics say
-  -- (docs/decisions/0006-plans.md). A range of one seq with `order by` chooses the index on that seq, `|| ''` hides the
-  -- state from the partial indexes, and `offset 0` keeps the outer conditions out of the subquery.
+  -- (docs/internals/decisions/0006-plans.md). A range of one seq with `order by` chooses the index on that seq, `|| ''`
+  -- hides the state from the partial indexes, and `offset 0` keeps the outer conditions out of the subquery.
   perform rowbell.prune_rows('jobs_waiting', array(
            select k.at
              from (select o.seq

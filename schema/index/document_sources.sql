@@ -1,7 +1,7 @@
--- Documents keep the rights of the columns that they were read from (docs/security.md, "Stored data"). The options of
--- an index cannot tell which these are: they name the columns of the next documents, and a name can pass to another
--- column or table. So writers note what they read in rowbell.document_sources. A note holds until a later walk has
--- replaced all documents.
+-- Documents keep the rights of the columns that they were read from (docs/setup/security.md, "Stored data"). The
+-- options of an index cannot tell which these are: they name the columns of the next documents, and a name can pass to
+-- another column or table. So writers note what they read in rowbell.document_sources. A note holds until a later walk
+-- has replaced all documents.
 
 -- Identifies the catalog in which the numbers of tables and columns are valid. A restored database has another.
 create or replace function rowbell.catalog_id() returns int

@@ -138,7 +138,8 @@ begin
     raise exception 'permission denied for function rowbell.verify_digests_of' using errcode = 'insufficient_privilege',
       hint = 'Until a rebuild is done, you also need SELECT on what the earlier documents were read from.';
   end if;
-  -- `offset 0` keeps this one lookup for each key, whatever the statistics say (docs/decisions/0006-plans.md).
+  -- `offset 0` keeps this one lookup for each key, whatever the statistics say
+  -- (docs/internals/decisions/0006-plans.md).
   return query
   select d.key, d.digest from unnest(keys) as k cross join lateral (
     select o.key, rowbell.verify_digest(o.scope, o.document) as digest from rowbell.search o

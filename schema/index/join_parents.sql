@@ -83,7 +83,7 @@ begin
      from unnest(seqs) as job;
   untaken := array(
     select x.e from unnest(seqs) as job
-     -- `offset 0` keeps this one lookup for each job (docs/decisions/0006-plans.md).
+     -- `offset 0` keeps this one lookup for each job (docs/internals/decisions/0006-plans.md).
      cross join lateral (select e from rowbell.events e where e.seq = job and subscription = any (e.fanout) offset 0) x
      where (select s.links is null from rowbell.join_steps s
              where s.event_seq = job and s.subscription_id = subscription) is not true);
@@ -126,7 +126,8 @@ end $$;
 
 -- Writes the query for the keys of the root's rows that some links of a node lead to. It has a subquery for each table
 -- on the way up: jN has the links of node N, as the columns l1, l2 and so on.
---   sorted  true: in the order of the keys. False: link by link, whatever the statistics say (docs/decisions/0006)
+--   sorted  true: in the order of the keys. False: link by link, whatever the statistics say
+--           (docs/internals/decisions/0006)
 --   $1      the index's scope, or NULL
 --   $2      the key to begin after, or NULL
 create or replace function rowbell.join_parents_sql(

@@ -18,7 +18,7 @@ begin
   if found then
     raise warning 'rowbell.%: index % is not searched: it belongs to %, and % is not a member of that role',
       called, missed.name, quote_ident(missed.owner), quote_ident(caller)
-      using hint = 'To share an index, let a group of both logins own it: see docs/roles.md, "Teams".';
+      using hint = 'To share an index, let a group of both logins own it: see docs/setup/roles.md, "Teams".';
   elsif not has_index then
     raise warning 'rowbell.%: role % has no index to search', called, quote_ident(caller)
       using hint = 'One of its roles must own an index of a published table, with the target postgres.';

@@ -1,4 +1,4 @@
--- How attempts are stored and read. docs/decisions/0002 has the reasons.
+-- How attempts are stored and read. docs/internals/decisions/0002 has the reasons.
 --
 -- A row of attempts_stored is one attempt, or a batch: successes that differ only in their events and durations. The
 -- events of a batch are in one block of seqs, and the row's event_seq is the start of that block. So two probes of the

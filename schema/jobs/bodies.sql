@@ -1,5 +1,5 @@
--- Shows what a job has sent (docs/deliveries.md). Bodies are not stored: they are made again from the event, its values
--- and the subscription's present options.
+-- Shows what a job has sent (docs/operations/deliveries.md). Bodies are not stored: they are made again from the event,
+-- its values and the subscription's present options.
 
 -- Returns all that a body takes from its subscription.
 create or replace function rowbell.body_inputs(target rowbell.subscriptions) returns jsonb

@@ -11,7 +11,7 @@ declare
   declared constant int := (select t.id from rowbell.event_types t where t.type = direct_events.type);
   seqs     bigint[];
 begin
-  perform pg_current_xact_id();   -- a transaction needs its id before it takes a seq (docs/decisions/0003)
+  perform pg_current_xact_id();   -- a transaction needs its id before it takes a seq (docs/internals/decisions/0003)
   seqs := array(select nextval('rowbell.events_seq_seq') from unnest(subjects));
   insert into rowbell.events (seq, type_id, scope, key, op, subject, data, fanned_out_at, fanout)
     overriding system value

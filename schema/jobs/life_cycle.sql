@@ -1,4 +1,5 @@
--- The life cycle of an endpoint: its states, their changes, and the events that tell of them (docs/endpoints.md).
+-- The life cycle of an endpoint: its states, their changes, and the events that tell of them
+-- (docs/delivery/endpoints.md).
 
 -- Returns healthy, failing, paused or disabled, from subscriptions.state and subscription_state.failing_since.
 create or replace function rowbell.life_state(stored text, failing_since timestamptz) returns text

@@ -1,4 +1,4 @@
--- The moves of a job between its two tables. docs/concepts.md has the diagram of its states.
+-- The moves of a job between its two tables. docs/start/concepts.md has the diagram of its states.
 --
 --   jobs           ready and running jobs, which claims read
 --   jobs_waiting   waiting, held, poisoned and cancelled jobs, which claims never read

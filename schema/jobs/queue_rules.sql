@@ -55,7 +55,7 @@ end $$;
 -- that moves between them. Each function returns at most one row. A broker's jobs are leased earlier, and wait in the
 -- dispatcher for those before them in rowbell.jobs.
 --
--- Unlike =, `between` keeps the subject in the sort order, which only one index has (docs/decisions/0006).
+-- Unlike =, `between` keeps the subject in the sort order, which only one index has (docs/internals/decisions/0006).
 
 -- Returns what counts as the subject of a job. With a topic for each tenant it includes the tenant, or one missing
 -- topic would hold a subject that all tenants use. dispatcher/lane/attempt.c makes the same text.

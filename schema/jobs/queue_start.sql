@@ -1,6 +1,6 @@
 -- The stored start of a subscription's queue is a seq below which no job is ready or running, and no event waits for a
--- relay. It lets claims skip the finished rows that vacuum cannot remove yet. docs/decisions/0003 explains why they
--- miss nothing. The housekeeper calls raise_order_marks, which keeps these columns of subscription_state:
+-- relay. It lets claims skip the finished rows that vacuum cannot remove yet. docs/internals/decisions/0003 explains
+-- why they miss nothing. The housekeeper calls raise_order_marks, which keeps these columns of subscription_state:
 --
 --   order_top      the start, unless one of the next two has changed
 --   order_parked   seqs below the top that may become ready: waiting jobs, and events whose fan-out has failed

@@ -7,7 +7,8 @@ set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set j
 declare
   most constant int := 1000;
 begin
-  -- Unlike =, `= any` keeps the subscription in the order, which only the primary key has (docs/decisions/0006).
+  -- Unlike =, `= any` keeps the subscription in the order, which only the primary key has
+  -- (docs/internals/decisions/0006).
   return (
     select jsonb_build_object(
              'waiting', least(ready.jobs + newest.waiting, most),

@@ -1,6 +1,6 @@
--- `rowbell endpoint import` (docs/moving.md). It adds a batch of a file's lines as customers' endpoints, and leaves
--- alone those that exist. A line is {"customer", "scope", "description", "state", "options": {those of a webhook}}.
--- It has "types_passed" if a line of an earlier batch with the same types has passed the rehearsal.
+-- `rowbell endpoint import` (docs/start/moving.md). It adds a batch of a file's lines as customers' endpoints, and
+-- leaves alone those that exist. A line is {"customer", "scope", "description", "state", "options": {those of a
+-- webhook}}. It has "types_passed" if a line of an earlier batch with the same types has passed the rehearsal.
 -- An endpoint passes the checks of every webhook, as the portal's do. No link limits it: the application adds it.
 
 -- Keeps the lines for the next statement of the transaction. The CLI calls this with libpq's fast path, whose arguments

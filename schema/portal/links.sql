@@ -1,5 +1,5 @@
--- The links that an application makes for its customers (docs/portal.md). A customer is a name within one owner and one
--- scope. Only the digest of a token is stored.
+-- The links that an application makes for its customers (docs/delivery/portal.md). A customer is a name within one
+-- owner and one scope. Only the digest of a token is stored.
 
 -- Returns the digest under which a token is stored. A token has 256 random bits, so it needs no salt.
 create or replace function rowbell.token_digest(token text) returns bytea

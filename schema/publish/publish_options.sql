@@ -110,7 +110,8 @@ begin
     raise exception 'rowbell.publish: Citus keeps the rows of % in shards, where its changes would make no events',
       class.oid::regclass
       using errcode = 'feature_not_supported',
-            hint = 'Only plain tables of the coordinator can be published: see docs/several-databases.md, "Citus".';
+            hint = 'Only plain tables of the coordinator can be published: '
+                   'see docs/operations/several-databases.md, "Citus".';
   end if;
 end $$;
 

@@ -68,7 +68,8 @@ return (select string_agg(format('rowbell.percent_decode(split_part(%s, ''/'', %
           join pg_attribute a on a.attrelid = publication.relation and a.attname = k.name and not a.attisdropped);
 
 -- Writes the condition that a row is not soft-deleted. NOT would turn it into IS NULL, which matches the application's
--- partial indexes: with poor statistics, the planner would scan such an index for each key (docs/decisions/0006).
+-- partial indexes: with poor statistics, the planner would scan such an index for each key
+-- (docs/internals/decisions/0006).
 create or replace function rowbell.row_alive_sql(publication rowbell.published) returns text
 language sql stable
 return format('(%s) is not true', rowbell.capture_gone_sql(publication, '"rowbell$r"'));

@@ -1,6 +1,6 @@
 -- A subscription reads with its owner's rights. An operator may change it without being a member of that role, but
--- must learn nothing by that (docs/security.md, "Stored data"). values_check and index_checked refuse what would read
--- at once. This file is about reads that are under way, or still to come.
+-- must learn nothing by that (docs/setup/security.md, "Stored data"). values_check and index_checked refuse what would
+-- read at once. This file is about reads that are under way, or still to come.
 
 -- Raises an error if a change makes a running backfill send keys that the caller may not read.
 create or replace function rowbell.borrowed_backfill_check(

@@ -1,4 +1,5 @@
--- Adds and changes worker subscriptions (docs/workers.md). subscription_check.sql explains `changes` and `wanted`.
+-- Adds and changes worker subscriptions (docs/delivery/workers.md). subscription_check.sql explains `changes` and
+-- `wanted`.
 
 -- Returns the worker with the role that has chosen its events. Raises an error if they are private to another role.
 create or replace function rowbell.worker_checked(

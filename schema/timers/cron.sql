@@ -192,8 +192,8 @@ begin
 end $$;
 
 -- PUBLIC
--- Returns the next times of a cron expression in a zone, as a schedule would fire (docs/timers.md). It stores nothing.
--- most: how many, 1 to 1,000.
+-- Returns the next times of a cron expression in a zone, as a schedule would fire (docs/events/timers.md). It stores
+-- nothing. most: how many, 1 to 1,000.
 create or replace function rowbell.cron_times(
   cron text, zone text default 'UTC', after timestamptz default now(), most int default 3)
 returns setof timestamptz

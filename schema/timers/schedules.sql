@@ -45,9 +45,9 @@ begin
 end $$;
 
 -- PUBLIC
--- Records an event at each time of a cron expression (docs/timers.md), and returns the next three times. It replaces
--- the owner's schedule of this name and scope. If cron and zone stay the same, so does its next run, even one that is
--- overdue. It warns if another role of the owner's team has this name too.
+-- Records an event at each time of a cron expression (docs/events/timers.md), and returns the next three times. It
+-- replaces the owner's schedule of this name and scope. If cron and zone stay the same, so does its next run, even one
+-- that is overdue. It warns if another role of the owner's team has this name too.
 -- data: a JSON object; each run adds planned_at. subject: the default is the name.
 -- catch_up: how many of the latest missed runs fire after an outage, 1 to 100.
 -- owner: one of the caller's roles; the default is the caller. It needs the right to call rowbell.record.

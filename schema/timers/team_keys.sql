@@ -13,7 +13,8 @@ begin
   if not found then
     return null;
   end if;
-  -- Only timers_key has this order. With `=`, the planner might choose an index by the owner (docs/decisions/0006).
+  -- Only timers_key has this order. With `=`, the planner might choose an index by the owner
+  -- (docs/internals/decisions/0006).
   return (select format('role %I has its own %s %L (id %s), which stays and will fire', t.owner,
                         case when t.cron is null then 'timer' else 'schedule' end, key, t.id)
             from unnest(rowbell.team_of(role)) as m (name),
@@ -30,7 +31,7 @@ language plpgsql stable strict as $$
 begin
   raise warning '%: %', called, warning
     using hint = 'That role or an operator can cancel it. To share timers, let all logins call as one role: '
-                 'see docs/timers.md, "Several logins".';
+                 'see docs/events/timers.md, "Several logins".';
 end $$;
 
 -- Warns if a key that a role has just set doubles one of its team. A serializable transaction does not look: its read

@@ -36,9 +36,9 @@ begin
 end $$;
 
 -- PUBLIC
--- Sets a timer in the caller's transaction: at the time `at`, a relay records the event (docs/timers.md). Returns the
--- timer's id, which is not the event's. The other arguments, the rights and the limits are those of rowbell.record. A
--- time in the past means now.
+-- Sets a timer in the caller's transaction: at the time `at`, a relay records the event (docs/events/timers.md).
+-- Returns the timer's id, which is not the event's. The other arguments, the rights and the limits are those of
+-- rowbell.record. A time in the past means now.
 -- key: 1 to 512 bytes. If the caller has a timer with this key and scope, it is replaced and keeps its id.
 -- keep_time: a timer that is replaced keeps its time.
 -- ticket: internal; its default names the caller.

@@ -1,5 +1,5 @@
--- The format `template`: a body of one's own, as JSON with placeholders (docs/templates.md). This is its only parser
--- and its only renderer. A path starts at the envelope, which rowbell.template_envelope makes.
+-- The format `template`: a body of one's own, as JSON with placeholders (docs/delivery/templates.md). This is its only
+-- parser and its only renderer. A path starts at the envelope, which rowbell.template_envelope makes.
 --
 --   {"total": "{{data.new.total}}", "text": "Paid by {{data.new.buyer|slack}}"}
 --

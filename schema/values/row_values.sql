@@ -1,4 +1,4 @@
--- Which row values a subscription takes, and how they are coalesced (docs/row-values.md). No role is granted
+-- Which row values a subscription takes, and how they are coalesced (docs/events/row-values.md). No role is granted
 -- rowbell.event_values: value_reading.sql reads it, and checks the owner's rights each time. No message of this file
 -- quotes a value.
 

@@ -1,5 +1,5 @@
 -- A table that is dropped and made again continues its publication, and its owner then decides who reads the stored
--- values. So it inherits only those that were written while that role owned the table (docs/security.md).
+-- values. So it inherits only those that were written while that role owned the table (docs/setup/security.md).
 
 -- True if the rights on this table may decide who reads these values.
 create or replace function rowbell.values_pass_to(stored rowbell.event_values, heir oid) returns boolean

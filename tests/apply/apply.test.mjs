@@ -9,7 +9,7 @@ import { LONG } from '../support/long.mjs';
 import { HANG, TABLES, project, secret, summary } from './project.mjs';
 
 const KEY = Buffer.alloc(32, 1).toString('base64'), NEW_KEY = Buffer.alloc(32, 2).toString('base64');
-const [GUIDE] = blocks('docs/apply.md', 'yaml');
+const [GUIDE] = blocks('docs/setup/apply.md', 'yaml');
 const hook = (keys = '', name = 'hook') => `subscriptions:\n  ${name}: {kind: webhook, url: 'https://a.example/x', types: ['*'], ${keys}}\n`;
 const stored = (p, columns, name = 'hook') => p.sql(`select ${columns} from rowbell.subscriptions where name = '${name}'`);
 const addJob = p => p.sh(`psql -qc "insert into posts values (1, 'a')"; rowbell-relay --once`);

@@ -120,7 +120,7 @@ test('file: the JSON Schema has every flag, accepts the guide and refuses a typo
   const p = await project(t);
   const schema = JSON.parse((await p.exits(0, 'generate', 'schema')).out);
   const valid = new Ajv({ allowUnionTypes: true, strictRequired: false }).compile(schema);
-  for (const text of [FILE, ...blocks('docs/apply.md', 'yaml')]) assert.ok(valid(yaml.load(text)), JSON.stringify(valid.errors));
+  for (const text of [FILE, ...blocks('docs/setup/apply.md', 'yaml')]) assert.ok(valid(yaml.load(text)), JSON.stringify(valid.errors));
   for (const [right, wrong] of [['scope', 'scop'], ['webhook', 'worker'], ['tables', 'tabels']]) assert.ok(!valid(yaml.load(FILE.replace(right, wrong))));
   for (const kind of schema.properties.subscriptions.additionalProperties.oneOf) {
     const { out } = await p.exits(0, 'subscription', 'add', kind.properties.kind.const, '--help');

@@ -226,7 +226,7 @@ test('batches', async t => {
 
     async 'the commands of the manual run, and a test event is an array'() {
       const requests = await add('warehouse', {});
-      for (const script of blocks('docs/batches.md', 'sh')) await shell(script);
+      for (const script of blocks('docs/delivery/batches.md', 'sh')) await shell(script);
       assert.deepEqual(requests.map(({ events }) => events.map(({ type }) => type)), [['rowbell.test']]);
     },
   };

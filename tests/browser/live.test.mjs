@@ -37,12 +37,12 @@ const PAGES = {
   "the partner's inbox of examples/blog": ['partner', markup('blog'), read('examples/blog/partner.js')],
   'examples/saas': ['saas', markup('saas'), read('examples/saas/page.js')],
   'examples/vite': ['vite', markup('vite'), read('examples/vite/main.jsx')],
-  'docs/stream.md': ['snippet', OUTPUT, HELPERS + snippets('docs/stream.md')[0]],
-  'the plain EventSource of docs/stream.md': ['plain', OUTPUT, `${HELPERS}
+  'docs/browsers/stream.md': ['snippet', OUTPUT, HELPERS + snippets('docs/browsers/stream.md')[0]],
+  'the plain EventSource of docs/browsers/stream.md': ['plain', OUTPUT, `${HELPERS}
     import { refresher } from 'rowbell';
     const refresh = refresher(async () => show(await fetchPosts()));
-    ${snippets('docs/stream.md').find(code => code.includes('new EventSource'))}`],
-  'docs/rows.md': ['snippet', OUTPUT, HELPERS + snippets('docs/rows.md')[0]],
+    ${snippets('docs/browsers/stream.md').find(code => code.includes('new EventSource'))}`],
+  'docs/browsers/rows.md': ['snippet', OUTPUT, HELPERS + snippets('docs/browsers/rows.md')[0]],
   'client/README.md': ['snippet', OUTPUT, HELPERS + snippets('client/README.md')[0]],
   'useRowbell with TanStack Query': ['useRowbell', OUTPUT, component(`
     import { QueryClient, QueryObserver } from '@tanstack/query-core';

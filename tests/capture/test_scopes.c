@@ -1,4 +1,4 @@
-// Scopes of several columns in capture and in subscriptions (docs/rows.md, G7).
+// Scopes of several columns in capture and in subscriptions (docs/browsers/rows.md, G7).
 #include "tests/support/fixture.h"
 
 static PGconn *with_teams(void) {

@@ -46,7 +46,7 @@ static const struct {
     {"session_preload_libraries", NULL, "a library that is missing refuses the login"},
     {"output_plugin_libraries", NULL, "only logical decoding reads it"},
     {"default_transaction_read_only", NULL, "nothing is written"},
-    {"session_replication_role=replica", NULL, "triggers are off: docs/capture.md"},
+    {"session_replication_role=replica", NULL, "triggers are off: docs/events/capture.md"},
     {"transaction_read_only", NULL, "of one transaction"},
     {"transaction_deferrable", NULL, "of one transaction"},
     {"transaction_isolation", NULL, "of one transaction"},

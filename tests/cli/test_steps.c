@@ -1,5 +1,5 @@
 // The steps of a list find each matching row exactly once. A step over events or jobs reads a bounded number of rows,
-// also with statistics of empty tables (docs/decisions/0006).
+// also with statistics of empty tables (docs/internals/decisions/0006).
 #include "cli/event/filter.h"
 #include "cli/sql.h"
 #include "common/db/db_row.h"

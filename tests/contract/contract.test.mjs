@@ -1,4 +1,4 @@
-// The contract of events (docs/event-types.md): what is delivered fits what is described, and a wrong body does not.
+// The contract of events (docs/events/event-types.md): what is delivered fits what is described, and a wrong body does not.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -249,7 +249,7 @@ test('the messages of a broker fit the AsyncAPI document', SLOW, async t => {
 
 test('the page works, TypeScript checks its worker, and odd names stay text', SLOW, async t => {
   const site = await shop(t);
-  const page = language => blocks('docs/event-types.md', language);
+  const page = language => blocks('docs/events/event-types.md', language);
   site.addWebhook('partner', { include });
   site.addWebhook('own', { body: '{"at": "{{timestamp|unix}}", "blocks": [{"text": "Is {{type}}"}, "{{type}}"]}' });
   site.sql(page('sql').join(''));

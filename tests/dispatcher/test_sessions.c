@@ -1,4 +1,4 @@
-// Processes open a session only for work that exists. `--check` and docs/connections.md know the numbers.
+// Processes open a session only for work that exists. `--check` and docs/setup/connections.md know the numbers.
 #include "tests/dispatcher/world.h"
 #include "tests/support/gateway.h"
 #include <inttypes.h>
@@ -45,7 +45,7 @@ static bool has_pooler;
 static struct numbers manual(const char *const *rows) {
     struct numbers sum = {0};
     for (; *rows; rows++) {
-        FILE *file = fopen(SOURCE_ROOT "/docs/connections.md", "r");
+        FILE *file = fopen(SOURCE_ROOT "/docs/setup/connections.md", "r");
         char line[500];
         int alone, direct, other, found = 0;
         while (fgets(line, sizeof line, file)) {

@@ -1,4 +1,4 @@
-// The commands of docs/backfill.md, with a real receiver.
+// The commands of docs/delivery/backfill.md, with a real receiver.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,7 +9,7 @@ import { blocks, until, world } from './world.mjs';
 
 const ORDERS = `create table orders (id int primary key, status text, total numeric); insert into orders values (7, 'open', 5), (8, 'paid', 6)`;
 
-testEachLogin('docs/backfill.md: existing rows for a new subscriber', async (t, login) => {
+testEachLogin('docs/delivery/backfill.md: existing rows for a new subscriber', async (t, login) => {
   const { sh, sql, env } = await world(t, ORDERS, [['rowbell-dispatcher', '--allow-egress', '127.0.0.1']], login);
   /** @type {{type: string, data: Record<string, unknown>}[]} */
   const events = [];
@@ -23,12 +23,12 @@ testEachLogin('docs/backfill.md: existing rows for a new subscriber', async (t, 
   t.after(() => server.close().closeAllConnections());
   const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
 
-  const [wish, commands, ...others] = blocks('docs/backfill.md', 'sh');
+  const [wish, commands, ...others] = blocks('docs/delivery/backfill.md', 'sh');
   assert.equal(others.length, 0, 'each block is run here');
   assert.ok(wish.trim().split('\n').length < 10);
   sh(wish.replace('https://example.com/hook', `http://127.0.0.1:${port}/hook --allow-http`));
   await until('two rows and the end', () => events.length === 3);
-  const [row, end] = blocks('docs/backfill.md', 'json').map(block => JSON.parse(block));
+  const [row, end] = blocks('docs/delivery/backfill.md', 'json').map(block => JSON.parse(block));
   assert.deepEqual(events.map(event => event.type), ['rowbell.backfill.read', 'rowbell.backfill.read', 'rowbell.backfill.done']);
   assert.deepEqual(events.find(event => event.data.key === '7')?.data, row);
   assert.deepEqual(events[2].data, end);

@@ -1,4 +1,4 @@
-// The commands of docs/brokers.md, against the mock cluster that kcat starts.
+// The commands of docs/delivery/brokers.md, against the mock cluster that kcat starts.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { testEachLogin } from './logins.mjs';
@@ -9,7 +9,7 @@ import { blocks, until, world } from './world.mjs';
 const createTopicsWithKcat = commands => commands.replace(/^kafka-topics\.sh --bootstrap-server (\S+) --create --topic (\S+)$/gm,
   'kcat -L -b $1 -t $2 -X allow.auto.create.topics=true');
 
-testEachLogin('docs/brokers.md: all orders reach one topic, and paid orders another', async (t, login) => {
+testEachLogin('docs/delivery/brokers.md: all orders reach one topic, and paid orders another', async (t, login) => {
   const kafka = spawn('kcat', ['-P', '-b', 'unused', '-t', 'rowbell.orders', '-X', 'test.mock.num.brokers=1'], { stdio: ['pipe', 'ignore', 'pipe'] });
   t.after(() => kafka.kill('SIGKILL'));
   let log = '';
@@ -19,7 +19,7 @@ testEachLogin('docs/brokers.md: all orders reach one topic, and paid orders anot
 
   const { sh } = await world(t, 'create table orders (id int primary key, status text, total numeric)',
     [['rowbell', 'dev', '--listen', '127.0.0.1:0']], login);
-  const [commands, onlyPaid, ...others] = blocks('docs/brokers.md', 'sh').map(createTopicsWithKcat)
+  const [commands, onlyPaid, ...others] = blocks('docs/delivery/brokers.md', 'sh').map(createTopicsWithKcat)
     .map(block => block.replaceAll('127.0.0.1:9092', address));
   assert.equal(others.length, 0, 'each block is run here');
   const [, key, value] = sh(commands).match(/^(\S+) (\{.*\})$/m);

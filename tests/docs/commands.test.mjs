@@ -6,8 +6,8 @@ import { test } from 'node:test';
 import { needs, testEachLogin } from './logins.mjs';
 import { bin, blocks, freePort, path, psql, root, server, shellBlocks, until, world } from './world.mjs';
 
-test('docs/installing.md: the processes, started by hand', { timeout: 300_000 }, async t => {
-  const section = readFileSync(`${root}docs/installing.md`, 'utf8').split('\n## By hand\n')[1];
+test('docs/setup/installing.md: the processes, started by hand', { timeout: 300_000 }, async t => {
+  const section = readFileSync(`${root}docs/setup/installing.md`, 'utf8').split('\n## By hand\n')[1];
   const [commands] = shellBlocks(section);
   const name = `t_docs_${process.pid}`;
   const url = `${server}/${name}`;
@@ -73,14 +73,14 @@ test('every flag that a document gives to a program is one of its flags', () => 
   assert.ok(seen > 0);
 });
 
-testEachLogin('docs/indexing.md: a table is searchable, an engine is added, an index is rebuilt', async (t, login) => {
+testEachLogin('docs/search/indexing.md: a table is searchable, an engine is added, an index is rebuilt', async (t, login) => {
   const { sh, sql } = await world(t, `create table posts (id int primary key, tenant text, title text, body text);
     insert into posts values (1, 'tenant-7', 'Animals', 'a quick fox'), (2, 'tenant-8', 'Others', 'a quick fox')`,
     [['rowbell-relay'], ['rowbell-dispatcher', '--lanes', 'index']], login);
-  const [first, change, verify, rebuild, ...others] = blocks('docs/indexing.md', 'sh');
+  const [first, change, verify, rebuild, ...others] = blocks('docs/search/indexing.md', 'sh');
   assert.equal(others.length, 0, 'each block is run here');
-  const [engines] = blocks('docs/search-engines.md', 'sh'), [films] = blocks('docs/joined-tables.md', 'sh');
-  const [search, prefix, ...statements] = blocks('docs/indexing.md', 'sql').filter(block => login.roles || !needs(block));
+  const [engines] = blocks('docs/search/search-engines.md', 'sh'), [films] = blocks('docs/search/joined-tables.md', 'sh');
+  const [search, prefix, ...statements] = blocks('docs/search/indexing.md', 'sql').filter(block => login.roles || !needs(block));
   sh(first);
   await until('what was there is found', () => sql(search) !== '');
   sql(`insert into posts values (3, 'tenant-7', 'The hare', 'runs')`);
@@ -100,22 +100,22 @@ testEachLogin('docs/indexing.md: a table is searchable, an engine is added, an i
   sql(`insert into films values (1, 'Alien'); insert into actors values (1, 'Sigourney Weaver'); insert into film_actors values (1, 1)`);
   const cast = name => sql(`select document from rowbell.search_documents('${name}')`);
   await until('a film is found by its actor', () => cast('weaver') !== '');
-  assert.deepEqual(JSON.parse(cast('weaver')), JSON.parse(blocks('docs/joined-tables.md', 'json')[0]));
+  assert.deepEqual(JSON.parse(cast('weaver')), JSON.parse(blocks('docs/search/joined-tables.md', 'json')[0]));
   sql(`update actors set name = 'Tom Skerritt'`);
   await until('the film follows its actor', () => cast('skerritt') !== '');
   sh(change);
   await until('the body is no longer searched', () => sql(prefix) === '');
 });
 
-testEachLogin('docs/receipts.md: from SQL, HTTP and the browser', async (t, login) => {
+testEachLogin('docs/events/receipts.md: from SQL, HTTP and the browser', async (t, login) => {
   const port = await freePort();
   const { sql, sh } = await world(t, `create table posts (id text primary key, title text); insert into posts values ('p1', 'old');
     select rowbell.publish('posts');
     select rowbell.add_index('search', '{posts.*}', null, '{"target": "postgres"}')`,
     [['rowbell-relay'], ['rowbell-dispatcher'], ['rowbell-gateway', '--auth', 'none', '--listen', `127.0.0.1:${port}`]], login);
-  const [transaction, wait] = blocks('docs/receipts.md', 'sql');
-  const [request] = blocks('docs/receipts.md', '').filter(block => block.startsWith('GET '));
-  const [answer] = blocks('docs/receipts.md', 'json').map(JSON.parse);
+  const [transaction, wait] = blocks('docs/events/receipts.md', 'sql');
+  const [request] = blocks('docs/events/receipts.md', '').filter(block => block.startsWith('GET '));
+  const [answer] = blocks('docs/events/receipts.md', 'json').map(JSON.parse);
   const gateway = `http://127.0.0.1:${port}`;
   await until('the gateway is there', () => fetch(`${gateway}/receipts/none`).then(() => true, () => false));
 
@@ -130,13 +130,13 @@ testEachLogin('docs/receipts.md: from SQL, HTTP and the browser', async (t, logi
   assert.deepEqual(Object.keys(told.open), Object.keys(answer.open));
   assert.equal(told.indexed, true);
   assert.equal(sql(`select count(*) from rowbell.search_documents('new')`), '1');
-  const [fromDatabase] = [...readFileSync(`${root}docs/receipts.md`, 'utf8').matchAll(/`(select \* from rowbell\.receipt_status.*?)`/g)];
+  const [fromDatabase] = [...readFileSync(`${root}docs/events/receipts.md`, 'utf8').matchAll(/`(select \* from rowbell\.receipt_status.*?)`/g)];
   assert.match(sql(fromDatabase[1].replace(/r[0-9]+\.\.\.\./, receipt)), /^committed\|1\|0\|/);
   assert.equal(sql(wait.replace('r2....', receipt)), 't');
 
   // The page's own code, with an application that answers PUT with a receipt.
   const page = new (Object.getPrototypeOf(async () => {}).constructor)('fetch', 'search', 'body', 'words',
-    `let results;\n${blocks('docs/receipts.md', 'js')[0]}\nreturn results`);
+    `let results;\n${blocks('docs/events/receipts.md', 'js')[0]}\nreturn results`);
   const application = async (path, options) => {
     if (options?.method !== 'PUT') return fetch(gateway + path.replace('2s', '20s'));
     assert.equal(path, '/posts/p1');

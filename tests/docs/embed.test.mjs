@@ -1,4 +1,4 @@
-// embed.py numbers the named parameters of a statement, as docs/developing.md says.
+// embed.py numbers the named parameters of a statement, as docs/internals/developing.md says.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

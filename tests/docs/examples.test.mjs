@@ -102,7 +102,7 @@ testEachLogin('docs: every example runs', async (t, login) => {
   assert.ok(failures.length === 0, failures.join('\n'));
 });
 
-test('docs/start.md: the tutorial shows what it promises', HANG, async t => {
+test('docs/start/start.md: the tutorial shows what it promises', HANG, async t => {
   const terminals = [];
   t.after(() => Promise.all(terminals.map(close => close())));
   const { sh, sql, env, url } = await world(t, 'select', [], { migrated: false, roles: false });
@@ -115,7 +115,7 @@ test('docs/start.md: the tutorial shows what it promises', HANG, async t => {
     return text => until(text, () => output.includes(text)).catch(() => assert.fail(`no ${text} in:\n${output}`));
   };
   const port = await freePort();
-  const [publish, insert, dev, curl, update, search] = blocks('docs/start.md', 'sh')
+  const [publish, insert, dev, curl, update, search] = blocks('docs/start/start.md', 'sh')
     .map(block => block.replace('postgres://you@host/app', url).replace(':8080', `:${port}`));
 
   sh(publish);

@@ -13,9 +13,9 @@ import { blocks, world } from './world.mjs';
 
 const HANG = { timeout: 300_000 };
 const POSTS = 'create table posts (id int primary key, tenant text)';
-const [, , MOVE_TO_ROLES] = blocks('docs/roles.md', 'sql');
+const [, , MOVE_TO_ROLES] = blocks('docs/setup/roles.md', 'sql');
 
-test('docs/production.md, backup.md, roles.md: a sealed webhook arrives from production, its restore, and after a move to roles', HANG, async t => {
+test('docs/setup/production.md, backup.md, roles.md: a sealed webhook arrives from production, its restore, and after a move to roles', HANG, async t => {
   /** @type {{headers: any, body: string}[]} */
   const requests = [];
   const receiver = createServer(async (request, response) => {
@@ -29,8 +29,8 @@ test('docs/production.md, backup.md, roles.md: a sealed webhook arrives from pro
   t.after(() => rmSync(folder, { recursive: true }));
 
   const live = await world(t, POSTS), restored = await world(t, 'select', [], { migrated: false });
-  const [migrate, makeKey, apply] = blocks('docs/production.md', 'sh');
-  const [logins] = blocks('docs/production.md', 'sql'), [file] = blocks('docs/production.md', 'yaml');
+  const [migrate, makeKey, apply] = blocks('docs/setup/production.md', 'sh');
+  const [logins] = blocks('docs/setup/production.md', 'sql'), [file] = blocks('docs/setup/production.md', 'yaml');
   writeFileSync(`${folder}/rowbell.yaml`, `${file.replace('https://partner.example', `http://127.0.0.1:${port}`)}    allow_http: true\n`);
   live.sql(`create role app; create role alice; ${logins.replaceAll('...', new URL(live.url).password)}`);
   const [key, secret] = live.sh(`cd ${folder}; { ${migrate}${makeKey}${apply} } >&2; echo -n $ROWBELL_SECRET_KEY $PARTNER_SECRET`).split(' ');
@@ -47,7 +47,7 @@ test('docs/production.md, backup.md, roles.md: a sealed webhook arrives from pro
   assert.deepEqual(await deliver(live.url), ['posts/1']);
 
   live.sql(`insert into posts values (3, 'tenant-1')`);
-  const [restore] = blocks('docs/backup.md', 'sh');
+  const [restore] = blocks('docs/operations/backup.md', 'sh');
   live.sh(`cd ${folder}; RESTORED_URL=${restored.url}\n${restore.replace('rowbell doctor', '$& || [ $? = 5 ]')}`);
   assert.ok(!live.sh(`pg_restore --data-only --file - ${folder}/app.dump`).includes(secret), 'the secret is sealed');
   restored.sh(`ROWBELL_SECRET_KEY=${key} rowbell secrets rekey --dry-run`);

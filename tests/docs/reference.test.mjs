@@ -47,11 +47,11 @@ test('common/rules/findings.def has the findings that the checks return', () => 
   assert.deepEqual(new Set(found), new Set(captures(read('common/rules/findings.def'), /^FINDING\("([^"]+)"/gm)));
 });
 
-test('docs/endpoints.md has the changes of rowbell.life_changes', () => {
+test('docs/delivery/endpoints.md has the changes of rowbell.life_changes', () => {
   const changes = read('schema/jobs/life_cycle.sql').matchAll(/^ {4}\('(.+?)', +'\{(.+?)\}'\S* +'(\w+)', +(?:'(.+)'|null)/gm);
   const rows = [...changes].map(([, cause, was, becomes, event]) =>
     `| ${cause} | ${was.replaceAll(',', ', ')} | ${becomes} | ${event ? `\`${event}\` ` : ''}|`);
   assert.ok(rows.length > 0);
-  const table = read('docs/endpoints.md').split('\n\n').find(block => block.startsWith('| cause |')) ?? '';
+  const table = read('docs/delivery/endpoints.md').split('\n\n').find(block => block.startsWith('| cause |')) ?? '';
   assert.deepEqual(captures(table, /^((?:\| [^|]*){4}\|)/gm).slice(1), rows);
 });

@@ -1,4 +1,4 @@
-// docs/roles.md: an installation remembers --no-roles, until its schema is given to rowbell_owner. Its logins
+// docs/setup/roles.md: an installation remembers --no-roles, until its schema is given to rowbell_owner. Its logins
 // get their rights from grant_group.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ const GROUPS = ['app', 'dispatcher', 'gateway', 'index', 'operator', 'publish', 
 const RIGHTS_SQL = readFileSync(`${root}tests/hostile/rights.sql`, 'utf8').replace('^rowbell_', '^like_');
 const RIGHTS = readFileSync(`${root}tests/hostile/rights.txt`, 'utf8').trim().split('\n');
 
-test('docs/roles.md: --no-roles is needed once, and the installation can still move to roles', async t => {
+test('docs/setup/roles.md: --no-roles is needed once, and the installation can still move to roles', async t => {
   const { url, superuserUrl, sh } = await world(t, 'select', [], { migrated: false });
   const { password, pathname } = new URL(url), sql = statement => psql(superuserUrl, statement);
   sql(`create role plain login password '${password}'; grant create on database ${pathname.slice(1)} to plain;

@@ -1,4 +1,4 @@
-// docs/rotation.md: running programs follow their files.
+// docs/setup/rotation.md: running programs follow their files.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { createHmac, generateKeyPairSync, sign } from 'node:crypto';
@@ -15,7 +15,7 @@ import { bin, blocks, freePort, psql, until, world } from './world.mjs';
 /** @typedef {import('node:net').AddressInfo} AddressInfo */
 
 const HANG = { timeout: 600_000 };
-const [WRITE_URL, WRITE_SECRETS, WRITE_TOKEN] = blocks('docs/rotation.md', 'sh');
+const [WRITE_URL, WRITE_SECRETS, WRITE_TOKEN] = blocks('docs/setup/rotation.md', 'sh');
 const LISTEN = ['--listen', '127.0.0.1:0'];
 
 /** A database, a folder for the files, and programs that run in it. @param {TestContext} t */
@@ -92,7 +92,7 @@ function token(key, kid = 'none') {
   return `${text}.${signature.toString('base64url')}`;
 }
 
-test('docs/rotation.md: every program reconnects with the new passwords of PostgreSQL and Redis', HANG, async t => {
+test('docs/setup/rotation.md: every program reconnects with the new passwords of PostgreSQL and Redis', HANG, async t => {
   const { url, superuserUrl, start, write, sh } = await place(t);
   /** @param {string} password */
   const urlWith = password => url.replace(/you:[^@]*/, `rotating${password && ':'}${password}`);
@@ -162,7 +162,7 @@ test('docs/rotation.md: every program reconnects with the new passwords of Postg
   }
 });
 
-test('docs/rotation.md: JWT secrets overlap, can be removed, and outlast a bad file', HANG, async t => {
+test('docs/setup/rotation.md: JWT secrets overlap, can be removed, and outlast a bad file', HANG, async t => {
   const { folder, start, write, sh } = await place(t);
   const [old, next, third] = ['1', '2', '3'].map(digit => `secret, with spaces ${digit.repeat(20)}`);
   const variable = `${'a'.repeat(32)}\n${'b'.repeat(32)}`;
@@ -207,7 +207,7 @@ test('docs/rotation.md: JWT secrets overlap, can be removed, and outlast a bad f
   assert.deepEqual([await plain.status(token(variable)), await plain.status(token('a'.repeat(32)))], [200, 401]);
 });
 
-test('docs/rotation.md: the files of --jwt-key and --jwt-jwks are followed', HANG, async t => {
+test('docs/setup/rotation.md: the files of --jwt-key and --jwt-jwks are followed', HANG, async t => {
   const { start, write } = await place(t);
   const pairs = [0, 1].map(() => generateKeyPairSync('ed25519'));
   /** @type {Record<string, (i: number) => string>} */
@@ -227,7 +227,7 @@ test('docs/rotation.md: the files of --jwt-key and --jwt-jwks are followed', HAN
   }
 });
 
-test('docs/rotation.md: the proxy, the callout URL and the authorities are followed', HANG, async t => {
+test('docs/setup/rotation.md: the proxy, the callout URL and the authorities are followed', HANG, async t => {
   const { folder, start, write, sh } = await place(t);
   sh(`for name in right other; do openssl req -x509 -newkey ed25519 -nodes -keyout $name.key -out $name.pem \
     -subj /CN=$name -addext subjectAltName=IP:127.0.0.1; done; cp right.pem ca.pem`);

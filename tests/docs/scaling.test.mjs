@@ -1,4 +1,4 @@
-// The commands of docs/several-databases.md, with the files of examples/shards: two databases, their processes, and one receiver.
+// The commands of docs/operations/several-databases.md, with the files of examples/shards: two databases, their processes, and one receiver.
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,8 +14,8 @@ const example = (/** @type {string} */ name) => readFileSync(`${root}examples/sh
 const [ORDERS] = example('init.sql').match(/^create table .*/m) ?? [''];
 const SECRET = `whsec_${Buffer.alloc(32, 7).toString('base64')}`;
 const IDLE = 'select not exists (select from rowbell.job_states) and not exists (select from rowbell.events where fanned_out_at is null)';
-const [APPLY, DRAIN, ...OTHERS] = blocks('docs/several-databases.md', 'sh');
-const [NEW_SOURCE] = blocks('docs/several-databases.md', 'sql');
+const [APPLY, DRAIN, ...OTHERS] = blocks('docs/operations/several-databases.md', 'sh');
+const [NEW_SOURCE] = blocks('docs/operations/several-databases.md', 'sql');
 
 /** @param {import('node:test').TestContext} t */
 async function shards(t) {
@@ -53,7 +53,7 @@ async function shards(t) {
   return { eu, us, sh, run, settled, requests };
 }
 
-test('docs/several-databases.md: receivers of every format, and workers, tell two databases apart', HANG, async t => {
+test('docs/operations/several-databases.md: receivers of every format, and workers, tell two databases apart', HANG, async t => {
   assert.deepEqual(OTHERS, [], 'each block is run here');
   const { eu, us, sh, run, settled, requests } = await shards(t);
   assert.match(await sh(APPLY), /^\["eu",\d+\]\n\["us",\d+\]\n$/m);
@@ -80,7 +80,7 @@ test('docs/several-databases.md: receivers of every format, and workers, tell tw
   assert.equal(requests.at(-1)?.headers['webhook-source'], sources[0]);
 });
 
-test('docs/several-databases.md: the wait for a tenant lasts as long as its events and jobs', HANG, async t => {
+test('docs/operations/several-databases.md: the wait for a tenant lasts as long as its events and jobs', HANG, async t => {
   const { eu, sh } = await shards(t);
   const ends = async () => (await sh(`sleep() { echo waits; exit; }\n${DRAIN}`)) === '';
   await sh(`${APPLY}\nrowbell subscription remove partner; rowbell subscription add worker erp --type 'orders.*'`);

@@ -1,23 +1,23 @@
-// The examples of docs/timers.md.
+// The examples of docs/events/timers.md.
 import assert from 'node:assert/strict';
 import { TABLES, project, summary } from '../apply/project.mjs';
 import { testEachLogin } from './logins.mjs';
 import { blocks } from './world.mjs';
 
-testEachLogin('docs/timers.md: a timer, a schedule, its file, and the commands', async (t, login) => {
+testEachLogin('docs/events/timers.md: a timer, a schedule, its file, and the commands', async (t, login) => {
   const p = await project(t, TABLES, login);
-  const [later, unlessPaid, ...otherSql] = blocks('docs/timers.md', 'sql');
-  const [add, operate, ...otherShell] = blocks('docs/timers.md', 'sh');
+  const [later, unlessPaid, ...otherSql] = blocks('docs/events/timers.md', 'sql');
+  const [add, operate, ...otherShell] = blocks('docs/events/timers.md', 'sh');
   assert.deepEqual([...otherSql, ...otherShell], [], 'each block is run here');
   assert.match(p.sql(later), /^\d+\n[0-9a-f-]{36}\n.*\|\{"items": 2\}\nt$/);
 
   assert.equal(p.sh(add).match(/ (Mon|Tue|Wed|Thu|Fri) [\d-]+ 02:30 Europe\/Berlin$/gm)?.length, 3);
-  p.write(blocks('docs/timers.md', 'yaml')[0]);
+  p.write(blocks('docs/events/timers.md', 'yaml')[0]);
   assert.deepEqual(summary(await p.plan()), [], 'the file says what the command did');
 
   assert.match(p.sh(operate), /recorded event [0-9a-f-]{36}\nschedule nightly is removed\n$/);
   const { planned_at: plannedAt, ...data } = JSON.parse(p.sql(`select data from rowbell.recorded_events() where subject = 'nightly'`));
-  assert.deepEqual({ ...data, planned_at: '2027-01-04T01:30:00Z' }, JSON.parse(blocks('docs/timers.md', 'json')[0]));
+  assert.deepEqual({ ...data, planned_at: '2027-01-04T01:30:00Z' }, JSON.parse(blocks('docs/events/timers.md', 'json')[0]));
   assert.match(plannedAt, /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
   assert.equal(p.sql('select count(*) from rowbell.timers'), '0');
 

@@ -1,4 +1,4 @@
-// The commands of docs/row-values.md, docs/schema-changes.md and the formats in docs/webhooks.md, with a real receiver.
+// The commands of docs/events/row-values.md, docs/events/schema-changes.md and the formats in docs/delivery/webhooks.md, with a real receiver.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -34,10 +34,10 @@ async function receiver(t) {
   return { requests, here: (/** @type {string} */ script) => script.replace(/https:\/\/[a-z.]+(\/\w+)/g, `http://127.0.0.1:${port}$1 --allow-http`) };
 }
 
-testEachLogin('docs/row-values.md: a webhook only when an order becomes paid, and who did it', async (t, login) => {
+testEachLogin('docs/events/row-values.md: a webhook only when an order becomes paid, and who did it', async (t, login) => {
   const { sh, sql } = await world(t, ORDERS, PROGRAMS, login);
   const { requests, here } = await receiver(t);
-  const [wish, context, ...others] = blocks('docs/row-values.md', 'sh');
+  const [wish, context, ...others] = blocks('docs/events/row-values.md', 'sh');
   assert.equal(others.length, 0, 'each block is run here');
   assert.ok(wish.trim().split('\n').length < 10);
   sh(here(wish));
@@ -48,17 +48,17 @@ testEachLogin('docs/row-values.md: a webhook only when an order becomes paid, an
 
   assert.equal(requests.length, 2);
   const [paid, traced] = requests;
-  const { data } = JSON.parse(paid.body), printed = JSON.parse(blocks('docs/row-values.md', 'json')[0]);
+  const { data } = JSON.parse(paid.body), printed = JSON.parse(blocks('docs/events/row-values.md', 'json')[0]);
   assert.equal(data.version.length, printed.version.length);
   assert.deepEqual(data, { ...printed, version: data.version });
   assert.deepEqual(JSON.parse(traced.body).data.context, { actor: 'ann' });
   assert.equal(traced.headers.traceparent, TRACE);
 });
 
-test('docs/schema-changes.md: what a receiver gets after each migration', { timeout: 300_000 }, async t => {
+test('docs/events/schema-changes.md: what a receiver gets after each migration', { timeout: 300_000 }, async t => {
   const { sh, sql, env } = await world(t, 'select', [], { roles: false });
   const { requests, here } = await receiver(t);
-  const [rename, keepName, newName, add, fill, drop, retype, ...others] = blocks('docs/schema-changes.md', 'sh');
+  const [rename, keepName, newName, add, fill, drop, retype, ...others] = blocks('docs/events/schema-changes.md', 'sh');
   assert.equal(others.length, 0, 'each block is run here');
   const delivered = async () => {
     await promisify(execFile)('rowbell', ['deliver'], { env });
@@ -77,11 +77,11 @@ test('docs/schema-changes.md: what a receiver gets after each migration', { time
   assert.deepEqual((await delivered()).map(data => [data.key, data.op]), [['', 'update']]);
 });
 
-test('docs/webhooks.md: the SDK of CloudEvents reads that format', { timeout: 300_000 }, async t => {
+test('docs/delivery/webhooks.md: the SDK of CloudEvents reads that format', { timeout: 300_000 }, async t => {
   const { sh, sql } = await world(t, ORDERS, PROGRAMS);
   const { requests, here } = await receiver(t);
   const [secret] = sh(`rowbell publish orders --include id,status --context
-    ${here(blocks('docs/webhooks.md', 'sh').find(block => block.includes('--format')) ?? '')}`).match(/whsec_\S+/) ?? [''];
+    ${here(blocks('docs/delivery/webhooks.md', 'sh').find(block => block.includes('--format')) ?? '')}`).match(/whsec_\S+/) ?? [''];
   sql(`select rowbell.declare_type('ping', webhook => true)`);
   sh(here(`rowbell subscription add webhook all https://bus.example/all --type '*' --format cloudevents --include status --context`));
   sql(`set local rowbell.traceparent = '${TRACE}'; update orders set status = 'paid' where id = 7; select rowbell.record('ping', '', '[1]')`);
@@ -107,7 +107,7 @@ test('docs/webhooks.md: the SDK of CloudEvents reads that format', { timeout: 30
   assert.deepEqual(rowbell.changed, ['status']);
 });
 
-test('docs/webhooks.md: a request names its tenant, in each format', { timeout: 300_000 }, async t => {
+test('docs/delivery/webhooks.md: a request names its tenant, in each format', { timeout: 300_000 }, async t => {
   const { sh, sql } = await world(t, ORDERS, PROGRAMS);
   const { requests, here } = await receiver(t);
   const formats = ['rowbell', 'cloudevents', 'supabase', 'hasura'], tenant = 'é "%\r\nx: y';

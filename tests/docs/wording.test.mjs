@@ -7,7 +7,7 @@ process.chdir(new URL('../../', import.meta.url).pathname);
 const PAGES = ['README.md', ...readdirSync('docs').filter(file => file.endsWith('.md')).map(file => `docs/${file}`)];
 const FOR_CONTRIBUTORS = ['architecture', 'developing', 'stream-source', 'testing'].map(name => `docs/${name}.md`);
 
-// From docs/developing.md, "Internal terms". Pass, scan, shard and window are not checked, because they are also ordinary words.
+// From docs/internals/developing.md, "Internal terms". Pass, scan, shard and window are not checked, because they are also ordinary words.
 const INTERNAL_TERMS = /\b((the|its|a) base(?! (type|backup|image|URL))|parked|stored start|duty|low-water mark|housekeeper|appender|sweeps?|walk(s|ed)?)\b/gi;
 
 /** @type {[RegExp, string][]} */

@@ -1,4 +1,4 @@
-// examples/saas, set up by the commands of docs/saas.md in one shell. Only the login and the ports are replaced.
+// examples/saas, set up by the commands of docs/start/saas.md in one shell. Only the login and the ports are replaced.
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ const HANG = { timeout: 900_000 };
 const ports = { 3000: await freePort(), 4000: await freePort(), 8080: await freePort(), 8090: await freePort() };
 const withPorts = text => text.replace(/\b(3000|4000|8080|8090)\b/g, port => ports[port]);
 const [LOGIN, CREATE, DEPLOY, START, TENANTS, ENDPOINT, WRITE, SEARCH, GONE, REMOVE, ...OTHERS] =
-  blocks('docs/saas.md', 'sh').map(withPorts);
+  blocks('docs/start/saas.md', 'sh').map(withPorts);
 const IDLE = `select not exists (select from rowbell.job_states)
                  and not exists (select from rowbell.events where fanned_out_at is null)`;
 
@@ -97,7 +97,7 @@ function webhooks(output, tenant) {
   return [...new Set(events.map(event => summary(event.data)))].sort();
 }
 
-test('docs/saas.md: a tenant gets only its own webhooks, results and changes, and its reminder', HANG, async t => {
+test('docs/start/saas.md: a tenant gets only its own webhooks, results and changes, and its reminder', HANG, async t => {
   assert.deepEqual(OTHERS, [], 'each block is run here');
   const shell = terminal(t), { run } = shell, { port, password } = new URL(server);
   const sql = statement => psql(`${server}/saas`, statement);
@@ -156,14 +156,14 @@ test('docs/saas.md: a tenant gets only its own webhooks, results and changes, an
   assert.equal(anywhere("select count(*) from pg_roles where rolname like 'saas%'"), '0');
 });
 
-test('docs/saas.md: an existing child table gets the column of its tenant', HANG, async t => {
+test('docs/start/saas.md: an existing child table gets the column of its tenant', HANG, async t => {
   const { sql, url } = await world(t, `
     create function current_tenant() returns text return 'globex';
     create table tasks (id int primary key, tenant text);
     create table comments (task_id int references tasks);
     insert into tasks values (1, 'acme'), (2, 'globex');
     insert into comments values (1)`, [], { migrated: false });
-  sql(blocks('docs/saas.md', 'sql')[0]);
+  sql(blocks('docs/start/saas.md', 'sql')[0]);
   assert.equal(sql('insert into comments values (2); select * from comments order by 1'), '1|acme\n2|globex');
   assert.match(`${spawnSync('psql', [url, '-c', 'insert into comments values (1)']).stderr}`, /foreign key/);
 });

@@ -1,4 +1,4 @@
-// The recipes of docs/frameworks.md, with the real frameworks and a login that is no superuser. Production has the first migrations
+// The recipes of docs/setup/frameworks.md, with the real frameworks and a login that is no superuser. Production has the first migrations
 // before the column changes. Where a recipe prevents a failure, its test also shows that failure.
 import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';

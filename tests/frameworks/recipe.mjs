@@ -1,4 +1,4 @@
-// Follows a recipe of docs/frameworks.md in a small application. A block whose first line is a comment with a path is written to that
+// Follows a recipe of docs/setup/frameworks.md in a small application. A block whose first line is a comment with a path is written to that
 // file, and a shell block is run. Neither is changed.
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { bin, psql, root, server, until } from '../docs/world.mjs';
 
-const [opening, ...sections] = readFileSync(`${root}docs/frameworks.md`, 'utf8').split(/^## /m);
+const [opening, ...sections] = readFileSync(`${root}docs/setup/frameworks.md`, 'utf8').split(/^## /m);
 const blocksOf = text => [...text.matchAll(/^```(\w+)\n(.*?)^```/gms)].map(([, language, code]) =>
   ({ code, name: language === 'sh' ? 'sh' : /^(?:#|\/\/|--) (\S+)\n/.exec(code)[1] }));
 

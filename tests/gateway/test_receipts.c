@@ -1,4 +1,5 @@
-// Receipts with the real programs: a writer waits for its own changes by SQL, HTTP and nothing else (docs/receipts.md).
+// Receipts with the real programs: a writer waits for its own changes by SQL, HTTP and nothing else
+// (docs/events/receipts.md).
 #include "common/base/clock.h"
 #include "tests/support/fixture.h"
 #include <arpa/inet.h>

@@ -83,7 +83,7 @@ START_TEST(polyfills_resume_at_their_newest_id) {
 }
 END_TEST
 
-START_TEST(positions_that_cannot_be_resumed) { // each reason of docs/stream.md
+START_TEST(positions_that_cannot_be_resumed) { // each reason of docs/browsers/stream.md
     fresh_database();
     struct gateway gateway = gateway_start(WITH("--ring", "4", "--max-replay", "5"));
     char header[100];

@@ -1,4 +1,4 @@
-// `rowbell endpoint import`, and the commands of docs/moving.md. tests/work counts the rows that an import reads.
+// `rowbell endpoint import`, and the commands of docs/start/moving.md. tests/work counts the rows that an import reads.
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
 import { createHmac, randomBytes } from 'node:crypto';
@@ -129,10 +129,10 @@ test('an import stores all or nothing, can be repeated, and shows no secret', HA
   assert.deepEqual((printed + log).match(/.*MARK.*/g), null);
 });
 
-test('docs/moving.md: receivers stay as they are, and get each event once', HANG, async t => {
-  const [OWN, SVIX, ...OTHER_SHELL] = blocks('docs/moving.md', 'sh')
+test('docs/start/moving.md: receivers stay as they are, and get each event once', HANG, async t => {
+  const [OWN, SVIX, ...OTHER_SHELL] = blocks('docs/start/moving.md', 'sh')
     .map(block => block.replace('endpoint import', '$& --allow-http'));
-  const [PAY, INVOICE, TRIGGER, ...OTHER_SQL] = blocks('docs/moving.md', 'sql');
+  const [PAY, INVOICE, TRIGGER, ...OTHER_SQL] = blocks('docs/start/moving.md', 'sql');
   assert.deepEqual([...OTHER_SHELL, ...OTHER_SQL], [], 'each block is run here');
   const { env, sql, url } = await world(t, `
     create table orders (id int primary key, tenant text, status text, total numeric);
@@ -199,7 +199,7 @@ test('docs/moving.md: receivers stay as they are, and get each event once', HANG
     'app/app_1/endpoint/ep_1/headers': { headers: {}, sensitive: [] },
   }[path.replace('/api/v1/', '')]]);
   symlinkSync(`${root}tests/node_modules`, `${folder}/node_modules`);
-  writeFileSync(`${folder}/svix-export.mjs`, blocks('docs/moving.md', 'js')[0]);
+  writeFileSync(`${folder}/svix-export.mjs`, blocks('docs/start/moving.md', 'js')[0]);
   await sh(SVIX, { SVIX_URL, SVIX_TOKEN: 'token' });
   await app.query(INVOICE);
 
@@ -211,6 +211,6 @@ test('docs/moving.md: receivers stay as they are, and get each event once', HANG
 
   sql(`select rowbell.declare_type('order.refunded', webhook => true)`);
   for (const language of ['csv', 'json']) {
-    assert.match(importFile(env, blocks('docs/moving.md', language)[0], '--dry-run').stdout, /1 would be added/);
+    assert.match(importFile(env, blocks('docs/start/moving.md', language)[0], '--dry-run').stdout, /1 would be added/);
   }
 });

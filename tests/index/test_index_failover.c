@@ -1,5 +1,5 @@
 // The indexes of search engines across failovers that lose commits, with real streaming replication: documents of lost
-// commits, and versions above those to come, must not stay (docs/indexing.md).
+// commits, and versions above those to come, must not stay (docs/search/indexing.md).
 #include "tests/support/cluster.h"
 #include "tests/support/fixture.h"
 #include "tests/support/search_fake.h"

@@ -71,7 +71,7 @@ export class Ledger {
     return marker;
   }
 
-  // The exceptions of docs/security.md: whoever may read keys or data can put them into events, or give them away.
+  // The exceptions of docs/setup/security.md: whoever may read keys or data can put them into events, or give them away.
   called(login, sql) {
     const given = [
       .../\.backfill(_as)?\(|"backfill"|"scope":"b"|"all_scopes":|owner"/.test(sql) ? ['zqkeyqz'] : [],

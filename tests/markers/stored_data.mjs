@@ -1,4 +1,4 @@
-// The rule for stored data (docs/security.md), case by case. Each starts from the setup of site.mjs.
+// The rule for stored data (docs/setup/security.md), case by case. Each starts from the setup of site.mjs.
 import assert from 'node:assert/strict';
 import { conditionOf, TEMPLATES } from './calls.mjs';
 import { call, create, publish } from './site.mjs';

@@ -1,4 +1,4 @@
-// The commands of docs/portal.md, in order, with the README's login. Only ports and the database's address are replaced.
+// The commands of docs/delivery/portal.md, in order, with the README's login. Only ports and the database's address are replaced.
 // page.test.mjs runs the example of the frame.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -10,8 +10,8 @@ import { blocks, freePort, psql, until, world } from '../docs/world.mjs';
 
 const ports = { 3000: await freePort(), 8090: await freePort() };
 const withPorts = text => text.replace(/\b(3000|8090)\b/g, port => ports[port]);
-const [FIVE, API, LIST, REMOVE, SERVE, EXPIRE_ALL, ...OTHER_SHELL] = blocks('docs/portal.md', 'sh').map(withPorts);
-const [WRITE, VIEW, OWN_BODY, GIVE, REVOKE, LOGIN, EXPIRING, ...OTHER_SQL] = blocks('docs/portal.md', 'sql');
+const [FIVE, API, LIST, REMOVE, SERVE, EXPIRE_ALL, ...OTHER_SHELL] = blocks('docs/delivery/portal.md', 'sh').map(withPorts);
+const [WRITE, VIEW, OWN_BODY, GIVE, REVOKE, LOGIN, EXPIRING, ...OTHER_SQL] = blocks('docs/delivery/portal.md', 'sql');
 
 // Reads the endpoints, or adds one, with the token in a command's output.
 const endpoints = (output, added) => fetch(withPorts('http://127.0.0.1:8090/api/v1/endpoints'),
@@ -30,7 +30,7 @@ async function serve(t, env, script, ...patterns) {
   return { output, stop };
 }
 
-test('docs/portal.md leads from an empty database to a link, and on to production', { timeout: 600_000 }, async t => {
+test('docs/delivery/portal.md leads from an empty database to a link, and on to production', { timeout: 600_000 }, async t => {
   assert.deepEqual([...OTHER_SHELL, ...OTHER_SQL], [], 'each block is run here');
   assert.equal(FIVE.match(/^\S/gm).length, 5);
   const { env, sh, sql, url, superuserUrl } = await world(t, 'select', [], { migrated: false, roles: false });

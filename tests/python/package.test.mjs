@@ -1,4 +1,4 @@
-// The package for Python: docs/python.md as it is printed, and test_libraries.py.
+// The package for Python: docs/delivery/python.md as it is printed, and test_libraries.py.
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,8 +8,8 @@ import { blocks, root } from '../docs/world.mjs';
 import { version } from '../package/source.mjs';
 import { ATTEMPTS, HANG, PYTHON, pythonEnv, queue } from '../worker/queue.mjs';
 
-const [plain, addWorker, djangoJobs, djangoTests, withSession, asyncGreet, withPytest, view] = blocks('docs/python.md', 'python');
-const [install, manage, generate] = blocks('docs/python.md', 'sh');
+const [plain, addWorker, djangoJobs, djangoTests, withSession, asyncGreet, withPytest, view] = blocks('docs/delivery/python.md', 'python');
+const [install, manage, generate] = blocks('docs/delivery/python.md', 'sh');
 
 /** A database, and a folder with these files, in which `python` and `pip` are those under test. */
 async function application(t, files = {}) {

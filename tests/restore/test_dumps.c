@@ -165,8 +165,8 @@ START_TEST(tables_restored_into_another_installation) {
 }
 END_TEST
 
-// The data of the application alone, into tables that are published: it is captured as any write. As docs/backup.md
-// says it.
+// The data of the application alone, into tables that are published: it is captured as any write. As
+// docs/operations/backup.md says it.
 START_TEST(data_of_the_application_alone) {
     furnished();
     const char *dump = dump_file();

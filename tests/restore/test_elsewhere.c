@@ -5,7 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-// Restores the newest database as docs/backup.md says, in a new cluster and as the login `heir`. Returns its URL.
+// Restores the newest database as docs/operations/backup.md says, in a new cluster and as the login `heir`. Returns its
+// URL.
 static const char *restore_as_heir(void) {
     static char url[200];
     const char *dump = dump_file();

@@ -1,4 +1,4 @@
-// Bodies of one's own (docs/templates.md): what arrives at a real receiver and in Redis, and what is refused.
+// Bodies of one's own (docs/delivery/templates.md): what arrives at a real receiver and in Redis, and what is refused.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -89,7 +89,7 @@ test('templates', async t => {
   });
 
   await check('a paid order reaches Slack with the command of the manual, and its tests pass', async () => {
-    const command = blocks('docs/templates.md', 'sh')[0].replace(/https:\S+/, `${base}/slack --allow-http`);
+    const command = blocks('docs/delivery/templates.md', 'sh')[0].replace(/https:\S+/, `${base}/slack --allow-http`);
     assert.equal((await run('bash', '-ec', command)).status, 0);
     await query(`insert into orders values (1, 'acme', $1, 'open', 19.90)`, BUYER);
     await query(`update orders set status = 'paid'`);

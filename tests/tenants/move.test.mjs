@@ -1,4 +1,4 @@
-// `rowbell tenant move`, and the commands of docs/moving-tenants.md.
+// `rowbell tenant move`, and the commands of docs/operations/moving-tenants.md.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -11,7 +11,7 @@ import { shards } from './shards.mjs';
 
 const HANG = { timeout: 600_000 };
 const [KEY_A, KEY_B] = [1, 2].map(byte => Buffer.alloc(32, byte).toString('base64'));
-const [PLAN, ROWS, MOVE, ...OTHERS] = blocks('docs/moving-tenants.md', 'sh');
+const [PLAN, ROWS, MOVE, ...OTHERS] = blocks('docs/operations/moving-tenants.md', 'sh');
 const ACME = ['--scope', 'acme'];
 const NAMES = 'select name from rowbell.subscriptions where scope is not null order by name';
 const FIRED = `select subject || coalesce(' ' || (data ->> 'n'), '') from rowbell.recorded_events() where type = 'reminder.due'`;

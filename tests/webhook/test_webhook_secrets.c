@@ -260,12 +260,12 @@ START_TEST(field_10_a_requeue_by_time_survives_its_own_death_and_misses_none) {
 }
 END_TEST
 
-// ---- docs/webhooks.md: the examples for receivers work
+// ---- docs/delivery/webhooks.md: the examples for receivers work
 
 // The first block of this language.
 static const char *snippet(const char *language) {
     static char page[65536];
-    FILE *file = fopen(SOURCE_ROOT "/docs/webhooks.md", "r");
+    FILE *file = fopen(SOURCE_ROOT "/docs/delivery/webhooks.md", "r");
     ck_assert_ptr_nonnull(file);
     page[fread(page, 1, sizeof page - 1, file)] = '\0';
     fclose(file);

@@ -1,4 +1,4 @@
-// The suite work: no statement grows with the tables (docs/decisions/0006).
+// The suite work: no statement grows with the tables (docs/internals/decisions/0006).
 #pragma once
 #include "common/base/buffer.h"
 #include "tests/support/fixture.h"

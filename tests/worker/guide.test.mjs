@@ -1,4 +1,4 @@
-// docs/workers.md: its examples as they are printed, and what it says of failures and of `rowbell worker`.
+// docs/delivery/workers.md: its examples as they are printed, and what it says of failures and of `rowbell worker`.
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,7 +7,7 @@ import { testEachLogin } from '../docs/logins.mjs';
 import { blocks, root, until } from '../docs/world.mjs';
 import { ATTEMPTS, ERRORS, HANG, numbers, queue } from './queue.mjs';
 
-const examples = language => blocks('docs/workers.md', language);
+const examples = language => blocks('docs/delivery/workers.md', language);
 
 /** A folder in which `rowbell` and `pg` are installed. */
 function application(q) {

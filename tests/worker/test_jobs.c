@@ -259,7 +259,7 @@ START_TEST(max_in_flight_counts_all_workers_and_open_transactions) {
 }
 END_TEST
 
-// With statistics of empty tables (docs/decisions/0006), and a session that prefers other plans.
+// With statistics of empty tables (docs/internals/decisions/0006), and a session that prefers other plans.
 START_TEST(a_worker_reads_few_rows_of_a_large_backlog) {
     static const char rows_read[] =
         "select sum(pg_stat_get_xact_tuples_returned(oid)) from pg_class where relname like 'jobs%' or relname in ('events', 'events_pkey')";

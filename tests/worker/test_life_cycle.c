@@ -1,4 +1,4 @@
-// The life cycle of endpoints, and which workers hear of it (docs/endpoints.md).
+// The life cycle of endpoints, and which workers hear of it (docs/delivery/endpoints.md).
 #include "tests/worker/world.h"
 
 // Adds a webhook that has one event to deliver.

@@ -18,7 +18,8 @@
 -- Rows and indexes: as in job_finish. Locks: jobs rows, in the order of the table.
 --
 -- The DELETE has no join, which would start a TID scan for each job.
--- unnest is in the select lists, because in FROM it would first store every array as a table (docs/decisions/0002).
+-- unnest is in the select lists, because in FROM it would first store every array as a table
+-- (docs/internals/decisions/0002).
 with done as (
   delete from rowbell.jobs j
    where j.ctid = any (array(

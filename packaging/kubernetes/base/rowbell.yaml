@@ -1,3 +1,3 @@
-# Your overlay replaces this file with your tables and subscriptions (docs/apply.md).
+# Your overlay replaces this file with your tables and subscriptions (docs/setup/apply.md).
 tables:
 subscriptions:

@@ -1,4 +1,4 @@
-// What subscribers should get, computed from the rows of the table and from docs/capture.md. It uses no function of Rowbell.
+// What subscribers should get, computed from the rows of the table and from docs/events/capture.md. It uses no function of Rowbell.
 // A row is an object of texts, whose fields are the names that the columns had at first.
 
 const encode = text => encodeURIComponent(text).replace(/[!'()*]/g, sign => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);

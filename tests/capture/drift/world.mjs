@@ -4,7 +4,7 @@ import pg from 'pg';
 import { Installation } from '../../upgrade/installation.mjs';
 import { TYPES_SQL } from './keys.mjs';
 
-// Keys must not depend on the writer's settings. The oracle reads with those that docs/capture.md promises.
+// Keys must not depend on the writer's settings. The oracle reads with those that docs/events/capture.md promises.
 const WRITER = "set datestyle = 'German'; set timezone = 'Asia/Kathmandu'; set intervalstyle = 'sql_standard'; set bytea_output = 'escape';" +
   'set extra_float_digits = -3';
 const READER = "set datestyle = 'ISO'; set timezone = 'UTC'; set intervalstyle = 'iso_8601'";

@@ -1,5 +1,5 @@
-// Who sees what, with the real gateway (docs/auth.md, G7): each way to authenticate, how it fails, and that nobody
-// ever receives, live or by replay, what is not theirs.
+// Who sees what, with the real gateway (docs/browsers/auth.md, G7): each way to authenticate, how it fails, and that
+// nobody ever receives, live or by replay, what is not theirs.
 #include "tests/gateway/auth/world.h"
 
 static void add_tests(Suite *suite) {

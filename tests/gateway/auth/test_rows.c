@@ -1,4 +1,4 @@
-// Streams of single rows, and grants for rows and prefixes (docs/rows.md, G7).
+// Streams of single rows, and grants for rows and prefixes (docs/browsers/rows.md, G7).
 #include "common/base/buffer.h"
 #include "tests/gateway/auth/world.h"
 #include <inttypes.h>

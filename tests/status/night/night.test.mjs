@@ -235,7 +235,7 @@ test('night: the clock of the dispatcher is wrong', async t => {
 });
 
 test('night: every command of the runbook runs', async () => {
-  const blocks = [...readFileSync(`${root}docs/runbook.md`, 'utf8').matchAll(/^```sh\n(.*?)\n```/gms)];
+  const blocks = [...readFileSync(`${root}docs/operations/runbook.md`, 'utf8').matchAll(/^```sh\n(.*?)\n```/gms)];
   for (const line of new Set(blocks.flatMap(([, block]) => block.split('\n')))) {
     const { status, errors } = await site.type(line);
     assert.equal(status, 0, `${line}\n${errors}`);

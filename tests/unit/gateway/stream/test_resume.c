@@ -116,7 +116,7 @@ static void require_in_file(const char *path, const char *expected) {
 
 START_TEST(docs_openapi_and_client_have_every_reason) {
 #define REASON(id, name, meaning)                                                                                      \
-    require_in_file(SOURCE_ROOT "/docs/stream.md", "`" name "`");                                                      \
+    require_in_file(SOURCE_ROOT "/docs/browsers/stream.md", "`" name "`");                                             \
     require_in_file(SOURCE_ROOT "/gateway/openapi.json", "\"" name "\"");                                              \
     require_in_file(SOURCE_ROOT "/gateway/openapi.json", name ": " meaning ".");                                       \
     require_in_file(SOURCE_ROOT "/client/rowbell.d.ts", "| \"" name "\"");
