@@ -1,4 +1,4 @@
-// docs/delivery/workers.md: its examples as they are printed, and what it says of failures and of `rowbell worker`.
+// docs/delivery/workers.md and node.md: their examples as printed, and what they say of failures and `rowbell worker`.
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -24,7 +24,7 @@ function replaced(text, pattern, replacement) {
 
 testEachLogin('documented_workers: each example works, and survives a closed connection and a NUL in an error', async (t, login) => {
   const q = await queue(t, {}, login), cwd = application(q);
-  const [setUp, runner] = examples('sh'), [node, exactlyOnce, inTest] = examples('js');
+  const [setUp, runner] = examples('sh'), [node, exactlyOnce, inTest] = blocks('docs/delivery/node.md', 'js');
   const signUp = (...data) => {
     q.sql(`select rowbell.record('user.signed_up', 'users/2', data) from unnest(array['${data.join(`', '`)}']::jsonb[]) data`);
     q.sh('rowbell-relay --once');
