@@ -162,7 +162,7 @@ test('rules: alerts, dashboard and autoscalers name only metrics and labels that
 
 test('rules: each alert links to a section of the runbook with a paragraph and a command', () => {
   assert.deepEqual(captures(read('docs/operations/runbook.md'), /^### (\w+)\n\n(?:.+\n)+\n```sh\n.+/gm), alerts);
-  assert.deepEqual(captures(rules, /runbook: docs\/runbook.md#(\w+)/g), alerts.map(alert => alert.toLowerCase()));
+  assert.deepEqual(captures(rules, /runbook: docs\/operations\/runbook.md#(\w+)/g), alerts.map(alert => alert.toLowerCase()));
 });
 
 test('rules: the alerts and the dashboard are installed', () => {
