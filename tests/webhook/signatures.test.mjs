@@ -22,7 +22,8 @@ const hmac = (secret, content, encoding = 'hex', digest = 'sha256') =>
   createHmac(digest, secret).update(content).digest(encoding);
 const isRecent = (/** @type {number} */ ms) => assert.ok(Math.abs(Date.now() - ms) < 300_000, String(ms));
 
-/** Each reads only its sender's headers, and throws unless they verify. The names are those of docs/delivery/webhooks.md.
+/** Each reads only its sender's headers, and throws unless they verify.
+ * The names are those of docs/delivery/signatures.md.
  * @type {Record<string, (request: Request, secret: string) => unknown>} */
 const RECEIVERS = {
   'Svix': ({ body, headers }, secret) => new Svix(secret).verify(body,
@@ -65,7 +66,8 @@ test('receivers of other senders verify the requests, also during a rotation', a
   const add = (name, options, secret = SECRET) => s.row(`select rowbell.add_webhook($1, $2, array[$3], 'a', $4)`,
     name, `${url}/${name}`, TYPE, { allow_http: true, secret: `plain:${secret}`, ...options });
   await s.row('select rowbell.declare_type($1, webhook => true)', TYPE);
-  const manual = readFileSync(`${root}docs/delivery/webhooks.md`, 'utf8').split('\n'), senders = Object.keys(RECEIVERS);
+  const manual = readFileSync(`${root}docs/delivery/signatures.md`, 'utf8').split('\n');
+  const senders = Object.keys(RECEIVERS);
   senders.forEach((name, i) =>
     s.sh(`echo ${SECRET} | rowbell subscription add webhook s${i} ${url}/s${i} --type '${TYPE}' \
     --allow-http --secret-file - ${manual.find(line => line.startsWith(`| ${name} |`))?.match(/`(--.*)`/)?.[1]}`));
