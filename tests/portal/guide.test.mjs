@@ -1,5 +1,5 @@
 // The commands of docs/delivery/portal.md, in order, with the README's login. Only ports and the database's address are replaced.
-// page.test.mjs runs the example of the frame.
+// page.test.mjs runs the example of the frame, which is in docs/delivery/portal-embedding.md.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,7 +11,8 @@ import { blocks, freePort, psql, until, world } from '../docs/world.mjs';
 const ports = { 3000: await freePort(), 8090: await freePort() };
 const withPorts = text => text.replace(/\b(3000|8090)\b/g, port => ports[port]);
 const [FIVE, API, LIST, REMOVE, SERVE, EXPIRE_ALL, ...OTHER_SHELL] = blocks('docs/delivery/portal.md', 'sh').map(withPorts);
-const [WRITE, VIEW, OWN_BODY, GIVE, REVOKE, LOGIN, EXPIRING, ...OTHER_SQL] = blocks('docs/delivery/portal.md', 'sql');
+const [WRITE, VIEW, OWN_BODY, GIVE, REVOKE, EXPIRING, ...OTHER_SQL] = blocks('docs/delivery/portal.md', 'sql');
+const [LOGIN] = blocks('docs/setup/installing.md', 'sql').filter(block => block.includes('create role portal '));
 
 // Reads the endpoints, or adds one, with the token in a command's output.
 const endpoints = (output, added) => fetch(withPorts('http://127.0.0.1:8090/api/v1/endpoints'),

@@ -380,9 +380,9 @@ test('an allowed parent frames the page and renews its token, and no other windo
   await sees('No endpoints yet');
 });
 
-test('the frame of docs/delivery/portal.md gets its first token from its parent, and another when that is refused', LONG, async () => {
+test('the frame of docs/delivery/portal-embedding.md gets its first token from its parent, and another when that is refused', LONG, async () => {
   const { url } = await customer('guided');
-  const [, html] = readFileSync(new URL('../../docs/delivery/portal.md', import.meta.url), 'utf8').match(/```html\n(.*?)```/s);
+  const [, html] = readFileSync(new URL('../../docs/delivery/portal-embedding.md', import.meta.url), 'utf8').match(/```html\n(.*?)```/s);
   await page.route('**/portal-token', async route => route.fulfill({ json: await link('guided') }));
   await page.goto(allowed);
   await page.setContent(html.replaceAll('https://hooks.example.com', portal.url));
