@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A backfill with values to a webhook: its time and memory at two sizes, and the p99 of another webhook beside it.
 # [--rows N] of the smaller table (100000); [--sizes 1|2] with 2, also ten times as many (2); [--seconds N] without a backfill (30);
-# [--rate N] live events a second (200); [--beside PROGRAM]: cli/rowbell of the build that also backfills the smaller table (the last release).
+# [--rate N] live events a second (200); [--beside release|PROGRAM]: the last release, or the build of this cli/rowbell, also backfills the smaller table.
 set -euo pipefail
 # shellcheck source=bench/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -2,7 +2,8 @@
 # Into Kafka, beside Debezium's outbox router: draining a backlog, latency, the writers' rate, CPU and memory (bench/kafka/README.md).
 # [--events N] in the backlog (1000000); [--keys N] distinct keys (10000); [--seconds N] of each latency and writers' run (10);
 # [--hot-events N] in the backlog of one key (3000); [--only PART,...] of writers, latency, drain, bursts, hot_key, values;
-# [--beside PROGRAM]: cli/rowbell of the build to compare with (the last release); [--systems NAME,...] of rowbell, beside, debezium;
+# [--beside release|PROGRAM] also measures the last release, or the build of this cli/rowbell;
+# [--systems NAME,...] of rowbell, beside, debezium;
 # [--heap SIZE] of Kafka Connect (2g).
 set -euo pipefail
 # shellcheck source=bench/lib.sh

@@ -112,11 +112,7 @@ ratio() { printf 'ratio %s %.3f\n' "$1" "$2"; }
 
 # bench_build: prints the build to measure: the one that `dev/bench --build` names, or else this tree's, which it makes.
 bench_build() {
-    case ${BENCH_BUILD:-} in
-    '') build build ;;
-    release) bench_beside | grep '' || die '--build release needs the history of the repository' ;;
-    *) bench_beside "$BENCH_BUILD" ;;
-    esac
+    if [ -n "${BENCH_BUILD:-}" ]; then bench_beside "$BENCH_BUILD"; else build build; fi
 }
 
 # take_beside ARGUMENT...: sets beside to the value of --beside, and options to the other arguments.
@@ -124,7 +120,7 @@ take_beside() {
     beside='' options=()
     while [ $# -gt 0 ]; do
         if [ "$1" = --beside ]; then
-            beside=${2:?--beside needs a program}
+            beside=${2:?--beside needs the word release, or a program}
             shift
         else
             options+=("$1")
@@ -133,11 +129,11 @@ take_beside() {
     done
 }
 
-# bench_beside [PROGRAM]: prints the build to compare with: that of this cli/rowbell, or else of the last release, which it makes.
-# Prints nothing if the clone lacks that release.
+# bench_beside release|PROGRAM|'': prints the build of the last release, which it makes, or that of this cli/rowbell, or nothing.
 bench_beside() {
     local release tree program
-    if [ -n "${1:-}" ]; then
+    [ -n "$1" ] || return 0
+    if [ "$1" != release ]; then
         tree=$(realpath -m "$1/../..")
         for program in cli/rowbell relay/rowbell-relay dispatcher/rowbell-dispatcher; do
             [ -x "$tree/$program" ] || die "$1 is not cli/rowbell of a build that has $program" 2
@@ -147,10 +143,7 @@ bench_beside() {
     fi
     release=$(grep -oP "commit: '\K\w+" "$root/tests/upgrade/releases.mjs" | tail -n 1)
     tree=$(realpath -m "$state/bench-$release") # several checkouts can share it by a link
-    if ! git -C "$root" cat-file -e "$release" 2>/dev/null; then
-        say "skipped: the comparison with the release $release, which this clone lacks"
-        return
-    fi
+    git -C "$root" cat-file -e "$release" 2>/dev/null || die "this clone lacks the release $release; run git fetch --unshallow"
     packages_need build
     mkdir -p "$tree"
     git -C "$root" archive "$release" | tar -x -C "$tree"

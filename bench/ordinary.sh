@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# An ordinary day: what steady single-row commits, each to 3 webhooks and a stream, cost PostgreSQL beside an unpublished table.
+# What steady single-row commits, each to 3 webhooks and a stream, cost PostgreSQL beside an unpublished table.
 # [--rates N,...] commits a second (0,20,200,1000); [--replicas N,...] of each process (2); [--seconds N] for each (15);
-# [--answer-ms N] the mean time that the receiver takes (0); [--alone] without graphile-worker, which runs up to 200 commits/s.
+# [--answer-ms N] the mean time that the receiver takes (0).
 set -euo pipefail
 # shellcheck source=bench/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

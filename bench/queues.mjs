@@ -1,10 +1,9 @@
-// The other queues, for jobs.sh and webhook.sh: node queues.mjs QUEUE ACTION DATABASE_URL [--jobs N] [--urls FILE] [--concurrency N]
+// The other queues, for worker.sh and webhook.sh: node queues.mjs QUEUE ACTION DATABASE_URL [--jobs N] [--urls FILE] [--concurrency N]
 //   fill: N jobs; run: works until all are done. The last line is jobs/s from the first to the last, then CPU seconds in
 //   all, and since the first job.
-// fill ends with VACUUM ANALYZE, as for Rowbell. Without it (--statistics no), graphile-worker is much slower.
+// fill ends with VACUUM ANALYZE, as for Rowbell. Without it, graphile-worker is much slower.
 // Each at its fastest documented settings: graphile-worker with a local queue and completion in batches, pg-boss with batches
 // of 500 and no polling wait. With --urls the task POSTs a signed body with undici, else it does nothing.
-// serve (graphile only, for ordinary.sh): works with its default settings and 8 jobs at a time, until SIGTERM.
 // For worker.sh, QUEUE can be rowbell (the library) or sql (loops around worker_next). --batch 1: four jobs at a time, none fetched ahead.
 import { createHmac, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -91,18 +90,6 @@ const queues = {
     },
   },
   graphile: {
-    async serve() {
-      const { run, Logger } = await import("graphile-worker");
-      const runner = await run({
-        connectionString: url,
-        concurrency: 8,
-        noHandleSignals: true,
-        logger: new Logger(() => () => {}),
-        taskList: { task: (payload) => request(payload.n) },
-      });
-      await new Promise((resolve) => process.on("SIGTERM", resolve));
-      await runner.stop();
-    },
     async fill() {
       const { default: pg } = await import("pg");
       const { runMigrations } = await import("graphile-worker");
@@ -114,7 +101,7 @@ const queues = {
            json_build_object('identifier', 'task', 'payload', json_build_object('n', i))) from generate_series(1, $1::int) i))`,
         [jobs],
       );
-      if (options["--statistics"] !== "no") await client.query("vacuum analyze");
+      await client.query("vacuum analyze");
       await client.end();
     },
     async run() {

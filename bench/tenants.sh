@@ -1,15 +1,14 @@
 #!/usr/bin/env bash
 # A day with many customers: what commits with values cost at several numbers of endpoints (bench/tenants/README.md).
-# [--endpoints N,...] (10,1000,10000); [--rate N] commits a second (200); [--seconds N] of each load (8);
-# [--rounds N] (2); [--idle-seconds N] without events (60; 0 skips it); [--graphile N] the number of endpoints at which
-# graphile-worker runs too (1000); [--beside PROGRAM]: cli/rowbell of the build to compare with (the last release);
-# [--alone] without that build and graphile-worker.
+# [--endpoints N,...] (10,100,1000,10000); [--rate N] commits a second (200); [--seconds N] of each load (8);
+# [--rounds N] (2); [--idle-seconds N] without events (60; 0 skips it); [--alone] without graphile-worker;
+# [--beside release|PROGRAM] also measures the last release, or the build of this cli/rowbell.
 set -euo pipefail
 # shellcheck source=bench/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 take_beside "$@"
-if [[ " ${options[*]} " = *' --alone '* ]]; then beside=''; else beside=$(bench_beside "$beside"); fi
+beside=$(bench_beside "$beside")
 bench_npm
 # A vacuum or a checkpoint would fall into one short run and not into the next.
 bench_start autovacuum=off checkpoint_timeout=1d max_connections=300

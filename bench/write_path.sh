@@ -2,8 +2,7 @@
 # What capture costs a writer: single-row INSERT transactions and one large INSERT.
 # [--seconds N] per run (3; in 1 s, the first planning of the trigger in sixteen sessions distorts the result); [--rounds N] (5).
 # Tables: plain (no trigger), captured (published, a relay awake), no_lastval (the same, without preserving lastval(), as for a
-# table with UUID keys), minimal (a hand-written row trigger that inserts key and tenant into a table with one index), serialised
-# (published, with an advisory lock held from the insert to the commit: the known way to make ids commit in order).
+# table with UUID keys), minimal (a hand-written row trigger that inserts key and tenant into a table with one index).
 # Each has a primary key, an index on its tenant and about 100 bytes a row.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -18,44 +17,38 @@ while [ $# -gt 0 ]; do
 done
 bench_start
 sql "select rowbell.set_wake('notify')" >/dev/null
-for table in plain captured no_lastval minimal serialised; do
+for table in plain captured no_lastval minimal; do
     sql "create table $table (id bigint generated always as identity primary key, tenant int not null, title text not null,
                               body text not null, created_at timestamptz not null default now());
          create index on $table (tenant)"
     echo "insert into $table (tenant, title, body) values (1, 'hello world', 'a row of some hundred bytes, as most tables have them');" \
         >"$run/$table.sql"
 done
-sql "select rowbell.publish('captured', scope => 'tenant'); select rowbell.publish('serialised', scope => 'tenant');
+sql "select rowbell.publish('captured', scope => 'tenant');
      select rowbell.publish('no_lastval', scope => 'tenant', lastval => false);
      create table outbox (id bigserial primary key, key bigint, tenant int);
      create function note() returns trigger language plpgsql as
        'begin insert into outbox (key, tenant) values (new.id, new.tenant); return null; end';
-     create trigger note after insert on minimal for each row execute function note();
-     create function serialise() returns trigger language plpgsql as \$\$ begin perform pg_advisory_xact_lock(1); return null; end \$\$;
-     create trigger \"~a\" after insert on serialised for each statement execute function serialise()" >/dev/null
+     create trigger note after insert on minimal for each row execute function note()" >/dev/null
 session "select pg_advisory_lock_shared(x'726f7766'::int, 0)" # what an awake relay holds
 
-printf '%-8s %12s %12s %12s %12s %12s %12s\n' clients plain/s captured/s no_lastval/s minimal/s serialised/s captured/plain
+printf '%-8s %12s %12s %12s %12s %12s\n' clients plain/s captured/s no_lastval/s minimal/s captured/plain
 for clients in 1 4 16; do
-    : >"$run/ratios" && : >"$run/serial" && : >"$run/no_lastval" && : >"$run/minimal"
+    : >"$run/ratios" && : >"$run/no_lastval" && : >"$run/minimal"
     for ((round = 0; round < rounds; round++)); do
         no_lastval=$(tps "$run/no_lastval.sql" $clients "$seconds")
         plain=$(tps "$run/plain.sql" $clients "$seconds")
         captured=$(tps "$run/captured.sql" $clients "$seconds")
         minimal=$(tps "$run/minimal.sql" $clients "$seconds")
-        serialised=$(tps "$run/serialised.sql" $clients "$seconds")
         divide "$captured" "$plain" >>"$run/ratios"
         divide "$no_lastval" "$plain" >>"$run/no_lastval"
         divide "$minimal" "$plain" >>"$run/minimal"
-        divide "$captured" "$serialised" >>"$run/serial"
-        printf '%-8s %12.0f %12.0f %12.0f %12.0f %12.0f %12s\n' $clients "$plain" "$captured" "$no_lastval" "$minimal" "$serialised" \
-            "$(tail -n 1 "$run/ratios")"
-        sql 'truncate rowbell.events, plain, captured, no_lastval, minimal, outbox, serialised'
+        printf '%-8s %12.0f %12.0f %12.0f %12.0f %12s\n' $clients "$plain" "$captured" "$no_lastval" "$minimal" "$(tail -n 1 "$run/ratios")"
+        sql 'truncate rowbell.events, plain, captured, no_lastval, minimal, outbox'
     done
     results+=("$(ratio write_path_$clients "$(median <"$run/ratios")")")
     results+=("$(ratio write_no_lastval_$clients "$(median <"$run/no_lastval")")")
     results+=("$(ratio write_minimal_$clients "$(median <"$run/minimal")")")
-    results+=("$(ratio write_vs_serialised_$clients "$(median <"$run/serial")")")
 done
 session_end
 

@@ -1,7 +1,7 @@
 // One installation under load: a database, the processes, pgbench as the application, and the consumers.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import pg from 'pg';
 import { now, until } from '../../tests/reconcile/clock.mjs';
@@ -81,26 +81,6 @@ export class Installation {
         }
         for (let i = 0; i < TENANTS * streamsPerTenant; i++) {
             this.#streams.push(await openStream(ports[i % replicas], Math.floor(i / streamsPerTenant), this.frames));
-        }
-    }
-
-    // After a start without replicas: a trigger adds three jobs for each row, and graphile-worker sends the webhooks.
-    async startGraphile(replicas) {
-        const urls = `${BENCH_DIRECTORY}/urls`;
-        writeFileSync(urls, `http://127.0.0.1:${this.#receiver.address().port}/`);
-        const { runMigrations } = await import('graphile-worker');
-        await runMigrations({ connectionString: DATABASE_URL });
-        await this.query(`
-            create function add_jobs() returns trigger language plpgsql as $$ begin
-              perform graphile_worker.add_jobs(array_fill(
-                json_populate_record(null::graphile_worker.job_spec, json_build_object('identifier', 'task', 'payload', json_build_object('n', new.id::text))),
-                array[${WEBHOOKS}]));
-              return null;
-            end $$;
-            create trigger add_jobs after insert on posts for each row execute function add_jobs()`);
-        for (let replica = 0; replica < replicas; replica++) {
-            this.#fleet.start(`graphile-${replica}`, process.execPath,
-                [new URL('../queues.mjs', import.meta.url).pathname, 'graphile', 'serve', DATABASE_URL, '--urls', urls]);
         }
     }
 

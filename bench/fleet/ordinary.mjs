@@ -5,13 +5,12 @@ import { percentile, printTable, sum } from '../report/table.mjs';
 import { Installation, positive } from './installation.mjs';
 
 const WARM_UP_MS = 4000;
-const GRAPHILE_MOST_RATE = 200; // it cannot keep up with 1,000 on two cores
 const WEBHOOKS = 3;
 const IDLE_AFTER_MS = 12_000; // processes poll less often after ten quiet seconds
 const STATE = `
     select (select count(*) from posts)::float8 as rows, sum(pg_total_relation_size(oid))::float8 as kept,
            sum(pg_total_relation_size(oid)) filter (where starts_with(relname, 'attempts'))::float8 as attempts
-      from pg_class where relnamespace::regnamespace::text in ('rowbell', 'graphile_worker') and relkind = 'r'`;
+      from pg_class where relnamespace = 'rowbell'::regnamespace and relkind = 'r'`;
 
 /** @param {Installation} installation */
 async function totals(installation) {
@@ -22,16 +21,14 @@ async function totals(installation) {
 }
 
 /**
- * @param {'none' | 'rowbell' | 'graphile'} system
- * @param {number} replicas
+ * @param {number} replicas 0: the table is not published
  * @param {number} rate
  */
-async function measure(system, replicas, rate) {
+async function measure(replicas, rate) {
     const installation = new Installation();
-    const ours = system === 'rowbell';
-    await installation.start({ replicas: ours ? replicas : 0, streamsPerTenant: ours ? 1 : 0, answerMs });
+    const ours = replicas > 0;
+    await installation.start({ replicas, streamsPerTenant: ours ? 1 : 0, answerMs });
     if (!ours) await installation.query(`select rowbell.unpublish('posts')`);
-    if (system === 'graphile') await installation.startGraphile(replicas);
     if (rate > 0) installation.startWriters({ writers: 4, rowsPerCommit: 1, commitsPerSecond: rate });
     await sleep(rate > 0 ? WARM_UP_MS : IDLE_AFTER_MS);
     installation.webhooks.takeLatenciesMs();
@@ -52,32 +49,28 @@ const { values } = parseArgs({
         replicas: { type: 'string', default: '2' },
         seconds: { type: 'string', default: '15' },
         'answer-ms': { type: 'string' },
-        alone: { type: 'boolean', default: false },
     },
 });
 const seconds = positive('seconds', values.seconds);
 const answerMs = values['answer-ms'] === undefined ? 0 : positive('answer-ms', values['answer-ms']);
 const replicaCounts = values.replicas.split(',').map((text) => positive('replicas', text));
 const rows = [];
-const graphileRows = [];
 for (const rate of values.rates.split(',').map((text) => (text === '0' ? 0 : positive('rates', text)))) {
     console.error(`measuring ${rate} commits/s`);
-    const bare = rate > 0 ? await measure('none', 0, rate) : undefined;
-    /** @param {Awaited<ReturnType<typeof measure>>} run */
-    const columns = (run) => ({
-        'PostgreSQL cores': run.cores,
-        'CPU against bare': bare && run.cpu / bare.cpu,
-        'webhook p50 ms': percentile(run.latencies, 0.5),
-        'webhook p99 ms': percentile(run.latencies, 0.99),
-        'WAL against bare': bare && run.wal / bare.wal,
-    });
+    const bare = rate > 0 ? await measure(0, rate) : undefined;
     for (const replicas of replicaCounts) {
-        const run = await measure('rowbell', replicas, rate);
-        rows.push({ 'commits/s': rate, replicas, ...columns(run), 'bytes kept': bare && run.kept, 'of a delivery': bare && run.attempt });
-    }
-    if (!values.alone && rate <= GRAPHILE_MOST_RATE) {
-        graphileRows.push({ 'without a stream': `graphile ${rate}`, ...columns(await measure('graphile', replicaCounts[0], rate)) });
+        const run = await measure(replicas, rate);
+        rows.push({
+            'commits/s': rate,
+            replicas,
+            'PostgreSQL cores': run.cores,
+            'CPU against bare': bare && run.cpu / bare.cpu,
+            'webhook p50 ms': percentile(run.latencies, 0.5),
+            'webhook p99 ms': percentile(run.latencies, 0.99),
+            'WAL against bare': bare && run.wal / bare.wal,
+            'bytes kept': bare && run.kept,
+            'of a delivery': bare && run.attempt,
+        });
     }
 }
 printTable(rows);
-if (graphileRows.length > 0) printTable(graphileRows);

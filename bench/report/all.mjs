@@ -9,15 +9,18 @@ import { parseArgs } from 'node:util';
 import { machineSeconds } from '../fleet/cpu.mjs';
 import { renderDocs } from './docs.mjs';
 import { RUNS } from './plan.mjs';
+import { unfitRuns } from './records.mjs';
 import { printTable } from './table.mjs';
 
 const RESULTS = 'bench/results.json';
 const SYSTEM_PACKAGES = ['redis-server', 'libcurl4-openssl-dev', 'openssl', 'nginx', 'libnginx-mod-nchan', 'pushpin'];
 
 const flag = { type: 'boolean' };
-const { values: options, positionals } = parseArgs({ options: { smoke: flag, docs: flag, list: flag }, allowPositionals: true });
+const { values: options, positionals } = parseArgs({ options: { smoke: flag, docs: flag, list: flag, check: flag }, allowPositionals: true });
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const target = options.smoke ? `${root}.rowbell/smoke/` : root;
+
+const [, version] = /^\s*version: '(.*?)'/m.exec(readFileSync(`${root}meson.build`, 'utf8'));
 
 const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
 const readResults = () => (existsSync(target + RESULTS) ? readJson(target + RESULTS) : {});
@@ -39,7 +42,9 @@ function versions() {
     return [`Node ${process.versions.node}`, ...system.split('\n'), ...npm.map((entry) => entry.join(' ')), `River ${river}`].join(', ');
 }
 
+// The last run's servers may still be ending.
 async function busyCores() {
+    await sleep(2000);
     const before = machineSeconds();
     await sleep(1000);
     return Number((machineSeconds() - before).toFixed(1));
@@ -51,13 +56,14 @@ async function measure(run) {
     console.log(`\n== dev/bench ${command}`);
     const record = {
         command,
+        version,
         date: new Date().toISOString().slice(0, 10),
         commit: outputOf('git', 'rev-parse', '--short', 'HEAD'),
         busyCoresBefore: await busyCores(),
     };
     const startMs = Date.now();
     // timeout signals the whole process group, so that the benchmark stops its servers.
-    const child = spawn('timeout', ['--verbose', run.extra ? '60m' : '10m', `${root}dev/bench`, ...command.split(' ')],
+    const child = spawn('timeout', ['--verbose', '30m', `${root}dev/bench`, ...command.split(' ')],
         { stdio: ['ignore', 'pipe', 'inherit'] });
     const stop = () => child.kill();
     process.once('exit', stop);
@@ -91,15 +97,27 @@ async function runAll(names) {
     }
 }
 
+function check() {
+    const unfit = unfitRuns(RUNS, readResults(), version);
+    for (const { run, reason } of unfit) console.log(`failed: ${run}: ${reason}`);
+    if (unfit.length > 0) {
+        console.log(`on an idle machine, run: dev/bench all ${unfit.map(({ run }) => run).join(' ')}`);
+        process.exitCode = 1;
+    }
+    console.log(`${Object.keys(RUNS).length - unfit.length} passed, ${unfit.length} failed, 0 skipped`);
+}
+
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 const unknown = positionals.find((name) => !Object.hasOwn(RUNS, name));
 if (unknown) {
     console.error(`error: there is no run ${unknown}; dev/bench all --list shows them`);
     process.exitCode = 2;
 } else if (options.list) {
-    printTable(Object.entries(RUNS).map(([run, { command, extra }]) => ({ run, command, 'by default': extra ? 'no' : 'yes' })));
+    printTable(Object.entries(RUNS).map(([run, { command }]) => ({ run, command })));
+} else if (options.check) {
+    check();
 } else if (options.docs) {
     writeDocs();
 } else {
-    await runAll(positionals.length > 0 ? positionals : Object.keys(RUNS).filter((name) => !RUNS[name].extra));
+    await runAll(positionals.length > 0 ? positionals : Object.keys(RUNS));
 }

@@ -1,8 +1,10 @@
-// Puts the recorded figures into the docs, between <!-- bench:NAME --> and <!-- /bench -->.
+// Puts the recorded figures into the docs, between <!-- bench:NAME --> and <!-- /bench -->, and draws the charts.
 import { readFileSync } from 'node:fs';
-import { COLUMNS, HEADLINE, TABLES } from './figures.mjs';
+import { endpointsChart, peersChart } from './charts.mjs';
+import { COLUMNS, ENDPOINTS, HEADLINE, TABLES, costsByEndpoints, peerRatios } from './figures.mjs';
+import { machineOf } from './records.mjs';
 
-/** @typedef {Record<string, {command: string, versions: string, output: string[]}>} Results */
+/** @typedef {import('./records.mjs').Results} Results */
 /** @typedef {import('./figures.mjs').Figure} Figure */
 
 const DOCUMENTS = ['README.md', 'docs/reference/performance.md'];
@@ -12,10 +14,6 @@ const SECTION = /(<!-- bench:(\w+) -->\n).*?(<!-- \/bench -->)/gs;
 const recorded = (figures, results) => figures.filter(([run]) => results[run])
     .map(([run, what, ...cells]) => ({ run, what, result: cells.map((cell) => cell(results[run].output)).join(' | ') }));
 
-/** @type {(results: Results, run: string) => string} */
-const machineOf = (results, run) => results[run].output[0].replace(/, fsync.*| \(Debian.*?\)|\((R|TM)\)/g, '')
-    .replace(/(\d+) kB/, (_, kb) => `${Math.round(kb / 2 ** 20)} GiB`);
-
 /** @type {(figures: Figure[], results: Results, columns?: string[]) => string} */
 function table(figures, results, columns = ['result']) {
     const rows = recorded(figures, results).map(({ run, what, result }) => `| ${what} | ${result} | \`${run}\` |`);
@@ -23,29 +21,23 @@ function table(figures, results, columns = ['result']) {
 }
 
 /** @param {Results} results */
-function headline(results) {
-    const figures = recorded(HEADLINE, results);
-    const cores = figures.length > 0 ? ` on ${/\d+ cores/.exec(machineOf(results, figures[0].run))}` : '';
-    return `[Measured](docs/reference/performance.md)${cores}, PostgreSQL included:\n\n`
-        + figures.map(({ what, result }) => `- ${result} ${what}`).join('\n');
-}
+const headline = (results) => recorded(HEADLINE, results).map(({ what, result }) => `- ${result} ${what}`).join('\n');
 
-/** @param {Results} results */
+/** A release has one version and one machine (records.mjs). Between releases, each exception is named. @param {Results} results */
 function machines(results) {
-    const runs = [...new Set(Object.values(TABLES).flat().map(([run]) => run))].filter((run) => results[run]);
-    const [main, ...others] = new Set(runs.map((run) => machineOf(results, run)));
-    if (!main) return 'No run is recorded.';
-    const exceptions = others.map((machine) => {
-        const names = runs.filter((run) => machineOf(results, run) === machine).map((run) => `\`${run}\``);
-        return `- Machine of ${names.join(', ')}: ${machine}.`;
-    });
+    const runs = Object.keys(results);
+    if (runs.length === 0) return 'No run is recorded.';
+    /** @param {string} run */
+    const setting = (run) => `Rowbell ${results[run].version} on ${machineOf(results[run])}`;
+    const [main, ...others] = new Set(runs.map(setting));
+    const exceptions = others.map((other) => `- ${runs.filter((run) => setting(run) === other).map((run) => `\`${run}\``).join(', ')}: ${other}.`);
     // Only a run that needs a peer installs it, so the longest list is the whole one.
     const [software] = runs.map((run) => results[run].versions).sort((a, b) => b.length - a.length);
-    return [`- Machine: ${main}.`, ...exceptions, `- Software: ${software}.`].join('\n');
+    return [`- ${main}.`, ...exceptions, `- Other software: ${software}.`].join('\n');
 }
 
 /**
- * The text of each document by its path. Paths are relative to `root`, which ends with a slash.
+ * The text of each document and chart by its path. Paths are relative to `root`, which ends with a slash.
  * @param {string} root
  * @param {Results} results
  */
@@ -57,6 +49,9 @@ export function renderDocs(root, results) {
         if (!TABLES[name]) throw new Error(`there is no section bench:${name}; bench/report/figures.mjs has the tables`);
         return table(TABLES[name], results, COLUMNS[name]);
     };
-    return Object.fromEntries(DOCUMENTS.map((path) => [path,
+    const files = Object.fromEntries(DOCUMENTS.map((path) => [path,
         readFileSync(root + path, 'utf8').replace(SECTION, (_, opening, name, closing) => `${opening}\n${section(name)}\n\n${closing}`)]));
+    files['docs/images/peers.svg'] = peersChart(peerRatios(results));
+    if (results.tenants) files['docs/images/endpoints.svg'] = endpointsChart(ENDPOINTS, costsByEndpoints(results.tenants.output));
+    return files;
 }

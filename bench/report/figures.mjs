@@ -49,21 +49,30 @@ const cpu = (step) => cell(`${step} \\(µs\\)`, 0, unit(' µs'));
 const atEachRate = (nth, show) => ['20', '200', '1,000'].map((rate) => cell(rate, nth, show));
 
 /**
- * A cell from one table of a run whose tables begin their rows with the same words.
- * @type {(table: string, start: string, nth: number, show: (value: number) => string) => Cell}
+ * The lines of one table, in a run whose tables begin their rows with the same words.
+ * @type {(output: string[], heading: string) => string[]}
  */
-const cellIn = (table, start, nth, show) => (output) => {
-    const first = output.findIndex((line) => line.startsWith(`| ${table}`));
-    return show(after(output.slice(first, output.indexOf('', first)), start, nth));
-};
+function tableOf(output, heading) {
+    const first = output.findIndex((line) => line.startsWith(`| ${heading}`));
+    return output.slice(first, output.indexOf('', first));
+}
+
+/** @type {(table: string, start: string, nth: number, show: (value: number) => string) => Cell} */
+const cellIn = (table, start, nth, show) => (output) => show(after(tableOf(output, table), start, nth));
 
 /** @type {(table: string, nth: number, show: (value: number) => string, variant?: string) => Cell[]} */
 const connectors = (table, nth, show, variant = '') =>
     ['Rowbell', 'Debezium'].map((system) => cellIn(table, system + variant, nth, show));
 
+export const ENDPOINTS = ['10', '100', '1,000', '10,000'];
+
+/** Rowbell with 1,000, 10 and 10,000 endpoints, and then graphile-worker with 1,000. */
+const CUSTOMERS = ['Rowbell \\| 1,000', 'Rowbell \\| 10', 'Rowbell \\| 10,000', 'graphile \\| 1,000'];
 /** @type {(table: string, nth: number, show: (value: number) => string) => Cell[]} */
-const atEachSize = (table, nth, show) =>
-    ['10', '1,000', '10,000'].map((endpoints) => cellIn(table, `Rowbell \\| ${endpoints}`, nth, show));
+const customers = (table, nth, show) => CUSTOMERS.map((row) => cellIn(table, row, nth, show));
+
+/** @type {(nth: number, show: (value: number) => string) => Cell[]} */
+const ofEachTable = (nth, show) => ['plain', 'published', 'values'].map((table) => cell(table, nth, show));
 
 /** The rows per second of the first backfill. @type {(output: string[]) => number} */
 function backfillRate(output) {
@@ -71,18 +80,80 @@ function backfillRate(output) {
     return Number(rows) / Number(seconds);
 }
 
+/** Rowbell's rate divided by that of another system: the run, the comparison, and the name of its ratio. */
+const PEERS = [
+    ['webhook', 'webhooks: graphile-worker with undici', 'webhook_vs_graphile_0ms'],
+    ['webhook', 'webhooks to a receiver that needs 100 ms: graphile-worker', 'webhook_vs_graphile_100ms'],
+    ['worker', 'jobs in batches: graphile-worker', 'worker_vs_graphile_batched'],
+    ['worker', 'jobs in batches: pg-boss', 'worker_vs_pgboss_batched'],
+    ['worker', 'jobs in batches: River', 'worker_vs_river_batched'],
+    ['worker', 'four jobs at a time: graphile-worker', 'worker_vs_graphile'],
+    ['worker', 'four jobs at a time: pg-boss', 'worker_vs_pgboss'],
+    ['worker', 'four jobs at a time: River', 'worker_vs_river'],
+    ['worker', 'jobs in Python: Procrastinate 3.10', 'worker_python_vs_procrastinate'],
+    ['kafka', 'a backlog into Kafka: Debezium', 'kafka_vs_debezium'],
+    ['kafka', 'commits while events go to Kafka: Debezium', 'kafka_writers_vs_debezium'],
+    ['rabbitmq', 'a classic queue of RabbitMQ: a bare publisher with confirms', 'rabbitmq_classic_vs_bare'],
+    ['rabbitmq', 'a quorum queue of RabbitMQ: a bare publisher with confirms', 'rabbitmq_quorum_vs_bare'],
+    ['sse_fanout', 'streams: Centrifugo', 'sse_vs_centrifugo'],
+    ['sse_fanout', 'streams with bursts of 8 events: Centrifugo', 'sse_burst_vs_centrifugo'],
+    ['sse_fanout', 'streams: nchan', 'sse_vs_nchan'],
+    ['sse_fanout', 'streams: better-sse', 'sse_vs_better_sse'],
+    ['sse_fanout', 'streams: Pushpin', 'sse_vs_pushpin'],
+    ['sse_fanout', 'streams: a minimal epoll server', 'sse_vs_raw'],
+];
+
+/** @param {import('./records.mjs').Results} results */
+export const peerRatios = (results) => PEERS.filter(([run]) => results[run]).map(([run, what, name]) => {
+    const value = ratio(results[run].output, name);
+    return { what, value, text: times(value) };
+});
+
+/**
+ * The milliseconds of CPU time for a commit, in PostgreSQL and in the system's processes, at each number of ENDPOINTS.
+ * @param {string[]} output of the run tenants
+ */
+export function costsByEndpoints(output) {
+    /** @param {string} row */
+    const ms = (row) => [0, 5].reduce((us, nth) => us + after(tableOf(output, 'for a commit'), row, nth), 0) / 1000;
+    return [
+        { name: 'Rowbell', values: ENDPOINTS.map((count) => ms(`Rowbell \\| ${count}`)) },
+        { name: 'graphile-worker', values: ENDPOINTS.map((count) => ms(`graphile \\| ${count}`)) },
+        { name: 'no events', values: ENDPOINTS.map(() => ms('unpublished \\| 0')) },
+    ];
+}
+
 /** The headings of the tables that have several cells in a row. @type {Record<string, string[]>} */
 export const COLUMNS = {
+    tenants: ['1,000 endpoints', '10 endpoints', '10,000 endpoints', 'graphile-worker, 1,000 endpoints'],
+    first_write: ['not published', 'published', 'with values'],
     ordinary: ['20 commits/s', '200 commits/s', '1,000 commits/s'],
-    tenants: ['10 endpoints', '1,000 endpoints', '10,000 endpoints'],
     path: ['one of each process', 'four of each'],
     latency: ['median', 'p99'],
-    workers: ['graphile-worker', 'pg-boss', 'River'],
     debezium: ['Rowbell', 'Debezium'],
 };
 
 /** @type {Record<string, Figure[]>} */
 export const TABLES = {
+    tenants: [
+        ['tenants', 'from commit to webhook, median', ...customers('for a commit', 7, time)],
+        ['tenants', 'from commit to webhook, p99', ...customers('for a commit', 8, time)],
+        ['tenants', "PostgreSQL's CPU time for a commit", ...customers('for a commit', 0, microTime)],
+        ['tenants', 'the same, against an unpublished table', ...customers('for a commit', 1, times)],
+        ['tenants', "the part of it in the application's own statement", ...customers('for a commit', 2, microTime)],
+        ['tenants', "the processes' CPU time for a commit", ...customers('for a commit', 5, microTime)],
+        ['tenants', 'WAL for a commit', ...customers('for a commit', 6, unit(' bytes'))],
+        // graphile-worker's row lacks the first number.
+        ['tenants', "the processes' peak memory",
+            ...CUSTOMERS.map((row) => cellIn('time and memory', row, row.startsWith('Rowbell') ? 2 : 1, unit(' MiB')))],
+        ['tenants', 'CPU time in a second without events', ...customers('without events', 0, time).slice(0, -1), () => 'not measured'],
+    ],
+    first_write: [
+        ['first_write', "a connection's first INSERT", ...ofEachTable(0, time)],
+        ['first_write', 'its first INSERT into each further table', ...ofEachTable(1, time)],
+        ['first_write', 'a later INSERT', ...ofEachTable(2, time)],
+        ['first_write', 'memory that it keeps for each table', ...ofEachTable(3, unit(' KiB'))],
+    ],
     ordinary: [
         ['ordinary', 'from commit to webhook, median', ...atEachRate(3, time)],
         ['ordinary', 'from commit to webhook, p99', ...atEachRate(4, time)],
@@ -91,23 +162,6 @@ export const TABLES = {
         ['ordinary', 'WAL, against an unpublished table', ...atEachRate(5, times)],
         ['ordinary', 'bytes kept for an event', ...atEachRate(6, round)],
         ['ordinary', 'bytes kept for one of its deliveries', ...atEachRate(7, round)],
-    ],
-    tenants: [
-        ['tenants', 'from commit to webhook, median', ...atEachSize('for a commit', 7, time)],
-        ['tenants', 'from commit to webhook, p99', ...atEachSize('for a commit', 8, time)],
-        ['tenants', "PostgreSQL's CPU time for a commit", ...atEachSize('for a commit', 0, microTime)],
-        ['tenants', 'the same, against an unpublished table', ...atEachSize('for a commit', 1, times)],
-        ['tenants', "the processes' CPU time for a commit", ...atEachSize('for a commit', 5, microTime)],
-        ['tenants', 'WAL for a commit', ...atEachSize('for a commit', 6, unit(' bytes'))],
-        ['tenants', 'CPU time in a second without events', ...atEachSize('without events', 0, time)],
-        ['tenants', "the processes' peak memory", ...atEachSize('time and memory', 2, unit(' MiB'))],
-    ],
-    baselines: [
-        ['ordinary', 'cores that PostgreSQL uses for an idle Rowbell', cell('0', 1, round)],
-        ['ordinary', "graphile-worker at 20 commits/s: PostgreSQL's CPU time, against a plain table", cell('graphile 20', 1, times)],
-        ['ordinary', "graphile-worker at 200 commits/s: PostgreSQL's CPU time, against a plain table", cell('graphile 200', 1, times)],
-        ['tenants', "graphile-worker with 1,000 endpoints: PostgreSQL's CPU time, against a plain table",
-            cellIn('for a commit', 'graphile \\| 1,000', 1, times)],
     ],
     path: [
         ['path', 'events per second', cell('1', 1, round), cell('4', 1, round)],
@@ -142,13 +196,11 @@ export const TABLES = {
         ['values', 'rate of a bulk UPDATE with five included columns, against capture without values', share('values_update_bulk')],
     ],
     parts: [
-        ['fanout', 'a relay with three subscriptions', cell('K=3', 0, unit(' events/s'))],
         ['webhook', 'signed webhooks over http', cell('after 0 ms 1', 0, unit('/s'))],
         ['https', 'webhooks over https, to one endpoint', cell('kept 1', 0, unit('/s'))],
         ['https', 'webhooks over https, to 1,000 endpoints', cell('kept 1000', 0, unit('/s'))],
         ['https', 'webhooks with a TLS handshake for each', cell('one per delivery 1', 0, unit('/s'))],
-        ['batched', 'webhooks in batches of 100 against single requests, if the receiver needs 20 ms', factor('webhook_batched')],
-        ['varying', 'webhooks to a receiver that needs 100 to 300 ms, against one that always needs 200 ms', factor('webhook_varying')],
+        ['https', 'webhooks in batches of 100 against single requests, if the receiver needs 20 ms', factor('webhook_batched')],
         ['template', 'webhooks with a template, against the usual body with the same five values', factor('template_rate')],
         ['worker', '`rowbell/worker` with prefetch', cell('rowbell 500', 0, unit(' jobs/s'))],
         ['worker', '`rowbell/worker` without prefetch', cell('rowbell 1', 0, unit(' jobs/s'))],
@@ -156,25 +208,9 @@ export const TABLES = {
         ['sse_fanout', 'p99 latency of those frames', cell('one rowbell', 3, microTime)],
         ['sse_idle', 'memory of an idle stream, without its socket', (o) => `${ratio(o, 'sse_idle_kib').toFixed(1)} KiB`],
         ['sse_idle', 'memory of an idle stream in Centrifugo', cell('centrifugo', 0, unit(' KiB'))],
-        ['sse_rows', "a gateway's CPU time for an event beside 10,000 streams of other rows, against one", factor('sse_rows_cpu_many_vs_one')],
-    ],
-    peers: [
-        ['webhook', 'webhooks: graphile-worker with undici', factor('webhook_vs_graphile_0ms')],
-        ['jobs', 'empty jobs: graphile-worker', factor('jobs_vs_graphile')],
-        ['jobs', 'empty jobs: pg-boss', factor('jobs_vs_pgboss')],
-        ['python', 'empty jobs in Python: Procrastinate 3.10', factor('worker_python_vs_procrastinate')],
-        ['rabbitmq', 'a classic queue of RabbitMQ: a bare publisher with confirms', factor('rabbitmq_classic_vs_bare')],
-        ['rabbitmq', 'a quorum queue of RabbitMQ: a bare publisher with confirms', factor('rabbitmq_quorum_vs_bare')],
-        ['sse_fanout', 'streams: Centrifugo', factor('sse_vs_centrifugo')],
-        ['sse_fanout', 'streams: Centrifugo, with bursts of 8 events', factor('sse_burst_vs_centrifugo')],
-        ['sse_fanout', 'streams: nchan', factor('sse_vs_nchan')],
-        ['sse_fanout', 'streams: better-sse', factor('sse_vs_better_sse')],
-        ['sse_fanout', 'streams: Pushpin', factor('sse_vs_pushpin')],
-        ['sse_fanout', 'streams: a minimal epoll server', factor('sse_vs_raw')],
-    ],
-    workers: [
-        ['worker', 'a worker with batches', ...['graphile', 'pgboss', 'river'].map((peer) => factor(`worker_vs_${peer}_batched`))],
-        ['worker', 'a worker with four jobs at a time', ...['graphile', 'pgboss', 'river'].map((peer) => factor(`worker_vs_${peer}`))],
+        ['kafka', 'messages into Kafka if all events have one key', cell('one key, Rowbell', 0, unit('/s'))],
+        ['kafka', 'messages into Kafka with the values of five columns, against those without values', factor('kafka_values')],
+        ['backfill', 'a backfill of 100,000 rows with values, to a webhook', (o) => `${round(backfillRate(o))} rows/s`],
     ],
     debezium: [
         ['kafka', 'backlog: events per second, in order', ...connectors('drain', 0, round)],
@@ -188,16 +224,9 @@ export const TABLES = {
         ])),
         ['kafka', 'commits per second of four writers at full speed', ...connectors('writers', 0, round)],
     ],
-    keys: [
-        ['kafka', 'rate into Kafka with four events of each key in a row, against keys in turn', factor('kafka_bursts')],
-        ['kafka', 'rate into Kafka if all events have one key', cell('one key, Rowbell', 0, unit(' events/s'))],
-        ['kafka', 'rate into Kafka with the values of five columns, against events without values', factor('kafka_values')],
-        ['backfill', 'a backfill of 100,000 rows with values, to a webhook', (o) => `${round(backfillRate(o))} rows/s`],
-        ['backfill', 'p99 of another webhook during the backfill, against no backfill', factor('backfill_others_p99')],
-        ['backfill', 'time of a backfill with ten times the rows', factor('backfill_time_tenfold')],
-        ['backfill', 'memory of a backfill with ten times the rows', factor('backfill_memory_tenfold')],
-    ],
     strain: [
+        ['slow_neighbours', 'p99 of healthy endpoints while 10 of 100 answer after 15 s', factor('webhook_p99_beside_slow')],
+        ['backfill', 'p99 of another webhook during a backfill', factor('backfill_others_p99')],
         ['timers', 'CPU time of idle relays with a million future timers', factor('timers_idle')],
         ['timers', "longest delay from a timer's time to its fan-out, in an idle installation", cell('ratio timers_latest_ms', 0, time)],
         ['timers', 'rate at which 100,000 due timers fire', cell('ratio timers_per_second', 0, unit('/s'))],
@@ -208,8 +237,8 @@ export const TABLES = {
         ['held', 'p99 of a worker', factor('held_worker_p99')],
         ['held', 'the slowest delivery if the processes then restart',
             (o) => time(Math.max(...[2, 5, 8, 11].map((nth) => after(o, 'the same, during a restart', nth))))],
-        ['backlog', 'p99 of other webhooks while a million jobs are paused', factor('pause_healthy_p99')],
-        ['backlog', 'p99 of other webhooks while a million jobs are requeued', factor('requeue_healthy_p99')],
+        ['backlog', 'p99 of other webhooks while 300,000 jobs are paused', factor('pause_healthy_p99')],
+        ['backlog', 'p99 of other webhooks while 300,000 jobs are requeued', factor('requeue_healthy_p99')],
         ['portal', "p99 of a page of the portal's attempts, with 10 million stored", cell('all attempts', 2, time)],
         ['portal', 'p99 of that page, against a million stored', factor('portal_page_tenfold')],
         ['portal', 'p99 of that page while another customer floods the API', factor('portal_flood_p99')],
@@ -222,8 +251,13 @@ export const TABLES = {
 
 /** @type {Figure[]} */
 export const HEADLINE = [
-    ['path', 'to three webhooks and ten streams each',
-        (o) => `**${round(after(o, '1', 1))} events/s** at a webhook p99 of ${time(after(o, '1', 5))},`],
-    ['ordinary', 'from commit to webhook at 200 commits/s (median)', (o) => `**${time(after(o, '200', 3))}**`],
-    ['write_path', 'of the commit rate remains with capture (four writers)', (o) => `**${percent(ratio(o, 'write_path_4'))}**`],
+    ['tenants', 'from commit to webhook', (o) => {
+        const [[p50], [p99]] = [7, 8].map((nth) => customers('for a commit', nth, time));
+        return `**${p50(o)}** (median; p99 ${p99(o)})`;
+    }],
+    ['tenants', 'of an unpublished table', (o) => {
+        const [[cpuTime], [multiple]] = [customers('for a commit', 0, microTime), customers('for a commit', 1, times)];
+        return `**${cpuTime(o)}** of PostgreSQL's CPU time for a commit and its delivery, ${multiple(o)} that`;
+    }],
+    ['tenants', 'for the same with 10,000 customers', (o) => `**${customers('for a commit', 0, microTime)[2](o)}**`],
 ];

@@ -757,6 +757,10 @@ int main(int argc, char **argv) {
         return 0;
     }
     if (options.stopped_reader) {
+        if (streams[0].fd < 0) {
+            fprintf(stderr, "load: the server has closed %d streams before any event; is it ready?\n", closed_count);
+            return 1;
+        }
         streams[0].stopped = true;
         watch(streams[0].fd, 0, 0, EPOLL_CTL_DEL);
     }

@@ -41,6 +41,7 @@ sse_stop() {
 
 # on_server_core COMMAND...: in the background, in a group of its own; sets server_group.
 on_server_core() {
+    : >"$run/server.log" # the redirection below may come after the caller has read the last server's "ready" there
     setsid taskset -c $server_core "$@" >"$run/server.log" 2>&1 </dev/null 7>&- &
     server_group=$!
 }

@@ -24,17 +24,15 @@ const BUILDS = [
 
 const { values } = parseArgs({
     options: {
-        'endpoints': { type: 'string', default: '10,1000,10000' },
+        'endpoints': { type: 'string', default: '10,100,1000,10000' },
         'rate': { type: 'string', default: '200' },
         'seconds': { type: 'string', default: '8' },
         'rounds': { type: 'string', default: '2' },
         'idle-seconds': { type: 'string', default: '60' },
-        'graphile': { type: 'string', default: '1000' },
         'alone': { type: 'boolean', default: false },
     },
 });
-const [rate, seconds, rounds, graphileSize] =
-    /** @type {const} */ (['rate', 'seconds', 'rounds', 'graphile']).map((name) => positive(name, values[name]));
+const [rate, seconds, rounds] = /** @type {const} */ (['rate', 'seconds', 'rounds']).map((name) => positive(name, values[name]));
 const idleSeconds = values['idle-seconds'] === '0' ? 0 : positive('idle-seconds', values['idle-seconds']);
 const sizes = [...new Set(values.endpoints.split(',').map((text) => positive('endpoints', text)))];
 if (sizes.some((size) => size % DEAD_EVERY !== 0)) {
@@ -212,7 +210,7 @@ const measureTools = (system) => inCopy(system, async () => {
 
 const installations = sizes.flatMap((size) => BUILDS.map((build) => new Rowbell(size, build)));
 const bare = new Unpublished(sizes[0]);
-const graphile = !values.alone && sizes.includes(graphileSize) ? [new Graphile(graphileSize)] : [];
+const graphile = values.alone ? [] : sizes.map((size) => new Graphile(size));
 
 await admin.sql('create role app in role rowbell_app, rowbell_publish');
 for (const system of [bare, ...graphile, ...installations]) {
@@ -241,7 +239,7 @@ for (const [name, value] of Object.entries({
     tenants_cpu: loadCpu('Rowbell', 1000) / loadCpu('beside', 1000),
     tenants_growth: loadCpu('Rowbell', 10_000) / loadCpu('Rowbell', 1000),
     tenants_idle: idleCpu(10_000) / idleCpu(10),
-    tenants_cpu_vs_graphile: loadCpu('Rowbell', graphileSize) / loadCpu('graphile', graphileSize),
+    tenants_cpu_vs_graphile: loadCpu('Rowbell', 1000) / loadCpu('graphile', 1000),
 })) {
     if (!Number.isNaN(value)) printRatio(name, value); // both of its sides have run
 }
