@@ -128,7 +128,7 @@ test('docs/start/saas.md: a tenant gets only its own webhooks, results and chang
   await refuses('api nobody /stream-access', /error: 401/);
   await refuses(asApplication("select search_tasks('order')"), /no tenant is set/);
   await refuses(asApplication(`select rowbell.add_webhook('w', 'https://127.0.0.1:${ports[4000]}/', '{tasks.*}', 'acme',
-    jsonb_build_object('include', array['title']))`), /see docs\/saas.md, "Values under row security"/);
+    jsonb_build_object('include', array['title']))`), /see docs\/start\/saas.md, "Values under row security"/);
 
   // A stream keeps its order, so a page that has these last changes would also have any earlier, foreign one.
   const [reminder, comment] = (await run(`psql "$DATABASE_URL" -XqAt -c "select 'comments/' || id from comments
