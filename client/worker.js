@@ -1,4 +1,4 @@
-// worker.js: runs handlers for the jobs of a worker subscription, in Node (docs/delivery/workers.md). The API is described in worker.d.ts.
+// worker.js: runs handlers for the jobs of a worker subscription, in Node (docs/delivery/node.md). The API is described in worker.d.ts.
 //
 // The happy path: a round extends leases, reports all results since the last round, and fetches jobs for the free
 // places. So the busier the worker is, the more jobs share a statement. Events only store what happened, and wake step().

@@ -68,6 +68,7 @@ packages_for() {
     stages) printf '%s\n' tini ;;
     lint) printf '%s\n' git clang clang-format-19 clang-tidy libclang-rt-dev cppcheck docker-compose ;;
     checkers) printf '%s\n' shellcheck flake8 mypy python3-psycopg jq "postgresql-$(pg_bin_find | cut -d/ -f5)-plpgsql-check" ;;
+    manual) printf '%s\n' mkdocs mkdocs-material ;;
     venv) printf '%s\n' python3-venv ;;
     mutate) printf '%s\n' git ccache ;;
     fuzz) printf '%s\n' clang libclang-rt-dev ;;

@@ -1,4 +1,4 @@
--- Decides whether an error is one job's fault, and sets that job aside (docs/operations/repairing.md).
+-- Decides whether an error is one job's fault, and sets that job aside (docs/reference/job-errors.md).
 --
 -- A job is a culprit if a step fails for it alone, while the same step works for a made-up job. If that fails too, the
 -- fault is the database's: the error is raised, and counts against no job. The functions run with the caller's rights,

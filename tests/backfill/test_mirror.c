@@ -1,4 +1,4 @@
-// A receiver builds a copy of a table from a backfill and live events, by the rules of docs/delivery/backfill.md.
+// A receiver builds a copy of a table from a backfill and live events, by the rules of docs/delivery/copies.md.
 #include "tests/backfill/world.h"
 #include <signal.h>
 

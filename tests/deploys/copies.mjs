@@ -1,4 +1,4 @@
-// What a receiver knows, by the rules of docs/delivery/backfill.md, "Keeping a copy". `bodies` are its messages, in the order of arrival.
+// What a receiver knows, by the rules of docs/delivery/copies.md. `bodies` are its messages, in the order of arrival.
 
 // Returns the values of each row by its key, and whether the copy needs a backfill.
 export function copyOf(bodies) {

@@ -1,9 +1,10 @@
 // The commands that the documents print are run as they are printed: only addresses are put in.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
-import { readFileSync, readdirSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { needs, testEachLogin } from './logins.mjs';
+import { PAGES } from './pages.mjs';
 import { bin, blocks, freePort, path, psql, root, server, shellBlocks, until, world } from './world.mjs';
 
 test('docs/setup/installing.md: the processes, started by hand', { timeout: 300_000 }, async t => {
@@ -58,7 +59,7 @@ test('docs/setup/installing.md: the processes, started by hand', { timeout: 300_
 test('every flag that a document gives to a program is one of its flags', () => {
   const flagsOf = program => execFileSync(`${bin}/${program.slice(8)}/${program}`, ['--help'], { encoding: 'utf8' });
   const help = Object.fromEntries(['relay', 'dispatcher', 'gateway'].map(part => [`rowbell-${part}`, flagsOf(`rowbell-${part}`)]));
-  const files = ['README.md', ...readdirSync(`${root}docs`).filter(file => file.endsWith('.md')).map(file => `docs/${file}`)];
+  const files = ['README.md', ...PAGES];
   let seen = 0;
   for (const file of files) {
     for (const line of shellBlocks(readFileSync(root + file, 'utf8')).join('\n').replace(/\\\n/g, ' ').split('\n')) {

@@ -1,11 +1,13 @@
-// Runs every sh and sql block of docs/*.md, page by page and in order. A new page is included by itself.
+// Runs every sh and sql block of the guides, page by page and in order. A new page is included by itself.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { basename } from 'node:path';
 import { test } from 'node:test';
 import { needs, testEachLogin } from './logins.mjs';
+import { GUIDES } from './pages.mjs';
 import { blocks, freePort, psql, root, serverFor, until, world } from './world.mjs';
 
 const HANG = { timeout: 600_000 };
@@ -73,8 +75,8 @@ testEachLogin('docs: every example runs', async (t, login) => {
   for (const role of ['app', 'app_owner', 'alice', 'gateway_login']) psql(`${login.roles ? reader : superuser}/postgres`, `create role ${role}`);
 
   const failures = [];
-  for (const page of readdirSync(`${root}docs`).filter(file => file.endsWith('.md') && !OTHER_PAGES[file])) {
-    const text = readFileSync(`${root}docs/${page}`, 'utf8');
+  for (const page of [...GUIDES, 'docs/reference/job-errors.md'].filter(guide => !OTHER_PAGES[basename(guide)])) {
+    const text = readFileSync(root + page, 'utf8');
     const examples = [...text.matchAll(/^```(sh|sql)\n(.*?)^```/gms)]
       .filter(([block]) => !Object.keys(OTHER_BLOCKS).some(words => block.includes(words)))
       .filter(([, , printed]) => login.roles || !needs(printed));
@@ -85,9 +87,9 @@ testEachLogin('docs: every example runs', async (t, login) => {
     sh('rowbell-relay --once');
     const folder = mkdtempSync(`${tmpdir()}/rowbell-docs-`);
     t.after(() => rmSync(folder, { recursive: true }));
-    writeFileSync(`${folder}/rowbell.yaml`, blocks(`docs/${page}`, 'yaml')[0] ?? '');
+    writeFileSync(`${folder}/rowbell.yaml`, blocks(page, 'yaml')[0] ?? '');
     writeFileSync(`${folder}/exported`, ''); // a reader stays in one shell, so variables last until the end of the page
-    if (ASSUMED[page]) sh(`cd ${folder}\n${ASSUMED[page]}`);
+    sh(`cd ${folder}\n${ASSUMED[basename(page)] ?? ''}`);
     for (const [, language, printed] of examples) {
       const input = REPLACEMENTS.reduce((script, pair) => script.replace(...pair), printed);
       const database = needs(printed) === 'a superuser' ? superuserUrl : url;
@@ -95,7 +97,7 @@ testEachLogin('docs: every example runs', async (t, login) => {
         if (language === 'sh') sh(`cd ${folder}; . ./exported; trap 'export -p >exported' EXIT; DATABASE_URL=${database}\n${input}`);
         else execFileSync('psql', ['-qX', '-v', 'ON_ERROR_STOP=1', database], { input, stdio: 'pipe' });
       } catch (error) {
-        failures.push(`docs/${page}:\n${printed}${error.stdout}${error.stderr}`);
+        failures.push(`${page}:\n${printed}${error.stdout}${error.stderr}`);
       }
     }
   }

@@ -3,14 +3,16 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { RELEASES } from '../upgrade/releases.mjs';
+import { PAGES } from './pages.mjs';
 
 process.chdir(new URL('../../', import.meta.url).pathname);
 const entries = folder => readdirSync(folder, { withFileTypes: true }).filter(({ name }) => !/^(\.|build|node_modules)/.test(name));
 const filesIn = folder => entries(folder).flatMap(entry => entry.isDirectory() ? filesIn(join(folder, entry.name)) : join(folder, entry.name));
 const files = filesIn('.');
 const prose = file => readFileSync(file, 'utf8').replace(/^```.*?^```/gms, '');
-const anchors = file => [...prose(file).matchAll(/^#+ (.*)/gm)]
-  .map(([, heading]) => heading.toLowerCase().replace(/\]\(.*?\)|[^\w -]/g, '').replaceAll(' ', '-'));
+const anchorOf = heading => heading.toLowerCase().replace(/\]\(.*?\)|[^\w -]/g, '').replaceAll(' ', '-');
+const anchors = file => [...prose(file).matchAll(/^#+ (.*)/gm)].map(([, heading]) => anchorOf(heading));
 
 function expectAll(pattern, exists) {
   const found = files.filter(file => file.endsWith('.md'))
@@ -34,17 +36,23 @@ test('every path that Markdown names exists', () => {
     /[*<{]|NAME|NNNN|node_modules/.test(path) || [path, `${path}.c`, join(dirname(file), path)].some(existsSync));
 });
 
-// The link test does not see messages and comments, which also send readers to the manual.
-test('every page that a source file cites exists', () => {
-  const cited = files.filter(file => /\.(c|h|def|sql|yml|yaml|conf|sh|js|mjs|py)$/.test(file))
-    .flatMap(file => [...readFileSync(file, 'utf8').matchAll(/\bdocs\/[\w/-]+\.md\b/g)].map(([page]) => [file, page]));
-  assert.ok(cited.length > 0);
-  assert.deepEqual(cited.filter(([, page]) => !existsSync(page)).map(pair => pair.join(': ')), []);
+// Messages and comments also send readers to the manual: to a page, to its #anchor, or to its "Heading". Released migrations cannot
+// change, and the comments of exempt files are left alone.
+test('every page and section that a source file cites exists', () => {
+  const exempt = readFileSync('.ci/checkers/exempt', 'utf8').split('\n');
+  const released = file => /^migrations\/\d+_/.test(file) && parseInt(file.split('/')[1], 10) <= RELEASES.at(-1).schema;
+  const source = file => readFileSync(file, 'utf8').replace(/(^|\s)(\/\/|--|#) .*/gm, comment => exempt.includes(file) ? '' : comment);
+  const cited = [...files, '.ci/release'].filter(file => !/\.(md|png)$/.test(file) && !released(file))
+    .flatMap(file => [...source(file).matchAll(/(?<![\w.]\/)\b(docs\/[\w/-]+?(?:\.md|\/\d{4}(?!-)))\b(?:#([\w-]+)|, \\?"([\w ']+)\\?")?/g)]
+      .map(([, page, anchor, heading]) => [file, page, anchor ?? (heading && anchorOf(heading))]));
+  assert.ok(cited.some(([, , anchor]) => anchor));
+  const exists = (page, anchor) => PAGES.some(known => known.startsWith(page) && (!anchor || anchors(known).includes(anchor)));
+  assert.deepEqual(cited.filter(([, page, anchor]) => !exists(page, anchor)).map(parts => parts.join(' ')), []);
 });
 
 test('the index of docs/ links every page', () => {
-  const index = prose('docs/README.md');
-  assert.deepEqual(readdirSync('docs').filter(page => page.endsWith('.md') && page !== 'README.md' && !index.includes(`](${page}`)), []);
+  const index = prose('docs/README.md').split('## All pages')[1];
+  assert.deepEqual(PAGES.filter(page => page !== 'docs/README.md' && !index.includes(`](${page.slice('docs/'.length)})`)), []);
 });
 
 test('the map of tests/ names every folder, and no other', () => {

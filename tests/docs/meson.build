@@ -4,6 +4,7 @@ test_scripts += {'docs-e2e': {
   'sources': files(
     'embed.test.mjs',
     'examples.test.mjs',
+    'figures.test.mjs',
     'firewall.test.mjs',
     'links.test.mjs',
     'reference.test.mjs',
@@ -21,6 +22,7 @@ test_scripts += {'guides-e2e': {
     'commands.test.mjs',
     'dev_test.test.mjs',
     'operating.test.mjs',
+    'readme.test.mjs',
     'roles.test.mjs',
     'rotation.test.mjs',
     'scaling.test.mjs',

@@ -1,11 +1,12 @@
-// The manual teaches one spelling of each command, and its guides use only the terms that a user knows.
+// The manual teaches one spelling of each command, and its guides are short and use only the terms that a user knows.
 import assert from 'node:assert/strict';
-import { readFileSync, readdirSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { GUIDES, PAGES } from './pages.mjs';
 
 process.chdir(new URL('../../', import.meta.url).pathname);
-const PAGES = ['README.md', ...readdirSync('docs').filter(file => file.endsWith('.md')).map(file => `docs/${file}`)];
-const FOR_CONTRIBUTORS = ['architecture', 'developing', 'stream-source', 'testing'].map(name => `docs/${name}.md`);
+const GENERATED = /reference\/(cli|doctor|flags|logs|metrics|sql)\.md/;
+const FOR_USERS = ['README.md', ...PAGES.filter(page => !page.startsWith('docs/internals/') && !GENERATED.test(page))];
 
 // From docs/internals/developing.md, "Internal terms". Pass, scan, shard and window are not checked, because they are also ordinary words.
 const INTERNAL_TERMS = /\b((the|its|a) base(?! (type|backup|image|URL))|parked|stored start|duty|low-water mark|housekeeper|appender|sweeps?|walk(s|ed)?)\b/gi;
@@ -29,13 +30,18 @@ const withoutCode = text => text.replace(/```.*?```|`.*?`|\]\(.*?\)/g, '_');
 const excerpts = (text, pattern) => [...text.matchAll(pattern)].map(({ index }) => text.slice(index, index + 50));
 
 test('guides use no internal terms', () => {
-  const found = PAGES.filter(page => !FOR_CONTRIBUTORS.includes(page))
-    .flatMap(page => excerpts(withoutCode(read(page)), INTERNAL_TERMS).map(excerpt => `${page}: ${excerpt}`));
+  const found = FOR_USERS.flatMap(page => excerpts(withoutCode(read(page)), INTERNAL_TERMS).map(excerpt => `${page}: ${excerpt}`));
   assert.deepEqual(found, []);
 });
 
 test('only the notes on upgrading use old spellings of commands', () => {
-  const found = PAGES.filter(page => page !== 'docs/upgrading.md').flatMap(page => OLD_SPELLINGS
+  const found = FOR_USERS.filter(page => !page.includes('upgrad')).flatMap(page => OLD_SPELLINGS
     .flatMap(([pattern, regular]) => excerpts(read(page), pattern).map(excerpt => `${page}: ${excerpt} (write: ${regular})`)));
   assert.deepEqual(found, []);
+});
+
+// The runbook is for look-up: a reader needs one of its sections.
+test('a guide can be read in five minutes', () => {
+  const words = page => read(page).replace(/```.*?```|\]\(.*?\)/g, '').split(' ').filter(word => /\w/.test(word)).length;
+  assert.deepEqual(GUIDES.filter(page => !page.endsWith('/runbook.md') && words(page) > 1200).map(page => `${page}: ${words(page)} words`), []);
 });

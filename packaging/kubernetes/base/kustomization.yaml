@@ -1,4 +1,4 @@
-# Use this base from an overlay that sets the namespace and the image. See docs/setup/installing.md.
+# Use this base from an overlay that sets the namespace and the image. See docs/setup/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

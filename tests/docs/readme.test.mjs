@@ -1,0 +1,41 @@
+// The README's rowbell.yaml sends the webhook that the README shows.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { text } from 'node:stream/consumers';
+import { test } from 'node:test';
+import { Webhook } from 'standardwebhooks';
+import { blocks, until, world } from './world.mjs';
+
+const ORDERS = `create table orders (id int primary key, tenant text, status text, total numeric);
+  insert into orders values (7, 'acme', 'open', 42.5), (8, 'acme', 'open', 6)`;
+const IDLE = 'select not exists (select from rowbell.job_states) and not exists (select from rowbell.events where fanned_out_at is null)';
+
+test('README.md: the file sends the webhook that is printed, and no other', { timeout: 300_000 }, async t => {
+  const { sh, sql } = await world(t, ORDERS, [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']], { roles: false });
+  const requests = [];
+  const receiver = createServer(async (request, response) => {
+    requests.push({ headers: request.headers, body: await text(request) });
+    response.end();
+  }).listen(0, '127.0.0.1');
+  await once(receiver, 'listening');
+  t.after(() => receiver.close().closeAllConnections());
+  const folder = mkdtempSync(`${tmpdir()}/rowbell-readme-`);
+  t.after(() => rmSync(folder, { recursive: true }));
+
+  const [file] = blocks('README.md', 'yaml');
+  writeFileSync(`${folder}/rowbell.yaml`, file.replace(/https:\S+/, `http://127.0.0.1:${receiver.address().port}/hook\n    allow_http: true`));
+  const commands = blocks('README.md', 'sh').find(block => block.includes('rowbell apply'));
+  const [secret] = sh(`cd ${folder}\n${commands}\necho $BILLING_SECRET`).match(/whsec_\S+(?=\n$)/);
+  sql('update orders set total = total + 1');
+  await until('the paid order is sent', () => requests.length > 0 && sql(IDLE) === 't');
+
+  assert.equal(requests.length, 1);
+  const [{ headers, body }] = requests;
+  const [printedHead, printedBody] = blocks('README.md', 'http')[0].split('\n\n');
+  const sent = new Webhook(secret).verify(body, headers), printed = JSON.parse(printedBody);
+  assert.deepEqual(sent, { ...printed, id: sent.id, timestamp: sent.timestamp, data: { ...printed.data, version: sent.data.version } });
+  for (const [, name, value] of printedHead.matchAll(/^([\w-]+): (.*)/gm)) assert.equal(headers[name]?.length, value.length, name);
+});
