@@ -37,7 +37,7 @@ use() {
     for table in "$@"; do
         for _ in {1..10}; do inserts "$table" && echo "update $table set items = 2; delete from $table;"; done
     done
-    echo 'select sum(total_bytes) / 1024 from pg_backend_memory_contexts;'
+    echo 'select sum(used_bytes) / 1024 from pg_backend_memory_contexts;'
 }
 connection() { psql -qXAt -v ON_ERROR_STOP=1 "$database_url"; }
 
