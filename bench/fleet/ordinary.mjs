@@ -1,4 +1,5 @@
 // See bench/ordinary.sh.
+import { execFileSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
 import { sleep } from '../../tests/reconcile/clock.mjs';
 import { percentile, printTable, sum } from '../report/table.mjs';
@@ -54,6 +55,8 @@ const { values } = parseArgs({
 const seconds = positive('seconds', values.seconds);
 const answerMs = values['answer-ms'] === undefined ? 0 : positive('answer-ms', values['answer-ms']);
 const replicaCounts = values.replicas.split(',').map((text) => positive('replicas', text));
+// WAL is counted for the whole server, so autovacuum must find nothing to do in the newly migrated template.
+execFileSync('psql', ['-qX', `${process.env.BENCH_POSTGRES}/bench`, '-c', 'vacuum analyze']);
 const rows = [];
 for (const rate of values.rates.split(',').map((text) => (text === '0' ? 0 : positive('rates', text)))) {
     console.error(`measuring ${rate} commits/s`);

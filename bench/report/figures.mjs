@@ -260,4 +260,5 @@ export const HEADLINE = [
         return `**${cpuTime(o)}** of PostgreSQL's CPU time for a commit and its delivery, ${multiple(o)} that`;
     }],
     ['tenants', 'for the same with 10,000 customers', (o) => `**${customers('for a commit', 0, microTime)[2](o)}**`],
+    ['write_path', 'of the commit rate remains with capture, in another run with four writers at full speed', (o) => `**${share('write_path_4')(o)}**`],
 ];
