@@ -27,7 +27,7 @@ const svg = (title, height, shapes) => [
  * @param {{what: string, value: number, text: string}[]} ratios
  */
 export function peersChart(ratios) {
-    const [left, right, top, step] = [400, WIDTH - 20, 56, 22];
+    const [left, right, top, step] = [440, WIDTH - 20, 56, 22];
     const bottom = top + step * ratios.length;
     const powers = ratios.map(({ value }) => Math.log2(value));
     const [lowest, highest] = [Math.floor(Math.min(0, ...powers) - 0.6), Math.ceil(Math.max(0, ...powers) + 0.6)];
