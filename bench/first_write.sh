@@ -46,7 +46,7 @@ for kind in "${kinds[@]}"; do
     mapfile -t names < <(seq -f "${kind}_%.0f" "$tables")
     : >"$run/first" && : >"$run/next" && : >"$run/later"
     for ((round = 0; round < rounds; round++)); do
-        { echo '\timing on' && for _ in {1..10}; do inserts "${names[@]}"; done; } | connection | awk '{print $2}' >"$run/times"
+        { printf '\\timing on\n' && for _ in {1..10}; do inserts "${names[@]}"; done; } | connection | awk '{print $2}' >"$run/times"
         head -n 1 "$run/times" >>"$run/first"
         sed -n "2,${tables}p" "$run/times" >>"$run/next"
         tail -n "$tables" "$run/times" >>"$run/later"

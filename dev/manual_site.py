@@ -24,7 +24,8 @@ def on_config(config: dict[str, Any]) -> None:
     """The navigation is the index's table of all pages."""
     table = (ROOT / INDEX).read_text().split("## All pages")[1]
     rows = re.findall(r"^\| (\w+) \| (\[.*) \|$", table, re.MULTILINE)
-    config["nav"] = [{"Home": ["README.md", INDEX]}] + [{part: [{title: page} for title, page in links(INDEX, cell)]} for part, cell in rows]
+    parts = [{part: [{title: page} for title, page in links(INDEX, cell)]} for part, cell in rows]
+    config["nav"] = [{"Home": ["README.md", INDEX]}, *parts]
     config["mdx_configs"]["toc"]["slugify"] = github_anchor
 
 
