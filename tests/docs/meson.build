@@ -21,6 +21,7 @@ test_scripts += {'guides-e2e': {
     'cleanup.test.mjs',
     'commands.test.mjs',
     'dev_test.test.mjs',
+    'endpoints.test.mjs',
     'operating.test.mjs',
     'readme.test.mjs',
     'roles.test.mjs',
