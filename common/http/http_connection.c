@@ -463,6 +463,7 @@ static void on_connected(void *easy_private, CURLcode code) {
     if (fd != CURL_SOCKET_BAD) {
         if (connection->secure) {
             facts->tls_ms = took_ms - facts->connect_ms;
+            curl_easy_setopt(connection->easy, CURLOPT_TIMEOUT_MS, 0L); // the handle serves the open connection
         }
         connection->watch = curl_loop_take(connection->pool->curl, fd, on_event, connection);
         curl_watch_want(connection->watch, UV_READABLE);
@@ -533,12 +534,18 @@ static int on_given_socket(void *arg, curl_socket_t fd, curlsocktype purpose) {
     return CURL_SOCKOPT_ALREADY_CONNECTED;
 }
 
+// libcurl 7.88 forgets a timer if it is called in the last millisecond before it. The later timer then ends the wait.
+static void set_connect_timeout(CURL *easy, long timeout_ms) {
+    curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, timeout_ms);
+    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, timeout_ms + 10);
+}
+
 // libcurl goes on with a connected socket, in the time that is left.
 static void hand_over(struct http_connection *connection, int fd) {
     on_tcp(connection);
     connection->given_fd = fd;
     long left_ms = (long)connection->connect_ms - (long)connection->facts.connect_ms;
-    curl_easy_setopt(connection->easy, CURLOPT_CONNECTTIMEOUT_MS, left_ms > 0 ? left_ms : 1L);
+    set_connect_timeout(connection->easy, left_ms > 0 ? left_ms : 1L);
     curl_loop_add(connection->pool->curl, connection->easy);
 }
 
@@ -635,7 +642,7 @@ struct http_connection *http_pool_connect(struct http_pool *pool, const struct h
     curl_easy_setopt(easy, CURLOPT_PRIVATE, connection);
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, connection->curl_error);
     curl_easy_setopt(easy, CURLOPT_OPENSOCKETDATA, connection);
-    curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)to->connect_ms);
+    set_connect_timeout(easy, (long)to->connect_ms);
     set_pins(connection, to);
     set_tls(easy, pool, to);
     // What was cached before the file of authorities changed is too old.
