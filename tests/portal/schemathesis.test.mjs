@@ -37,9 +37,10 @@ test('schemathesis finds no fault with ids of its choice', async context => sche
 test('schemathesis finds no fault with an endpoint and an attempt that exist', async context => {
   const { token } = await link('globex', { options });
   const endpoint = (await portal.request(token, 'POST', '/endpoints', { url: receiver.url, types: ['orders.*'] })).body.id;
-  await portal.request(token, 'POST', `/endpoints/${endpoint}/test`);
+  const event = (await portal.request(token, 'POST', `/endpoints/${endpoint}/test`)).body.event_id;
   await sql(`insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, status, class)
-             select subscription_id, event_seq, 1, now(), 503, 'http_5xx' from rowbell.job_states`);
+             select s.id, e.seq, 1, now(), 503, 'http_5xx' from rowbell.subscriptions s, rowbell.events e
+              where s.customer = 'globex' and rowbell.event_id(e.occurred_at, e.seq) = $1`, [event]);
   const attempt = (await portal.request(token, 'GET', `/endpoints/${endpoint}/attempts`)).body.data[0].id;
   await schemathesis(context, token, `parameters = { "path.endpoint" = "${endpoint}", "path.attempt" = "${attempt}" }`,
     ['--exclude-method', 'DELETE', '--phases', 'examples,coverage,fuzzing']);
