@@ -514,6 +514,21 @@ START_TEST(each_guard_refuses_a_read_alone) {
 }
 END_TEST
 
+// The table's lock does not hold the attributes of a role.
+START_TEST(no_policy_runs_if_bypassrls_is_revoked_after_the_check) {
+    PGconn *admin = indexed_posts(), *dispatcher = login("rowbell_dispatcher");
+    sql_run(admin, "alter table app.posts enable row level security; create policy p on app.posts using (false)");
+    give(admin, "alter role %s bypassrls", dispatcher);
+    sql_run(dispatcher, "begin; select rowbell.index_lock(s, p) "
+                        "from rowbell.subscriptions s, rowbell.published_tables() p where s.kind = 'index'");
+    ck_assert_int_eq(sql_int(dispatcher, "select count(*) from app.posts"), 2);
+    give(admin, "alter role %s nobypassrls", dispatcher);
+    sql_run(dispatcher, "select from pg_largeobject_metadata"); // a session learns of the change with its next new lock
+    ck_assert_str_eq(sql_error(dispatcher, "select count(*) from app.posts"), "42501");
+    PQfinish(dispatcher);
+}
+END_TEST
+
 START_TEST(a_checked_table_cannot_change_before_it_is_read) {
     PGconn *admin = indexed_posts(), *dispatcher = login("rowbell_dispatcher");
     sql_run(dispatcher, "begin; select rowbell.index_lock(s, p) "
@@ -668,6 +683,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, rows_that_cannot_be_documents_are_given_up_alone);
     add_long_test(tcase, one_reading_has_a_bound_in_bytes);
     add_long_loop_test(tcase, each_guard_refuses_a_read_alone, 0, (int)(sizeof refusals / sizeof *refusals));
+    add_long_test(tcase, no_policy_runs_if_bypassrls_is_revoked_after_the_check);
     add_long_test(tcase, a_checked_table_cannot_change_before_it_is_read);
     tcase_add_test(tcase, a_document_is_never_older_than_its_row);
     add_long_test(tcase, a_walk_waits_for_writers_and_writes_each_row_once);
