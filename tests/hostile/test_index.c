@@ -514,7 +514,7 @@ START_TEST(each_guard_refuses_a_read_alone) {
 }
 END_TEST
 
-// The table's lock does not hold the attributes of a role.
+// A role can lose BYPASSRLS while it holds the table's lock.
 START_TEST(no_policy_runs_if_bypassrls_is_revoked_after_the_check) {
     PGconn *admin = indexed_posts(), *dispatcher = login("rowbell_dispatcher");
     sql_run(admin, "alter table app.posts enable row level security; create policy p on app.posts using (false)");
