@@ -90,6 +90,7 @@ test_programs += {'gateway-unit': {
     'gateway/stream/test_frame.c',
     'gateway/http/test_http.c',
     'gateway/http/test_parameter_name.c',
+    'gateway/stream/test_replay.c',
     'gateway/stream/test_resume.c',
     'gateway/stream/test_ring.c',
     'gateway/stream/test_stream.c',

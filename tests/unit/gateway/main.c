@@ -7,6 +7,7 @@ static void add_tests(Suite *suite) {
     http_tests(suite);
     outage_tests(suite);
     parameter_name_tests(suite);
+    replay_tests(suite);
     resume_tests(suite);
     ring_tests(suite);
     stream_tests(suite);
