@@ -23,7 +23,8 @@ end $$;
 
 -- From 15.20 and 17.12 on, PostgreSQL refuses to add a column with a default, or to change a column's type, while an
 -- SQL-standard body uses the table's row type. So such a body becomes a string, which has no dependencies. The
--- function still works, because triggers may call it during a table migration.
+-- function still works, because triggers may call it during a table migration. The default of a parameter binds a row
+-- type too, and cannot be taken away, so no function may have such a default.
 do $$
 declare
   bound record;

@@ -55,7 +55,7 @@ end;
 
 -- Returns the reason why an index with these settings can never hold a table, whatever the rights, or NULL if it can.
 create or replace function rowbell.index_unusable(
-  publication rowbell.published, settings jsonb, managed rowbell.managed[] default '{}') returns text
+  publication rowbell.published, settings jsonb, managed rowbell.managed[]) returns text
 language sql stable set search_path = pg_catalog, pg_temp
 return coalesce(
   (select format('table %s has no column %I', (publication).relation, c) from unnest(rowbell.index_columns(settings)) c

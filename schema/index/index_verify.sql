@@ -76,7 +76,7 @@ begin
       using errcode = 'object_not_in_prerequisite_state';
   end if;
   perform rowbell.verify_lock(target.owner, publication, rowbell.index_columns(target.settings), trusted);
-  fault := rowbell.index_unusable(publication, target.settings);
+  fault := rowbell.index_unusable(publication, target.settings, '{}');
   if fault is not null then
     raise exception 'rowbell: %', fault using errcode = 'object_not_in_prerequisite_state';
   end if;
