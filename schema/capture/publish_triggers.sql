@@ -58,7 +58,8 @@ begin
                     and g.tgfoid = to_regprocedure(format('rowbell.%I()', w.function)) and g.tgtype = w.type
                     and (g.tgoldtable is not null) = w.has_old and (g.tgnewtable is not null) = w.has_new
                     and (g.tgqual is not null) = (w.condition is not null)
-                    and g.tgargs = coalesce(convert_to(w.argument::text, 'UTF8') || decode('00', 'hex'), '')),
+                    and g.tgargs = coalesce(convert_to(w.argument::text, 'UTF8') || decode('00', 'hex'), '')
+                 offset 0),   -- or the planner may hash all of pg_trigger, once for each table
          format('create or replace trigger %I %s on %s %s for each %s%s execute function rowbell.%I(%s)',
                 w.name, w.event, t.oid::regclass,
                 nullif(concat(case when w.has_old or w.has_new then 'referencing' end,
