@@ -301,9 +301,13 @@ static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles
 }
 
 // Readers and writers wait while the triggers are dropped. The statement timeout limits that wait for all tables
-// together.
+// together. Without such triggers nobody waits, so a slow server may take its time.
 static bool drop_schema(struct cli *cli, struct error *ret_error) {
-    if (!cli_script(cli, "set local statement_timeout = '800ms'", ret_error)) {
+    static const char limit[] = "select set_config('statement_timeout', '800ms', true) where exists ("
+                                "select from pg_trigger g join pg_proc f on f.oid = g.tgfoid"
+                                "  join pg_class t on t.oid = g.tgrelid"
+                                " where f.pronamespace = 'rowbell'::regnamespace and t.relnamespace <> f.pronamespace)";
+    if (!cli_script(cli, limit, ret_error)) {
         return false;
     }
     if (cli_script(cli, sql_uninstall.sql, ret_error)) {

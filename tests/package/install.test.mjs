@@ -52,6 +52,17 @@ test('install: uninstall keeps objects of the application, and gives way to its 
   assert.equal(sql(`select to_regnamespace('rowbell'), (select count(*) from pg_event_trigger), count(*) from posts`), '|0|2');
 });
 
+test('install: on a slow server, uninstall ends once no table is published', { ...HANG, ...LONG }, async t => {
+  const { sql, start } = world(t, { migrated: true });
+  sql(`select rowbell.publish('posts')`);
+  sql(`create function slowly() returns event_trigger language plpgsql as 'begin perform pg_sleep(1); end';
+       create event trigger slowly on ddl_command_end when tag in ('DROP SCHEMA') execute function slowly()`);
+  const uninstall = start('rowbell migrate --uninstall --yes');
+  await uninstall.prints(/unpublish each table first.*trying again/);
+  sql(`select rowbell.unpublish('posts')`);
+  await uninstall.prints(/was removed/);
+});
+
 test('install: check finds what would stop a process, and does no work', { ...HANG, ...LONG }, t => {
   const { sql, run } = world(t, { migrated: true });
   sql(`select rowbell.publish('posts'); insert into posts values (1, 'a')`);
