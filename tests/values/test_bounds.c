@@ -106,6 +106,7 @@ static struct cluster *own_server(const char *definitions, const char *included)
     const char *out, *err;
     struct cluster *cluster = cluster_new();
     cluster_start_primary(cluster);
+    unsetenv("LOCPATH"); // it is for the server; with it, glibc's newlocale leaks, and the sanitizer blames our program
     int status =
         program_run("rowbell", WITH("migrate", "--database-url", clusters_url(&cluster, 1, "any")), &out, &err);
     ck_assert_msg(status == 0, "%.1000s", err);
