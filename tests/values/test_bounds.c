@@ -106,7 +106,6 @@ static struct cluster *own_server(const char *definitions, const char *included)
     const char *out, *err;
     struct cluster *cluster = cluster_new();
     cluster_start_primary(cluster);
-    unsetenv("LOCPATH"); // it is for the server; with it, glibc's newlocale leaks, and the sanitizer blames our program
     int status =
         program_run("rowbell", WITH("migrate", "--database-url", clusters_url(&cluster, 1, "any")), &out, &err);
     ck_assert_msg(status == 0, "%.1000s", err);
@@ -166,6 +165,7 @@ START_TEST(money_keeps_its_amount_in_a_currency_without_cents) {
     ck_assert(mkdtemp(locales) && chmod(locales, 0755) == 0);
     ck_assert(shell(text("umask 022; localedef -i ja_JP -f UTF-8 %s/ja_JP.UTF-8", locales)));
     setenv("LOCPATH", locales, 1);
+    setenv("LSAN_OPTIONS", "detect_leaks=0", 1); // with LOCPATH, glibc leaks in the programs that the test starts
     struct cluster *cluster =
         own_server("create type priced as (price money); create domain cost as money;"
                    "create table t (id money primary key, a cost, b money[], c priced, d priced[])",
