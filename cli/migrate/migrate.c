@@ -301,7 +301,7 @@ static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles
 }
 
 // Readers and writers wait while the triggers are dropped. The statement timeout limits that wait for all tables
-// together. Without such triggers nobody waits, so a slow server may take its time.
+// together. Without such triggers we lock no table of the application, so a slow server may take its time.
 static bool drop_schema(struct cli *cli, struct error *ret_error) {
     static const char limit[] = "select set_config('statement_timeout', '800ms', true) where exists ("
                                 "select from pg_trigger g join pg_proc f on f.oid = g.tgfoid"
