@@ -29,11 +29,18 @@ static bool is_longer(const struct answer_times *times, const struct answer_time
     return times->mean_ms > 1.25 * other->mean_ms + 5 + errors * error_ms;
 }
 
-void headroom_learn(struct headroom *headroom, double took_ms, int limit, bool may_grow) {
+void headroom_learn(struct headroom *headroom, double took_ms, int limit, bool may_grow, uint64_t now_ms) {
     struct answer_times *recent = &headroom->recent, *base = &headroom->base;
+    headroom->first_ms = recent->count == 0 ? now_ms : headroom->first_ms;
     times_add(recent, took_ms, RECENT_ANSWERS);
-    if (headroom->slots == 0 && recent->count > SKIPPED_ANSWERS) {
-        times_add(base, took_ms, BASE_ANSWERS);
+    if (headroom->slots == 0) {
+        // A request that began before the first answer is skipped too, however late it ends. The base begins anew then,
+        // because it would lack long answers if only those were left out.
+        if (recent->count <= SKIPPED_ANSWERS || took_ms > (double)(now_ms - headroom->first_ms)) {
+            base->count = 0;
+        } else {
+            times_add(base, took_ms, BASE_ANSWERS);
+        }
     }
     if (!is_measured(base)) {
         return;

@@ -8,6 +8,7 @@
 // regains it.
 #pragma once
 #include <stdbool.h>
+#include <stdint.h>
 
 // Moving averages of the latest answers' times.
 struct answer_times {
@@ -20,9 +21,10 @@ struct headroom {
     int most;
     bool cautious;                    // the receiver has failed or refused requests, so the headroom grows slowly
     struct answer_times recent, base; // base: as without headroom
+    uint64_t first_ms;                // when the first answer of `recent` came
 };
 
 // A request was delivered. `limit` includes the headroom, and may_grow says that it is what holds the receiver back.
-void headroom_learn(struct headroom *headroom, double took_ms, int limit, bool may_grow);
+void headroom_learn(struct headroom *headroom, double took_ms, int limit, bool may_grow, uint64_t now_ms);
 // The receiver is overloaded. `kept` is the share that remains, from 0 to 1.
 void headroom_cut(struct headroom *headroom, double kept);

@@ -302,7 +302,7 @@ void queue_learn(struct queue *queue, const struct attempt_outcome *outcome, uin
         headroom_cut(&queue->headroom, after > 1 ? (double)after / before : 0);
     } else if (outcome->verdict == VERDICT_DELIVERED) {
         bool may_grow = after == queue->version->max_in_flight && queue->in_flight * 2 >= limit;
-        headroom_learn(&queue->headroom, outcome->total_ms, limit, may_grow);
+        headroom_learn(&queue->headroom, outcome->total_ms, limit, may_grow, now_ms);
     }
 }
 

@@ -274,6 +274,28 @@ START_TEST(a_failing_endpoint_is_probed_and_returns_slowly) {
 }
 END_TEST
 
+START_TEST(a_late_answer_from_a_cold_start_hides_no_queue) {
+    struct queue_table table;
+    queue_table_init(&table, &sink);
+    add(&table, 1, "active", "{}");
+    struct attempt_outcome cold = delivered, queued = delivered;
+    cold.total_ms = 5000;
+    queued.total_ms = 3 * delivered.total_ms;
+    uint64_t now = 1000;
+    for (int i = 0; i < 100; i++) {
+        now += 100;
+        ends(&table, slots(&table, now), &delivered, now);
+        ends(&table, i == 3, &cold, now);
+    }
+    ck_assert_int_eq(slots(&table, now), SUBSCRIPTION_CONCURRENCY_MOST);
+    for (int i = 0; i < 100 && slots(&table, now) > SUBSCRIPTION_MAX_IN_FLIGHT; i++) {
+        ends(&table, 10, &queued, now += 100);
+    }
+    ck_assert_int_eq(slots(&table, now), SUBSCRIPTION_MAX_IN_FLIGHT);
+    queue_table_close(&table);
+}
+END_TEST
+
 START_TEST(the_window_follows_the_receiver) {
     struct queue_table table;
     queue_table_init(&table, &sink);
@@ -579,6 +601,7 @@ void add_queue_tests(Suite *suite) {
     tcase_add_test(tcase, a_change_keeps_the_old_version_for_its_sends);
     tcase_add_test(tcase, bad_settings_are_a_fault_of_that_subscription);
     tcase_add_test(tcase, a_failing_endpoint_is_probed_and_returns_slowly);
+    tcase_add_test(tcase, a_late_answer_from_a_cold_start_hides_no_queue);
     tcase_add_test(tcase, the_window_follows_the_receiver);
     tcase_add_test(tcase, retry_after_silences_the_whole_endpoint);
     tcase_add_test(tcase, held_jobs_return_at_their_rate);
