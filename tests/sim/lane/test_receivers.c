@@ -207,9 +207,8 @@ static void finish_shapes(void) {
     double rounds = (double)(SHAPES_END_MS - MEASURE_MS) / (double)world.round_ms;
     double steady = all[STEADY].slot_rounds / rounds, varying = all[VARYING].slot_rounds / rounds;
     double queueing = all[QUEUEING].slot_rounds / rounds;
-    // A change of speed that is barely noticeable may be noticed as late as now. The new measurement costs up to 30 %
-    // of this period's requests, and more at a receiver with rare long answers.
-    double least = all[VARYING].shape != UNIFORM ? 0.4 : world.speed_has_changed ? 0.7 : 0.99;
+    // A receiver with rare long answers may take until now to be measured again after its change of speed.
+    double least = all[VARYING].shape != UNIFORM ? 0.4 : world.speed_has_changed ? 0.9 : 0.99;
     double most = all[QUEUEING].shape <= UNIFORM ? 22 : 52;
     sim_require(steady > SUBSCRIPTION_CONCURRENCY_MOST - 1, "the steady receiver has %.0f requests in flight", steady);
     sim_require(varying >= least * steady && all[VARYING].peak == SUBSCRIPTION_CONCURRENCY_MOST,
