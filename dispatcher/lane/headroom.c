@@ -22,11 +22,11 @@ static bool is_measured(const struct answer_times *base) {
            (base->count >= RECENT_ANSWERS && sqrt(base->variance / base->count) <= base->mean_ms / 20);
 }
 
-// True if `times` exceeds `other` by a quarter, 5 ms and so many standard errors. The greater variance counts, because
+// True if `times` exceeds `other` by that share, 5 ms and so many standard errors. The greater variance counts, because
 // rare long answers may be missing from either.
-static bool is_longer(const struct answer_times *times, const struct answer_times *other, double errors) {
+static bool is_longer(const struct answer_times *times, const struct answer_times *other, double share, double errors) {
     double error_ms = sqrt(fmax(times->variance, other->variance) / RECENT_ANSWERS);
-    return times->mean_ms > 1.25 * other->mean_ms + 5 + errors * error_ms;
+    return times->mean_ms > (1 + share) * other->mean_ms + 5 + errors * error_ms;
 }
 
 void headroom_learn(struct headroom *headroom, double took_ms, int limit, bool may_grow, uint64_t now_ms) {
@@ -45,8 +45,11 @@ void headroom_learn(struct headroom *headroom, double took_ms, int limit, bool m
     if (!is_measured(base)) {
         return;
     }
-    bool has_sped_up = is_longer(base, recent, 4); // the old base would hide a queue
-    if (has_sped_up || is_longer(recent, base, 1.5)) {
+    // More headroom may cost more time: a quarter at first, and half in the end. With a fixed share, the headroom of a
+    // receiver that became slower by just that share would waver for minutes.
+    double share = 0.25 + 0.25 * headroom->slots / fmax(headroom->most, 1);
+    bool has_sped_up = is_longer(base, recent, 0.25, 4); // the old base would hide a queue
+    if (has_sped_up || is_longer(recent, base, share, 1.5)) {
         headroom->slots = has_sped_up ? 0 : fmax(headroom->slots - 3.0 / ANSWERS_PER_SLOT, 0);
         if (headroom->slots == 0) {
             base->count = recent->count = 0;

@@ -4,8 +4,8 @@
 // stays near the mean without headroom, and shrinks otherwise. Single answers say nothing, because many receivers vary
 // tenfold at any load: a mean counts as longer only beyond its standard error.
 //
-// A receiver that becomes slower or faster for another reason loses its headroom too. It is then measured again, and
-// regains it.
+// A receiver that becomes much slower or faster for another reason loses its headroom too. It is then measured again,
+// and regains it.
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>

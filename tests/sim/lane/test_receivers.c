@@ -1,5 +1,6 @@
 // Receivers as they are in the field (G7): their answers vary, they queue, and many are slow. It runs the lane's queues
 // with a dispatcher's 256 slots, and a round every ROUND_MS.
+#include "common/base/random.h"
 #include "dispatcher/lane/queue.h"
 #include "tests/sim/sim.h"
 #include "tests/support/fixture.h"
@@ -34,7 +35,6 @@ static struct world {
     struct receiver receivers[RECEIVERS_MOST];
     int count, in_flight;
     uint64_t round_ms;
-    bool speed_has_changed;
     void (*after_round)(void);
 } world;
 
@@ -170,7 +170,6 @@ static void measure(void) {
 }
 
 static void set_speed(double factor) {
-    world.speed_has_changed |= factor != 1;
     world.receivers[VARYING].mean_ms = MEAN_MS / factor;
     world.receivers[QUEUEING].mean_ms = MEAN_MS / factor * world.receivers[QUEUEING].workers / WORKERS_MOST;
 }
@@ -208,7 +207,7 @@ static void finish_shapes(void) {
     double steady = all[STEADY].slot_rounds / rounds, varying = all[VARYING].slot_rounds / rounds;
     double queueing = all[QUEUEING].slot_rounds / rounds;
     // A receiver with rare long answers may take until now to be measured again after its change of speed.
-    double least = all[VARYING].shape != UNIFORM ? 0.4 : world.speed_has_changed ? 0.9 : 0.99;
+    double least = all[VARYING].shape != UNIFORM ? 0.4 : 0.99;
     double most = all[QUEUEING].shape <= UNIFORM ? 22 : 52;
     sim_require(steady > SUBSCRIPTION_CONCURRENCY_MOST - 1, "the steady receiver has %.0f requests in flight", steady);
     sim_require(varying >= least * steady && all[VARYING].peak == SUBSCRIPTION_CONCURRENCY_MOST,
@@ -230,6 +229,30 @@ START_TEST(only_a_receiver_that_queues_gets_fewer_requests) {
                                             .drained = shapes_are_measured,
                                             .finish = finish_shapes};
     ck_assert(sim_run(&shapes));
+}
+END_TEST
+
+// The mean number of requests that it may have at once, while `count` answers vary around mean_ms at any load.
+static double mean_limit(struct headroom *headroom, double mean_ms, int count, struct random *random, uint64_t *now) {
+    double sum = 0;
+    for (int i = 0; i < count; i++) {
+        int limit = SUBSCRIPTION_MAX_IN_FLIGHT + (int)headroom->slots;
+        *now += (uint64_t)mean_ms / (uint64_t)limit;
+        headroom_learn(headroom, mean_ms * (0.5 + random_next(random)), limit, true, *now);
+        sum += limit;
+    }
+    return sum / count;
+}
+
+START_TEST(a_receiver_that_became_slower_by_any_share_regains_its_requests) {
+    struct random random = {1};
+    for (int slower_ms = 200; slower_ms <= 400; slower_ms++) {
+        struct headroom headroom = {.most = SUBSCRIPTION_CONCURRENCY_MOST - SUBSCRIPTION_MAX_IN_FLIGHT};
+        uint64_t now = 1000;
+        mean_limit(&headroom, 200, 2000, &random, &now);
+        double limit = mean_limit(&headroom, slower_ms, 10000, &random, &now);
+        ck_assert_msg(limit >= 60, "%.1f requests at %d ms", limit, slower_ms); // one new measurement costs about 3
+    }
 }
 END_TEST
 
@@ -336,6 +359,7 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "receivers", 600);
     add_long_test(tcase, only_a_receiver_that_queues_gets_fewer_requests);
+    add_long_test(tcase, a_receiver_that_became_slower_by_any_share_regains_its_requests);
     add_long_test(tcase, slow_customers_delay_neither_the_application_nor_others);
 }
 
