@@ -1,5 +1,5 @@
-// The happy path is: db_dial opens a session; db_setup checks the server and sets the session up; on_up. From then on a
-// batch is written when it is sent, and each readable event maps libpq's results to the batches in flight, in order.
+// The happy path is: db_dial opens a session; db_setup checks the server and sets the session up; on_up. From then on
+// db_pipeline writes each batch when it is sent, and reads its results.
 //
 // The failure modes are: the handshake fails or takes too long, the set-up is refused, the peer goes away, a batch's
 // deadline passes, the owner resets. All end in conn_drop, which closes the socket at once and runs no callback:
@@ -20,8 +20,8 @@
 #include "common/db/db_batch.h"
 #include "common/db/db_dial.h"
 #include "common/db/db_error.h"
+#include "common/db/db_pipeline.h"
 #include "common/db/db_setup.h"
-#include "common/db/db_socket.h"
 #include <assert.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -60,8 +60,7 @@ struct db_conn {
     struct db_conn *witness;    // only while the set-up waits for one
     struct db_conn *witness_of; // set in a witness, which is closed instead of coming up
     enum conn_state state;
-    PGconn *pg;
-    struct db_socket socket;
+    struct db_pipeline pipeline;
     uv_timer_t timer; // waiting: the backoff; setting up: its time limit; up: the next deadline
     uv_timer_t keepalive;
     uv_timer_t linger; // runs from db_conn_release until it rests
@@ -69,17 +68,11 @@ struct db_conn {
     uv_idle_t soon;        // runs deferred callbacks
     uint64_t timer_due_ms; // of the deadline that the timer is set for
     struct backoff backoff;
-    struct db_batch_list in_flight;
     struct db_batch_list failed; // their callbacks are pending
-    struct db_prepared_set prepared;
     uint64_t up_since_ms;
-    uint64_t answered_ms;
     uint64_t sent_ms;
     unsigned missed_ms; // the deadline that ended the last session, or 0
     bool ever_up;
-    struct error refused;      // a statement error that makes the connection unusable, or ERROR_NONE
-    struct error refusal_told; // the last one that was logged
-    struct error fatal_notice; // a FATAL message that came between batches: the reason for the loss that follows
     // The pending call of on_down.
     bool down_owed;
     bool down_told; // in this outage
@@ -104,7 +97,6 @@ static const unsigned allowed_from[] = {
 static void conn_drop(struct db_conn *conn, const struct error *why); // goes to `waiting`; copies why first
 static void conn_start(struct db_conn *conn);
 static void conn_disconnect(struct db_conn *conn, const struct error *error);
-static void session_event(void *arg);
 static void witness_end(struct db_conn *conn, int pid);
 static void on_soon(uv_idle_t *soon);
 
@@ -118,14 +110,18 @@ static void set_lacks_slot(struct db_conn *conn, bool lacks) {
     conn->lacks_slot = lacks;
 }
 
+static void send_own(struct db_conn *conn, const char *sql, unsigned deadline_ms) {
+    const struct db_statement statement = {NULL, sql};
+    struct db_batch *batch = db_batch_begin(conn);
+    batch->internal = true;
+    db_batch_add(batch, &statement, 0, NULL);
+    db_batch_send(batch, deadline_ms, NULL, NULL);
+}
+
 // ---- deadlines
 
 static void ping(struct db_conn *conn, unsigned deadline_ms) {
-    static const struct db_statement trivial = {NULL, "select 1"};
-    struct db_batch *batch = db_batch_begin(conn);
-    batch->internal = true;
-    db_batch_add(batch, &trivial, 0, NULL);
-    db_batch_send(batch, deadline_ms, NULL, NULL);
+    send_own(conn, "select 1", deadline_ms);
 }
 
 // A session that waits for an answer cannot tell a long statement from a server that is gone. It must answer at once if
@@ -137,7 +133,7 @@ static void siblings_check(const struct db_conn *conn) {
             continue;
         }
         int64_t *known = &other->setup.primary_started_us;
-        if (conn->missed_ms && clock_ms() - other->answered_ms >= PING_DEADLINE_MS / 2) {
+        if (conn->missed_ms && clock_ms() - other->pipeline.answered_ms >= PING_DEADLINE_MS / 2) {
             ping(other, SUSPECT_DEADLINE_MS);
         } else if (!conn->missed_ms && primary && *known && *known != primary) {
             *known = primary; // a pooler may have moved it there, so it is asked only once
@@ -170,12 +166,12 @@ static void on_timer(uv_timer_t *timer) {
     }
     // After the process was suspended, answers may be waiting although deadlines have passed. Read them first.
     conn->timer_due_ms = NEVER;
-    session_event(conn);
+    db_pipeline_read(&conn->pipeline);
     if (conn->state != STATE_UP) {
         return;
     }
     uint64_t now = clock_ms(), next = NEVER;
-    for (const struct db_batch *batch = conn->in_flight.first; batch; batch = batch->next) {
+    for (const struct db_batch *batch = conn->pipeline.in_flight.first; batch; batch = batch->next) {
         if (batch->due_ms <= now) {
             error_set(&error, ERROR_TIMEOUT, "no answer from the database within %u ms", batch->deadline_ms);
             conn->missed_ms = batch->deadline_ms;
@@ -200,45 +196,7 @@ static void timer_set(struct db_conn *conn, uint64_t due_ms) {
     uv_timer_start(&conn->timer, on_timer, due_ms > now ? due_ms - now : 0, 0);
 }
 
-// ---- prepared statements
-
-// The server's prepared statements are stale. Later batches prepare them again.
-static void prepared_drop_all(struct db_conn *conn) {
-    static const struct db_statement deallocate = {NULL, "deallocate all"};
-    conn->prepared.epoch++;
-    for (size_t i = 0; i < conn->prepared.count; i++) {
-        conn->prepared.items[i].ready = false;
-    }
-    struct db_batch *batch = db_batch_begin(conn);
-    batch->internal = true;
-    db_batch_add(batch, &deallocate, 0, NULL);
-    db_batch_send(batch, 0, NULL, NULL);
-}
-
-// ---- writing
-
-// Unsent bytes wait until the socket is writable. libpq may read while it writes, and so find the peer gone.
-static bool conn_flush(struct db_conn *conn) {
-    int left = PQflush(conn->pg);
-    if (left < 0 || PQstatus(conn->pg) == CONNECTION_BAD) {
-        return false;
-    }
-    struct error error;
-    if (!db_socket_want(&conn->socket, conn->pg, left ? UV_READABLE | UV_WRITABLE : UV_READABLE, &error)) {
-        conn_drop(conn, &error);
-    }
-    return true;
-}
-
-static void conn_drop_broken(struct db_conn *conn) {
-    struct error error;
-    if (conn->fatal_notice.code != ERROR_NONE) {
-        error = conn->fatal_notice;
-    } else {
-        db_error_from_conn(conn->pg, &error);
-    }
-    conn_drop(conn, &error);
-}
+// ---- batches
 
 static bool conn_accepts(const struct db_conn *conn, const struct db_batch *batch) {
     return conn->state == STATE_UP || (batch->internal && conn->state == STATE_SETTING_UP);
@@ -262,13 +220,7 @@ void db_batch_send(struct db_batch *batch, unsigned deadline_ms, db_done *done, 
     }
     conn->sent_ms = clock_ms();
     batch->due_ms = conn->sent_ms + batch->deadline_ms;
-    db_batch_list_append(&conn->in_flight, batch);
-    bool written = db_batch_write(batch, conn->pg, &conn->prepared, conn->setup.prelude);
-    db_batch_free_values(batch);
-    if (!written || !conn_flush(conn)) {
-        conn_drop_broken(conn);
-        return;
-    }
+    db_pipeline_write(&conn->pipeline, batch);
     if (conn->state == STATE_UP) {
         timer_set(conn, batch->due_ms);
     }
@@ -281,190 +233,18 @@ void db_query(struct db_conn *conn, const struct db_statement *statement, int va
     db_batch_send(batch, deadline_ms, done, arg);
 }
 
-// ---- reading
-
-static bool result_is_good(const PGresult *result) {
-    ExecStatusType status = PQresultStatus(result);
-    return status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK || status == PGRES_EMPTY_QUERY;
+static void on_lost(void *arg, const struct error *why) {
+    conn_drop(arg, why);
 }
 
-static void prepare_answered(struct db_conn *conn, struct db_batch *batch, const PGresult *result) {
-    const struct db_statement *statement = batch->prepares[batch->prepares_answered++];
-    if (result_is_good(result)) {
-        return;
-    }
-    struct db_prepared *prepared = db_prepared_find(&conn->prepared, statement);
-    if (batch->prepared_epoch == conn->prepared.epoch) {
-        prepared->ready = false;
-    }
-    if (PQresultStatus(result) == PGRES_PIPELINE_ABORTED) {
-        return; // an earlier statement failed
-    }
-    db_error_from_result(result, &prepared->error);
-    error_wrap(&prepared->error, "prepare %s", statement->name);
-    if (batch->error.code == ERROR_NONE) {
-        batch->error = prepared->error;
-    }
+static void on_stale(void *arg) {
+    send_own(arg, "deallocate all", 0);
 }
 
-// Handles a permanent error and logs it once. The connection is dropped after the batch if reconnecting may find a
-// writable server, or if the process should exit.
-static void statement_refused(struct db_conn *conn, const struct db_statement *statement, const struct error *error) {
-    if (strcmp(conn->refusal_told.text, error->text) != 0) {
-        log_warn("statement_refused", LOG_TEXT("application", conn->options.application_name),
-                 LOG_TEXT("statement", statement->name), LOG_TEXT("error", error->text),
-                 LOG_TEXT("sqlstate", error->sqlstate));
-    }
-    conn->refusal_told = *error;
-    bool read_only = conn->options.writes && strcmp(error->sqlstate, "25006") == 0;
-    if (!read_only && !conn->options.strict) {
-        return;
-    }
-    conn->refused = *error;
-    error_wrap(&conn->refused, "%s was refused", statement->name);
-    if (read_only) {
-        conn->refused.code = ERROR_CONNECT; // the next set-up finds the cause
-    }
-}
-
-// Records the first failure of a batch. Two SQLSTATEs only mean that the server's prepared statements differ from our
-// record. For these the SQLSTATE is cleared, so the error counts as a system fault.
-static void step_failed(struct db_conn *conn, struct db_batch *batch, const PGresult *result, int index) {
-    struct error *error = &batch->error;
-    db_error_from_result(result, error);
-    const char *function = PQresultErrorField(result, PG_DIAG_SOURCE_FUNCTION);
-    bool stale = strcmp(error->sqlstate, "0A000") == 0 && function && strcmp(function, "RevalidateCachedQuery") == 0;
-    bool unknown = strcmp(error->sqlstate, "26000") == 0;
-    const struct db_statement *statement = index >= 0 && !batch->internal ? batch->steps[index].statement : NULL;
-    if (statement && db_error_is_lasting(error)) {
-        statement_refused(conn, statement, error);
-    }
-    if (!stale && !unknown) {
-        return;
-    }
-    const struct db_prepared *prepared = statement ? db_prepared_find(&conn->prepared, statement) : NULL;
-    if (unknown && prepared && prepared->error.code != ERROR_NONE) {
-        *error = prepared->error; // an earlier batch in the pipeline failed to prepare it
-        return;
-    }
-    *error->sqlstate = '\0';
-    error_wrap(error, "a prepared statement is out of date");
-    if (!conn->setup.pooled && batch->prepared_epoch == conn->prepared.epoch) {
-        prepared_drop_all(conn);
-    }
-}
-
-static void conn_out_of_step(struct db_conn *conn, const char *what) {
-    struct error error;
-    error_set(&error, ERROR_PROTOCOL, "unexpected answer from the database: %s", what);
-    conn_drop(conn, &error);
-}
-
-// One result for the batch at the head. Takes the result.
-static void result_arrived(struct db_conn *conn, struct db_batch *batch, PGresult *result) {
-    ExecStatusType status = PQresultStatus(result);
-    conn->answered_ms = clock_ms();
-    if (status == PGRES_PIPELINE_SYNC) {
-        PQclear(result);
-        if (batch->preparing) {
-            batch->preparing = false;
-            return;
-        }
-        if (batch->error.code == ERROR_NONE && batch->result_count != batch->step_count) {
-            conn_out_of_step(conn, "too few results");
-            return;
-        }
-        db_batch_list_take_first(&conn->in_flight);
-        db_batch_finish(batch);
-        if (conn->refused.code != ERROR_NONE) {
-            conn_drop(conn, &conn->refused);
-        }
-        return;
-    }
-    if (batch->preparing) {
-        if (batch->prepares_answered < batch->prepare_count) {
-            prepare_answered(conn, batch, result);
-        } else {
-            conn_out_of_step(conn, "too many results");
-        }
-        PQclear(result);
-        return;
-    }
-    struct error shared;
-    if (batch->prelude_awaited && db_setup_guard_failed(result, &shared)) {
-        PQclear(result);
-        conn_drop(conn, &shared);
-        return;
-    }
-    bool good = result_is_good(result);
-    // An error can also come from the batch's prelude, or from its commit.
-    int index = batch->prelude_awaited || batch->result_count == batch->step_count ? -1 : batch->result_count;
-    if (!good && status != PGRES_FATAL_ERROR && status != PGRES_PIPELINE_ABORTED && status != PGRES_BAD_RESPONSE) {
-        PQclear(result);
-        conn_out_of_step(conn, PQresStatus(status));
-        return;
-    }
-    if (!good && batch->error.code == ERROR_NONE) {
-        step_failed(conn, batch, result, index);
-    }
-    if (batch->prelude_awaited) {
-        batch->prelude_awaited--;
-        PQclear(result);
-    } else if (batch->result_count < batch->step_count) {
-        batch->results[batch->result_count++] = result;
-    } else {
-        // After the last result only a FATAL may come; it is in batch->error, and the loss follows.
-        PQclear(result);
-        if (good) {
-            conn_out_of_step(conn, "too many results");
-        }
-    }
-}
-
-// A callback may send, reset or close: conn->pg is NULL then, or the next connection's, never this one's again.
-static void results_read(struct db_conn *conn) {
-    PGconn *pg = conn->pg;
-    bool ended = false;
-    while (conn->pg == pg && conn->in_flight.first && !PQisBusy(pg)) {
-        PGresult *result = PQgetResult(pg);
-        if (result) {
-            result_arrived(conn, conn->in_flight.first, result);
-        } else if (ended) {
-            break; // nothing left to parse; a deadline or a disconnect will end the batch
-        }
-        ended = !result;
-    }
-}
-
-static void notifies_read(struct db_conn *conn) {
-    PGconn *pg = conn->pg;
-    PGnotify *notify;
-    while (conn->pg == pg && (notify = PQnotifies(pg))) {
-        if (conn->state == STATE_UP && conn->options.on_notify) {
-            conn->options.on_notify(conn->options.arg, notify->relname, notify->extra);
-        }
-        PQfreemem(notify);
-    }
-}
-
-// Called when the socket is ready, and by the timer.
-static void session_event(void *arg) {
+static void on_notify(void *arg, const PGnotify *notify) {
     struct db_conn *conn = arg;
-    PGconn *pg = conn->pg;
-    bool alive = PQconsumeInput(pg) && PQstatus(pg) != CONNECTION_BAD && conn_flush(conn);
-    if (conn->pg != pg) {
-        return;
-    }
-    if (!alive) {
-        db_socket_forget(&conn->socket); // libpq may have closed it
-    }
-    // Results that arrived before the loss are still valid.
-    results_read(conn);
-    if (conn->pg == pg) {
-        notifies_read(conn);
-    }
-    if (conn->pg == pg && !alive) {
-        conn_drop_broken(conn);
+    if (conn->state == STATE_UP && conn->options.on_notify) {
+        conn->options.on_notify(conn->options.arg, notify->relname, notify->extra);
     }
 }
 
@@ -479,7 +259,7 @@ static void on_notice(void *arg, const PGresult *result) {
     }
     db_error_from_result(result, &notice);
     if (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0) {
-        conn->fatal_notice = notice;
+        conn->pipeline.fatal_notice = notice;
     }
     log_debug("db_notice", LOG_TEXT("severity", severity), LOG_TEXT("sqlstate", notice.sqlstate),
               LOG_TEXT("text", notice.text));
@@ -489,7 +269,7 @@ static void on_keepalive(uv_timer_t *timer) {
     struct db_conn *conn = timer->data;
     uint64_t every_ms = conn->options.keepalive_ms, idle_ms = clock_ms() - conn->sent_ms;
     uv_timer_start(timer, on_keepalive, idle_ms < every_ms ? every_ms - idle_ms : every_ms, 0);
-    if (idle_ms >= every_ms && !conn->in_flight.first) {
+    if (idle_ms >= every_ms && !conn->pipeline.in_flight.first) {
         ping(conn, PING_DEADLINE_MS);
     }
 }
@@ -502,10 +282,11 @@ static void conn_up(struct db_conn *conn) {
     conn->ever_up = true;
     set_lacks_slot(conn, false);
     conn->down_told = false;
-    *conn->refusal_told.text = '\0';
+    *conn->pipeline.refusal_told.text = '\0';
     uv_timer_start(&conn->keepalive, on_keepalive, conn->options.keepalive_ms, 0);
     log_info("db_connected", LOG_TEXT("application", conn->options.application_name),
-             LOG_INT("backend_pid", PQbackendPID(conn->pg)), LOG_INT("server_version", PQserverVersion(conn->pg)));
+             LOG_INT("backend_pid", PQbackendPID(conn->pipeline.pg)),
+             LOG_INT("server_version", PQserverVersion(conn->pipeline.pg)));
     if (conn->options.on_up) {
         conn->options.on_up(conn->options.arg, conn);
     }
@@ -568,27 +349,18 @@ static void on_setup_answer(void *arg, const struct db_reply *reply, const struc
     setup_go_on(conn, next, &failure);
 }
 
-static void session_set_up(struct db_conn *conn) {
-    conn_move(conn, STATE_SETTING_UP);
-    uv_timer_start(&conn->timer, on_timer, SETUP_TIMEOUT_MS, 0);
-    PQsetErrorVerbosity(conn->pg, PQERRORS_TERSE);
-    conn->fatal_notice.code = ERROR_NONE;
-    if (PQsetnonblocking(conn->pg, 1) != 0 || !PQenterPipelineMode(conn->pg)) {
-        conn_drop_broken(conn);
-        return;
-    }
-    db_setup_init(&conn->setup, &conn->options, conn->pg);
-    setup_ask(conn);
-}
-
 static void on_dialed(void *arg, PGconn *pg, const struct error *error) {
     struct db_conn *conn = arg;
     if (error) {
         conn_drop(conn, error);
         return;
     }
-    conn->pg = pg;
-    session_set_up(conn);
+    conn_move(conn, STATE_SETTING_UP);
+    uv_timer_start(&conn->timer, on_timer, SETUP_TIMEOUT_MS, 0);
+    if (db_pipeline_open(&conn->pipeline, pg)) {
+        db_setup_init(&conn->setup, &conn->options, pg);
+        setup_ask(conn);
+    }
 }
 
 static bool must_yield(const struct db_conn *conn) {
@@ -621,7 +393,7 @@ static void conn_free(void *arg) {
     struct db_conn *conn = arg;
     DL_DELETE(all_conns, conn);
     free((char *)conn->options.application_name);
-    free(conn->prepared.items);
+    free(conn->pipeline.prepared.items);
     free(conn);
 }
 
@@ -661,32 +433,13 @@ static void on_soon(uv_idle_t *soon) {
 
 // Closes the connection and schedules the callback of every batch in flight.
 static void conn_disconnect(struct db_conn *conn, const struct error *error) {
-    uint64_t now = clock_ms();
     db_dial_cancel(conn->dial);
     witness_close(conn);
     db_setup_close(&conn->setup);
-    db_socket_forget(&conn->socket);
-    PQfinish(conn->pg);
-    conn->pg = NULL;
-    conn->prepared.count = 0;
-    conn->fatal_notice.code = conn->refused.code = ERROR_NONE;
+    db_pipeline_close(&conn->pipeline, error, &conn->failed);
     conn->timer_due_ms = NEVER;
     uv_timer_stop(&conn->timer);
     uv_timer_stop(&conn->keepalive);
-    struct db_batch *batch;
-    while ((batch = db_batch_list_take_first(&conn->in_flight))) {
-        if (batch->internal) {
-            db_batch_free(batch);
-            continue;
-        }
-        // One that had failed before the loss keeps its own error: nothing of it was committed.
-        if (batch->error.code == ERROR_NONE && error->code == ERROR_TIMEOUT && batch->due_ms > now) {
-            error_set(&batch->error, ERROR_CONNECT, "the connection was dropped: %s", error->text);
-        } else if (batch->error.code == ERROR_NONE) {
-            batch->error = *error;
-        }
-        db_batch_list_append(&conn->failed, batch);
-    }
     uv_idle_start(&conn->soon, on_soon);
 }
 
@@ -744,7 +497,7 @@ static void conn_drop(struct db_conn *conn, const struct error *why) {
     if (conn->state == STATE_UP && clock_ms() - conn->up_since_ms >= STEADY_MS) {
         backoff_reset(&conn->backoff);
     }
-    if (error.code != ERROR_USAGE && error.code != ERROR_SCHEMA && error.code != conn->refused.code) {
+    if (error.code != ERROR_USAGE && error.code != ERROR_SCHEMA && error.code != conn->pipeline.refused.code) {
         error_wrap(&error, "%s", doing[conn->state]);
     }
     note_slot(conn, &error);
@@ -848,7 +601,13 @@ struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *optio
     DL_APPEND(all_conns, conn);
     conn->dial = db_dial_new(
         loop, &(struct db_dial_options){.url = url, .arg = conn, .on_notice = on_notice, .done = on_dialed});
-    conn->socket = (struct db_socket){.loop = loop, .on_ready = session_event, .arg = conn};
+    conn->pipeline = (struct db_pipeline){.options = &conn->options,
+                                          .setup = &conn->setup,
+                                          .arg = conn,
+                                          .on_lost = on_lost,
+                                          .on_stale = on_stale,
+                                          .on_notify = on_notify};
+    db_pipeline_init(&conn->pipeline, loop);
     conn->backoff = (struct backoff){.first_ms = BACKOFF_FIRST_MS, .most_ms = BACKOFF_MOST_MS};
     conn->timer_due_ms = NEVER;
     uv_timer_init(loop, &conn->timer);
@@ -888,9 +647,9 @@ bool db_conn_is_starting(const struct db_conn *conn) {
 }
 
 uint64_t db_conn_answered_ms(const struct db_conn *conn) {
-    return conn->answered_ms;
+    return conn->pipeline.answered_ms;
 }
 
 int db_conn_backend_pid(const struct db_conn *conn) {
-    return conn->state == STATE_UP ? PQbackendPID(conn->pg) : 0;
+    return conn->state == STATE_UP ? PQbackendPID(conn->pipeline.pg) : 0;
 }
