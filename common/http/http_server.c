@@ -3,8 +3,6 @@
 #include <arpa/inet.h>
 #include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <netinet/tcp.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,11 +15,9 @@
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
 #include "common/base/closing.h"
-#include "common/base/config.h"
-#include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/http/http_listener.h"
 #include "common/http/http_peers.h"
-#include "common/net/socket_watch.h"
 
 // A connection's states:
 //
@@ -42,27 +38,18 @@
 // An idle connection outlasts the idle time of a load balancer, which answers 502 if we close one while it sends a
 // request. A crowded server closes idle connections much sooner, so that vanished clients do not displace busy ones.
 //
-// The listener is a plain socket under uv_poll instead of uv_listen, since libuv cannot pause a listener: out of
-// descriptors, it calls back in a loop for ever once its own reserve is gone.
-//
-// To save system calls, a new connection is read at once (see DEFER_S) and polled only if it stays open.
+// To save system calls, a new connection is read at once (see DEFER_S in http_listener.c) and polled only if it stays
+// open.
 
 enum {
     MAX_CONNECTIONS = 1000,
     // Connections beyond the cap that may be held for a moment to tell them 503; the rest are just closed.
     MAX_TURNED_AWAY = 64,
-    ACCEPTS_A_TURN = 64,
-    // TCP_DEFER_ACCEPT: the kernel holds a silent connection for this long before accept returns it. Such connections
-    // count in the backlog, so the backlog is large.
-    DEFER_S = 1,
-    BACKLOG = 4096,
     REQUEST_TIMEOUT_MS = 10000,
     IDLE_TIMEOUT_MS = 4200000, // Google's load balancer waits 600 s, and AWS's can be set to 4,000 s
     CROWDED_IDLE_MS = 60000,
     WRITE_TIMEOUT_MS = 30000,
     LINGER_MS = 2000,
-    ACCEPT_PAUSE_MS = 100,
-    SHED_LOG_MS = 10000,
     READ_BYTES = 16384,
 };
 
@@ -72,12 +59,6 @@ struct http_connection;
 
 struct http_exchange {
     struct http_connection *connection;
-};
-
-union peer_address {
-    sa_family_t family;
-    struct sockaddr_in in;
-    struct sockaddr_in6 in6;
 };
 
 struct http_connection {
@@ -115,15 +96,8 @@ struct http_server {
     struct http_connection *connections;
     struct http_peers *peers;
     struct http_parser *spare_parser; // a request that is answered at once allocates none
-    int listen_fd;
-    int reserve_fd;
-    uint64_t shed_logged_ms;
-    int port;
-    char address[INET6_ADDRSTRLEN + 10];
-    struct socket_watch *listener; // NULL once paused
-    uv_timer_t accept_pause;
+    struct http_listener listener;
     uv_timer_t sweep;
-    bool paused;
     struct closing *closing;     // set by http_server_close
     char read_bytes[READ_BYTES]; // shared: what is read is used before the next read
 };
@@ -373,7 +347,7 @@ static void connection_written(struct http_connection *connection) {
     parser_give_back(connection->server, connection->parser);
     connection->parser = NULL;
     buffer_free(&connection->output);
-    if (!connection->keep_alive || connection->server->paused) {
+    if (!connection->keep_alive || connection->server->listener.closed) {
         connection_linger(connection);
         return;
     }
@@ -435,7 +409,7 @@ static void connection_respond(struct http_connection *connection, int status, c
     struct http_server *server = connection->server;
     struct buffer output = {0};
     bool bodiless = status == 204 || status == 304 || status < 200; // RFC 9110, section 8.6
-    if (server->paused) {
+    if (server->listener.closed) {
         connection->keep_alive = false;
     }
     buffer_format(&output, "HTTP/1.1 %d %s\r\nDate: %s\r\n", status, http_status_reason(status), http_date_now());
@@ -511,7 +485,7 @@ static void connection_expire(struct http_connection *connection) {
 // Three quarters full, or lately out of descriptors.
 static bool server_is_crowded(const struct http_server *server, uint64_t now_ms) {
     return server->connection_count * 4 > server->max_connections * 3 ||
-           (server->shed_logged_ms != 0 && now_ms - server->shed_logged_ms < 2 * SHED_LOG_MS);
+           http_listener_has_shed(&server->listener, now_ms);
 }
 
 static bool connection_is_due(const struct http_connection *connection, uint64_t now_ms) {
@@ -589,7 +563,8 @@ static void server_bound_peer(struct http_server *server, struct http_connection
     }
 }
 
-static void connection_new(struct http_server *server, int fd, const union peer_address *address) {
+static void connection_new(void *arg, int fd, const union peer_address *address) {
+    struct http_server *server = arg;
     bool turned_away = !server_make_room(server);
     if (turned_away && server->turned_away_count >= MAX_TURNED_AWAY) {
         close(fd);
@@ -626,111 +601,12 @@ static void connection_new(struct http_server *server, int fd, const union peer_
     }
 }
 
-static void on_accept_pause_over(uv_timer_t *timer) {
-    struct http_server *server = timer->data;
-    socket_watch_want(server->listener, UV_READABLE);
-}
-
-// Out of descriptors or memory: uses the reserve descriptor to accept and close one client, then pauses the listener so
-// that the loop does not spin.
-static void listener_shed(struct http_server *server, int error) {
-    uint64_t now_ms = clock_ms();
-    if (server->shed_logged_ms == 0 || now_ms - server->shed_logged_ms > SHED_LOG_MS) {
-        server->shed_logged_ms = now_ms;
-        log_warn("http_accept_failed", LOG_TEXT("listen", server->address), LOG_TEXT("error", strerror(error)));
-    }
-    if (server->reserve_fd >= 0) {
-        close(server->reserve_fd);
-        int fd = accept4(server->listen_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-        if (fd >= 0) {
-            close(fd);
-        }
-    }
-    server->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    socket_watch_want(server->listener, 0);
-    uv_timer_start(&server->accept_pause, on_accept_pause_over, ACCEPT_PAUSE_MS, 0);
-}
-
-// Returns how many clients to accept now. A failed accept costs as much as a successful one, so it asks the kernel
-// first. The upper limit keeps a burst from delaying connected clients.
-static unsigned listener_waiting(const struct http_server *server) {
-    struct tcp_info info = {0};
-    socklen_t size = sizeof info;
-    // Of a listener tcpi_unacked is the length of its queue.
-    if (getsockopt(server->listen_fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || info.tcpi_unacked == 0) {
-        return 1;
-    }
-    return info.tcpi_unacked < ACCEPTS_A_TURN ? info.tcpi_unacked : ACCEPTS_A_TURN;
-}
-
-static void on_listener_readable(struct socket_watch *listener, int events, bool failed) {
-    struct http_server *server = listener->poll.data;
-    unsigned waiting = listener_waiting(server);
-    for (unsigned i = 0; i < waiting && !server->paused; i++) { // a handler may have paused it
-        union peer_address address = {0};
-        socklen_t size = sizeof address;
-        int fd = accept4(server->listen_fd, (struct sockaddr *)&address, &size, SOCK_CLOEXEC | SOCK_NONBLOCK);
-        if (fd >= 0) {
-            connection_new(server, fd, &address);
-        } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
-            break;
-        } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-            listener_shed(server, errno);
-            return;
-        } // else that client went away while it waited (ECONNABORTED and the network errors of accept(2))
-    }
-}
-
-static bool listener_bind(struct http_server *server, const struct http_server_options *options,
-                          struct error *ret_error) {
-    char host[64];
-    int port = 0;
-    int yes = 1, no = 0;
-    int defer_s = DEFER_S;
-    struct sockaddr_storage address = {0};
-    if (!config_parse_address(options->listen, host, sizeof host, &port, ret_error)) {
-        return false;
-    }
-    if (uv_ip4_addr(host, port, (struct sockaddr_in *)&address) != 0 &&
-        uv_ip6_addr(host, port, (struct sockaddr_in6 *)&address) != 0) {
-        return error_set(ret_error, ERROR_USAGE, "listen on %s: not an IP address", options->listen);
-    }
-    int type = SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, fd = socket(address.ss_family, type, 0);
-    // [::] means every address, whatever net.ipv6.bindv6only says, and also on a kernel without IPv6.
-    if (fd < 0 && address.ss_family == AF_INET6 &&
-        IN6_IS_ADDR_UNSPECIFIED(&((struct sockaddr_in6 *)&address)->sin6_addr)) {
-        snprintf(host, sizeof host, "0.0.0.0");
-        uv_ip4_addr(host, port, (struct sockaddr_in *)&address);
-        fd = socket(AF_INET, type, 0);
-    }
-    bool ipv6 = address.ss_family == AF_INET6;
-    socklen_t size = ipv6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
-    server->listen_fd = fd;
-    if (fd < 0 || (ipv6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no) != 0) ||
-        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) != 0 ||
-        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes) != 0 || // accepted sockets inherit it
-        setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &defer_s, sizeof defer_s) != 0 ||
-        bind(fd, (struct sockaddr *)&address, size) != 0 || listen(fd, BACKLOG) != 0 ||
-        getsockname(fd, (struct sockaddr *)&address, &size) != 0) {
-        int error = uv_translate_sys_error(errno);
-        if (fd >= 0) {
-            close(fd);
-        }
-        return error_set(ret_error, ERROR_IO, "listen on %s: %s%s", options->listen, uv_strerror(error),
-                         error == UV_EADDRINUSE ? " (give another port; port 0 takes a free one)" : "");
-    }
-    server->port =
-        ntohs(ipv6 ? ((struct sockaddr_in6 *)&address)->sin6_port : ((struct sockaddr_in *)&address)->sin_port);
-    snprintf(server->address, sizeof server->address, ipv6 ? "[%s]:%d" : "%s:%d", host, server->port);
-    return true;
-}
-
 // ---- the server ----
 
 struct http_server *http_server_new(uv_loop_t *loop, const struct http_server_options *options,
                                     struct error *ret_error) {
     struct http_server *server = memory_alloc(sizeof *server);
-    if (!listener_bind(server, options, ret_error)) {
+    if (!http_listener_open(&server->listener, loop, options->listen, connection_new, server, ret_error)) {
         free(server);
         return NULL;
     }
@@ -743,27 +619,21 @@ struct http_server *http_server_new(uv_loop_t *loop, const struct http_server_op
     server->idle_timeout_ms = options->idle_timeout_ms > 0 ? options->idle_timeout_ms : IDLE_TIMEOUT_MS;
     server->write_timeout_ms = options->write_timeout_ms > 0 ? options->write_timeout_ms : WRITE_TIMEOUT_MS;
     server->peers = http_peers_new(server->max_connections);
-    server->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    uv_timer_init(loop, &server->accept_pause);
     uv_timer_init(loop, &server->sweep);
-    server->listener = memory_alloc(sizeof *server->listener);
-    int error = socket_watch_init(server->listener, loop, server->listen_fd, on_listener_readable);
-    assert(error == 0); // a socket that we made
-    server->accept_pause.data = server->sweep.data = server->listener->poll.data = server;
-    socket_watch_want(server->listener, UV_READABLE);
+    server->sweep.data = server;
     return server;
 }
 
 int http_server_listener(const struct http_server *server) {
-    return server->listen_fd;
+    return server->listener.fd;
 }
 
 int http_server_port(const struct http_server *server) {
-    return server->port;
+    return server->listener.port;
 }
 
 const char *http_server_address(const struct http_server *server) {
-    return server->address;
+    return server->listener.address;
 }
 
 static void server_free(void *arg) {
@@ -776,24 +646,17 @@ static void server_free(void *arg) {
 // The timers close last, because the remaining connections need their deadlines.
 static void server_free_if_done(struct http_server *server) {
     if (server->closing && !server->connections && !uv_is_closing((uv_handle_t *)&server->sweep)) {
-        closing_handle(server->closing, &server->accept_pause);
+        closing_handle(server->closing, &server->listener.pause);
         closing_handle(server->closing, &server->sweep);
         closing_done(server->closing);
     }
 }
 
 void http_server_pause(struct http_server *server) {
-    if (server->paused) {
+    if (server->listener.closed) {
         return;
     }
-    server->paused = true;
-    socket_watch_close(server->listener, free);
-    server->listener = NULL;
-    uv_timer_stop(&server->accept_pause);
-    close(server->listen_fd);
-    if (server->reserve_fd >= 0) {
-        close(server->reserve_fd);
-    }
+    http_listener_close(&server->listener);
     for (struct http_connection *connection = server->connections; connection; connection = connection->next) {
         if (connection->state == READING && !connection->parser) {
             connection_close(connection);
