@@ -25,7 +25,7 @@ int main(int argc, char **argv) {
         if (!cli.json) {
             progress_enable();
         }
-        if (cli.command->run != run_check && cli.command->run != run_portal) { // the process that it runs does this
+        if (cli.command->run != run_check) { // the process that it runs does this
             variables_check(warn_ignored);
         }
         ok = cli.command->run(&cli, &error);

@@ -6,14 +6,16 @@
 #include "common/daemon/admin_endpoint.h"
 #include "common/daemon/process_check.h"
 #include "common/daemon/supervisor.h"
+#include "common/http/portal_http.h"
 #include "gateway/config.h"
 #include "gateway/core.h"
+#include "gateway/http/portal_route.h"
 #include "gateway/http/receipts_route.h"
 #include "gateway/http/router.h"
 #include "gateway/metrics.h"
 #include "gateway/stream/source_log.h"
 #include "gateway/stream/source_redis.h"
-#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -91,9 +93,7 @@ static void become_ready(struct gateway *gateway) {
     const struct gateway_config *config = &gateway->config;
     gateway->routes.open = true;
     admin_endpoint_set_ready(gateway->process.admin, NULL);
-    char state[128];
-    snprintf(state, sizeof state, "READY=1\n" SUPERVISOR_LISTENS "%s", http_server_address(gateway->server));
-    supervisor_notify(state);
+    supervisor_notify_listening(http_server_address(gateway->server));
     log_info("gateway_started", LOG_TEXT("listen", http_server_address(gateway->server)),
              LOG_TEXT("admin", admin_endpoint_address(gateway->process.admin)),
              LOG_INT("max_connections", config->max_connections), LOG_BOOL("redis", config->redis_url != NULL),
@@ -208,6 +208,9 @@ static bool start(struct gateway *gateway, struct error *ret_error) {
     uv_loop_t *loop = &gateway->process.loop;
     const struct gateway_config *config = &gateway->config;
     struct routes *routes = &gateway->routes;
+    if (config->forward_portal && !(routes->portal = portal_route_new(loop, config->forward_portal, ret_error))) {
+        return error_wrap(ret_error, "--forward-portal");
+    }
     routes->auth = auth_new(loop, config, ret_error);
     if (!routes->auth) {
         return false;
@@ -226,6 +229,10 @@ static bool start(struct gateway *gateway, struct error *ret_error) {
     }
     struct http_server_options server = {
         .listen = config->listen, .max_connections = SPARE_CONNECTIONS, .arg = routes, .handle = router_handle};
+    if (routes->portal) {
+        server.max_connections += PORTAL_CONNECTIONS;
+        server.refuse = portal_route_refuse;
+    }
     gateway->server = http_server_new(loop, &server, ret_error);
     if (!gateway->server) {
         auth_close(routes->auth);
@@ -266,6 +273,7 @@ int main(int argc, char **argv) {
     int exit_status = process_run(&gateway.process);
     core_close(&gateway.core);
     receipts_route_free(gateway.routes.receipts);
+    free(gateway.routes.portal);
     admission_free(gateway.routes.admission);
     egress_policy_close(&gateway.routes.proxies);
     metrics_free();

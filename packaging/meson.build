@@ -9,8 +9,10 @@ unit_values = {
   'CONFIG': config_directory,
   'HARDENING': import('fs').read('systemd/hardening.conf').strip(),
 }
-configure_file(input: 'systemd/console.service.in', output: 'rowbell-console.service', configuration: unit_values,
-  install_dir: unit_directory)
+foreach unit : ['console', 'serve']
+  configure_file(input: 'systemd' / unit + '.service.in', output: 'rowbell-' + unit + '.service', configuration: unit_values,
+    install_dir: unit_directory)
+endforeach
 inner_values = {'USER': 'rowbell', 'SHARED_FILE': 'EnvironmentFile=-' + config_directory / 'rowbell.env'}
 # The portal faces the internet. As another user, it cannot read the environment of a dispatcher.
 portal_values = {'USER': 'rowbell-portal', 'SHARED_FILE': '# rowbell.env is left out, because it may hold the sealing key.'}

@@ -23,9 +23,9 @@
 
 enum {
     TOKENS_MOST = 65536,
-    QUEUE_MOST = 32,                         // requests of one customer
-    UNIDENTIFIED_MOST = API_CONNECTIONS / 2, // requests in a lookup, or waiting for one
-    HELD_MOST = API_CONNECTIONS / 4,         // further refusals are sent at once
+    QUEUE_MOST = 32,                            // requests of one customer
+    UNIDENTIFIED_MOST = PORTAL_CONNECTIONS / 2, // requests in a lookup, or waiting for one
+    HELD_MOST = PORTAL_CONNECTIONS / 4,         // further refusals are sent at once
     HOLD_MS = 250,
     FAILURE_LOG_MS = 1000,
 };
@@ -164,7 +164,7 @@ static void queue_join(struct api_request *request, struct customer *customer) {
         request_refuse(request, 429, "rate");
         return;
     }
-    if (!input_read(input, request->route, request->reply.request, &error)) {
+    if (!input_read(input, request->route, request->reply.path, request->reply.request, &error)) {
         request_fail(request, 400, error.text);
         return;
     }

@@ -1,11 +1,9 @@
 // api: takes each request of the API to the database and back, so that no customer delays another (G7).
 #pragma once
+#include "common/http/portal_http.h"
 #include "portal/pool.h"
 #include "portal/reply.h"
 #include "portal/routes.h"
-
-// The HTTP server must allow this many connections. A flood can occupy only a part of them.
-enum { API_CONNECTIONS = 4000 };
 
 // Keeps the pool. customer_rate is that of --customer-rate.
 struct api *api_new(uv_loop_t *loop, struct pool *pool, long customer_rate);

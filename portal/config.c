@@ -23,6 +23,11 @@ static bool is_colour(const char *text) {
     return text[0] == '#' && strspn(text + 1, "0123456789abcdefABCDEF") == 6 && text[7] == '\0';
 }
 
+static bool is_base_path(const char *text) {
+    size_t length = strspn(text, "/-_0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
+    return text[0] == '/' && text[length] == '\0' && text[length - 1] != '/';
+}
+
 // A browser opens this URL, so it may have a fragment.
 static bool return_url_check(const char *url, struct error *ret_error) {
     char *address = memory_copy_text(url);
@@ -43,6 +48,11 @@ bool portal_config_check(const struct portal_config *config, struct error *ret_e
                          "--allow-privileged-login is for development, and --listen %s is not a loopback address: "
                          "listen on 127.0.0.1, or give the portal a login without rights",
                          config->listen);
+    }
+    if (config->base_path && !is_base_path(config->base_path)) {
+        return error_set(
+            ret_error, ERROR_USAGE,
+            "--base-path takes a path of letters, digits, - and _ without a slash at its end, such as /portal");
     }
     if (config->colour && !is_colour(config->colour)) {
         return error_set(ret_error, ERROR_USAGE, "--colour takes # and six hex digits, such as '#1f6feb'");

@@ -36,10 +36,10 @@ static bool append_pair(void *arg, const char *name, const char *value) {
     return utf8_is_valid(name, strlen(name)) && utf8_is_valid(value, strlen(value));
 }
 
-static bool read_parameters(struct buffer *object, const struct route *route, const struct http_request *request,
-                            struct error *ret_error) {
+static bool read_parameters(struct buffer *object, const struct route *route, const char *path,
+                            const struct http_request *request, struct error *ret_error) {
     buffer_char(object, '{');
-    routes_append_parameters(route, request->path, object);
+    routes_append_parameters(route, path, object);
     if (!http_query_each(request->query, append_pair, object)) {
         return error_set(ret_error, ERROR_PROTOCOL, "The query must be a short list of percent-encoded UTF-8 texts.");
     }
@@ -52,7 +52,7 @@ static bool read_parameters(struct buffer *object, const struct route *route, co
            error_set(ret_error, ERROR_PROTOCOL, "A parameter is given twice.");
 }
 
-bool input_read(struct input *input, const struct route *route, const struct http_request *request,
+bool input_read(struct input *input, const struct route *route, const char *path, const struct http_request *request,
                 struct error *ret_error) {
     const char *key = strcmp(route->method, "POST") == 0 ? http_request_header(request, "idempotency-key") : NULL;
     *input = (struct input){.body = request->body_length > 0 ? request->body : NULL, .idempotency_key = key};
@@ -62,5 +62,5 @@ bool input_read(struct input *input, const struct route *route, const struct htt
     if (input->body && !is_json(request->body, request->body_length, ret_error)) {
         return error_wrap(ret_error, "The body cannot be read");
     }
-    return read_parameters(&input->parameters, route, request, ret_error);
+    return read_parameters(&input->parameters, route, path, request, ret_error);
 }

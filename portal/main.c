@@ -5,7 +5,6 @@
 #include "common/daemon/supervisor.h"
 #include "portal/metrics.h"
 #include "portal/site.h"
-#include <stdio.h>
 #include <stdlib.h>
 
 struct portal {
@@ -19,9 +18,7 @@ struct portal {
 
 static void announce_start(struct portal *portal) {
     const char *address = http_server_address(portal->server);
-    char state[128];
-    snprintf(state, sizeof state, "READY=1\n" SUPERVISOR_LISTENS "%s", address);
-    supervisor_notify(state);
+    supervisor_notify_listening(address);
     log_info("portal_started", LOG_TEXT("listen", address),
              LOG_TEXT("admin", admin_endpoint_address(portal->process.admin)));
 }
@@ -82,7 +79,7 @@ static bool start(struct portal *portal, struct error *ret_error) {
     if (!config->common.check) {
         struct http_server_options options = {
             .listen = config->listen,
-            .max_connections = API_CONNECTIONS,
+            .max_connections = PORTAL_CONNECTIONS,
             .arg = &portal->site,
             .handle = site_handle,
             .refuse = reply_refusal,

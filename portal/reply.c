@@ -1,5 +1,6 @@
 #include "portal/reply.h"
 #include "common/http/cors.h"
+#include "common/http/portal_http.h"
 #include <string.h>
 
 // No credentials are allowed, because the portal uses no cookies.
@@ -7,25 +8,6 @@ static const struct cors_grant cors = {
     .always = "Access-Control-Expose-Headers: Retry-After\r\n",
     .preflight = "Access-Control-Allow-Methods: GET, HEAD, POST, PATCH, DELETE\r\n"
                  "Access-Control-Allow-Headers: Authorization, Content-Type, Idempotency-Key\r\n",
-};
-
-_Static_assert(HTTP_BODY_MAX_BYTES == 64 * 1024, "the answer 413 and openapi.json state this limit");
-
-static const struct problem {
-    int status; // 0: any other
-    const char *code, *detail;
-} problems[] = {
-    {401, "invalid_token", "This link has expired or is not valid. Ask for a new one."},
-    {404, "not_found", "There is nothing at this path. /openapi.json lists the API's routes."},
-    {405, "method_not_allowed", "This path takes only the methods in the Allow header."},
-    {408, "malformed", "The request did not arrive in time."},
-    {413, "too_large", "The body is larger than 64 KiB."},
-    {414, "too_large", "The URL is too long."},
-    {429, "rate_limited", "You have sent too many requests. Try again in a moment."},
-    {431, "too_large", "The headers are too large."},
-    {500, "internal", "The request failed on our side, and changed nothing."},
-    {503, "unavailable", "The service is not available. Try again in a moment."},
-    {0, "malformed", "The request is not valid HTTP/1.1, or uses a feature that is not supported."},
 };
 
 void reply_send(const struct reply *reply, int status, const char *content_type, const char *body, size_t length) {
@@ -53,23 +35,15 @@ void reply_send(const struct reply *reply, int status, const char *content_type,
 
 void reply_json(const struct reply *reply, int status, const char *json) {
     if (json) {
-        reply_send(reply, status, status >= 400 ? "application/problem+json" : "application/json", json, strlen(json));
+        reply_send(reply, status, status >= 400 ? PORTAL_PROBLEM_TYPE : "application/json", json, strlen(json));
     } else {
         reply_send(reply, status, NULL, "", 0);
     }
 }
 
 void reply_problem(const struct reply *reply, int status, const char *detail) {
-    const struct problem *problem = problems;
-    while (problem->status != 0 && problem->status != status) {
-        problem++;
-    }
-    const char *sentence = detail ? detail : problem->detail;
     struct buffer json = {0};
-    buffer_format(&json, "{\"type\":\"about:blank\",\"title\":\"%s\",\"status\":%d,\"code\":\"%s\",\"detail\":",
-                  http_status_reason(status), status, problem->code);
-    buffer_json_string(&json, sentence, strlen(sentence));
-    buffer_text(&json, ",\"field\":null}");
+    portal_problem_append(&json, status, detail);
     reply_json(reply, status, json.bytes);
     buffer_free(&json);
 }

@@ -9,6 +9,7 @@
 struct reply {
     struct http_exchange *exchange;
     const struct http_request *request; // NULL if it could not be read
+    const char *path;                   // of the request, without --base-path
     const struct config_list *origins;  // --allow-origin
     const char *allow;                  // the value of an Allow header, or NULL
     const char *policy;                 // the Content-Security-Policy; NULL allows nothing

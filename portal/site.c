@@ -14,6 +14,10 @@ struct resource {
     const char *policy;
 };
 
+static bool is_probe(const char *path) {
+    return strcmp(path, "/healthz") == 0 || strcmp(path, "/readyz") == 0;
+}
+
 static struct resource resource_find(const struct site *site, const char *path) {
     const struct brand *brand = &site->brand;
     const struct embedded_file *file = page_file_find(portal_files, portal_files_count, path);
@@ -26,7 +30,7 @@ static struct resource resource_find(const struct site *site, const char *path) 
     if (strcmp(path, "/logo") == 0) {
         return (struct resource){brand->logo_type, brand->logo.bytes, brand->logo.length, logo_policy};
     }
-    if (strcmp(path, "/healthz") == 0 || strcmp(path, "/readyz") == 0) {
+    if (is_probe(path)) {
         return (struct resource){"text/plain; charset=utf-8", "ok\n", strlen("ok\n"), NULL};
     }
     return (struct resource){0};
@@ -38,7 +42,7 @@ static void reply_with_methods(struct reply reply, bool is_resource) {
     if (is_resource) {
         buffer_text(&methods, "GET, HEAD, ");
     }
-    routes_append_methods(reply.request->path, &methods);
+    routes_append_methods(reply.path, &methods);
     if (methods.length == 0) {
         reply_problem(&reply, 404, NULL);
         return;
@@ -53,18 +57,46 @@ static void reply_with_methods(struct reply reply, bool is_resource) {
     buffer_free(&methods);
 }
 
+// Returns what follows --base-path, or NULL for a path outside of it. The probes also answer at the top.
+static const char *path_below(const char *base, const char *path) {
+    if (!base || is_probe(path)) {
+        return path;
+    }
+    size_t length = strlen(base);
+    return strncmp(path, base, length) == 0 && (path[length] == '/' || path[length] == '\0') ? path + length : NULL;
+}
+
+// The page's relative links need the slash. The location is relative too, because a proxy may have removed a prefix.
+static void redirect_to_page(const char *base, const struct reply *reply) {
+    struct buffer header = {0};
+    const char *query = reply->request->query;
+    buffer_format(&header, "Location: .%s/%s%s\r\n", strrchr(base, '/'), *query ? "?" : "", query);
+    http_exchange_respond(reply->exchange, 308, NULL, header.bytes, "", 0);
+    buffer_free(&header);
+}
+
 void site_handle(void *arg, struct http_exchange *exchange, const struct http_request *request) {
     const struct site *site = arg;
     struct reply reply = {.exchange = exchange, .request = request, .origins = &site->config->origins};
-    const struct route *route = routes_find(request->method, request->path);
+    const char *base = site->config->base_path;
+    reply.path = path_below(base, request->path);
+    if (!reply.path) {
+        reply_problem(&reply, 404, "There is nothing at this path.");
+        return;
+    }
+    if (base && *reply.path == '\0') {
+        redirect_to_page(base, &reply);
+        return;
+    }
+    const struct route *route = routes_find(request->method, reply.path);
     if (route) {
         api_handle(site->api, route, &reply);
         return;
     }
-    struct resource resource = resource_find(site, request->path);
+    struct resource resource = resource_find(site, reply.path);
     if (!resource.type || (strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0)) {
         reply_with_methods(reply, resource.type != NULL);
-    } else if (!site->ready && strcmp(request->path, "/readyz") == 0) {
+    } else if (!site->ready && strcmp(reply.path, "/readyz") == 0) {
         reply_problem(&reply, 503, NULL);
     } else {
         reply.policy = resource.policy;

@@ -20,7 +20,7 @@ foreach folder : ['applications', 'apply', 'backfill', 'batches', 'broker', 'bro
                   'capture', 'cli', 'client', 'common', 'console', 'contract',
                   'deliveries', 'deploys', 'dispatcher', 'docs', 'examples', 'frameworks', 'fuzz', 'gateway', 'guest',
                   'hostile', 'import', 'index', 'markers', 'migrate', 'net', 'oauth', 'objects', 'package',
-                  'portal', 'python', 'reconcile', 'relay', 'restore', 'sim',
+                  'portal', 'python', 'reconcile', 'relay', 'restore', 'serve', 'sim',
                   'status', 'support', 'surface', 'templates', 'tenants', 'timers', 'unit', 'upgrade', 'values', 'webhook', 'work', 'worker']
   subdir(folder)
 endforeach

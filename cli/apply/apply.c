@@ -257,12 +257,12 @@ static bool take_turn(struct cli *cli, struct error *ret_error) {
 // Runs `rowbell migrate` on a connection of its own. Its report goes to stderr, because stdout is the plan.
 static bool migrate(const struct cli *cli, struct error *ret_error) {
     struct cli migration = *cli;
-    struct given_option given[2];
+    struct given_option given[3];
     migration.command = command_find("schema migrate");
     migration.json = false;
     migration.given = given;
     migration.given_count = 0;
-    static const char *const passed[] = {"database-url", "no-roles"};
+    static const char *const passed[] = {"database-url", "no-roles", "allow-newer"};
     for (size_t i = 0; i < sizeof passed / sizeof *passed; i++) {
         if (option_given(cli, passed[i])) {
             given[migration.given_count++] =
@@ -334,8 +334,9 @@ bool run_plan(struct cli *cli, struct error *ret_error) {
 }
 
 bool run_apply(struct cli *cli, struct error *ret_error) {
-    if (option_given(cli, "no-roles") && !option_given(cli, "migrate")) {
-        return error_set(ret_error, ERROR_USAGE, "--no-roles is an option of --migrate: give both, or neither");
+    const char *flag = option_given(cli, "no-roles") ? "no-roles" : "allow-newer";
+    if (option_given(cli, flag) && !option_given(cli, "migrate")) {
+        return error_set(ret_error, ERROR_USAGE, "--%s is an option of --migrate: give both, or neither", flag);
     }
     return run(cli, true, ret_error);
 }

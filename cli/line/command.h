@@ -130,4 +130,5 @@ bool run_export(struct cli *cli, struct error *ret_error);
 bool run_generate_schema(struct cli *cli, struct error *ret_error);
 bool run_deliver(struct cli *cli, struct error *ret_error);
 bool run_portal(struct cli *cli, struct error *ret_error);
+bool run_serve(struct cli *cli, struct error *ret_error);
 bool run_dev(struct cli *cli, struct error *ret_error);

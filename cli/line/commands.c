@@ -31,6 +31,7 @@ const struct command_option command_global_options[] = {
 static const struct command_option migrate_options[] = {
     FLAG("dry-run", NULL, "list what would be applied, without changing anything"),
     FLAG("verbose", NULL, "list each file that was applied, besides the summary"),
+    FLAG("allow-newer", NULL, "succeed without a change if the schema is newer, and this release can use it"),
     FLAG("print", NULL, "write the SQL for psql to stdout; needs no database", .section = "SQL for another tool"),
     FLAG("sql", NULL, "write the SQL as one statement that any driver can run, for a framework's migration"),
     NO_ROLES_OPTION,
@@ -420,6 +421,7 @@ static const struct command_option apply_options[] = {
     PLAN_OPTIONS,
     FLAG("migrate", NULL, "first install or upgrade the schema, as rowbell migrate does"),
     FLAG("no-roles", NULL, "with --migrate: do not create or use roles"),
+    FLAG("allow-newer", NULL, "with --migrate: leave a newer schema alone if this release can use it"),
     DATABASES_OPTIONS("1h"),
     {0},
 };
@@ -429,7 +431,21 @@ static const struct command_option export_options[] = {
     {0},
 };
 
+#define APPLY_FIRST_OPTIONS                                                                                            \
+    FLAG("apply", "FILE", "first install or upgrade the schema, and apply this rowbell.yaml; nothing is pruned"),      \
+        FLAG("no-roles", NULL, "with --apply: do not create or use roles")
+
+static const struct command_option serve_options[] = {
+    APPLY_FIRST_OPTIONS,
+    FLAG(
+        "listen", "ADDRESS:PORT",
+        "where /healthz answers; also the stream if ROWBELL_AUTH is set, and /portal/ if ROWBELL_PORTAL_DATABASE_URL is; by default the port in PORT, on every address"),
+    FLAG("health-only", "ADDRESS:PORT", NULL), // how serve starts cli/run/health.c
+    {0},
+};
+
 static const struct command_option dev_options[] = {
+    APPLY_FIRST_OPTIONS,
     FLAG("inbox", "PATTERN,...", "receive these events as webhooks, verify them and print them: 'posts.*'"),
     FLAG("listen", "ADDRESS:PORT",
          "where the gateway serves GET /events and its demo page; a free port if the default is busy (127.0.0.1:8080)"),
@@ -439,6 +455,11 @@ static const struct command_option dev_options[] = {
     FLAG("cors-origin", "ORIGIN", "web origin that may read the stream, and frame or call the portal; can be repeated"),
     FLAG("portal-listen", "ADDRESS:PORT",
          "the loopback address of the customers' portal; without this flag, a free port"),
+    FLAG(
+        "container", NULL,
+        "listen on 0.0.0.0:8080, with the portal below /portal/; there is no login, so publish the port only on 127.0.0.1",
+        .section = "In a container"),
+    FLAG("allow-host", "NAME", "a Host that requests may name, besides localhost and IP addresses; can be repeated"),
     {0},
 };
 
@@ -570,6 +591,7 @@ const struct command commands[] = {
     {"portal", "", 0, 0,
      "Serve the page and the API with which customers manage their webhooks; takes the flags of rowbell-portal", NULL,
      run_portal},
+    {"serve", "", 0, 0, "Run the processes for production, in one container or unit", serve_options, run_serve},
     {"dev", "", 0, 0, "Run relay, dispatcher, gateway and portal on this database until Ctrl-C", dev_options, run_dev},
     {"deliver", "", 0, 0, "Deliver all that is due and exit, for tests; exit with 5 if something failed",
      deliver_options, run_deliver},

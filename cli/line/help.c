@@ -37,7 +37,7 @@ static const struct overview_row {
     {"schema migrate", "Install or upgrade the schema; short: rowbell migrate"},
     {"table publish", "Capture the changes of tables; short: rowbell publish"},
     {"apply", "Make the database match rowbell.yaml; plan previews it"},
-    {"dev", "Run all processes on this database until Ctrl-C"},
+    {"dev", "Run all processes until Ctrl-C; in production: serve"},
 };
 
 static bool same_first_word(const char *a, const char *b) {

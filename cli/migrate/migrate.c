@@ -21,6 +21,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/db/db_row.h"
+#include "common/db/schema_version.h"
 #include <poll.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -382,6 +383,23 @@ static bool status_once(struct cli *cli, struct error *ret_error) {
     return ok;
 }
 
+// For --allow-newer: a release that was rolled back must not put its own functions into a newer schema.
+static bool accept_newer(struct cli *cli, const struct database *database, int version, struct error *ret_error) {
+    PGresult *versions = NULL;
+    bool become = database->owned_by_role && !database->missing_grant;
+    bool ok = (!become || cli_script(cli, "set local role rowbell_owner", ret_error)) &&
+              cli_query(cli, &(struct db_statement){.sql = schema_version_sql}, 0, NULL, &versions, ret_error) &&
+              schema_version_check(versions, NULL, ret_error);
+    PQclear(versions);
+    if (ok && cli->json) {
+        print_steps(&(struct migration_plan){.version = version}, true,
+                    option_given(cli, "dry-run") ? "pending" : "applied");
+    } else if (ok) {
+        printf("nothing to do: the schema is at the newer version %d, which this release can use\n", version);
+    }
+    return ok;
+}
+
 static bool migrate_once(struct cli *cli, struct error *ret_error) {
     bool changes = !option_given(cli, "dry-run");
     struct database database = {0};
@@ -394,6 +412,10 @@ static bool migrate_once(struct cli *cli, struct error *ret_error) {
     }
     migration_plan_init(&plan, migrations, migrations_count, database.records, database.record_count);
     plan.functions_pending |= database.privileges_lost;
+    if (plan.database_version > plan.version && option_given(cli, "allow-newer")) {
+        ok = accept_newer(cli, &database, plan.database_version, ret_error);
+        goto done;
+    }
     ok = migration_plan_check(&plan, ret_error);
     if (ok && changes) {
         ok = apply(cli, &plan, roles, ret_error);
@@ -481,8 +503,11 @@ static bool uninstall_database(struct cli *cli, void *arg, struct error *ret_err
 }
 
 static bool migrate_database(struct cli *cli, void *arg, struct error *ret_error) {
-    return connect_and_run(cli, migrate_once, ret_error) &&
-           (option_given(cli, "dry-run") || run_patiently(cli, renew_tables, "no event is lost", ret_error));
+    if (!connect_and_run(cli, migrate_once, ret_error)) {
+        return false;
+    }
+    bool committed = PQtransactionStatus(cli->conn) == PQTRANS_IDLE; // not after a dry run, nor on a newer schema
+    return !committed || run_patiently(cli, renew_tables, "no event is lost", ret_error);
 }
 
 bool run_schema_status(struct cli *cli, struct error *ret_error) {

@@ -18,9 +18,9 @@
 enum { ROUNDS_MOST = 20 };
 enum { TIME, PENDING, DELIVERED }; // the columns of deliver_progress.sql
 
-static bool run_once(const char *name, const char *egress, struct error *ret_error) {
+static bool run_once(enum program program, const char *egress, struct error *ret_error) {
     char path[PATH_MAX];
-    if (!program_find(name, path, ret_error)) {
+    if (!program_find(program, path, ret_error)) {
         return false;
     }
     pid_t parent = getpid(), child = fork();
@@ -42,7 +42,8 @@ static bool run_once(const char *name, const char *egress, struct error *ret_err
         }
     }
     return (WIFEXITED(status) && WEXITSTATUS(status) == 0) ||
-           error_set(ret_error, ERROR_IO, "rowbell-%s ended with %s %d", name, WIFEXITED(status) ? "status" : "signal",
+           error_set(ret_error, ERROR_IO, "%s ended with %s %d", program_files[program],
+                     WIFEXITED(status) ? "status" : "signal",
                      WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
 }
 
@@ -60,7 +61,8 @@ static bool run_rounds(struct cli *cli, const char *began, PGresult **ret_progre
     for (int round = 0; ok && round < ROUNDS_MOST && (round == 0 || db_bool(*ret_progress, 0, PENDING)); round++) {
         PQclear(*ret_progress);
         *ret_progress = NULL;
-        ok = run_once("relay", NULL, ret_error) && run_once("dispatcher", buffer_cstr(&egress), ret_error) &&
+        ok = run_once(PROGRAM_RELAY, NULL, ret_error) &&
+             run_once(PROGRAM_DISPATCHER, buffer_cstr(&egress), ret_error) &&
              cli_query_brin(cli, &sql_deliver_progress, 1, &began, ret_progress, ret_error);
     }
     buffer_free(&egress);

@@ -3,12 +3,19 @@
 #include "cli/line/command.h"
 #include <limits.h>
 
-enum { PROGRAM_RELAY, PROGRAM_DISPATCHER, PROGRAM_GATEWAY, PROGRAM_PORTAL, PROGRAMS };
-extern const char *const program_names[PROGRAMS];
+// PROGRAMS counts the processes. PROGRAM_CLI is this program.
+enum program { PROGRAM_RELAY, PROGRAM_DISPATCHER, PROGRAM_GATEWAY, PROGRAM_PORTAL, PROGRAMS, PROGRAM_CLI = PROGRAMS };
+extern const char *const program_names[PROGRAMS]; // "relay"
+extern const char *const program_files[PROGRAMS]; // "rowbell-relay"
 
-// The path of rowbell-NAME.
-bool program_find(const char *name, char ret_path[PATH_MAX], struct error *ret_error);
+bool program_find(enum program program, char ret_path[PATH_MAX], struct error *ret_error);
 // Passes --database-url on in the environment, because other users can see command lines.
 void program_export_database_url(const struct cli *cli);
-// Removes the variables with secrets that the portal must not have, because it faces the internet.
-void program_unset_secrets(void);
+
+// The arguments or the variables of a program.
+struct words {
+    char **items; // owned; ends with NULL
+    size_t count;
+};
+void words_add(struct words *words, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void words_free(struct words *words);

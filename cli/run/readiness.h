@@ -1,4 +1,4 @@
-// readiness: hears when the children of `rowbell dev` are ready, as systemd does (common/daemon/supervisor.h).
+// readiness: hears when child processes are ready, as systemd does (common/daemon/supervisor.h).
 #pragma once
 #include "common/base/error.h"
 #include <stdbool.h>

@@ -9,11 +9,14 @@ from pathlib import Path
 
 
 def main() -> None:
-    tables = "".join(Path(path).read_text(encoding="utf-8") for path in sys.argv[2:])
-    rows = re.findall(r'^OPTION\(\s*\w+,\s*\w+,\s*("[a-z0-9-]+"),\s*(?:"[^"]*"|\w+),\s*("[^"]*"|NULL)', tables, re.M)
-    if len(rows) != len(re.findall(r"^OPTION\(", tables, re.M)):
-        sys.exit("flag_names.py: a row of a config.def cannot be read")
-    Path(sys.argv[1]).write_text("".join(f"{{{flag}, {argument}}},\n" for flag, argument in rows), encoding="utf-8")
+    lines = []
+    for path in map(Path, sys.argv[2:]):
+        table = path.read_text(encoding="utf-8")
+        rows = re.findall(r'^OPTION\(\s*\w+,\s*\w+,\s*("[a-z0-9-]+"),\s*(?:"[^"]*"|\w+),\s*("[^"]*"|NULL)', table, re.M)
+        if len(rows) != len(re.findall(r"^OPTION\(", table, re.M)):
+            sys.exit(f"flag_names.py: a row of {path} cannot be read")
+        lines += [f'{{{flag}, {argument}, "{path.parent.name}"}},\n' for flag, argument in rows]
+    Path(sys.argv[1]).write_text("".join(lines), encoding="utf-8")
 
 
 main()

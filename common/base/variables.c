@@ -42,8 +42,8 @@ static char *unquoted_copy(const char *value) {
     return copy;
 }
 
-// An empty variable counts as unset: compose files pass `${REDIS_URL:-}` on. Returns owned.
-static char *value_of(const char *name, unsigned traits) {
+// An empty variable counts as unset: compose files pass `${REDIS_URL:-}` on.
+char *variables_get(const char *name, unsigned traits) {
     const char *value = getenv(name);
     char *bare = unquoted_copy(value ? value : "");
     char *clean = !value || !*bare ? NULL : flags_clean(traits & FLAG_VERBATIM ? value : bare, traits);
@@ -88,15 +88,24 @@ static char *find(const char *flag, unsigned traits, char ret_name[VARIABLE_SIZE
     char *text = NULL;
     for (const char *const *prefix = prefixes; *prefix && !text; prefix++) {
         variables_name(flag, *prefix, ret_name);
-        text = value_of(ret_name, traits);
+        text = variables_get(ret_name, traits);
         *ret_is_path = !text && (traits & FLAG_SECRET);
         if (*ret_is_path) {
             size_t length = strlen(ret_name);
             snprintf(ret_name + length, VARIABLE_SIZE - length, "_FILE");
-            text = value_of(ret_name, 0);
+            text = variables_get(ret_name, 0);
         }
     }
     return text;
+}
+
+bool variables_has(const char *flag, unsigned traits) {
+    char name[VARIABLE_SIZE];
+    bool is_path;
+    char *text = find(flag, traits, name, &is_path);
+    bool found = text != NULL;
+    free(text);
+    return found;
 }
 
 char *variables_file(const char *flag, unsigned traits, char ret_name[VARIABLE_SIZE]) {
@@ -125,16 +134,39 @@ bool variables_read(const char *flag, unsigned traits, char **ret_value, char re
     return ok || error_wrap(ret_error, "%s", ret_name);
 }
 
-// ---- names that nobody reads
+// ---- who reads a name
 
 static const struct {
     const char *flag, *argument;
+    const char *reader; // the folder of the program; "base": all of them
 } known[] = {
 #include "flag_names.h"
-    {"allow-core-dumps", NULL},
-    {"target-database-url", "URL"}, // of `rowbell tenant move`
-    {"target-secret-key", NULL},
+    {"allow-core-dumps", NULL, "base"},
+    {"target-database-url", "URL", "cli"}, // of `rowbell tenant move`
+    {"target-secret-key", NULL, "cli"},
+    {"gateway-database-url", "URL", "cli"}, // of `rowbell serve`
+    {"gateway-direct-database-url", "URL", "cli"},
+    {"portal-database-url", "URL", "cli"},
 };
+
+static bool is_name_of(const char *name, const char *flag, const char *prefix) {
+    char variable[VARIABLE_SIZE];
+    variables_name(flag, prefix, variable);
+    size_t length = strlen(variable);
+    return strncmp(name, variable, length) == 0 && (name[length] == '\0' || strcmp(name + length, "_FILE") == 0);
+}
+
+bool variables_is_read_by(const char *process, const char *name) {
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+        const char *flag = known[i].flag, *old = aliases_old_name(NULL, flag);
+        if ((strcmp(known[i].reader, process) == 0 || strcmp(known[i].reader, "base") == 0) &&
+            (is_name_of(name, flag, ours) || (old && is_name_of(name, old, ours)) ||
+             (variables_has_plain(flag) && is_name_of(name, flag, "")))) {
+            return true;
+        }
+    }
+    return false;
+}
 
 static const char *const foreign[] = {
     // Kubernetes sets these for each Service whose name starts with rowbell.
@@ -186,7 +218,7 @@ static bool is_ignored(const char *name, struct buffer *ret_problem, bool *ret_l
             return false;
         }
         if ((flags_traits(known[i].flag, known[i].argument) & FLAG_SECRET) && consider(&nearest, file)) {
-            char *value = value_of(variable, 0);
+            char *value = variables_get(variable, 0);
             *ret_likely = value != NULL;
             free(value);
             buffer_format(ret_problem, "%s is set too, and wins", variable);
@@ -204,7 +236,7 @@ void variables_check(void (*warn)(const char *name, const char *problem, bool li
     for (char **entry = environ; *entry; entry++) {
         char given[VARIABLE_SIZE];
         snprintf(given, sizeof given, "%.*s", (int)strcspn(*entry, "="), *entry);
-        char *name = typed_copy(given), *value = value_of(given, 0);
+        char *name = typed_copy(given), *value = variables_get(given, 0);
         struct buffer problem = {0};
         bool likely = false, is_ours = strncasecmp(name, ours, strlen(ours)) == 0;
         if (value && strcmp(name, given) != 0 &&

@@ -28,15 +28,15 @@ static const uint64_t drain_grace_ms = 2000; // between the end of --drain and t
 static const char *const levels[] = {
     [LOG_DEBUG] = "debug", [LOG_INFO] = "info", [LOG_WARN] = "warn", [LOG_ERROR] = "error"};
 
-static void start_log(const struct process *process) {
+void process_start_log(const char *name, const struct config_common *config) {
     enum log_level level = LOG_INFO;
     for (size_t i = 0; i < sizeof levels / sizeof levels[0]; i++) {
-        if (strcmp(levels[i], process->config->log_level) == 0) {
+        if (strcmp(levels[i], config->log_level) == 0) {
             level = (enum log_level)i;
         }
     }
-    bool json = strcmp(process->config->log_format, "json") == 0;
-    log_init(process->program->name, level, json ? LOG_JSON : LOG_LOGFMT);
+    bool json = strcmp(config->log_format, "json") == 0;
+    log_init(name, level, json ? LOG_JSON : LOG_LOGFMT);
 }
 
 // Each subscriber and each delivery is a descriptor; the soft limit of 1,024 is for programs that use select().
@@ -94,9 +94,15 @@ void process_stop(struct process *process) {
 
 static void on_signal(uv_signal_t *handle, int number) {
     struct process *process = handle->data;
-    if (process->stopping) {
+    if (number == SUPERVISOR_STOP_SIGNAL) {
+        process->awaits_signal |= !process->stopping;
+        process_stop(process);
+        return;
+    }
+    if (process->stopping && !process->awaits_signal) {
         end_by_force("second signal");
     }
+    process->awaits_signal = false;
     log_info("signal_received", LOG_TEXT("signal", number == SIGTERM ? "SIGTERM" : "SIGINT"));
     process_stop(process);
 }
@@ -116,7 +122,7 @@ void process_fail(struct process *process, const struct error *error) {
 
 // These handles do not keep the loop alive.
 static void start_signals(struct process *process) {
-    static const int numbers[] = {SIGTERM, SIGINT};
+    static const int numbers[] = {SIGTERM, SIGINT, SUPERVISOR_STOP_SIGNAL};
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         uv_signal_init(&process->loop, &process->signals[i]);
         process->signals[i].data = process;
@@ -160,7 +166,7 @@ bool process_init(struct process *process, const struct config_program *program,
     if (exit_now) {
         return false;
     }
-    start_log(process);
+    process_start_log(program->name, config);
     process_settings_warn(program, config);
     if (!process->config->database_url) {
         error_set(&error, ERROR_USAGE, "no database: give --database-url or set DATABASE_URL");

@@ -22,6 +22,7 @@ struct admin_endpoint;
 // Call first in main if the program holds secrets: no core file, no debugger. Not with ROWBELL_ALLOW_CORE_DUMPS=1, nor
 // under the sanitizers. process_init does it.
 void process_keep_memory_private(void);
+void process_start_log(const char *name, const struct config_common *config); // process_init does it too
 
 struct process {
     uv_loop_t loop;
@@ -31,8 +32,9 @@ struct process {
     void (*on_stop)(void *arg);
     void *stop_arg;
     bool stopping;
+    bool awaits_signal; // its supervisor has stopped it, so the next SIGTERM is not a second one
     int exit_status;
-    uv_signal_t signals[2];
+    uv_signal_t signals[3];
     uv_timer_t drain_timer;
 };
 

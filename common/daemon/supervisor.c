@@ -2,6 +2,7 @@
 #include "common/base/log.h"
 #include <errno.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -27,4 +28,10 @@ void supervisor_notify(const char *state) {
     if (fd >= 0) {
         close(fd);
     }
+}
+
+void supervisor_notify_listening(const char *address) {
+    char state[128];
+    snprintf(state, sizeof state, "READY=1\n" SUPERVISOR_LISTENS "%s", address);
+    supervisor_notify(state);
 }

@@ -269,7 +269,7 @@ static void connection_linger(struct http_connection *connection) {
     connection_read(connection);
 }
 
-static void refuse_in_text(struct http_exchange *exchange, int status) {
+void http_refuse_in_text(struct http_exchange *exchange, int status) {
     char body[64];
     int length = snprintf(body, sizeof body, "%d %s\n", status, http_status_reason(status));
     http_exchange_respond(exchange, status, "text/plain; charset=utf-8", status == 503 ? "Retry-After: 1\r\n" : NULL,
@@ -612,7 +612,7 @@ struct http_server *http_server_new(uv_loop_t *loop, const struct http_server_op
     }
     server->loop = loop;
     server->handle = options->handle;
-    server->refuse = options->refuse ? options->refuse : refuse_in_text;
+    server->refuse = options->refuse ? options->refuse : http_refuse_in_text;
     server->arg = options->arg;
     server->max_connections = options->max_connections > 0 ? options->max_connections : MAX_CONNECTIONS;
     server->request_timeout_ms = options->request_timeout_ms > 0 ? options->request_timeout_ms : REQUEST_TIMEOUT_MS;

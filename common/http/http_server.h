@@ -13,6 +13,7 @@ struct http_exchange; // one request being answered
 
 typedef void http_handler(void *arg, struct http_exchange *exchange, const struct http_request *request);
 typedef void http_refuser(struct http_exchange *exchange, int status);
+http_refuser http_refuse_in_text;
 
 struct http_server_options {
     const char *listen;          // "127.0.0.1:0"; "[::]:80" takes IPv6 and IPv4

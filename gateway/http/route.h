@@ -13,8 +13,9 @@ struct routes {
     struct egress_policy proxies; // --trusted-proxy
     struct stream_sockets sockets;
     struct receipts_route *receipts;
-    bool open;              // false while the gateway starts or drains
-    size_t streams_in_auth; // requests for /events that wait for auth
+    struct portal_route *portal; // NULL without --forward-portal
+    bool open;                   // false while the gateway starts or drains
+    size_t streams_in_auth;      // requests for /events that wait for auth
 };
 
 // One request. A route that keeps more about it makes this the first member of its own struct.

@@ -2,6 +2,7 @@
 #include "gateway/files.h"
 #include "gateway/http/allowed_host.h"
 #include "gateway/http/events_route.h"
+#include "gateway/http/portal_route.h"
 #include "gateway/http/receipts_route.h"
 #include <assert.h>
 #include <string.h>
@@ -73,6 +74,8 @@ void router_handle(void *arg, struct http_exchange *exchange, const struct http_
     bool checks_host = auth_is_open(routes->auth) && !(route && route->any_host);
     if (checks_host && !allowed_host(&routes->config->allow_hosts, http_request_header(http, "host"))) {
         route_fail(&request, 403, "with --auth none, Host must be localhost, an IP address, or a name in --allow-host");
+    } else if (routes->portal && portal_route_has(http->path)) {
+        portal_route_forward(&request);
     } else if (!route) {
         route_fail(&request, 404, "nothing here; the stream is at /events");
     } else if (strcmp(http->method, "OPTIONS") == 0) {

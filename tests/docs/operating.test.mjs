@@ -15,7 +15,7 @@ const HANG = { timeout: 300_000 };
 const POSTS = 'create table posts (id int primary key, tenant text)';
 const [, , MOVE_TO_ROLES] = blocks('docs/setup/roles.md', 'sql');
 
-test('docs/setup/production.md, backup.md, roles.md: a sealed webhook arrives from production, its restore, and after a move to roles', HANG, async t => {
+test('docs/setup/production.md, fleet.md, backup.md, roles.md: a sealed webhook arrives from production, its restore, and after a move to roles', HANG, async t => {
   /** @type {{headers: any, body: string}[]} */
   const requests = [];
   const receiver = createServer(async (request, response) => {
@@ -29,16 +29,17 @@ test('docs/setup/production.md, backup.md, roles.md: a sealed webhook arrives fr
   t.after(() => rmSync(folder, { recursive: true }));
 
   const live = await world(t, POSTS), restored = await world(t, 'select', [], { migrated: false });
-  const [migrate, makeKey, apply] = blocks('docs/setup/production.md', 'sh');
-  const [logins] = blocks('docs/setup/production.md', 'sql'), [file] = blocks('docs/setup/production.md', 'yaml');
+  const [migrate, apply] = blocks('docs/setup/fleet.md', 'sh'), [, makeSecret] = blocks('docs/setup/production.md', 'sh');
+  const [logins] = blocks('docs/setup/fleet.md', 'sql'), [file] = blocks('docs/setup/production.md', 'yaml');
   writeFileSync(`${folder}/rowbell.yaml`, `${file.replace('https://partner.example', `http://127.0.0.1:${port}`)}    allow_http: true\n`);
   live.sql(`create role app; create role alice; ${logins.replaceAll('...', new URL(live.url).password)}`);
-  const [key, secret] = live.sh(`cd ${folder}; { ${migrate}${makeKey}${apply} } >&2; echo -n $ROWBELL_SECRET_KEY $PARTNER_SECRET`).split(' ');
+  const [key, secret] = live.sh(`cd ${folder}; { ${migrate}${makeSecret}${apply} } >&2; echo -n $ROWBELL_SECRET_KEY $PARTNER_SECRET`).split(' ');
 
   /** Runs the two processes with these logins, and returns the subjects that arrive with a valid signature. */
   const deliver = async (/** @type {string} */ url, relay = 'relay', dispatcher = 'dispatcher') => {
     for (const [program, login] of [['rowbell-relay', relay], ['rowbell-dispatcher', dispatcher]]) {
-      const variables = { DATABASE_URL: url.replace('you', login), ROWBELL_SECRET_KEY: key, ROWBELL_ALLOW_EGRESS: '127.0.0.1' };
+      const variables = { DATABASE_URL: url.replace('you', login), ROWBELL_SECRET_KEY: key, ROWBELL_ALLOW_EGRESS: '127.0.0.1',
+        ROWBELL_ENVIRONMENT: 'production' };
       await promisify(execFile)(program, ['--once'], { env: { ...live.env, ...variables } });
     }
     return requests.splice(0).map(({ body, headers }) => /** @type {any} */ (new Webhook(secret).verify(body, headers)).subject);

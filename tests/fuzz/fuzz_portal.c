@@ -32,7 +32,7 @@ static void check_request(const struct http_request *request) {
     buffer_free(&methods);
     struct input input = {0};
     struct error error;
-    if (route && input_read(&input, route, request, &error)) {
+    if (route && input_read(&input, route, request->path, request, &error)) {
         check_input(&input, route, request);
     }
     buffer_free(&input.parameters);

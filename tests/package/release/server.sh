@@ -85,6 +85,12 @@ systemctl restart rowbell.target
 systemctl start "${units[@]}"
 [ "$(processes)" != "$before" ]
 
+echo '== serve runs as one unit'
+systemctl enable --now rowbell-serve
+systemd-analyze security --threshold 15 rowbell-serve | tail -1
+systemctl disable --now rowbell-serve
+[ "$(systemctl show --property Result --value rowbell-serve)" = success ]
+
 echo '== removal'
 eval "$(commands installing.md Uninstalling | sed 's/^apt /apt-get -qqy /')"
 is_true "select to_regnamespace('rowbell') is null and count(*) = 2 from posts"

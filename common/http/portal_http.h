@@ -1,0 +1,14 @@
+// portal_http: what the portal shares with a gateway that forwards to it.
+#pragma once
+#include "common/base/buffer.h"
+
+#define PORTAL_PATH "/portal" // on a port that it shares
+#define PORTAL_PROBLEM_TYPE "application/problem+json"
+// The only headers of a request that the portal reads.
+#define PORTAL_HEADERS "authorization", "idempotency-key", "origin"
+
+// The portal's HTTP server allows this many connections. A flood can occupy only a part of them.
+enum { PORTAL_CONNECTIONS = 4000 };
+
+// Appends the body of an error (RFC 9457). detail NULL: the usual sentence for the status.
+void portal_problem_append(struct buffer *json, int status, const char *detail);
