@@ -13,7 +13,7 @@ function* programLines() {
   // An event's name comes before its fields. A housekeeping chore is logged under the name in its row.
   const events = captures(c, /\blog_(?:debug|info|warn|error|write)\(([^;]*?)(?:LOG_[A-Z]+\(|\);)/g).flatMap(literals);
   for (const event of [...events, ...captures(c, /\] = \{"(\w+)",\s+&sql_/g)]) yield `log-event ${event}`;
-  for (const name of captures(c, /\bgetenv\("(\w+)"\)/g)) yield `variable read by name ${name}`;
+  for (const name of captures(c, /\b(?:getenv|variables_get)\("(\w+)"/g)) yield `variable read by name ${name}`;
   const plain = captures(c, /^(bool variables_has_plain\(.*?^\})/gms).flatMap(literals);
   for (const flag of captures(c, /\bvariables_read\("([a-z-]+)"/g)) {
     const name = flag.toUpperCase().replaceAll('-', '_');

@@ -53,7 +53,7 @@ test('surface: everything public is recorded', async () => {
 
 test('surface: every command that prints JSON is run', async () => {
   const found = await surface();
-  const printsNoDocument = /^rowbell (check|console|dev|generate (schema|openapi|asyncapi)|portal|worker)$/; // standards' shapes are not ours
+  const printsNoDocument = /^rowbell (check|console|dev|generate (schema|openapi|asyncapi)|portal|serve|worker)$/; // standards' shapes are not ours
   const commands = [...found].flatMap(line => line.match(/^command ([a-z -]+?)(?: ARGUMENT)*$/)?.[1] ?? []);
   const isRun = command => [...found].some(line => line.startsWith(`json ${command} `));
   assertNone(commands.filter(command => !printsNoDocument.test(command) && !isRun(command)),
