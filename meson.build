@@ -17,9 +17,10 @@ if get_option('fuzz')
 endif
 
 root = include_directories('.')
-embed = [find_program('python3'),
-  files('common/base/embed.py', 'common/rules/attempts.h', 'common/rules/channels.h', 'common/rules/jobs.h',
-    'common/rules/locks.h', 'common/rules/names.h', 'common/rules/shards.h')]
+embed_sources = files(
+  'common/base/embed.py', 'common/rules/attempts.h', 'common/rules/channels.h', 'common/rules/jobs.h',
+  'common/rules/locks.h', 'common/rules/names.h', 'common/rules/shards.h')
+embed = [find_program('python3'), embed_sources]
 
 uv = dependency('libuv', version: '>=1.44')
 cares = dependency('libcares', version: '>=1.18')

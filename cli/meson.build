@@ -149,10 +149,9 @@ cli_sql = custom_target('cli-sql',
   command: [embed, 'statements', '@OUTPUT@', '@INPUT@'])
 
 cli_migrations = custom_target('cli-migrations',
-  input: migration_files,
-  depend_files: relay_retry_sql,
-  output: ['migrations.c', 'migrations.h'],
-  command: [embed, 'files', 'migrations', '@OUTPUT@', '@INPUT@'])
+  depend_files: [migration_sources, relay_retry_sql],
+  output: 'migration_files.c',
+  command: [find_program('python3'), '-B', files('../migrations/assemble.py'), '@OUTPUT@'])
 
 console_files = custom_target('console-files',
   input: files(
@@ -244,7 +243,6 @@ cli_dependency = declare_dependency(
     'migrate/migrate.c',
     'migrate/migration_plan.c',
     'migrate/migration_script.c',
-    'migrate/migration_sql.c',
     'line/option_flags.c',
     'line/output.c',
     'line/parameters.c',

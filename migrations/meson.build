@@ -57,18 +57,14 @@ table_migrations = [
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 
-function_table = custom_target('function-table',
-  input: function_files,
-  output: 'function_table.sql',
-  command: [find_program('python3'), files('../schema/headers.py'), '@OUTPUT@', '@INPUT@'])
-
-# What `rowbell migrate` runs, in this order.
-migration_files = [
-  files('roles.sql', 'bootstrap.sql', 'upgrade_before.sql', 'upgrade_functions.sql', 'upgrade_locks.sql', table_migrations),
-  function_table,
-  files('upgrade_retired.sql'),
+# What assemble.py reads. steps.py has the order.
+migration_sources = [
+  files('steps.py', 'scripts.py', 'meson.build', '../schema/meson.build', '../schema/headers.py'),
+  files('verify.sql', 'roles.sql', 'bootstrap.sql', 'upgrade_before.sql', 'upgrade_functions.sql', 'upgrade_locks.sql',
+    'upgrade_retired.sql', 'upgrade_after.sql', 'upgrade_owners.sql', table_migrations),
+  files('../cli/sql/migration_note.sql', '../cli/sql/migration_renewals.sql', '../cli/sql/migration_schema.sql',
+    '../cli/sql/raise_sequences.sql'),
+  embed_sources,
   function_files,
-  files('upgrade_after.sql'),
   grants_file,
-  files('upgrade_owners.sql'),
 ]

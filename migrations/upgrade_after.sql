@@ -46,7 +46,7 @@ begin
   end if;
 end $$;
 
--- A new installation has no timeline yet (cli/migrate/migration_sql.c).
+-- A new installation has no timeline yet (migrations/steps.py).
 update rowbell.streams set timeline = rowbell.timeline() where timeline = '';
 update rowbell.installation set timeline = rowbell.timeline() where timeline = '';
 

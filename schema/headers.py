@@ -2,7 +2,7 @@
 
     headers.py OUT.sql FILE.sql...
 
-The build runs it. README.md explains the line that declares a function's audience.
+The build uses it through migrations/steps.py. README.md explains the line that declares a function's audience.
 """
 import json
 import re
@@ -126,16 +126,16 @@ def read_file(path: Path) -> Iterator[Function]:
             sys.exit(f"{path}: rowbell.{definition['name']}: {error}")
 
 
-def main() -> None:
-    output, *sources = map(Path, sys.argv[1:])
+def function_table(sources: list[Path]) -> str:
     functions = [function for path in sources for function in read_file(path)]
     audiences = {function.name: function.audience for function in functions}
     for function in functions:
         if function.audience != audiences[function.name]:
             sys.exit(f"rowbell.{function.name}: functions of one name must have the same audience")
     rows = ",\n".join(map(json.dumps, functions))
-    output.write_text(TEMPLATE.format(rows=rows), encoding="utf-8")
+    return TEMPLATE.format(rows=rows)
 
 
 if __name__ == "__main__":
-    main()
+    output, *inputs = map(Path, sys.argv[1:])
+    output.write_text(function_table(inputs), encoding="utf-8")

@@ -1,7 +1,7 @@
 // migrate: updates a database to this program's schema. --print and --sql write the same statements as a script.
 //
 // One transaction takes the advisory lock, checks the existing schema with verify.sql and reads rowbell.migrations. It
-// then runs the files in the order of migrations/meson.build. A failure changes nothing; a lock timeout is retried.
+// then runs the files in the order of migrations/steps.py. A failure changes nothing; a lock timeout is retried.
 // After its commit, each published table gets new capture functions in a transaction of its own.
 //
 // No statement names an object of the schema before verify.sql has passed, because another user's view or function
@@ -14,8 +14,6 @@
 #include "cli/line/progress.h"
 #include "cli/migrate/migration_plan.h"
 #include "cli/migrate/migration_script.h"
-#include "cli/migrate/migration_sql.h"
-#include "cli/migrations.h"
 #include "cli/sql.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
@@ -44,7 +42,7 @@ static int line_at(const char *text, size_t offset) {
 static bool run_step(struct cli *cli, const struct migration_step *step, struct error *ret_error) {
     struct buffer sql = {0};
     if (step->file) {
-        migration_sql_step(&sql, step);
+        buffer_text(&sql, step->file->sql);
     } else {
         buffer_format(&sql, "delete from rowbell.migrations where name = '%s'", step->name);
     }
@@ -61,7 +59,7 @@ static bool run_step(struct cli *cli, const struct migration_step *step, struct 
         } else if (position && step->file) {
             // Characters, counted from 1; our files are ASCII, so they are bytes.
             error_wrap(ret_error, "migrate: %s line %d", step->file->name,
-                       line_at(step->file->bytes, strtoul(position, NULL, 10) - 1));
+                       line_at(step->file->sql, strtoul(position, NULL, 10) - 1));
         } else {
             error_wrap(ret_error, "migrate: %s", step->name);
         }
@@ -147,7 +145,7 @@ static bool read_schema(struct cli *cli, struct database *database, struct error
 
 static bool verify(struct cli *cli, bool roles, struct error *ret_error) {
     struct buffer sql = {0};
-    migration_sql_mode(&sql, cli, roles);
+    migration_script_append(&sql, migration_parts_mode, cli, roles);
     PGresult *problems = NULL;
     bool ok =
         cli_script(cli, buffer_cstr(&sql), ret_error) && cli_query(cli, &sql_verify, 0, NULL, &problems, ret_error);
@@ -195,7 +193,7 @@ static bool begin(struct cli *cli, bool changes, struct error *ret_error) {
     struct buffer sql = {0};
     buffer_text(&sql, changes ? "begin isolation level read committed read write;\n"
                               : "begin isolation level repeatable read read only;\n");
-    migration_sql_settings(&sql);
+    buffer_text(&sql, migration_sql_settings);
     bool ok = cli_script(cli, buffer_cstr(&sql), ret_error) && (!changes || take_lock(cli, ret_error));
     buffer_free(&sql);
     return ok;
@@ -375,7 +373,7 @@ static bool status_once(struct cli *cli, struct error *ret_error) {
         read_verified(cli, &database, database.exists ? database.owned_by_role : uses_roles(cli, &database), ret_error);
     if (ok) {
         struct migration_plan plan;
-        migration_plan_init(&plan, migrations, migrations_count, database.records, database.record_count);
+        migration_plan_init(&plan, migration_files, migration_files_count, database.records, database.record_count);
         print_status(&plan, cli->json);
         migration_plan_close(&plan);
     }
@@ -410,7 +408,7 @@ static bool migrate_once(struct cli *cli, struct error *ret_error) {
     if (!ok) {
         goto done;
     }
-    migration_plan_init(&plan, migrations, migrations_count, database.records, database.record_count);
+    migration_plan_init(&plan, migration_files, migration_files_count, database.records, database.record_count);
     plan.functions_pending |= database.privileges_lost;
     if (plan.database_version > plan.version && option_given(cli, "allow-newer")) {
         ok = accept_newer(cli, &database, plan.database_version, ret_error);
@@ -443,18 +441,16 @@ done:
 // The work for each table and sequence, in short transactions. What a failure leaves undone is found again by the next
 // call.
 static bool renew_tables(struct cli *cli, struct error *ret_error) {
-    struct buffer begin = {0};
-    migration_sql_renewal_begin(&begin);
     PGresult *renewals = NULL;
-    bool ok = cli_script(cli, buffer_cstr(&begin), ret_error) &&
+    bool ok = cli_script(cli, migration_sql_renewal_begin, ret_error) &&
               cli_query(cli, &sql_migration_renewals, 0, NULL, &renewals, ret_error) &&
               cli_script(cli, "commit", ret_error);
     bool of_tables = false;
     for (int row = 0; ok && row < PQntuples(renewals); row++) {
         of_tables = db_bool(renewals, row, 1);
         progress_show("capture functions: step %d of %d", row + 1, PQntuples(renewals));
-        ok = cli_script(cli, buffer_cstr(&begin), ret_error) && cli_script(cli, db_text(renewals, row, 0), ret_error) &&
-             cli_script(cli, "commit", ret_error);
+        ok = cli_script(cli, migration_sql_renewal_begin, ret_error) &&
+             cli_script(cli, db_text(renewals, row, 0), ret_error) && cli_script(cli, "commit", ret_error);
     }
     progress_clear();
     if (!ok) {
@@ -464,7 +460,6 @@ static bool renew_tables(struct cli *cli, struct error *ret_error) {
         puts("renewed the capture functions of the published tables");
     }
     PQclear(renewals);
-    buffer_free(&begin);
     return ok;
 }
 
@@ -531,16 +526,13 @@ bool run_migrate(struct cli *cli, struct error *ret_error) {
         return error_set(ret_error, ERROR_USAGE,
                          "--print and --sql use no database: leave out --databases and --timeout");
     }
-    struct migration_plan plan;
     struct buffer sql = {0};
-    migration_plan_init(&plan, migrations, migrations_count, NULL, 0);
     if (option_given(cli, "sql")) {
-        migration_script_plain(&sql, cli, &plan, roles);
+        migration_script_plain(&sql, cli, roles);
     } else {
-        migration_script_psql(&sql, cli, &plan, roles);
+        migration_script_append(&sql, migration_parts_psql, cli, roles);
     }
     fputs(buffer_cstr(&sql), stdout);
     buffer_free(&sql);
-    migration_plan_close(&plan);
     return true;
 }

@@ -1,7 +1,5 @@
 #include "cli/migrate/migration_plan.h"
 #include "common/base/memory.h"
-#include <assert.h>
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,40 +15,6 @@ const char *migration_state_name(enum migration_state state) {
     return state_names[state];
 }
 
-static bool is_numbered(const char *name) {
-    for (int i = 0; i < 4; i++) {
-        if (!isdigit((unsigned char)name[i])) {
-            return false;
-        }
-    }
-    return name[4] == '_';
-}
-
-static enum migration_kind kind_of(const char *name) {
-    if (strcmp(name, "roles.sql") == 0) {
-        return MIGRATION_ROLES;
-    }
-    if (strcmp(name, "bootstrap.sql") == 0) {
-        return MIGRATION_BOOTSTRAP;
-    }
-    if (strcmp(name, "upgrade_before.sql") == 0 || strcmp(name, "upgrade_owners.sql") == 0) {
-        return MIGRATION_CHECK;
-    }
-    if (strcmp(name, "grants.sql") == 0) {
-        return MIGRATION_GRANTS;
-    }
-    return is_numbered(name) ? MIGRATION_TABLES : MIGRATION_FUNCTIONS;
-}
-
-static int compatible_from(const struct embedded_file *file) {
-    static const char header[] = "-- compatible_from: ";
-    const char *line = strstr(file->bytes, header);
-    assert(line && "every table migration says which programs may still run on it");
-    int version = atoi(line + strlen(header));
-    assert(version > 0);
-    return version;
-}
-
 static const struct migration_record *find_record(const struct migration_record *records, size_t count,
                                                   const char *name) {
     for (size_t i = 0; i < count; i++) {
@@ -61,15 +25,10 @@ static const struct migration_record *find_record(const struct migration_record 
     return NULL;
 }
 
-static struct migration_step step_of(const struct embedded_file *file, const struct migration_record *records,
+static struct migration_step step_of(const struct migration_file *file, const struct migration_record *records,
                                      size_t record_count) {
-    struct migration_step step = {.kind = kind_of(file->name), .file = file};
-    snprintf(step.name, sizeof step.name, "%s%.*s", step.kind == MIGRATION_FUNCTIONS ? "functions/" : "",
-             (int)strcspn(file->name, "."), file->name);
-    if (step.kind == MIGRATION_TABLES) {
-        step.version = atoi(file->name);
-        step.compatible_from = compatible_from(file);
-    }
+    struct migration_step step = {.kind = file->kind, .file = file, .version = file->version};
+    snprintf(step.name, sizeof step.name, "%s", file->step_name);
     step.record = find_record(records, record_count, step.name);
     if (step.record) {
         step.state = strcmp(step.record->checksum, file->sha256) == 0 ? MIGRATION_APPLIED : MIGRATION_CHANGED;
@@ -81,7 +40,7 @@ bool migration_step_is_recorded(const struct migration_step *step) {
     return step->kind != MIGRATION_ROLES && step->kind != MIGRATION_BOOTSTRAP && step->kind != MIGRATION_CHECK;
 }
 
-void migration_plan_init(struct migration_plan *plan, const struct embedded_file *files, size_t file_count,
+void migration_plan_init(struct migration_plan *plan, const struct migration_file *files, size_t file_count,
                          const struct migration_record *records, size_t record_count) {
     *plan = (struct migration_plan){0};
     plan->steps = memory_alloc((file_count + record_count) * sizeof *plan->steps);

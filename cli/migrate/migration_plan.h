@@ -1,21 +1,10 @@
 // migration_plan: decides which compiled-in migrations a database needs, from the files and the rows of
 // rowbell.migrations. Pure.
 #pragma once
-#include "common/base/embedded_file.h"
+#include "cli/migrate/migration_files.h"
 #include "common/base/error.h"
 #include <stdbool.h>
 #include <stddef.h>
-
-// By file name: roles.sql, bootstrap.sql, upgrade_before.sql and upgrade_owners.sql (checks, which run every time),
-// NNNN_*.sql, grants.sql, and everything else is a function file.
-enum migration_kind {
-    MIGRATION_ROLES,
-    MIGRATION_BOOTSTRAP,
-    MIGRATION_CHECK,
-    MIGRATION_TABLES,
-    MIGRATION_FUNCTIONS,
-    MIGRATION_GRANTS
-};
 
 // UNKNOWN: recorded in the database, not in this program.
 enum migration_state { MIGRATION_PENDING, MIGRATION_APPLIED, MIGRATION_CHANGED, MIGRATION_UNKNOWN };
@@ -31,10 +20,9 @@ struct migration_record {
 struct migration_step {
     enum migration_kind kind;
     enum migration_state state;
-    const struct embedded_file *file;      // NULL when UNKNOWN
+    const struct migration_file *file;     // NULL when UNKNOWN
     char name[100];                        // as in rowbell.migrations: 0001_outbox, functions/publish, grants
     int version;                           // table migrations, else 0
-    int compatible_from;                   // table migrations, from `-- compatible_from: N`
     const struct migration_record *record; // NULL when it was never applied
 };
 
@@ -50,7 +38,7 @@ struct migration_plan {
 
 const char *migration_state_name(enum migration_state state); // static
 // Never fails, so --status can show a plan that migration_plan_check rejects. `records` must outlive the plan.
-void migration_plan_init(struct migration_plan *plan, const struct embedded_file *files, size_t file_count,
+void migration_plan_init(struct migration_plan *plan, const struct migration_file *files, size_t file_count,
                          const struct migration_record *records, size_t record_count);
 void migration_plan_close(struct migration_plan *plan);
 // ERROR_SCHEMA: the database is newer than this program, or an applied table migration was edited.

@@ -3,7 +3,7 @@
 
 embed.py statements OUT.c OUT.h FILE.sql...   struct db_statement sql_<name> for each file, and <directory>_statements[], all of
                                               them and NULL
-embed.py files ARRAY OUT.c OUT.h FILE...      struct embedded_file ARRAY[], with the SHA-256 of each
+embed.py files ARRAY OUT.c OUT.h FILE...      struct embedded_file ARRAY[]
 embed.py print FILE.sql                       the statement as the server gets it, on standard output
 
 Before the command come headers of constants. In an SQL file, :NAME stands for the value of `#define NAME`.
@@ -17,11 +17,11 @@ the files that it includes:
 
 The line `-- Parameters: as in OTHER.sql` begins the list with that of a file in the same directory.
 """
-import hashlib
 import os
 import re
 import sys
 
+CONSTANTS: dict[bytes, bytes] = {}
 PARAMETER_LIST = re.compile(r"^-- Parameters:(?: as in (?P<other>\w+\.sql))?\n(?P<lines>(?:--   .*\n)*)", re.M)
 # Only the last two alternatives are parameters. The others consume text in which @ means something else.
 PARAMETER_USE = re.compile(r"""
@@ -148,9 +148,8 @@ def files_array(array, out_c, out_h, files):
     ])
     source = [f'#include "{include_name(out_h)}"', "", f"const struct embedded_file {array}[] = {{"]
     for path in files:
-        data = with_statements(path)
-        digest = hashlib.sha256(data).hexdigest()
-        source.append(f'    {{"{os.path.basename(path)}", "{digest}", {len(data)},\n{c_string(data)}}},')
+        data = read_file(path)
+        source.append(f'    {{"{os.path.basename(path)}", {len(data)},\n{c_string(data)}}},')
     source += ["};", f"const size_t {array}_count = {len(files)};"]
     write(out_c, source)
 
@@ -164,12 +163,13 @@ def write(path, lines):
         f.write("\n".join(lines) + "\n")
 
 
-first = next(i for i, word in enumerate(sys.argv) if word in ("statements", "files", "print"))
-CONSTANTS = read_constants(sys.argv[1:first])
-command, *arguments = sys.argv[first:]
-if command == "statements":
-    statements(arguments[0], arguments[1], arguments[2:])
-elif command == "print":
-    sys.stdout.buffer.write(statement_text(arguments[0]) + b"\n")
-else:
-    files_array(arguments[0], arguments[1], arguments[2], arguments[3:])
+if __name__ == "__main__":
+    first = next(i for i, word in enumerate(sys.argv) if word in ("statements", "files", "print"))
+    CONSTANTS.update(read_constants(sys.argv[1:first]))
+    command, *arguments = sys.argv[first:]
+    if command == "statements":
+        statements(arguments[0], arguments[1], arguments[2:])
+    elif command == "print":
+        sys.stdout.buffer.write(statement_text(arguments[0]) + b"\n")
+    else:
+        files_array(arguments[0], arguments[1], arguments[2], arguments[3:])

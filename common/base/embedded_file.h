@@ -3,8 +3,7 @@
 #include <stddef.h>
 
 struct embedded_file {
-    const char *name;   // without directories
-    const char *sha256; // hex
+    const char *name; // without directories
     size_t length;
     const char *bytes; // NUL-terminated; the NUL is not counted
 };

@@ -5,14 +5,14 @@
 #include "tests/unit/cli/tests.h"
 #include <string.h>
 
-static const struct embedded_file files[] = {
-    {"roles.sql", "r", 0, ""},
-    {"bootstrap.sql", "b", 0, ""},
-    {"0001_first.sql", "one", 0, "-- compatible_from: 1\n"},
-    {"0002_second.sql", "two", 0, "-- The second.\n-- compatible_from: 2\n"},
-    {"publish.sql", "p", 0, ""},
-    {"views.sql", "v", 0, ""},
-    {"grants.sql", "g", 0, ""},
+static const struct migration_file files[] = {
+    {MIGRATION_ROLES, "roles.sql", "roles", 0, "r", ""},
+    {MIGRATION_BOOTSTRAP, "bootstrap.sql", "bootstrap", 0, "b", ""},
+    {MIGRATION_TABLES, "0001_first.sql", "0001_first", 1, "one", ""},
+    {MIGRATION_TABLES, "0002_second.sql", "0002_second", 2, "two", ""},
+    {MIGRATION_FUNCTIONS, "publish.sql", "functions/publish", 0, "p", ""},
+    {MIGRATION_FUNCTIONS, "views.sql", "functions/views", 0, "v", ""},
+    {MIGRATION_GRANTS, "grants.sql", "grants", 0, "g", ""},
 };
 enum { FILE_COUNT = sizeof files / sizeof *files };
 
@@ -100,7 +100,6 @@ START_TEST(test_newer_database_is_refused) {
     migration_plan_init(&plan, files, FILE_COUNT, records, 3);
     ck_assert_str_eq(plan.steps[plan.count - 1].name, "0003_third");
     ck_assert_int_eq(plan.steps[plan.count - 1].state, MIGRATION_UNKNOWN);
-    ck_assert_int_eq(plan.steps[3].compatible_from, 2);
     migration_plan_close(&plan);
 }
 END_TEST
