@@ -6,19 +6,19 @@ these functions begin a transaction.
 
 import json
 import re
+import sys
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
 from typing import Any
 
-from . import sessions
+from . import lost_writes, sessions
 
 CONTEXT_MOST_BYTES = 2048  # rowbell.context_now ignores a larger one
-SET = """select set_config(name, value, true)
-  from (values ('rowbell.context', %(context)s), ('rowbell.traceparent', %(trace)s)) as given (name, value)
- where value <> ''"""
+GIVEN = "(values ('rowbell.context', %(context)s), ('rowbell.traceparent', %(trace)s)) as given (name, value)"
+SET = f"select set_config(name, value, true) from {GIVEN} where value <> ''"
 
 
-def _settings(values: Mapping[str, object] | None, traceparent: str | None) -> dict[str, str]:
+def settings_of(values: Mapping[str, object] | None, traceparent: str | None) -> dict[str, str]:
     """Refuses a context that would arrive as null. An invalid traceparent is dropped, as any client can send one."""
     if values is not None and not isinstance(values, Mapping):
         raise TypeError(f"rowbell: a context must be a dict, not {type(values).__name__}")
@@ -30,17 +30,25 @@ def _settings(values: Mapping[str, object] | None, traceparent: str | None) -> d
     return {"context": text, "trace": traceparent if traceparent and re.fullmatch("[0-9a-f-]{55}", traceparent) else ""}
 
 
+def _place_of_block() -> lost_writes.Place:
+    frame = sys._getframe(3)  # above this function, the generator and contextlib
+    return frame.f_code.co_filename, frame.f_lineno
+
+
 @contextmanager
 def context(db: Any, values: Mapping[str, object] | None = None, traceparent: str | None = None) -> Iterator[None]:
     """A transaction whose events carry `values` and `traceparent`.
 
     Inside another transaction it is a savepoint, and the context lasts until that transaction ends. What it leaves out
-    stays as it was.
+    stays as it was. A block that cannot commit raises an error, and one that is never committed warns.
     """
-    settings = _settings(values, traceparent)
+    settings, place = settings_of(values, traceparent), _place_of_block()
     with sessions.transaction(db, may_nest=True):
         sessions.execute(db, SET, **settings)
         yield
+        lost_writes.raise_if_failed(db)
+    if lost_writes.awaits_commit(db) and sessions.execute(db, lost_writes.HAS_WRITTEN)[0][0]:
+        lost_writes.warn_unless_committed(db, place)
 
 
 @asynccontextmanager
@@ -48,7 +56,14 @@ async def async_context(
     db: Any, values: Mapping[str, object] | None = None, traceparent: str | None = None
 ) -> AsyncIterator[None]:
     """The same as `context`, for an async connection."""
-    settings = _settings(values, traceparent)
+    settings, place = settings_of(values, traceparent), _place_of_block()
     async with sessions.async_transaction(db, may_nest=True):
         await sessions.async_execute(db, SET, **settings)
         yield
+        if hasattr(db, "run_sync"):
+            await db.run_sync(lost_writes.raise_if_failed)
+        else:
+            lost_writes.raise_if_failed(db)
+    inner = await db.run_sync(lambda sync: sync) if hasattr(db, "run_sync") else db
+    if lost_writes.awaits_commit(inner) and (await sessions.async_execute(db, lost_writes.HAS_WRITTEN))[0][0]:
+        lost_writes.warn_unless_committed(inner, place)
