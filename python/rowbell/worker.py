@@ -10,10 +10,10 @@ import signal
 import threading
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 from functools import partial
 from time import monotonic
-from typing import Any
+from typing import Any, TypeVar
 
 from . import sessions
 from .connections import COMPLETE_STRICTLY, FAIL, NEXT, OwnConnection, Pool, Url
@@ -22,6 +22,8 @@ from .runner import Runner
 
 Handler = Callable[[Job[Any]], object]
 """Returning completes the job. Raising makes it follow its retry schedule. It may be an `async def`."""
+
+Decorated = TypeVar("Decorated", bound=Handler)
 
 Wait = Callable[[Coroutine[Any, Any, Any]], Any]  # runs a coroutine somewhere, and returns its result
 
@@ -53,8 +55,8 @@ class Worker:
     """Works on the jobs of a worker subscription. Times are in seconds."""
 
     subscription: str
-    handlers: Mapping[str, Handler]
-    """A handler for each event type. "*" gets all other types."""
+    handlers: Mapping[str, Handler] = field(default_factory=dict)
+    """A handler for each event type. "*" gets all other types. The decorator `handler` adds more."""
     _: KW_ONLY
     concurrency: int = 1
     """How many handlers run at once."""
@@ -78,7 +80,7 @@ class Worker:
     def _check(self) -> None:
         if not isinstance(self.subscription, str) or not re.fullmatch(r"[\w.-]+", self.subscription):
             raise TypeError("rowbell: the first argument of Worker must be the name of a worker subscription")
-        if not isinstance(self.handlers, Mapping) or not self.handlers:
+        if not isinstance(self.handlers, Mapping):
             raise TypeError('rowbell: a Worker needs handlers, such as {"user.signed_up": send}')
         for event_type, handler in self.handlers.items():
             if not callable(handler):
@@ -94,6 +96,26 @@ class Worker:
             check_range("timeout", self.timeout, 0.01, 7 * DAY)
         if self.on_error is not None and (not callable(self.on_error) or inspect.iscoroutinefunction(self.on_error)):
             raise TypeError("rowbell: on_error must be a plain function")
+
+    def handler(self, event_type: str, /, *more_types: str) -> Callable[[Decorated], Decorated]:
+        """A decorator that makes a function the handler of these event types. It returns the function unchanged."""
+        types = event_type, *more_types
+        if not all(isinstance(name, str) and name for name in types):
+            raise TypeError('rowbell: the decorator needs event types, as in @worker.handler("user.signed_up")')
+
+        def add(function: Decorated) -> Decorated:
+            for name in types:
+                if (other := self.handlers.get(name, function)) is not function:
+                    raise ValueError(f"rowbell: {name} has a handler already in worker {self.subscription}: {other!r}")
+            self.handlers = {**self.handlers, **dict.fromkeys(types, function)}
+            self._check()
+            return function
+
+        return add
+
+    def _need_handlers(self) -> None:
+        if not self.handlers:
+            raise ValueError(f"rowbell: worker {self.subscription} has no handlers; import the modules that add them")
 
     # ---- as a service
 
@@ -129,6 +151,7 @@ class Worker:
         self._stops.put(monotonic() + grace)
 
     def _serve(self, url: Url, direct_url: Url | None, wait: Wait) -> None:
+        self._need_handlers()
         if not isinstance(url, str) and not callable(url):
             raise TypeError(f"rowbell: the URL of the database must be a str or a function, not {type(url).__name__}")
         with closing(Pool(url)) as pool:
@@ -198,6 +221,7 @@ class Worker:
     def _run_jobs(
         self, db: Any, committed: bool, database: str | None, execute: Callable[..., list[sessions.Row]], wait: Wait
     ) -> list[Job[Any]]:
+        self._need_handlers()
         jobs: list[Job[Any]] = []
         committed = committed or sessions.autocommits(db)
         while True:

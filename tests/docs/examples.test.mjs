@@ -30,6 +30,7 @@ const OTHER_PAGES = {
   'receipts.md': 'tests/docs/commands.test.mjs',
   'workers.md': 'tests/worker/guide.test.mjs',
   'python.md': 'tests/python',
+  'django.md': 'tests/python',
   'portal.md': 'tests/portal/guide.test.mjs',
   'rotation.md': 'tests/docs/rotation.test.mjs',
   'runbook.md': 'tests/status/night',

@@ -16,7 +16,7 @@ test('Django: publish in a migration, and manage.py test', options, async t => {
   const app = recipe(t, 'Django', django);
   app.database('django');
   app.sh('python manage.py makemigrations blog');
-  app.follow('sh', 'blog/migrations/0002_rowbell.py');
+  app.follow('blog/migrations/0002_rowbell.py');
   app.sh('python manage.py migrate');
 
   app.edit('blog/models.py', /team_id(.*\n).*draft.*\n/, 'org_id$1');
@@ -37,6 +37,23 @@ test('Django: publish in a migration, and manage.py test', options, async t => {
   };
   assert.deepEqual(['0001', '0002'].map(eventsAfter), ['0', '1']);
   app.finish();
+});
+
+test('Django: a project with a committed rowbell.sql works, and can switch to InstallSchema', options, t => {
+  const app = recipe(t, 'Django', django), migration = 'blog/migrations/0002_rowbell.py';
+  app.database('django_file');
+  app.edit('settings.py', '["blog"]', '["rowbell.django", "blog"]');
+  app.sh('python manage.py makemigrations blog; rowbell migrate --sql --no-roles > blog/migrations/rowbell.sql');
+  app.follow(migration);
+  const undo = app.edit(migration, /from rowbell.*?\n(.*)InstallSchema\(roles=False\)/s,
+    'from pathlib import Path\n$1migrations.RunSQL([Path(__file__).with_name("rowbell.sql").read_text()], reverse_sql=migrations.RunSQL.noop)');
+  app.sh('python manage.py migrate');
+  undo();
+  app.remove('blog/migrations/rowbell.sql');
+  assert.match(app.sh('python manage.py migrate'), /No migrations to apply/);
+  app.sh('python manage.py migrate blog 0001; python manage.py migrate');
+  app.sql(`select rowbell.clear_events(current_database()); insert into posts (title, team_id) values ('Hello', 'acme')`);
+  assert.equal(app.sql('select scope from rowbell.recorded_events()'), 'acme');
 });
 
 test('Rails: schema.rb and structure.sql keep capture', options, async t => {

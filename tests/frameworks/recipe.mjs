@@ -28,7 +28,8 @@ export function recipe(t, title, files) {
   symlinkSync(process.execPath, `${home}/bin/node`);
   const { hostname, port, username, password } = new URL(server);
   const env = { ...process.env, HOME: home, PGHOST: hostname, PGPORT: port, PGUSER: username, PGPASSWORD: password, npm_config_offline: 'true',
-    npm_config_update_notifier: 'false', PATH: `${home}/bin:${bin}/cli:${bin}/relay:${process.env.ROWBELL_TEST_PG_BIN}:/usr/bin:${process.env.PATH}` };
+    npm_config_update_notifier: 'false', PYTHONPATH: `${root}python`, PYTHONDONTWRITEBYTECODE: '1',
+    PATH: `${home}/bin:${bin}/cli:${bin}/relay:${process.env.ROWBELL_TEST_PG_BIN}:/usr/bin:${process.env.PATH}` };
   delete env.NODE_TEST_CONTEXT; // with it, `node --test` runs no files
 
   const app = {

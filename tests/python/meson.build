@@ -11,3 +11,9 @@ test_scripts += {'python_package-e2e': {
   'needs': ['npm', 'python'],
   'suites': ['python', 'long'],
 }}
+
+test_scripts += {'python_django-e2e': {
+  'sources': files('django.test.mjs'),
+  'needs': ['npm', 'python'],
+  'suites': ['python', 'long'],
+}}

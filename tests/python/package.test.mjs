@@ -1,40 +1,18 @@
-// The package for Python: docs/delivery/python.md as it is printed, and test_libraries.py.
+// The package for Python: docs/delivery/python.md as it is printed, its build, and the tests with pytest.
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname } from 'node:path';
+import { cpSync, readFileSync, readdirSync } from 'node:fs';
 import { test } from 'node:test';
 import { blocks, root } from '../docs/world.mjs';
 import { version } from '../package/source.mjs';
-import { ATTEMPTS, HANG, PYTHON, pythonEnv, queue } from '../worker/queue.mjs';
+import { HANG } from '../worker/queue.mjs';
+import { PYTEST, application } from './application.mjs';
 
-const [plain, addWorker, djangoJobs, djangoTests, withSession, asyncGreet, withPytest, view] = blocks('docs/delivery/python.md', 'python');
-const [install, manage, generate] = blocks('docs/delivery/python.md', 'sh');
-
-/** A database, and a folder with these files, in which `python` and `pip` are those under test. */
-async function application(t, files = {}) {
-  const q = await queue(t), cwd = mkdtempSync(`${tmpdir()}/rowbell-python-`);
-  q.atEnd(() => rmSync(cwd, { recursive: true }));
-  for (const [name, text] of Object.entries(files)) {
-    mkdirSync(dirname(`${cwd}/${name}`), { recursive: true });
-    writeFileSync(`${cwd}/${name}`, text);
-  }
-  const start = script => q.start('bash', ['-ec', script.replace(/(?<!generate )python /g, `${PYTHON} `).replace(/^pip /gm, `${PYTHON} -m pip `)],
-    { cwd, env: pythonEnv(q) });
-  const run = async script => {
-    const child = start(script);
-    await new Promise(resolve => child.on('close', resolve));
-    assert.equal(await child.ended, 0, child.output);
-    return child.output;
-  };
-  return { ...q, cwd, start, run };
-}
-
-const PYTEST = 'python -m pytest -q -p no:cacheprovider';
+const [plain, withSession, asyncGreet, withPytest, view] = blocks('docs/delivery/python.md', 'python');
+const [install, generate] = blocks('docs/delivery/python.md', 'sh');
 
 test('python: psycopg, Django and SQLAlchemy, in a worker, in a test and with a context', HANG, async t => {
   const q = await application(t);
-  await q.run(`${PYTEST} ${root}tests/python/test_libraries.py`);
+  await q.run(`${PYTEST} ${root}tests/python/test_{libraries,lost_writes}.py`);
 });
 
 test('python: the worker of the manual runs and is tested, also async and with SQLAlchemy', HANG, async t => {
@@ -44,10 +22,13 @@ class Greeting(orm.declarative_base()):
     __tablename__, email = "greetings", sqlalchemy.Column(sqlalchemy.Text, primary_key=True)
 `;
   const withHandler = text => plain.replace(/^def greet.*?\n\n/ms, text);
-  const programs = { 'jobs.py': plain, 'in_async.py': withHandler(asyncGreet), 'in_session.py': withHandler(SQLALCHEMY + withSession) };
+  const programs = { 'jobs.py': plain, 'in_async.py': withHandler(asyncGreet), 'in_session.py': SQLALCHEMY + withHandler(withSession) };
   const q = await application(t, { ...programs, 'test_jobs.py': withPytest });
   q.sql(`select rowbell.declare_type('user.signed_up'), rowbell.add_worker('welcome', '{user.signed_up}')`);
   await q.run(PYTEST);
+  q.write({ 'view.py': `import rowbell\n${SQLALCHEMY}user_id, traceparent = 7, None\n${view}` });
+  assert.equal(await q.run('python view.py'), '');
+  assert.equal((await q.rows('delete from greetings returning email')).length, 1);
   for (const program in programs) {
     await q.add(['users/1'], JSON.stringify({ email: program }), 'user.signed_up');
     const worker = q.start(`exec python ${program}`);
@@ -56,69 +37,6 @@ class Greeting(orm.declarative_base()):
     assert.deepEqual([await worker.ended, worker.output], [0, '']);
   }
   assert.deepEqual(await q.rows('select email from greetings'), Object.keys(programs));
-});
-
-test('python: a Django worker and its test have under 20 lines, and run as printed', HANG, async t => {
-  assert.ok((djangoJobs + djangoTests).match(/\n/g).length < 20);
-  const q = await application(t, {
-    'manage.py': `import os, django.core.management
-os.environ["DJANGO_SETTINGS_MODULE"] = "settings"
-django.core.management.execute_from_command_line()`,
-    'settings.py': `import os
-SECRET_KEY, INSTALLED_APPS, DEFAULT_AUTO_FIELD = "x", ["rowbell.django", "blog"], "django.db.models.AutoField"
-DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"], "TEST": {"TEMPLATE": "migrated"}}}`,
-    'blog/__init__.py': '',
-    'blog/models.py': `from django.db import models
-class Post(models.Model):
-    title, team_id = models.TextField(), models.TextField()
-    class Meta: db_table = "posts"
-class Notice(models.Model):
-    post = models.ForeignKey(Post, models.CASCADE)`,
-    'blog/migrations/__init__.py': '',
-    'blog/migrations/0001_initial.py': `from django.db import migrations
-class Migration(migrations.Migration):
-    operations = [migrations.RunSQL("""
-        create table posts (id serial primary key, title text, team_id text);
-        create table blog_notice (id serial primary key, post_id int references posts);
-        select rowbell.publish_table('posts', '{"scope": "team_id", "context": true}')"""), ${addWorker}]`,
-    'blog/jobs.py': djangoJobs,
-    'blog/tests.py': djangoTests,
-    'blog/test_more.py': `from django.db import connection
-from django.test import TestCase
-from blog.jobs import worker
-from blog.models import Notice, Post
-class MoreTest(TestCase):
-    @classmethod
-    def setUpTestData(cls):
-        Post.objects.create(title="Shared", team_id="acme")
-    def test_shared_rows_get_jobs(self):
-        self.assertEqual(len(worker.run_jobs()), 1)
-    def test_a_deleted_post_gets_no_notice(self):
-        connection.cursor().execute("select rowbell.clear_events()")
-        Post.objects.create(title="Brief", team_id="acme").delete()
-        self.assertEqual((len(worker.run_jobs()), Notice.objects.count()), (1, 0))`,
-    'request.py': `import rowbell
-from types import SimpleNamespace as Object
-from django.core.management import call_command
-from django.db import connection
-from blog.models import Post
-call_command("migrate")
-connection.cursor().execute("""select rowbell.set_worker('announce', '{"context": true}')""")
-request, post = Object(user=Object(pk=7), headers={}), Post(title="Hello", team_id="acme")
-${view}`,
-  });
-  const [testing, working] = manage.split('\n');
-  assert.match(await q.run(testing), /Ran 3 tests/);
-  await q.run(`python manage.py shell -c 'import request'; rowbell-relay --once`);
-  await q.rows('begin');
-  assert.deepEqual(await q.value(`select data -> 'context' from rowbell.worker_fetch('announce')`), { actor: 7 });
-  await q.rows('rollback');
-
-  const worker = q.start(`exec ${working}`);
-  await q.untilIs(ATTEMPTS, 'delivered');
-  worker.kill('SIGINT');
-  assert.deepEqual([await worker.ended, worker.output], [0, 'Working on announce, 4 at a time.\n']);
-  assert.equal(await q.value('select post_id from blog_notice'), 1);
 });
 
 test('python: generated types are checked by mypy, and odd names stay text', HANG, async t => {
@@ -136,7 +54,15 @@ test('python: generated types are checked by mypy, and odd names stay text', HAN
     'schema.json': JSON.stringify(schema),
     'use.py': `from decimal import Decimal
 from typing import Any, Literal, assert_type, get_type_hints
-import events
+import events, rowbell
+worker = rowbell.Worker("welcome")
+@worker.handler("user.signed_up")
+def greet(job: rowbell.Job[events.UserSignedUp]) -> str:
+    return job.data["email"]
+def call(job: Any) -> None:
+    assert_type(greet(job), str)
+@worker.handler("none")  # type: ignore
+def no_handler(job: int) -> None: ...
 def use(user: events.UserSignedUp, order: events.OrdersCreate) -> None:
     assert_type(user["email"], str)
     assert_type(user["price"], int | Decimal | None)
@@ -155,15 +81,31 @@ assert {"None_", "Type2faSent"} <= set(dir(events))`,
 ${generate}python use.py; python -m mypy --strict --cache-dir /dev/null use.py`);
 });
 
-test('python: the package installs from a git URL, and from a wheel', HANG, async t => {
-  const q = await application(t);
-  cpSync(`${root}python`, `${q.cwd}/rowbell/python`, { recursive: true, filter: path => !/\/(build|__pycache__|.*\.egg-info)$/.test(path) });
-  const fromGit = install.split('\n')[1].replace('/path/to', q.cwd);
-  const OFFLINE = '--quiet --no-index --no-deps --no-build-isolation --no-cache-dir';
-  await q.run(`git -C rowbell init -q; git -C rowbell add .; git -C rowbell -c user.name=a -c user.email=a@b commit -qm all
-${fromGit.replace('install', `wheel ${OFFLINE}`)}
-pip install ${OFFLINE} --no-compile --target site rowbell-*.whl`);
-  const files = folder => readdirSync(folder, { recursive: true }).sort();
-  assert.deepEqual(files(`${q.cwd}/site/rowbell`), files(`${q.cwd}/rowbell/python/rowbell`));
-  assert.match(readFileSync(`${q.cwd}/site/rowbell-${version}.dist-info/METADATA`, 'utf8'), /^Requires-Dist: psycopg/m);
+test('python: from a git URL and from an sdist, the package has the SQL of the CLI', HANG, async t => {
+  const q = await application(t, {
+    'show.py': `import sys, rowbell.schema
+print(rowbell.schema.install_sql(sys.argv[1] == "roles", sys.argv[2:]))`,
+  });
+  for (const part of ['python', 'meson.build', 'migrations', 'schema', 'common', 'cli/sql', 'relay/sql']) {
+    cpSync(root + part, `${q.cwd}/source/${part}`, { recursive: true, filter: path => !/\/(build|__pycache__|.*\.egg-info|.*\.c)$/.test(path) });
+  }
+  const files = folder => readdirSync(`${q.cwd}/${folder}`, { recursive: true }).sort();
+  const expected = [...files('source/python/rowbell'), 'schema.json'].sort();
+  const OFFLINE = '--quiet --no-index --no-deps --no-build-isolation --no-cache-dir --no-compile';
+  await q.run(`git -C source init -q; git -C source add .; git -C source -c user.name=a -c user.email=a@b commit -qm all
+${install.split('\n')[1].replace('/path/to/rowbell', `${q.cwd}/source`)} ${OFFLINE} --target from_git
+(cd source/python; python -c 'import setuptools.build_meta as backend; backend.build_sdist("../..")')
+rm -r source/migrations
+pip install ${OFFLINE} --target from_sdist rowbell-*.tar.gz
+pip install ${OFFLINE} --target alone source/python`);
+  assert.match(readFileSync(`${q.cwd}/from_git/rowbell-${version}.dist-info/METADATA`, 'utf8'), /^Requires-Dist: psycopg/m);
+  assert.match(await q.run('! PYTHONPATH=alone python show.py roles'), /this package has no SQL/);
+
+  const odd = String.raw`"a'\\\$step\$"`;
+  for (const [site, words, flags] of [['from_git', 'none', '--no-roles'], ['from_sdist', `roles ${odd} b`, `--trust ${odd},b`]]) {
+    assert.deepEqual(files(`${site}/rowbell`), expected);
+    // The CLI's statement is DO and a constant, whose escapes the server removes.
+    const block = await q.value((await q.run(`rowbell migrate --sql ${flags}`)).replace(/^do /m, 'select '));
+    assert.ok(block.length > 1e6 && (await q.run(`PYTHONPATH=${site} python show.py ${words}`)).includes(block), site);
+  }
 });

@@ -311,3 +311,14 @@ def test_a_silent_connection_is_given_up(monkeypatch):
 def test_wrong_arguments_are_refused_at_once(message, arguments, options):
     with pytest.raises((TypeError, ValueError), match=message):
         rowbell.Worker(*arguments, **options)
+
+
+def test_the_decorator_refuses_what_would_leave_a_handler_unused():
+    worker = rowbell.Worker("w")
+    for start in lambda: worker.run(URL), lambda: worker.run_jobs(observer):
+        with pytest.raises(ValueError, match="has no handlers"):
+            start()
+    assert worker.handler("mail", "*")(print) is print
+    for message, name in ("needs event types", print), ("has a handler already", "mail"), ("is a pattern", "posts.*"):
+        with pytest.raises((TypeError, ValueError), match=message):
+            worker.handler(name)(repr)

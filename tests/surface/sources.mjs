@@ -67,6 +67,11 @@ function* pythonLines() {
   const folder = `${source}/python/rowbell`;
   if (!existsSync(folder)) return;
   for (const name of literals(read(`${folder}/__init__.py`).split('__all__')[1])) yield `python rowbell.${name}`;
+  for (const module of ['middleware', 'operations'].filter(name => existsSync(`${folder}/django/${name}.py`))) {
+    const text = read(`${folder}/django/${module}.py`), [name] = literals(text.match(/^__all__.*/m)[0]);
+    yield `python rowbell.django.${module}.${name}`;
+    for (const method of captures(text, /^ {4}def (get_\w+)/gm)) yield `python rowbell.django.${module}.${name}.${method}`;
+  }
   for (const [file, name, path] of [['job', 'Job', 'Job'], ['worker', 'Worker', 'Worker'], ['django/__init__', 'Worker', 'django.Worker']]) {
     const body = read(`${folder}/${file}.py`).split(`\nclass ${name}`)[1];
     for (const member of captures(body, /^ {4}(?:(?:async )?def | {4}self\.)?([a-z]\w*)(?:\(|: | = )/gm)) yield `python rowbell.${path}.${member}`;

@@ -1,5 +1,6 @@
 // The two promises of an upgrade: what a release stored opens whole, and calls that worked with it still work.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { LONG, SLOW } from '../support/long.mjs';
@@ -152,6 +153,15 @@ test('the plain SQL upgrades as migrate does', LONG, async t => {
   await assertRowsKept(shop, before);
   await assertCallsKept(shop);
   await assertAllDelivered(shop);
+});
+
+test('the SQL of the Python package upgrades as migrate does', LONG, async t => {
+  const shop = await openShop(t, LAST, MODES['with roles']);
+  const before = await readRows(shop);
+  await shop.psql('admin', execFileSync('python3', ['-Bc', 'import rowbell.schema as s; print(s.install_sql(True, []))'],
+    { cwd: new URL('../../python', import.meta.url), encoding: 'utf8', maxBuffer: 1 << 26 }));
+  assert.match(await shop.rowbell('admin', 'migrate --dry-run'), /^nothing to do/);
+  await assertRowsKept(shop, before);
 });
 
 test('an owner given to migrate gets nothing from a release that has owners', LONG, async t => {

@@ -15,6 +15,7 @@ from .. import sessions, worker
 from ..connections import OwnConnection, Url
 from ..job import Job, Task
 from ..runner import Runner
+from .discovery import import_jobs
 
 __all__ = ["Worker"]
 
@@ -45,8 +46,19 @@ class Worker(worker.Worker):
     using: str = "default"
     """The database, as a key of DATABASES."""
 
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        self._discovers = not self.handlers
+
+    def _need_handlers(self) -> None:
+        """Any app may add handlers to a worker that was made without some."""
+        if self._discovers:
+            import_jobs()
+        super()._need_handlers()
+
     def run(self, url: Url | None = None, *, direct_url: Url | None = None) -> None:
         """The worker's own connection has the settings of the database `using`, unless a URL is given."""
+        self._need_handlers()
         role = connections[self.using].settings_dict["OPTIONS"].get("assume_role")
         connection = OwnConnection(direct_url or url or partial(_conninfo, self.using), bool(direct_url), role)
         with self._stopping_on_signals():
