@@ -1,16 +1,17 @@
 #!/usr/bin/env bash
 # Empty handlers in rowbell/worker, beside graphile-worker, pg-boss and River (if there is Go), in batches and as single jobs.
-# [--jobs N] per run in batches (100000), and a twentieth of that as single jobs; [--rounds N] (3); [--only node|python].
+# [--jobs N] per run in batches (100000), and a twentieth of that as single jobs; [--rounds N] (3); [--only node|python|fair].
 #
 # One process empties a prepared, analyzed backlog. The rate is from its first handler to its last; all jobs must then be complete.
 # Batches: Rowbell (concurrency 24, prefetch 2,000) and pg-boss hold four batches of 500. River is set as in `river bench` (2,000 workers).
 # graphile-worker is set as on its page "Performance" (24 at a time, a local queue of 500, batched completion), and runs again with 2,000.
 # Single jobs: four at a time, and none is leased before a handler is free. Rowbell and River still let the jobs that end together share a
 # statement; graphile-worker can do that only for completions, and does. The row "sql" makes one call of worker_next for each job.
+# worker_fair: the batches with jobs of 1,000 tenants, with the option fair against without (must: 0.6, aim: 0.9).
 # Python: the package beside Procrastinate from PyPI, as single jobs (queues.py).
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-jobs=100000 rounds=3 parts=(node python)
+jobs=100000 rounds=3 parts=(node python fair)
 while [ $# -gt 0 ]; do
     case $1 in
     --jobs) jobs=$2 ;;
@@ -29,7 +30,7 @@ if has_part python; then
     "$python" -m pip install --quiet --disable-pip-version-check procrastinate==3.10.0 'psycopg[binary]==3.3.11' ||
         die 'cannot install Procrastinate; --only node leaves it out'
 fi
-! has_part node || bench_npm
+if has_part node || has_part fair; then bench_npm; fi
 peers=(graphile pgboss)
 if ! has_part node; then
     peers=()
@@ -40,8 +41,8 @@ else
     echo 'River is skipped: go is not installed'
 fi
 bench_start
-sql "create role app login password 'app' in role rowbell_app; set role app;
-     select rowbell.declare_type('task'), rowbell.add_worker('task', '{task}', 't')" >/dev/null
+sql "create role app login password 'app' in role rowbell_app; grant execute on function rowbell.all_scopes to app; set role app;
+     select rowbell.declare_type('task'), rowbell.add_worker('task', '{task}', all_scopes => true)" >/dev/null
 
 # queue QUEUE ACTION URL
 queue() {
@@ -68,10 +69,10 @@ work() {
     read -r rate _ own <<<"$result"
     row "$1" "$rate" "$(per_job "$(server_seconds) - $before")" "$(per_job "$own")"
 }
-# ours LABEL QUEUE MAX_IN_FLIGHT
+# ours LABEL QUEUE MAX_IN_FLIGHT [TENANTS]
 ours() {
     sql "truncate rowbell.events, rowbell.jobs, rowbell.attempts_stored; select rowbell.set_worker('task', '{\"max_in_flight\": $3}');
-         select count(rowbell.record('task', n::text, jsonb_build_object('n', n), 't')) from generate_series(1, $count) n" >/dev/null
+         select count(rowbell.record('task', n::text, jsonb_build_object('n', n), 't' || n % ${4:-1})) from generate_series(1, $count) n" >/dev/null
     "$build_directory/relay/rowbell-relay" --database-url "$database_url" --once --log-level error
     sql 'vacuum analyze rowbell.events, rowbell.jobs'
     work "$1" "$2" "postgres://app:app@${database_url#*@}"
@@ -109,6 +110,19 @@ round_python() {
     peer procrastinate
     divide "$plain" "$rate" >>"$run/worker_python_vs_procrastinate"
     divide "$async" "$rate" >>"$run/worker_python_async_vs_procrastinate"
+}
+# compare_fair RATIO
+compare_fair() {
+    ours '1,000 tenants' rowbell null 1000
+    local without=$rate
+    sql "select rowbell.set_worker('task', '{\"fair\": true}')" >/dev/null
+    ours '1,000 tenants, fair' rowbell null 1000
+    sql "select rowbell.set_worker('task', '{\"fair\": null}'); truncate rowbell.turns" >/dev/null
+    divide "$rate" "$without" >>"$run/$1"
+}
+round_fair() {
+    batch=500 count=$jobs compare_fair worker_fair
+    batch=1 count=$((jobs / 20)) compare_fair worker_fair_single
 }
 round_node() {
     batch=500 count=$jobs

@@ -54,6 +54,7 @@ table_migrations = [
   '0053_stream_switch.sql',
   '0054_object_events.sql',
   '0055_net_changes.sql',
+  '0056_fair_workers.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

@@ -92,6 +92,8 @@ begin
                      (53, 'hold_jobs', 'stream_open'), (53, 'heartbeat', 'stream_start'),
                      (54, 'index_read_rows', 'object_links'), (54, 'index_read_rows', 'object_changes'),
                      (54, 'index_read_rows', 'objects_store'),
+                     (56, 'condition_put_aside', 'turns_give_all'), (56, 'hold_jobs', 'turns_give_all'),
+                     (56, 'prune_orphans', 'turns_tend'),
                      (41, 'prune_orphans', 'prune_portal'), (53, 'doctor', 'doctor_rows'),
                      (41, 'housekeeping_result', 'sealing_due'), (41, 'housekeeping_result', 'sealing_store')) as n (version, known, added)
         join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a

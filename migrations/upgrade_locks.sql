@@ -35,7 +35,7 @@ begin
     -- The last table migration that takes each lock. Those that the application's writes need come last.
       ('caller_key',         'access exclusive',    43,   1),
       ('portal_links',       'access exclusive',    43,   1),   -- a request must wait before it makes a ticket
-      ('subscriptions',      'access exclusive',    54,   1),   -- also ends the calls of functions that are removed
+      ('subscriptions',      'access exclusive',    56,   1),   -- also ends the calls of functions that are removed
       ('answers',            'access exclusive',    54,   1),
       ('attempts_stored',    'access exclusive',    45,   1),
       ('managed',            'access exclusive',    39,   1),

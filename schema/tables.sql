@@ -151,7 +151,8 @@ create table rowbell.subscriptions (
   condition_sides   text[] not null default '{}',       -- The side of each of these columns: old, new, changed or any.
   own_alerts        boolean not null default false,     -- It is a worker without a scope that gets only the events about its owner's
                                                         -- subscriptions.
-  changed_by        name[]                              -- Operators who changed it. It gets only objects that they may read.
+  changed_by        name[],                             -- Operators who changed it. It gets only objects that they may read.
+  takes_turns       boolean not null default false      -- Whether it has the option fair. Relays may not read the settings.
 );
 create index subscriptions_awaiting_sealing on rowbell.subscriptions (id) where awaits_sealing;
 create index subscriptions_customer on rowbell.subscriptions (customer, scope) where customer is not null;
@@ -862,6 +863,37 @@ create table rowbell.steps (
   primary key (xact, subject, scope, seq)
 );
 create index steps_deletes on rowbell.steps (subject, seq) where op = 'delete';
+
+-- The subscriptions that may have turns, with the housekeeper's progress.
+create table rowbell.fair_queues (
+  subscription_id int primary key,                      -- The subscription. It may have been removed.
+  first_lap       bigint not null default 0,            -- Fetches begin at this lap.
+  sampled_lap     bigint not null default 0,            -- The lowest lap at the last visit. The next first_lap is at most this.
+  checked_seq     bigint not null default 0             -- Jobs and turns were compared up to here.
+) with (fillfactor = 30);
+
+-- The order of the jobs of fair worker subscriptions: see schema/jobs/turns.sql.
+create table rowbell.turns (
+  lap             bigint not null,                      -- Lower laps run first. A tenant has one job in each.
+  event_seq       bigint not null,                      -- The job's event.
+  tenant          bigint not null,                      -- A hash of the subscription and of the first part of the event's scope.
+  subscription_id int not null                          -- The job's subscription.
+);
+create index turns_job on rowbell.turns (subscription_id, event_seq);
+create index turns_order on rowbell.turns (subscription_id, lap, event_seq);
+create index turns_tenant on rowbell.turns (tenant, lap);
+alter table rowbell.turns replica identity full;
+
+-- A worker subscription with a rate has a ring of these rows: see schema/jobs/permits.sql.
+create table rowbell.permits (
+  subscription_id int not null references rowbell.subscriptions(id) on delete cascade,
+                                                        -- The subscription.
+  place           int not null,                         -- Its number within the ring.
+  last_used       bigint not null default 0,            -- The number of the last permit that a fetch took from it.
+  used_at         timestamptz not null default '-infinity' with time zone,
+                                                        -- When that was.
+  primary key (subscription_id, place, used_at)
+);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

@@ -214,6 +214,7 @@ begin
       ('subscriptions', 'condition', 'Only events whose data satisfies it get a job.'),
       ('subscriptions', 'coalesce', 'Whether the last event of a subject in a batch stands for the earlier ones.'),
       ('subscriptions', 'ordered', 'Whether the jobs of a subject are delivered one at a time, in order.'),
+      ('subscriptions', 'takes_turns', 'Whether it has the option fair. Relays may not read the settings.'),
       ('subscriptions', 'order_by_scope', 'Whether each tenant has its own topics, and therefore its own order.'),
       ('subscriptions', 'settings', 'The options of its kind. They may contain credentials.'),
       ('subscriptions', 'secrets',
@@ -365,6 +366,24 @@ begin
       ('worker_slots', 'slot', 'Its number within the subscription.'),
       ('worker_slots', 'event_seq', 'The job that took it last.'),
       ('worker_slots', 'lease_token', 'The lease of that job.'),
+
+      ('permits', null, 'A worker subscription with a rate has a ring of these rows: see schema/jobs/permits.sql.'),
+      ('permits', 'subscription_id', 'The subscription.'),
+      ('permits', 'place', 'Its number within the ring.'),
+      ('permits', 'last_used', 'The number of the last permit that a fetch took from it.'),
+      ('permits', 'used_at', 'When that was.'),
+
+      ('turns', null, 'The order of the jobs of fair worker subscriptions: see schema/jobs/turns.sql.'),
+      ('turns', 'lap', 'Lower laps run first. A tenant has one job in each.'),
+      ('turns', 'event_seq', 'The job''s event.'),
+      ('turns', 'tenant', 'A hash of the subscription and of the first part of the event''s scope.'),
+      ('turns', 'subscription_id', 'The job''s subscription.'),
+
+      ('fair_queues', null, 'The subscriptions that may have turns, with the housekeeper''s progress.'),
+      ('fair_queues', 'subscription_id', 'The subscription. It may have been removed.'),
+      ('fair_queues', 'first_lap', 'Fetches begin at this lap.'),
+      ('fair_queues', 'sampled_lap', 'The lowest lap at the last visit. The next first_lap is at most this.'),
+      ('fair_queues', 'checked_seq', 'Jobs and turns were compared up to here.'),
 
       ('streams', null, 'The stream that gateways serve. Its row has the id 1.'),
       ('streams', 'id', 'The number that stream_log stores.'),

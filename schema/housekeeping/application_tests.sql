@@ -56,6 +56,8 @@ begin
   delete from rowbell.events_set_aside;
   delete from rowbell.jobs j where j.event_seq <> all (walks);
   delete from rowbell.jobs_waiting w where w.event_seq <> all (walks);
+  delete from rowbell.turns;
+  perform rowbell.permits_reset();
   delete from rowbell.attempts_stored;
   delete from rowbell.answers;
   delete from rowbell.alerts_pending;
@@ -153,6 +155,8 @@ begin
    where s.xact = own and s.watched and (select e.key is null from rowbell.events e where e.seq = s.seq);
   -- No relay may ever come for the committed events, such as those of fixtures: see rowbell.worker_lock_first.
   perform set_config('rowbell.makes_jobs', 'on', true);
+  -- That setting also lifts a worker's rate, but under autocommit it ends before the fetch.
+  perform rowbell.permits_reset() where committed;
   perform rowbell.lastval_put(kept);
 end $$;
 

@@ -112,6 +112,7 @@ end;
 --   health              ok, failing, paused or disabled. It is rowbell.life_state, with ok for healthy. For totals, a
 --                       failing subscription without undelivered jobs is ok.
 --   oldest_due_seconds  the age of the first event that has had no attempt, or how late the first retry is; NULL if nothing is due
+--                       Jobs that wait for the rate of their workers count as 0.
 --   next_try_at         of a failing subscription; NULL if all its jobs are poisoned. With ready jobs it is an estimate, because only the
 --                       dispatcher knows when it will probe: at most about 30 s after a failure (dispatcher/lane/health.h).
 --   poisoned_by_class   {"http_4xx": 3}, or NULL
@@ -158,7 +159,8 @@ begin atomic
      group by c.subscription_id
   )
   select s.id, s.name, s.kind, v.health, c.ready, c.waiting, c.held, c.poisoned, c.poisoned_by_class,
-         extract(epoch from now() - least((select e.occurred_at from rowbell.events e where e.seq = c.first_untried limit 1),
+         extract(epoch from now() - least(case when s.has_permits and c.ready > 0 and rowbell.permits_are_used(s.id) then now()
+                                               else (select e.occurred_at from rowbell.events e where e.seq = c.first_untried limit 1) end,
                                           case when c.first_run_at < now() then c.first_run_at end))::bigint,
          case when v.health = 'failing' then coalesce(h.failing_since, h.refused_since, h.last_failure_at)
               when v.health <> 'ok' then h.failing_since end,
@@ -167,7 +169,8 @@ begin atomic
          case when v.health in ('failing', 'disabled') or h.refused_since is not null and c.poisoned > 0 then h.last_error end,
          c.first_seq, c.last_seq_by_class
     from counts c
-   cross join lateral (select k.id, k.name, k.kind, k.state from rowbell.subscriptions k where k.id = c.subscription_id limit 1) s
+   cross join lateral (select k.id, k.name, k.kind, k.state, k.kind = 'worker' and k.settings ? 'rate' as has_permits
+                         from rowbell.subscriptions k where k.id = c.subscription_id limit 1) s
     left join lateral (select k.failing_since, k.refused_since, k.not_before, k.last_failure_at, k.last_error
                          from rowbell.subscription_state k where k.subscription_id = s.id limit 1) h on true
    cross join lateral (

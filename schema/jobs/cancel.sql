@@ -81,6 +81,7 @@ begin
   if subjects is null then
     return 0;
   end if;
+  perform rowbell.turns_cancel(target.id, seqs) where target.takes_turns;
   perform rowbell.jobs_unblock(target.id, subjects);
   perform rowbell.jobs_announce_requeue(target.id);
   return cardinality(subjects);

@@ -26,6 +26,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   insert into rowbell.jobs (subscription_id, event_seq) select target.id, unnest(seqs);
   if found then
+    perform rowbell.turns_give(target.id, seqs) where target.takes_turns;
     perform rowbell.jobs_announce(target, seqs[1]);
   end if;
   return seqs;

@@ -118,6 +118,7 @@ returns bigint
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   queued bigint;
+  added  bigint[];
 begin
   perform rowbell.lower_order_mark(target, seqs[1]);
   -- Lock the events first. The next statement then sees the jobs of a concurrent replay or retry, and makes no second
@@ -147,9 +148,10 @@ begin
              case when target.ordered then c.subject end
         from chosen c where target.state <> 'active' or rate is not null
       on conflict do nothing)
-  select count(*) into queued from chosen;
+  select count(*), array_agg(c.seq) into queued, added from chosen c;
   perform rowbell.expiry_restart(target, seqs, start_at + coalesce(queued / rate, 0) * interval '1 second');
   if rate is null then
+    perform rowbell.turns_give(target.id, added) where target.takes_turns;
     perform rowbell.jobs_announce(target, seqs[1]);
   else
     perform rowbell.jobs_announce_requeue(target.id);

@@ -170,6 +170,7 @@ begin
   perform rowbell.expiry_restart(target, seqs_taken, now());
   if lowest is not null then
     perform rowbell.jobs_announce(target, lowest);
+    perform rowbell.turns_give(target.id, seqs_taken) where target.takes_turns;
   end if;
   return found_count;
 end $$;

@@ -76,8 +76,12 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   half constant int := cardinality(locked) / 2;
   job  rowbell.jobs;
+  ids  int[];
+  seqs bigint[];
 begin
-  return query select * from rowbell.jobs_make_ready(locked);
+  select array_agg(m.subscription_id), array_agg(m.event_seq) into ids, seqs from rowbell.jobs_make_ready(locked) m;
+  perform rowbell.turns_give_all(ids, seqs);
+  return query select * from unnest(ids, seqs);
 exception when others then
   if rowbell.error_spares_no_row(sqlstate) then
     raise;

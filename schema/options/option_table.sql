@@ -53,7 +53,7 @@ begin atomic
     ('max_in_flight', '{index}',
      '{"type": "integer", "since": 6, "traits": ["default_stored", "tuning"], "min": 1, "max": 1000,
        "default": 200}'),
-    ('rate', '{webhook, kafka, nats, redis, rabbitmq}',
+    ('rate', '{webhook, worker, kafka, nats, redis, rabbitmq}',
      '{"type": "rate", "since": 6, "traits": ["tuning"], "min": 0.0001, "max": 100000}'),
     ('resume_rate', '{webhook, kafka, nats, redis, rabbitmq}',
      '{"type": "rate", "since": 6, "traits": ["transient", "tuning"], "min": 0.0001, "max": 100000}'),
@@ -199,7 +199,9 @@ begin atomic
     ('exchange', '{rabbitmq}',
      '{"type": "text", "since": 48, "traits": ["trimmed"]}'),
     ('skip_ddl', '{webhook, worker, kafka, nats, redis, rabbitmq}',
-     '{"type": "boolean", "since": 50, "traits": ["tuning", "of_relay"]}')
+     '{"type": "boolean", "since": 50, "traits": ["tuning", "of_relay"]}'),
+    ('fair', '{worker}',
+     '{"type": "boolean", "since": 56, "traits": ["tuning"]}')
     -- end
   ) as o (key, kinds, rule);
 end;

@@ -51,6 +51,7 @@ begin atomic
     ('backlog', 'timers', 'warning', false, false, 'The relays are stopped, older than 0.2 or too few, or an open transaction has changed these timers.'),
     ('failing', '', 'warning', false, false, 'Rowbell keeps retrying. Once the cause of the last error is fixed, this sends the waiting jobs at once.'),
     ('disabled', '', 'warning', false, false, null),
+    ('waits for its rate', '', 'notice', false, false, 'Its workers run at its rate. If the number keeps growing, raise the rate.'),
     ('customer has paused', '', 'notice', false, false, null),
     ('keeps old events', '', 'warning', true, false, 'Nothing limits the disk space of these events. Resume the subscription, requeue or cancel its jobs, or remove it. Alternatively, let undelivered events expire: `rowbell subscription set {name} --expire-after 7d`.'),
     ('poisoned', '', 'warning', false, false, 'These jobs have used up their attempts.'),

@@ -49,6 +49,12 @@ begin atomic
          b.ready, ' ready, late by over a minute', b.of_customer
     from backlog b where b.health = 'ok' and b.oldest_due_seconds > 60
   union all
+  select 'waits for its rate', 'subscription', b.name, format('%s jobs are ready', b.ready),
+         rowbell.remedy_of(command => array['subscription', 'show', b.name]), b.ready, ' jobs are ready', false
+    from backlog b
+   where b.kind = 'worker' and b.health = 'ok' and rowbell.permits_are_used(b.id)
+     and b.ready > (select greatest(60 * (s.settings -> 'rate')::float8, 1) from rowbell.subscriptions s where s.id = b.id)
+  union all
   select 'customer has paused', 'subscription', b.name, b.held || ' jobs are held, some for over a week',
          rowbell.remedy_of(command => array['subscription', 'show', b.name]), b.held, ' jobs are held, some for over a week', true
     from backlog b where b.health = 'paused' and b.held > 0 and b.of_customer and b.oldest_at < now() - interval '7 days'

@@ -50,7 +50,8 @@ begin
     perform rowbell.values_check(caller, was, wanted.id);
     perform rowbell.borrowed_rights_check(caller, was) where was.id is not null;
     perform rowbell.objects_check(was, wanted.id);
-    perform rowbell.worker_slots_add(wanted) where wanted.kind = 'worker';
+    perform rowbell.worker_slots_add(wanted), rowbell.permits_add(wanted), rowbell.turns_follow_option(wanted)
+      where wanted.kind = 'worker';
     perform rowbell.broker_follow_topic(wanted) where wanted.kind = 'broker';
   end if;
   perform rowbell.flaws_warn(caller, was, wanted);

@@ -30,6 +30,7 @@ begin
   -- Wait for open transactions of its workers first, while we hold no lock that other owners need.
   if found_row.kind = 'worker' then
     delete from rowbell.worker_slots k where k.subscription_id = found_row.id;
+    delete from rowbell.permits p where p.subscription_id = found_row.id;
     delete from rowbell.subscription_state h where h.subscription_id = found_row.id;
   end if;
   -- A walk locks its own row first and the subscription later. The same order here avoids a deadlock.

@@ -50,15 +50,15 @@ declare
   long_wait boolean := false;
 begin
   for job in
+      with start (seq) as materialized (select rowbell.queue_start(worker_id))
       select j.at, j.free, j.subject,
              (select w.event_seq < j.event_seq from rowbell.subject_first_waiting(worker_id, j.subject) w) as follows_waiting,
              (select a.event_seq < j.event_seq from rowbell.subject_first_failed(j.subject) a) as follows_event
         from (select k.ctid as at, k.event_seq, k.lease_until is null or k.lease_until < clock as free,
                      (select e.subject from rowbell.events e where e.seq = k.event_seq) as subject
                 from rowbell.jobs k
-               where k.subscription_id = worker_id and k.event_seq >= (select rowbell.queue_start(worker_id))
-                 and k.event_seq < coalesce((select p.event_seq from rowbell.queue_start(worker_id) as start
-                                              cross join rowbell.first_pending(start) p
+               where k.subscription_id = worker_id and k.event_seq >= (table start)
+                 and k.event_seq < coalesce((select p.event_seq from start cross join rowbell.first_pending(start.seq) p
                                               -- A test that has called make_jobs waits for no relay.
                                               where current_setting('rowbell.makes_jobs', true) is distinct from 'on'),
                                             9223372036854775807)
@@ -109,4 +109,21 @@ begin
   return exists (select from rowbell.jobs j
                   where j.subscription_id = lease.subscription_id and j.event_seq = lease.lowest and j.lease_token::bit(32) = lease.stamp
                     and j.lost >= :JOB_MOST_LOST);
+end $$;
+
+-- PUBLIC for subscribe, operator.
+-- True if an active worker subscription has jobs that wait only for a fetch. With a rate or max_in_flight, a fetch can
+-- be empty nevertheless. So a worker that stops at an empty queue asks this first.
+create or replace function rowbell.worker_has_jobs(subscription text, ticket text default rowbell.caller_ticket())
+returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
+declare
+  caller constant name := rowbell.caller_of(ticket);
+  worker constant record := rowbell.worker_find(caller, subscription);
+begin
+  return worker.active and (worker.has_held is true or exists (
+    select from rowbell.jobs j
+     where j.subscription_id = worker.id and j.event_seq >= (select rowbell.queue_start(worker.id))
+       and (j.lease_until is null or j.lease_until < clock_timestamp())));
 end $$;

@@ -6,16 +6,18 @@
 -- Finds the caller's worker subscription, or raises an error.
 --   has_held      it has jobs that were held during a pause
 --   takes_values  its jobs carry row values or the context
+--   takes_turns   it has the option fair
 create or replace function rowbell.worker_find(
   caller name, subscription text, out id int, out active boolean, out ordered boolean, out max_in_flight int,
-  out has_held boolean, out takes_values boolean)
+  out has_held boolean, out takes_values boolean, out takes_turns boolean, out rate float8)
 language plpgsql as $$
 begin
   select s.id, s.state = 'active', s.ordered, (s.settings -> 'max_in_flight')::int, s.settings ?| '{include,context}',
+         s.takes_turns, (s.settings -> 'rate')::float8,
          (select true from rowbell.jobs_waiting w   -- held.sql explains this form
            where w.subscription_id between s.id and s.id and w.state = 'held' and not w.blocked
            order by w.subscription_id, w.event_seq limit 1)
-    into id, active, ordered, max_in_flight, takes_values, has_held
+    into id, active, ordered, max_in_flight, takes_values, takes_turns, rate, has_held
     from rowbell.subscriptions s
    where s.name = subscription and s.kind = 'worker' and (s.owner = caller or rowbell.may_manage(caller, s.owner));
   if not found then
@@ -53,7 +55,7 @@ declare
 begin
   if cardinality(done) = 1 and bits::bit(32)::int = worker_id then
     perform rowbell.worker_end_jobs(worker_id, ordered, (bits << 96)::bit(32), array[seq], seq, seq);
-  elsif done <> '{}' then
+  else
     perform rowbell.worker_end(caller, done);
   end if;
 end $$;
@@ -148,7 +150,8 @@ declare
   clock   timestamptz;
   stamp   bigint;     -- identifies this fetch, in jobs.lease_token and in the tokens
   slots   tid[];      -- NULL without max_in_flight
-  heads   bigint[];   -- the first job of each subject, in ascending order; NULL unless it is ordered
+  permits record;     -- from permits_lock
+  heads   bigint[];   -- the jobs that order or turns have chosen and locked; NULL for the oldest
   taken   tid[] := '{}'::tid[];
   filled  float8 := 0;
   job     tid;
@@ -166,7 +169,9 @@ begin
   end if;
   worker := rowbell.worker_find(caller, subscription);
   reader := case when worker.takes_values then rowbell.worker_reader(caller, worker.id) end;
-  perform rowbell.worker_end_previous(caller, worker.id, worker.ordered, done);
+  if done <> '{}' then
+    perform rowbell.worker_end_previous(caller, worker.id, worker.ordered, done);
+  end if;
   clock := clock_timestamp();
   stamp := date_part('epoch', clock) * 1e6;
   lease_until := rowbell.worker_lease_end(lease);
@@ -176,28 +181,45 @@ begin
 
   -- Decide how many jobs may run, and which.
   if worker.has_held then
-    perform rowbell.release_held(worker.id, 0, case when worker.ordered then 1000 else qty end);
+    if not worker.takes_turns or not rowbell.worker_release_turns(worker.id, qty, clock) then
+      perform rowbell.release_held(worker.id, 0, case when worker.ordered then 1000 else qty end);
+    end if;
   end if;
   if worker.max_in_flight is not null then
     slots := rowbell.worker_lock_slots(worker.id, worker.max_in_flight, qty, clock);
     qty := cardinality(slots);
   end if;
+  if worker.rate is not null then
+    permits := rowbell.permits_lock(worker.id, worker.rate, qty, clock);
+    if current_setting('rowbell.makes_jobs', true) is distinct from 'on' then   -- a test does not wait
+      qty := cardinality(permits.places);
+    end if;
+  end if;
   if worker.ordered and qty > 0 then
     heads := rowbell.worker_lock_first(worker.id, qty, clock);
     qty := cardinality(heads);
+  elsif worker.takes_turns and qty > 0 then
+    heads := rowbell.worker_lock_turns(worker.id, qty, clock);
   end if;
 
-  -- Lock them, oldest first. The loop reads each event straight into the columns of the result.
+  -- Lock the oldest jobs, or find the chosen ones. The loop reads each event straight into the columns of the result.
   for job, seq, lost, token, attempt, id, type, subject, scope, data, occurred_at, may_have_document in
       select j.ctid, j.event_seq, j.lost + j.expired::int, rowbell.worker_token(worker.id, j.event_seq, stamp),
              rowbell.job_next_attempt(j.attempts), rowbell.event_id(e.occurred_at, j.event_seq),
              e.type, e.subject, e.scope, coalesce(e.data, rowbell.event_address(e.type, e.key, e.op)), e.occurred_at,
              e.is_object
-        from (select k.ctid, k.event_seq, k.lease_until is not null as expired, k.lost, k.attempts from rowbell.jobs k
-               where k.subscription_id = worker.id and (k.lease_until is null or k.lease_until < clock)
-                 and k.event_seq >= (select coalesce(heads[1], rowbell.queue_start(worker.id)))
-                 and (heads is null or k.event_seq = any (heads))
-               order by k.event_seq limit qty for update skip locked) j
+        from (select * from (
+                select k.ctid, k.event_seq, k.lease_until is not null as expired, k.lost, k.attempts from rowbell.jobs k
+                 where k.subscription_id = worker.id and (k.lease_until is null or k.lease_until < clock)
+                   and k.event_seq >= coalesce(   -- queue_start, without the cost of its call
+                         (select rowbell.order_start(h) from rowbell.subscription_state h
+                           where h.subscription_id = worker.id and h.order_top > 0), 0)
+                 order by k.event_seq limit qty for update skip locked) oldest
+               where heads is null
+              union all
+              select chosen.* from (select unnest(heads)) as head (seq) cross join lateral (
+                select k.ctid, k.event_seq, k.lease_until is not null, k.lost, k.attempts from rowbell.jobs k
+                 where k.subscription_id = worker.id and k.event_seq = head.seq offset 0) chosen) j
         left join lateral (select v.subject, v.scope, v.data, v.key, v.op, v.occurred_at,
                                   rowbell.may_have_document(v) as is_object,
                                   (select t.type from rowbell.event_types t where t.id = v.type_id)
@@ -230,4 +252,7 @@ begin
     return next;
   end loop;
   perform rowbell.worker_lease(taken, slots, lease_until, stamp);
+  if worker.rate is not null then
+    perform rowbell.permits_use(permits.places, permits.numbers, cardinality(taken), clock);
+  end if;
 end $$;

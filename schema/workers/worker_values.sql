@@ -7,7 +7,7 @@ language sql immutable
 return greatest(least(qty - taken - 1, 16 * taken, 100, floor(taken * (1 - filled) / nullif(filled, 0))), 0);
 
 -- Returns up to `more` jobs that a fetch is likely to take after `first`, with at most 1 MiB of stored data. It locks
--- none. `heads` has all jobs of an ordered fetch.
+-- none. `heads` has all jobs of an ordered or fair fetch.
 create or replace function rowbell.worker_upcoming(
   worker_id int, first bigint, more int, heads bigint[], clock timestamptz)
 returns bigint[]

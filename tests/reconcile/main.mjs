@@ -13,6 +13,7 @@ import { Schedule } from './schedule.mjs';
 import { withSession } from './servers.mjs';
 import { accountOrders, withOrders } from './shop_report.mjs';
 import { roam } from './subscribers.mjs';
+import { workersPrepare, workersRun } from './workers.mjs';
 import { World } from './world.mjs';
 
 const DRAIN_S = 60;
@@ -29,6 +30,7 @@ const { values: options } = parseArgs({
         'bad-endpoints': { type: 'boolean' },
         objects: { type: 'boolean' },
         values: { type: 'boolean' },
+        workers: { type: 'boolean' },
         'gateway-port': { type: 'string', multiple: true },
     },
 });
@@ -60,6 +62,7 @@ async function reconcile() {
     // --kills and --bad-endpoints read all attempts in the end.
     await world.start({ wired: options.faults || outageSeconds, retention: kills || extra ? '30d' : `${MEMORY_S}s` });
     if (extra) await withSession(world.logins.app, (client) => extra.add(client));
+    if (options.workers) await workersPrepare(world);
     setInterval(() => world.channels.forEach((channel) => channel.fold(now() - MEMORY_S * 1000)), 10_000);
 
     const transactions = await loadRun(schedule);
@@ -116,6 +119,7 @@ async function loadRun(schedule) {
         keepRunning(() => recorderRun(world.logins.app, Math.max(1, rate / 10), transactions, load.signal)),
         ...Array.from({ length: shop ? SHOP_WRITERS : 0 }, () =>
             keepRunning(() => shop.write(world.logins.app, Math.max(5, rate / 20), load.signal))),
+        options.workers && workersRun(world, load.signal, mayFail),
         roam(world.subscribers.at(-1), world.gatewayUrls, load.signal),
     ]);
     await world.expect('the last commits end', () => servers.value(`select count(*) = 0 from pg_stat_activity where usename = 'reconcile_app'`));

@@ -12,7 +12,7 @@ import { Missed } from './faults/evidence.mjs';
 const TRIES = 3;
 const REDIS_PAUSE_MS = 2000; // at most, for each chosen fault; spreads the Redis faults over the round
 
-class Random {
+export class Random {
     #drawn = 0;
 
     constructor(seed) {

@@ -149,6 +149,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_sealing_store', 1, 20, (select quote_literal(json_agg(d)) from (
      select id, digest, '{"signing": ["sealed:"]}'::json as after from rowbell.sealing_due(0, 1)) d)),
   ('dispatcher_survey', 10, 100000 + 30 * subscriptions() + 12 * dead(), ''),
+  ('dispatcher_turns_tend', 0, 100, '0'),
   ('dispatcher_unblock_subjects', 1, 3000, $$'0'$$),
 
   ('gateway_log_after', 100, 200, '1, unit(2), 100, unit(1)'),

@@ -164,6 +164,7 @@ static const char *const periodic[][2] = {
     {"dispatcher_stream_list", ""},
     {"dispatcher_subscription_changes", "(pg_current_snapshot(), '{webhook}')"},
     {"dispatcher_survey", ""},
+    {"dispatcher_turns_tend", "(0)"},
     {"dispatcher_unblock_subjects", "('0')"},
 };
 enum { PERIODIC = sizeof periodic / sizeof *periodic };

@@ -21,6 +21,12 @@ test_scripts += {'worker-e2e': {
   'needs': ['npm'],
 }}
 
+test_scripts += {'worker_turns-e2e': {
+  'sources': files('fair.test.mjs', 'rate.test.mjs'),
+  'needs': ['npm'],
+  'suites': ['worker'],
+}}
+
 test_scripts += {'worker_node-e2e': {
   'sources': files('guide.test.mjs', 'library.test.mjs'),
   'needs': ['npm'],

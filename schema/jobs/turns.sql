@@ -1,0 +1,206 @@
+-- The order of a worker subscription with the option fair. docs/internals/decisions/0014-turns.md has the reasons.
+--
+-- Each ready, running or held job has a row in rowbell.turns, with a lap. A tenant gets one job in each lap, and
+-- fetches go through the laps in order (workers/worker_turns.sql). Here b and c have come during lap 7:
+--
+--   lap 7   a
+--   lap 8   a b c
+--   lap 9   a b
+--
+-- Turns decide only the order. A fetch that finds no turn takes the oldest jobs, a turn without a job is deleted, and
+-- the housekeeper mends both. So nothing here waits for a lock.
+--
+-- Unlike =, `between` keeps a column in the sort order, which only one index has (docs/internals/decisions/0006).
+
+-- Returns a subscription's first turns in their order. A search reads past running jobs and stale turns, so it is
+-- limited. `state` is NULL for a stale turn, and `job` is the row of a job that is not held.
+-- untouched: no fetch has the job. xmax also shows the fetches that have not committed.
+create or replace function rowbell.turns_ahead(worker_id int, clock timestamptz)
+returns table (turn tid, lap bigint, event_seq bigint, job tid, state text, untouched boolean)
+language sql stable
+begin atomic
+  select t.ctid, t.lap, t.event_seq, j.ctid,
+         case when j.lease_until >= clock then 'running'
+              when j.ctid is not null then 'ready'
+              else (select w.state from rowbell.jobs_waiting w
+                     where w.subscription_id = any (array[worker_id]) and w.event_seq = t.event_seq
+                       and w.state || '' = 'held'   -- this form, the array and the order force the primary key
+                     order by w.subscription_id limit 1) end,
+         j.lease_until is null and j.xmax = '0'
+    from (select k.ctid, k.lap, k.event_seq from rowbell.turns k
+           where k.subscription_id = worker_id
+             and k.lap >= (select q.first_lap from rowbell.fair_queues q where q.subscription_id = worker_id)
+           order by k.lap, k.event_seq limit 20000) t
+    left join lateral (select k.ctid, k.xmax, k.lease_until from rowbell.jobs k
+                        where k.subscription_id = worker_id and k.event_seq = t.event_seq offset 0) j on true;
+end;
+
+-- Returns the lap that the workers have reached: that of the first job which still waits for its turn.
+create or replace function rowbell.turns_lap(worker_id int) returns bigint
+language plpgsql stable as $$
+begin
+  return coalesce(
+    (select t.lap from rowbell.turns_ahead(worker_id, now()) t where t.untouched or t.state = 'held' limit 1),
+    (select max(t.lap) from rowbell.turns_ahead(worker_id, now()) t),
+    (select q.sampled_lap from rowbell.fair_queues q where q.subscription_id = worker_id), 0);
+end $$;
+
+-- Gives these jobs their turns, after those that their tenants have, and from the next lap on. The present lap gets
+-- none, or a stream of new jobs could keep it from ending.
+create or replace function rowbell.turns_give(worker_id int, seqs bigint[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
+declare
+  reached constant bigint := rowbell.turns_lap(worker_id);
+begin
+  insert into rowbell.turns (subscription_id, tenant, lap, event_seq)
+    select worker_id, g.tenant, coalesce(latest.lap, reached) + job.nth, job.seq
+      from (select hashtextextended(coalesce(rowbell.scope_tenant(
+                     (select e.scope from rowbell.events e where e.seq = u.seq)), ''), worker_id) as tenant,
+                   array_agg(u.seq order by u.seq) as seqs
+              from unnest(seqs) as u (seq) group by 1) g
+      left join lateral (select t.lap from rowbell.turns t where t.tenant = g.tenant and t.lap > reached
+                          order by t.lap desc limit 1) latest on true
+     cross join unnest(g.seqs) with ordinality as job (seq, nth);
+end $$;
+
+-- INTERNAL for relay, dispatcher.
+-- Like turns_give, for jobs of any subscriptions. The arrays have an element for each job.
+create or replace function rowbell.turns_give_all(subscriptions int[], seqs bigint[]) returns void
+language plpgsql strict security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off as $$
+begin
+  perform rowbell.turns_give(g.id, g.seqs)
+     from (select j.id, array_agg(j.seq) as seqs from unnest(subscriptions, seqs) as j (id, seq)
+            group by j.id offset 0) g
+    where (select s.takes_turns from rowbell.subscriptions s where s.id = g.id);
+end $$;
+
+-- Deletes these turns, except those that another transaction is deleting.
+create or replace function rowbell.turns_delete(stale tid[]) returns void
+language plpgsql as $$
+begin
+  delete from rowbell.turns t
+   where t.ctid = any (array(select k.ctid from rowbell.turns k where k.ctid = any (stale) for update skip locked));
+end $$;
+
+-- Deletes the turns of those of these jobs that were cancelled, or their tenant's next jobs would come after them.
+create or replace function rowbell.turns_cancel(worker_id int, seqs bigint[]) returns void
+language plpgsql set enable_sort = off as $$
+begin
+  perform rowbell.turns_delete(array(
+    select t.ctid from unnest(seqs) as seq
+     cross join lateral (select k.ctid from rowbell.turns k
+                          where k.subscription_id = worker_id and k.event_seq between seq and seq
+                          order by k.event_seq offset 0) t
+     where (select true from rowbell.jobs j where j.subscription_id = worker_id and j.event_seq = seq) is null));
+end $$;
+
+-- Compares the jobs and turns of the next 5,000 seqs that have either, and mends the differences. The caller has locked
+-- the row of fair_queues. `mended` is their number. at_end: the next call begins at the front again.
+create or replace function rowbell.turns_mend(worker_id int, out mended int, out at_end boolean)
+language plpgsql set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
+declare
+  most    constant int := 5000;
+  queue   constant rowbell.fair_queues := (select q from rowbell.fair_queues q where q.subscription_id = worker_id);
+  lowest  constant bigint := greatest(queue.checked_seq + 1, rowbell.queue_start(worker_id));
+  checked bigint;
+  stale   tid[];
+  missing bigint[];
+begin
+  select case when count(*) = most then max(s.seq) else 0 end,
+         array_agg(s.turn) filter (where not s.has_job or s.is_passed),
+         array_agg(s.seq) filter (where s.has_job and s.is_passed is not false)
+    into checked, stale, missing
+    from (select r.seq, bool_or(r.turn is null) as has_job, max(r.turn) as turn,
+                 max(r.lap) < queue.first_lap as is_passed
+            from ((select t.event_seq, t.ctid, t.lap from rowbell.turns t
+                    where t.subscription_id = worker_id and t.event_seq >= lowest order by t.event_seq limit 2 * most)
+                  union all
+                  (select j.event_seq, null, null from rowbell.jobs j
+                    where j.subscription_id = worker_id and j.event_seq >= lowest order by j.event_seq limit most)
+                  union all
+                  (select w.event_seq, null, null from rowbell.jobs_waiting w
+                    where (w.subscription_id, w.event_seq) >= (worker_id, lowest) and w.subscription_id <= worker_id
+                      and w.state = 'held' and not w.blocked
+                    order by w.subscription_id, w.event_seq limit most)) as r (seq, turn, lap)
+           group by r.seq order by r.seq limit most) s;
+  perform rowbell.turns_delete(stale) where stale is not null;
+  perform rowbell.turns_give(worker_id, missing) where missing is not null;
+  update rowbell.fair_queues q set checked_seq = checked
+   where q.subscription_id = worker_id and q.checked_seq <> checked;
+  mended := cardinality('{}' || stale) + cardinality('{}' || missing);
+  at_end := checked = 0;
+end $$;
+
+-- Follows a change of the option fair. The first 200,000 jobs of a backlog get their turns at once.
+create or replace function rowbell.turns_follow_option(worker rowbell.subscriptions) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  is_fair constant boolean := worker.settings @> '{"fair": true}';
+begin
+  update rowbell.subscriptions s set takes_turns = is_fair where s.id = worker.id and s.takes_turns <> is_fair;
+  if not (found and is_fair) then
+    return;
+  end if;
+  insert into rowbell.fair_queues (subscription_id) values (worker.id)
+    on conflict (subscription_id) do update set checked_seq = 0;
+  for step in 1..40 loop
+    if (rowbell.turns_mend(worker.id)).at_end then
+      return;
+    end if;
+  end loop;
+  raise warning 'rowbell: % has a large backlog: its newest jobs take turns once a dispatcher has sorted them',
+    worker.name;
+end $$;
+
+-- Lets searches skip the finished laps, which vacuum may not have removed. The start follows one call behind, because
+-- a relay may be adding turns to a lap that has just ended.
+create or replace function rowbell.turns_raise_start(queue rowbell.fair_queues) returns void
+language plpgsql as $$
+declare
+  lowest constant bigint :=
+    coalesce((select t.lap from rowbell.turns_ahead(queue.subscription_id, now()) t limit 1), queue.sampled_lap);
+begin
+  update rowbell.fair_queues q set first_lap = least(q.sampled_lap, lowest), sampled_lap = lowest
+   where q.subscription_id = queue.subscription_id and (q.first_lap, q.sampled_lap) <> (lowest, lowest);
+end $$;
+
+-- Deletes some turns of a subscription that is gone or no longer fair, and at last its row of fair_queues.
+create or replace function rowbell.turns_forget(worker_id int) returns void
+language plpgsql as $$
+declare
+  stale constant tid[] := array(select t.ctid from rowbell.turns t where t.subscription_id = worker_id limit 50000);
+begin
+  perform rowbell.turns_delete(stale);
+  delete from rowbell.fair_queues q where q.subscription_id = worker_id and stale = '{}';
+end $$;
+
+-- INTERNAL for dispatcher.
+-- The housekeeper's step for the fair queues after after_id. Returns the last id examined (NULL at the end).
+create or replace function rowbell.turns_tend(after_id int default 0) returns int
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
+declare
+  deadline constant timestamptz := clock_timestamp() + interval '1 s';
+  queue    rowbell.fair_queues;
+begin
+  for examined in 1..100 loop
+    select * into queue from rowbell.fair_queues q where q.subscription_id > after_id
+     order by q.subscription_id limit 1 for update skip locked;
+    after_id := queue.subscription_id;
+    exit when not found;
+    if (select s.takes_turns from rowbell.subscriptions s where s.id = after_id) then
+      perform rowbell.turns_raise_start(queue);
+      loop   -- many differences are likely to go on
+        exit when (select m.at_end or m.mended < 1000 from rowbell.turns_mend(after_id) m)
+                  or clock_timestamp() > deadline;
+      end loop;
+    else
+      perform rowbell.turns_forget(after_id);
+    end if;
+    exit when clock_timestamp() > deadline;
+  end loop;
+  return after_id;
+end $$;

@@ -1,0 +1,49 @@
+-- How a fetch chooses the jobs of a fair subscription. jobs/turns.sql explains the turns.
+
+-- Makes the held jobs among the next qty ready. Releasing the oldest would undo the turns after each pause. Returns
+-- false if no job has a turn.
+create or replace function rowbell.worker_release_turns(worker_id int, qty int, clock timestamptz) returns boolean
+language plpgsql as $$
+declare
+  held constant tid[] := array(
+    select w.ctid from rowbell.turns_ahead(worker_id, clock) t
+      left join lateral (select k.ctid from rowbell.jobs_waiting k
+                          where k.subscription_id = any (array[worker_id]) and k.event_seq = t.event_seq
+                            and k.state || '' = 'held'   -- see turns_ahead
+                          order by k.subscription_id limit 1 for update skip locked) w on true
+     where t.untouched or w.ctid is not null limit qty);
+begin
+  perform rowbell.jobs_make_ready(array_remove(held, null));
+  return held <> '{}';
+end $$;
+
+-- Locks the next qty ready jobs, and returns their seqs in the order of their turns, or NULL if there are none. A turn
+-- stays while its job runs, so a job that is given back or whose lease expires keeps its place. The stale turns that
+-- the search has passed are deleted, except the last, from which turns_lap knows the lap of an empty queue.
+create or replace function rowbell.worker_lock_turns(worker_id int, qty int, clock timestamptz) returns bigint[]
+language plpgsql as $$
+declare
+  least_stale constant int := 10;   -- reading a few again is cheaper than a DELETE
+  seqs  bigint[];
+  stale tid[];
+begin
+  with ahead as materialized (   -- it is computed only as far as it is read
+    select t.turn, t.job, t.state, row_number() over (rows unbounded preceding) as nth
+      from rowbell.turns_ahead(worker_id, clock) t),
+  locked as (
+    select array_agg(l.event_seq) as seqs, case when count(*) = qty then max(l.nth) end as last_read
+      from (select j.event_seq, a.nth from ahead a
+             cross join lateral (select k.event_seq from rowbell.jobs k
+                                  where k.ctid = a.job and (k.lease_until is null or k.lease_until < clock)
+                                    for update skip locked) j
+             where a.state = 'ready' limit qty) l)
+  select l.seqs, array(select a.turn from (select * from ahead limit l.last_read) a where a.state is null)
+    into seqs, stale from locked l;
+  if cardinality(stale) > least_stale then
+    perform rowbell.turns_delete(trim_array(stale, 1));
+  end if;
+  if cardinality(seqs) > 1 then   -- a job that has come back may also have its former turn
+    seqs := array(select u.seq from unnest(seqs) with ordinality as u (seq, nth) group by u.seq order by min(u.nth));
+  end if;
+  return seqs;
+end $$;
