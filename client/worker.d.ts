@@ -20,7 +20,7 @@ export interface Job<Data = any> {
   readonly signal: AbortSignal;
   /**
    * Runs `work` and completes the job in one transaction, on a client of the pool. So the writes of `work` commit
-   * exactly once. Use only this client in it, and do not commit or roll back yourself. If the handler's last
+   * exactly once. Use only this client in it. It refuses a commit. If the handler's last
    * transaction has failed, the attempt fails, even if the handler returns.
    */
   readonly transaction: <Result>(work: (client: PoolClient) => Result | Promise<Result>) => Promise<Result>;
@@ -47,7 +47,7 @@ export interface WorkerOptions {
   prefetch?: number;
   /** How long the jobs of a dead process stay leased. Leases are extended after a third of it. Default: 60,000. */
   leaseMs?: number;
-  /** A handler that takes longer is aborted, and its attempt fails. Default: no limit. */
+  /** A handler that takes longer is aborted, its transaction is ended, and its attempt fails. Default: no limit. */
   timeoutMs?: number;
   /** The time between fetches while the queue is empty and no notification comes. Default: 1,000. */
   pollMs?: number;
@@ -60,7 +60,7 @@ export interface WorkerOptions {
 export interface Worker {
   /**
    * Resolves when the worker has stopped. Rejects if it stopped by itself, because the subscription, a right or the
-   * schema is missing, or its first login was refused. It outlasts all other errors.
+   * schema is missing, its URL or first login was refused, or too many handlers hang. It outlasts all other errors.
    */
   readonly done: Promise<void>;
   /**

@@ -5,141 +5,40 @@
 //
 // The failure modes: the results of a failed round are sent again, which is safe because a token works once. A handler
 // whose lease cannot be extended is aborted before the lease ends. Jobs of a fetch whose answer was lost wait for the
-// end of their lease.
+// end of their lease. An aborted handler that does not end is abandoned: its attempt and its transaction end, and the next
+// job takes its place. If abandoned handlers pile up, the worker stalls, and then stops with an error.
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from "node:timers";
-import { types } from "node:util";
 import * as database from "./worker_database.js";
-import { errorText, parseExactly } from "./worker_text.js";
+import { DAY_MS, Job, PermanentError, Postpone, Task, callHandler, checkRange, failureOf } from "./worker_job.js";
+import { errorText, loggable } from "./worker_text.js";
+import { inTestTransaction, inTransaction } from "./worker_transaction.js";
+import { Watchdog } from "./worker_watchdog.js";
+
+export { PermanentError, Postpone };
 
 /** @import { Pool, PoolClient } from "pg" */
 /** @import * as api from "./worker.js" */
-/** @import { Failure, Fetched, Session } from "./worker_database.js" */
-/** @typedef {<Result>(work: (client: PoolClient) => Promise<Result>) => Promise<Result>} InTransaction */
+/** @import { Failure, Session } from "./worker_database.js" */
 
-const DAY_MS = 86_400_000;
 const FETCH_MAX = 500; // a larger batch is no cheaper
 const BORROWED_MAX = 3; // clients of the pool that rounds use during a backlog
 const HINT_MS = 20; // between fetches for notifications, because any login can send those
 const SLICE_MS = 10; // handlers that never wait must leave time for the rounds
 const ABORT_MS = 5000; // how long a stop waits for aborted handlers
+const ABANDON_MS = 250; // a handler that ends this soon after its abort keeps its connection
+const ABANDONED_SPARE = 10; // the worker stalls at `concurrency` and this many abandoned handlers
+const STALL_MS = 10_000; // then it stops
 const RETRY_FIRST_MS = 100;
 const RETRY_MOST_MS = 2000;
-
-/** @type {(name: string, value: number, least: number, most: number) => void} */
-function checkRange(name, value, least, most) {
-  if (!Number.isInteger(value) || value < least || value > most) {
-    throw new RangeError(`rowbell: ${name} must be a whole number from ${least} to ${most}, not ${typeof value} ${String(value)}`);
-  }
-}
-
-export class Postpone extends Error {
-  name = "Postpone";
-
-  /** @param {number} delayMs */
-  constructor(delayMs, message = "postponed") {
-    super(message);
-    this.delayMs = typeof delayMs === "number" ? Math.max(Math.ceil(delayMs), 0) : delayMs; // a time that has just passed means now
-    checkRange("the delayMs of Postpone", this.delayMs, 0, 7 * DAY_MS);
-  }
-}
-
-export class PermanentError extends Error {
-  name = "PermanentError";
-}
-
-/** @type {(token: string, thrown: unknown) => Failure} */
-function failureOf(token, thrown) {
-  const isError = types.isNativeError(thrown); // instanceof can throw
-  if (isError && thrown instanceof Postpone) return { token, error: errorText(thrown.message), delayMs: thrown.delayMs, final: false };
-  return { token, error: errorText(thrown), delayMs: null, final: isError && thrown instanceof PermanentError };
-}
-
-// One job, from its fetch until its handler ends.
-class Task {
-  /** @type {Job | undefined} set when the handler starts */
-  job;
-  deadline = Infinity;
-  /** @type {"lease" | "timeout" | "stop" | undefined} */
-  abortedBy;
-  /** @type {AbortController | undefined} made on demand, because it costs more than all else that a job needs here */
-  controller;
-  /** @type {Promise<unknown> | undefined} the last one that began */
-  transaction;
-  transactionIsOpen = false;
-  completing = false; // its transaction has locked the job, or has committed
-
-  /**
-   * @param {Fetched} row
-   * @param {number} leaseEnd never later than in the database
-   */
-  constructor(row, leaseEnd) {
-    this.row = row;
-    this.token = row[0];
-    this.alone = row[7] === "t";
-    this.leaseEnd = leaseEnd;
-  }
-}
-
-/** @implements {api.Job} */
-class Job {
-  #task;
-
-  /**
-   * @param {Task} task
-   * @param {InTransaction} inTransaction
-   */
-  constructor(task, inTransaction) {
-    const [, id, type, subject, scope, json, attempt] = task.row;
-    this.#task = task;
-    this.id = id;
-    this.type = type;
-    this.subject = subject;
-    this.scope = scope;
-    this.timestamp = new Date(parseInt(id.slice(0, 8) + id.slice(9, 13), 16)); // a UUIDv7 begins with it
-    this.attempt = Number(attempt);
-    this.data = parseExactly(json);
-    this.json = json;
-    /** @type {api.Job["transaction"]} */
-    this.transaction = (work) => transact(task, inTransaction, work);
-  }
-
-  get signal() {
-    return (this.#task.controller ??= new AbortController()).signal;
-  }
-}
-
-/** @type {<Result>(task: Task, inTransaction: InTransaction, work: (client: PoolClient) => Result | Promise<Result>) => Promise<Result>} */
-function transact(task, inTransaction, work) {
-  if (task.transactionIsOpen || task.completing) throw new Error("rowbell: job.transaction completes the job, so it can be used only once");
-  const transaction = inTransaction(async (client) => {
-    task.controller?.signal.throwIfAborted();
-    const result = await work(client);
-    task.controller?.signal.throwIfAborted(); // `work` may have left early
-    task.completing = true;
-    await database.completeStrictly(client, task.token);
-    return result;
-  });
-  task.transaction = transaction;
-  task.transactionIsOpen = true;
-  transaction.then(
-    () => (task.transactionIsOpen = false),
-    () => (task.transactionIsOpen = task.completing = false),
-  );
-  return transaction;
-}
-
-/** @type {(handlers: Map<string, api.Handler>, job: Job) => unknown} */
-function callHandler(handlers, job) {
-  const handler = handlers.get(job.type) ?? handlers.get("*");
-  if (!handler) throw new Error(`rowbell: no handler for type ${job.type}; add one, or one for "*"`);
-  return handler(job);
-}
 
 class Worker {
   /** @type {Task[]} */
   waiting = [];
   /** @type {Set<Task>} */
   running = new Set();
+  /** @type {Set<Task>} their handlers still run */
+  abandoned = new Set();
+  stalledSince = Infinity;
   /** @type {{ done: string[], released: string[], failed: Failure[] }} results that the database does not have yet */
   results = { done: [], released: [], failed: [] };
   /** @type {Task | undefined} a job that may have crashed earlier workers; nothing is fetched beside it */
@@ -191,7 +90,8 @@ class Worker {
     /** @param {Error} error */
     this.onPoolError = (error) => this.report(error); // without a listener, a closed idle client would end the process
     pool.on("error", this.onPoolError);
-    this.watch = setInterval(() => this.enforceLimits(), Math.min(options.leaseMs / 12, options.timeoutMs / 4, 1000));
+    this.watch = setInterval(() => this.enforceLimits(), Math.min(options.leaseMs / 12, options.timeoutMs / 4, ABANDON_MS));
+    if (options.timeoutMs !== Infinity) this.watchdog = new Watchdog(subscription, options.timeoutMs + STALL_MS, (error) => this.report(error));
     /** @type {Promise<void>} */
     this.done = new Promise((resolve, reject) => (this.settle = () => (this.fatal ? reject(this.fatal) : resolve())));
     this.wake();
@@ -205,8 +105,14 @@ class Worker {
     return this.results.done.length + this.results.released.length + this.results.failed.length;
   }
 
+  get stalled() {
+    return this.abandoned.size >= this.options.concurrency + ABANDONED_SPARE;
+  }
+
   get busy() {
-    return this.running.size > 0 || this.unreported > 0 || this.ownRound || this.borrowedRounds > 0;
+    // An abandoned handler may be cleaning up, or doing what follows its commit.
+    const awaited = [...this.abandoned].some((task) => task.completing || performance.now() < task.abandonAt + ABORT_MS);
+    return this.running.size > 0 || awaited || this.unreported > 0 || this.ownRound || this.borrowedRounds > 0;
   }
 
   /** @type {(error: unknown, job?: Job) => Promise<void>} */
@@ -221,16 +127,14 @@ class Worker {
   // ---- handlers
 
   startHandlers() {
+    if (this.stalled) this.releaseWaiting();
     while (this.waiting.length > 0 && this.running.size < this.options.concurrency) {
       const now = performance.now();
       if (now > this.sliceEnd) return this.wake();
       const task = /** @type {Task} */ (this.waiting.shift());
       if (this.leaseIsOver(task, now)) {
-        this.results.released.push(task.token);
-        if (task === this.suspect) this.suspect = undefined;
-        this.wake();
+        this.release(task);
       } else {
-        task.deadline = now + this.options.timeoutMs;
         this.running.add(task);
         this.run(task);
       }
@@ -243,7 +147,10 @@ class Worker {
     let failure;
     try {
       await undefined; // a handler that throws at once must not start the next one from within startHandlers
-      task.job = new Job(task, (work) => database.inTransaction(this.pool, work));
+      task.deadline = performance.now() + this.options.timeoutMs;
+      task.checkTime = () => this.checkTime(task);
+      task.job = new Job(task, (work) => inTransaction(this.pool, this.connection.beginWithLimits(this.options.timeoutMs), task, work));
+      this.watchdog?.feed(true);
       await callHandler(this.handlers, task.job);
       if (task.transaction) await task.transaction; // the job is not done without it, even if the handler ignored its error
     } catch (thrown) {
@@ -252,12 +159,22 @@ class Worker {
       if (!task.abortedBy && (failure.delayMs === null || task.completing)) this.report(thrown, task.job);
     }
 
-    // An aborted handler may have left early without an error. After a lost lease, the next fetch logs the attempt as lost.
-    if (!task.completing && task.abortedBy !== "lease") {
+    if (this.abandoned.delete(task)) return this.wake();
+    if (!task.completing) this.checkTime(task);
+    this.endAttempt(task, task.completing ? undefined : failure);
+  }
+
+  /**
+   * An aborted handler may have left early without an error. After a lost lease, the next fetch logs the attempt as lost.
+   * The database ignores a failure after a commit.
+   * @type {(task: Task, failure: Failure | undefined) => void}
+   */
+  endAttempt(task, failure) {
+    if (task.abortedBy !== "lease") {
       if (task.abortedBy === "timeout") failure = failureOf(task.token, task.controller?.signal.reason);
       if (task.abortedBy === "stop") this.results.released.push(task.token);
       else if (failure) this.results.failed.push(failure);
-      else this.results.done.push(task.token);
+      else if (!task.completing) this.results.done.push(task.token);
     }
     this.running.delete(task);
     if (task === this.suspect) this.suspect = undefined;
@@ -268,11 +185,35 @@ class Worker {
 
   /** @type {(task: Task, by: Task["abortedBy"], reason: string) => void} */
   abort(task, by, reason) {
-    if (task.abortedBy || task.completing) return;
+    if (task.abortedBy || task.abandonAt !== Infinity) return;
     const error = new Error(`rowbell: ${reason}`);
-    task.abortedBy = by;
-    (task.controller ??= new AbortController()).abort(error);
+    if (by !== "stop") task.abandonAt = performance.now() + ABANDON_MS;
+    task.abort(by, error);
     if (by !== "stop") this.report(error, task.job);
+  }
+
+  get timeoutReason() {
+    return `the handler did not finish within timeoutMs (${this.options.timeoutMs})`;
+  }
+
+  /** @param {Task} task */
+  checkTime(task) {
+    if (task.deadline !== Infinity && performance.now() > task.deadline) this.abort(task, "timeout", this.timeoutReason);
+  }
+
+  /** @param {Task} task */
+  abandon(task) {
+    task.cut?.();
+    this.abandoned.add(task);
+    this.endAttempt(task, failureOf(task.token, new Error(`rowbell: ${this.timeoutReason}`)));
+  }
+
+  /** @param {number} now */
+  checkStall(now) {
+    this.stalledSince = this.stalled ? Math.min(this.stalledSince, now) : Infinity;
+    if (this.stopping || now < this.stalledSince + STALL_MS) return;
+    const advice = "Restart the process, and pass job.signal to the calls of your handlers";
+    this.giveUp(new Error(`rowbell: the worker stops, because ${this.abandoned.size} aborted handlers do not end. ${advice}`));
   }
 
   // ---- leases
@@ -291,11 +232,14 @@ class Worker {
   enforceLimits() {
     const now = performance.now();
     for (const task of this.running) {
-      if (this.leaseIsOver(task, now)) this.abort(task, "lease", "the lease could not be extended");
-      else if (now > task.deadline) this.abort(task, "timeout", `the handler did not finish within timeoutMs (${this.options.timeoutMs})`);
+      this.checkTime(task);
+      if (now >= task.abandonAt) this.abandon(task);
+      else if (this.leaseIsOver(task, now) && !task.completing) this.abort(task, "lease", "the lease could not be extended");
     }
+    this.checkStall(now);
+    this.watchdog?.feed(this.running.size + this.abandoned.size > 0);
     this.extendWanted = this.leasesToExtend(now).length > 0;
-    if (this.extendWanted) this.wake();
+    if (this.extendWanted || this.stopping) this.wake();
   }
 
   /** @param {Session} session */
@@ -314,7 +258,7 @@ class Worker {
   // ---- rounds
 
   freePlaces() {
-    if (this.stopping || this.suspect) return 0;
+    if (this.stopping || this.suspect || this.stalled) return 0;
     return Math.min(this.fetchMost, this.capacity - this.running.size - this.waiting.length - this.asked);
   }
 
@@ -382,17 +326,13 @@ class Worker {
   roundFailed(error, { done, released, failed }) {
     if (this.finished) return;
     // The subscription, a right or the schema is missing. A login that worked before may work again, as after a failover.
-    const refused = (this.connection.hasConnected ? /^(42|3F)/ : /^(42|3F|28|3D)/).test(database.sqlState(error));
+    const refused = error instanceof database.InvalidUrl || (this.connection.hasConnected ? /^(42|3F)/ : /^(42|3F|28|3D)/).test(database.sqlState(error));
     if (!refused || !this.fatal) {
       // After a first refusal, the results may still be stored without the fetch.
       const later = this.results;
       this.results = { done: done.concat(later.done), released: released.concat(later.released), failed: failed.concat(later.failed) };
     }
-    if (refused && !this.fatal) {
-      this.fatal = error;
-      this.stop();
-      return;
-    }
+    if (refused && !this.fatal) return this.giveUp(error);
     this.report(error);
     this.backlog = false;
     this.fetchAt = 0;
@@ -438,8 +378,15 @@ class Worker {
     if (wakeAt !== Infinity) this.timer = setTimeout(() => this.wake(), wakeAt - now);
   }
 
+  /** @param {Task} task */
+  release(task) {
+    this.results.released.push(task.token);
+    if (task === this.suspect) this.suspect = undefined;
+    this.wake();
+  }
+
   releaseWaiting() {
-    for (const task of this.waiting.splice(0)) this.results.released.push(task.token);
+    for (const task of this.waiting.splice(0)) this.release(task);
   }
 
   stop(graceMs = 20_000) {
@@ -450,11 +397,20 @@ class Worker {
     return this.done;
   }
 
+  /** It also reports the error, because nobody may be waiting for `done`. @param {unknown} error */
+  giveUp(error) {
+    this.fatal = error;
+    this.stop();
+    this.report(error);
+  }
+
   finish() {
-    if (this.busy) {
-      this.report(new Error("rowbell: stopped before every handler ended and every result was stored; such jobs run again after their lease"));
+    if (this.busy || this.abandoned.size > 0) {
+      this.report(new Error("rowbell: stopped before every handler ended and every result was stored; unfinished jobs run again"));
     }
     this.finished = true;
+    for (const task of this.running) task.cut?.();
+    this.watchdog?.close();
     clearInterval(this.watch);
     clearTimeout(this.timer);
     this.connection.close();
@@ -483,7 +439,7 @@ export function startWorker(pool, subscription, handlers, options = {}) {
   const byType = checkedHandlers("startWorker", subscription, handlers);
 
   /** @type {(error: unknown, job?: api.Job) => void} */
-  const log = (error, job) => console.error("rowbell worker %s%s:", subscription, job ? `, ${job.type} ${job.id}` : "", error);
+  const log = (error, job) => console.error("rowbell worker %s%s:", subscription, job ? `, ${job.type} ${job.id}` : "", loggable(error));
   const { concurrency = 1, prefetch = 0, leaseMs = 60_000, timeoutMs = Infinity, pollMs = 1000, directUrl, onError = log, ...unknown } = options;
   for (const name in unknown) {
     throw new TypeError(`rowbell: there is no option ${name}; there are concurrency, prefetch, leaseMs, timeoutMs, pollMs, directUrl, onError`);
@@ -514,7 +470,7 @@ export async function runJobs(client, subscription, handlers, { committed = fals
     const [row] = await database.next(client, subscription, [], 1, DAY_MS);
     if (!row) return jobs;
     const task = new Task(row, Infinity);
-    const job = new Job(task, (work) => database.inTestTransaction(client, isOpen, work));
+    const job = new Job(task, (work) => inTestTransaction(client, isOpen, work));
     jobs.push(job);
     try {
       await callHandler(byType, job);

@@ -17,10 +17,17 @@ import { clearTimeout, setTimeout } from "node:timers";
 
 const ANSWER_MS = 15_000; // then the connection counts as dead
 const URL_PASSWORD = /^[^/]*\/\/[^/:]*:[^/]+@|[?&]password=/;
+// pg would take a part of the password for the database's name, which errors quote. These are: libpq's keywords, anything
+// before the scheme, and a slash in the password.
+const MISREAD_URL = /^[^?]*password\s*=|^[^/?]*[^\w+./?-][^/?]*:\/\/|^[\w+]+:\/\/[^/@]*:[^/]*\/[^?]*@[^?]*[:/]/i;
 const AS_TEXT = { getTypeParser: () => (/** @type {string} */ text) => text }; // the application may have replaced the parsers
 
 // The server gives up before we do. Otherwise a fetch that waited for a lock would lease jobs to nobody.
 const SET_UP = `set statement_timeout = ${ANSWER_MS - 5000}; set default_transaction_isolation = 'read committed'`;
+// Without this, a server that runs a statement or waits for a lock does not notice that its client has gone.
+const CHECK_CLIENT = "set local client_connection_check_interval = 250";
+const SERVER = `select pg_backend_pid(), version() ~ 'linux' or version() ~ 'darwin|bsd' and current_setting('server_version_num')::int >= 150000,
+  current_setting('idle_in_transaction_session_timeout') <> '0'`;
 const LISTEN = "listen rowbell_jobs";
 const NEXT = `select token, id, type, subject, scope, data, attempt, case when attempt > 3 then rowbell.worker_alone(token) end
   from rowbell.worker_next($1, $2, $3, $4)`;
@@ -46,7 +53,7 @@ function inTime(answer) {
  * @param {unknown[]} [values]
  * @returns {Promise<any[]>}
  */
-async function query(session, text, values) {
+export async function query(session, text, values) {
   const config = { text, values, rowMode: "array", types: AS_TEXT, query_timeout: ANSWER_MS }; // not the pool's limit
   return (await inTime(session.query(config))).rows;
 }
@@ -97,32 +104,6 @@ export function fail(session, failures) {
   });
 }
 
-/**
- * Runs `work` in a transaction on a client of the pool.
- * @template Result
- * @param {Pool} pool
- * @param {(client: PoolClient) => Promise<Result>} work
- * @returns {Promise<Result>}
- */
-export async function inTransaction(pool, work) {
-  const client = await pool.connect();
-  let broken = false;
-  const onError = () => (broken = true); // without a listener, a closed connection would end the process
-  client.on("error", onError);
-  try {
-    await query(client, "begin");
-    const result = await work(client);
-    await client.query("commit");
-    return result;
-  } catch (error) {
-    await query(client, "rollback").catch(onError);
-    throw error;
-  } finally {
-    client.release(broken);
-    client.off("error", onError);
-  }
-}
-
 /** @type {(client: PoolClient, database: string | null, committed: boolean) => Promise<unknown>} */
 export const makeJobs = (client, database, committed) => query(client, "select rowbell.make_jobs($1, $2)", [database, committed]);
 
@@ -139,22 +120,6 @@ export async function hasTransaction(client) {
   }
   await client.query("release rowbell_job");
   return true;
-}
-
-/**
- * Runs `work` on a test's client: in a savepoint if that has a transaction open, or else in a transaction.
- * @type {<Result>(client: PoolClient, isOpen: boolean, work: (client: PoolClient) => Promise<Result>) => Promise<Result>}
- */
-export async function inTestTransaction(client, isOpen, work) {
-  await client.query(isOpen ? "savepoint rowbell_job" : "begin");
-  try {
-    const result = await work(client);
-    await client.query(isOpen ? "release rowbell_job" : "commit");
-    return result;
-  } catch (error) {
-    await client.query(isOpen ? "rollback to rowbell_job; release rowbell_job" : "rollback").catch(() => {});
-    throw error;
-  }
 }
 
 /**
@@ -185,6 +150,23 @@ export async function borrow(pool, work) {
   }
 }
 
+/** It quotes nothing, because any part of a malformed URL may be the password. */
+export class InvalidUrl extends Error {
+  constructor() {
+    super("rowbell: the URL of the database is invalid. It must begin with postgresql://. In its password, write / as %2F, ? as %3F, # as %23 and % as %25");
+  }
+}
+
+/** @type {(Client: any, config: { connectionString?: string }) => Client} */
+function checkedClient(Client, config) {
+  if (MISREAD_URL.test(config.connectionString ?? "")) throw new InvalidUrl();
+  try {
+    return new Client(config);
+  } catch (error) {
+    throw error instanceof URIError || /** @type {any} */ (error)?.code === "ERR_INVALID_URL" ? new InvalidUrl() : error;
+  }
+}
+
 /**
  * Makes a client with the settings of the pool. In pg a URL replaces the password even if it has none, so the same user
  * gets the pool's back. That may be a function which makes a token.
@@ -196,9 +178,9 @@ function clientBeside(pool, directUrl) {
   config.connectionTimeoutMillis ||= ANSWER_MS;
   config.keepAlive = true; // TCP notices a vanished server while the worker waits for a notification
   config.keepAliveInitialDelayMillis ||= 2000;
-  const pooled = new Client(config);
+  const pooled = checkedClient(Client, config);
   if (!directUrl) return pooled;
-  const direct = new Client({ ...config, connectionString: directUrl });
+  const direct = checkedClient(Client, { ...config, connectionString: directUrl });
   if (direct.user === pooled.user && !URL_PASSWORD.test(directUrl)) {
     direct.password = options.password || direct.password;
   }
@@ -212,6 +194,8 @@ export class OwnConnection {
   /** @type {Client | undefined} */
   client;
   hasConnected = false;
+  canCheckClient = false; // it depends on the server's platform
+  hasIdleLimit = false;
 
   /**
    * @param {Pool} pool
@@ -244,12 +228,22 @@ export class OwnConnection {
     this.pool.emit("connect", client);
     client.once("end", () => this.pool.emit("remove", client));
 
+    const [[pid, canCheckClient, hasIdleLimit]] = await query(client, SERVER);
+    this.canCheckClient = canCheckClient === "t";
+    this.hasIdleLimit = hasIdleLimit === "t";
+
     // A pooler announces a process id of its own. There, SET and LISTEN would stay on a session that others may use.
     // directUrl is trusted only for LISTEN, which changes no query of the application.
-    const [[pid]] = await query(client, "select pg_backend_pid()");
     if (Number(pid) === client.processID) await query(client, `${SET_UP}; ${LISTEN}`);
     else if (this.directUrl) await query(client, LISTEN);
     return client;
+  }
+
+  /** What begins a job's transaction. The limit of idle time also works if the event loop is blocked. @param {number} timeoutMs */
+  beginWithLimits(timeoutMs) {
+    const statements = this.canCheckClient ? ["begin", CHECK_CLIENT] : ["begin"];
+    if (timeoutMs !== Infinity && !this.hasIdleLimit) statements.push(`set local idle_in_transaction_session_timeout = ${timeoutMs + 1000}`);
+    return statements.join("; ");
   }
 
   close() {

@@ -1,9 +1,17 @@
-// worker_text.js: turns an event's JSON into a value, and whatever a handler throws into text that PostgreSQL stores.
+// worker_text.js: reads an event's JSON and a handler's SQL, and turns whatever a handler throws into text.
 import { inspect } from "node:util";
 
 const ERROR_LENGTH = 1000; // what rowbell.worker_fail keeps
 const CAUSES_MAX = 5;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?[\d.]+/g;
+const PASSWORD = /(:\/\/[^\s:/]*:)(?!\d+\/)\S{1,4096}(?=@)|(password=)(?:'(?:\\.|[^'\\])*'|[^\s&"]+)/gi;
+
+const KEYWORD = /commit|end|prepare|rollback|abort/i;
+// A line comment, the start of a block comment, or something in quotes.
+const OPAQUE = /--[^\n\r]*|\/\*|(?<![\w$])e'[^'\\]*(?:(?:\\.|'')[^'\\]*)*'|'[^']*'|"[^"]*"|(?<![\w$])(\$\w*\$).*?\1/gis;
+const FUNCTION_BODY = /\bbegin\s+atomic\b.*?;\s*end\b/gis;
+const COMMIT = /(?:^|;)\s*(?:commit|end|prepare\s+transaction)\b/i;
+const ROLLBACK = /(?:^|;)\s*(?:rollback|abort)\b(?!\s+(?:work\s+|transaction\s+)?to\b)/i;
 
 /**
  * Like JSON.parse, but an integer that a number would round becomes a bigint.
@@ -16,6 +24,42 @@ export function parseExactly(json) {
     /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"\\u0000${token}"` : token,
   );
   return JSON.parse(marked, (_, value) => (typeof value === "string" && value[0] === "\0" ? BigInt(value.slice(1)) : value));
+}
+
+/** @type {(text: string, start: number) => number} */
+function endOfComment(text, start) {
+  let depth = 0;
+  for (const edge of text.slice(start).matchAll(/\/\*|\*\//g)) {
+    depth += edge[0] === "/*" ? 1 : -1;
+    if (depth === 0) return start + edge.index + 2;
+  }
+  return text.length;
+}
+
+/**
+ * Finds a statement that ends a transaction. The server itself refuses the commit of a procedure or a DO block inside one.
+ * @type {(text: string) => "commit" | "rollback" | null}
+ */
+export function endingIn(text) {
+  if (!KEYWORD.test(text)) return null;
+  let code = "";
+  let position = (OPAQUE.lastIndex = 0);
+  for (let opaque; (opaque = OPAQUE.exec(text)); position = OPAQUE.lastIndex) {
+    code += `${text.slice(position, opaque.index)} `;
+    if (opaque[0] === "/*") OPAQUE.lastIndex = endOfComment(text, opaque.index);
+  }
+  code = (code + text.slice(position)).replace(FUNCTION_BODY, "");
+  return COMMIT.test(code) ? "commit" : ROLLBACK.test(code) ? "rollback" : null;
+}
+
+/** Hides the passwords of the connection strings that a text quotes. @param {string} text */
+const withoutPasswords = (text) => text.replace(PASSWORD, "$1$2***");
+
+/** An error that quotes a password is logged as text, without that. @param {unknown} thrown */
+export function loggable(thrown) {
+  const text = inspect(thrown);
+  const hidden = withoutPasswords(text);
+  return hidden === text ? thrown : hidden;
 }
 
 /** @param {unknown} thrown */
@@ -40,7 +84,7 @@ function describe(thrown) {
  */
 export function errorText(thrown) {
   try {
-    return describe(thrown).slice(0, ERROR_LENGTH).replace(/\s+/g, " ").replace(/[\p{Cc}\p{Cs}]/gu, "?");
+    return withoutPasswords(describe(thrown)).slice(0, ERROR_LENGTH).replace(/\s+/g, " ").replace(/[\p{Cc}\p{Cs}]/gu, "?");
   } catch {
     return "the handler threw a value that cannot be printed";
   }

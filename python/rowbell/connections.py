@@ -4,7 +4,6 @@ One connection is the worker's own, so that busy handlers cannot keep it from ex
 transactions of handlers. None prepares statements, because a transaction pooler may send each to another session.
 """
 
-import asyncio
 import math
 import re
 import selectors
@@ -16,11 +15,11 @@ from typing import Any, NamedTuple
 
 import psycopg
 from psycopg import pq, sql
-from psycopg.conninfo import conninfo_to_dict, make_conninfo
+from psycopg.conninfo import make_conninfo
 
 from .sessions import Row
+from .urls import Url, settings_of
 
-Url = str | Callable[[], str]
 SERVER_IS_FULL = re.compile("too many (clients|connections)|connection slots|no more connections")
 
 ANSWER_SECONDS = 15  # then the connection counts as dead
@@ -28,6 +27,11 @@ DEFAULTS = {"connect_timeout": ANSWER_SECONDS, "keepalives_idle": 2, "fallback_a
 
 # The server gives up before we do. Otherwise a fetch that waited for a lock would lease jobs to nobody.
 SET_UP = f"set statement_timeout = '{ANSWER_SECONDS - 5} s'; set default_transaction_isolation = 'read committed'"
+# Without this, a server that runs a statement or waits for a lock does not notice that its client has gone.
+CHECK_CLIENT = "set local client_connection_check_interval = 250"
+SERVER = """select pg_backend_pid(), version() ~ 'linux' or version() ~ 'darwin|bsd'
+                                 and current_setting('server_version_num')::int >= 150000,
+       current_setting('idle_in_transaction_session_timeout') <> '0'"""
 # As text, because drivers differ in how they parse uuid and jsonb.
 NEXT = """select token::text, id::text, type, subject, scope, data::text, attempt,
          case when attempt > 3 then rowbell.worker_alone(token) end
@@ -52,7 +56,7 @@ class LoginRefused(psycopg.OperationalError):
 
 
 def _conninfo(url: Url, **forced: str) -> str:
-    settings: dict[str, Any] = {**DEFAULTS, **conninfo_to_dict(url() if callable(url) else url), **forced}
+    settings: dict[str, Any] = {**DEFAULTS, **settings_of(url), **forced}
     return make_conninfo(**settings)
 
 
@@ -87,9 +91,6 @@ class Pool:
 
     @contextmanager
     def connection(self) -> Iterator[psycopg.Connection[Any]]:
-        with suppress(RuntimeError):
-            asyncio.get_running_loop()
-            raise TypeError("rowbell: job.transaction would block all async handlers; use job.async_transaction")
         db = self._take(self.idle) or psycopg.connect(_conninfo(self.url), autocommit=True, prepare_threshold=None)
         try:
             yield db
@@ -123,6 +124,8 @@ class OwnConnection:
         self.socket: socket.socket | None = None  # a second handle of its socket
         self.has_connected = False
         self.answer_due = math.inf
+        self.can_check_client = False  # it depends on the server's platform
+        self.has_idle_limit = False
 
     def _connect(self) -> psycopg.Connection[Row]:
         conninfo = _conninfo(self.url, client_encoding="utf8")
@@ -145,9 +148,10 @@ class OwnConnection:
         db.pgconn.notify_handler = self._notice
         if self.role:
             self._query(sql.SQL("set role {}").format(sql.Identifier(self.role)).as_string(db))
+        [(pid, self.can_check_client, self.has_idle_limit)] = self._query(SERVER)
         # A pooler announces a process id of its own. There, SET and LISTEN would stay on a session that others may use.
         # A direct URL is trusted only for LISTEN, which changes no query of the application.
-        if self._query("select pg_backend_pid()") == [(db.info.backend_pid,)]:
+        if pid == db.info.backend_pid:
             self._query(f"{SET_UP}; listen rowbell_jobs")
         elif self.is_direct:
             self._query("listen rowbell_jobs")
@@ -158,6 +162,13 @@ class OwnConnection:
             if handle:
                 handle.close()
         self.db = self.socket = None
+
+    def transaction_limits(self, timeout: float | None) -> list[str]:
+        """The first statements of a job's transaction. The limit of idle time also works if this process is frozen."""
+        limits = [CHECK_CLIENT] if self.can_check_client else []
+        if timeout and not self.has_idle_limit:
+            limits.append(f"set local idle_in_transaction_session_timeout = {round((timeout + 1) * 1000)}")
+        return limits
 
     def cut_if_silent(self) -> None:
         """psycopg has no time limit for an answer. This makes the waiting statement fail."""

@@ -1,101 +1,81 @@
-"""A job as its handler sees it, and the errors with which a handler decides what happens to it."""
+"""A job as its handler sees it, and as the worker does."""
 
 import asyncio
 import json
 import math
-import re
 import threading
-from collections.abc import AsyncIterator, Awaitable, Iterator
-from contextlib import asynccontextmanager, contextmanager, nullcontext, suppress
+from collections.abc import AsyncIterator, Awaitable, Coroutine, Iterator
+from concurrent.futures import Future
+from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, contextmanager, nullcontext, suppress
+from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from functools import cached_property
 from typing import Any, Generic, Literal, TypeVar
 
 from . import sessions
-from .connections import COMPLETE_STRICTLY, Failure, Pool
-
-DAY = 86_400
-ERROR_LENGTH = 1000  # what rowbell.worker_fail keeps
-CAUSES_MOST = 5
+from .connections import COMPLETE_STRICTLY, Pool
+from .cutter import Cutter, refuse_if_cut
+from .errors import Aborted
+from .guard import ROLLED_BACK, guarding
+from .layers import Layers
+from .rehearsal import CHECK_DEFERRED, Rehearsal
 
 Data = TypeVar("Data", covariant=True)
 AbortCause = Literal["lease", "timeout", "stop"]
 
+# Django and SQLAlchemy send BEGIN only with the first statement. This one still allows SET TRANSACTION after it.
+NO_LIMITS = ["show transaction_isolation"]
 
-def check_range(name: str, value: object, least: float, most: float, whole: bool = False) -> None:
-    if not isinstance(value, int | float) or (whole and isinstance(value, float)) or not least <= value <= most:
-        kind = "a whole number" if whole else "a number of seconds"
-        raise ValueError(f"rowbell: {name} must be {kind} from {least} to {most}, not {value!r}")
-
-
-class Postpone(Exception):
-    """Raise it to run the job again after `delay`, at most 7 days. That uses no retry and is not a failure."""
-
-    def __init__(self, delay: float | timedelta, message: str = "postponed") -> None:
-        super().__init__(message)
-        self.delay = delay.total_seconds() if isinstance(delay, timedelta) else delay
-        if isinstance(self.delay, int | float) and self.delay < 0:
-            self.delay = 0  # a time that has just passed means now
-        check_range("the delay of Postpone", self.delay, 0, 7 * DAY)
+current_task: ContextVar["Task"] = ContextVar("rowbell_task")  # in an async handler
 
 
-class PermanentError(Exception):
-    """Raise it to poison the job at once."""
-
-
-class Aborted(Exception):
-    """Says why the worker has aborted a handler. The transaction of an aborted handler raises it."""
-
-
-def _describe(error: BaseException | None) -> str:
-    parts: list[str] = []
-    while error is not None and len(parts) < CAUSES_MOST:
-        parts.append(f"{type(error).__name__}: {error}".removesuffix(": "))
-        first = error.exceptions[0] if isinstance(error, BaseExceptionGroup) else None
-        error = error.__cause__ or first or (None if error.__suppress_context__ else error.__context__)
-    return "; caused by ".join(parts)
-
-
-def failure_of(token: str, error: BaseException) -> Failure:
-    """The error's text becomes one line, without the characters that PostgreSQL cannot store."""
-    try:
-        text = str(error) if isinstance(error, Postpone) else _describe(error)
-    except Exception:
-        text = f"{type(error).__name__}, which cannot be printed"
-    text = re.sub("[\0-\x1f\x7f-\x9f\ud800-\udfff]", "?", re.sub(r"\s+", " ", text[:ERROR_LENGTH]))
-    delay = float(error.delay) if isinstance(error, Postpone) else None
-    return Failure(token, text, delay, final=isinstance(error, PermanentError))
+def _refuse_event_loop() -> None:
+    with suppress(RuntimeError):
+        asyncio.get_running_loop()
+        raise TypeError("rowbell: job.transaction would block all async handlers; use job.async_transaction")
 
 
 class Task:
     """The worker's side of a job, from its fetch until its handler ends. Times are those of time.monotonic."""
 
-    def __init__(self, row: sessions.Row, lease_end: float, db: Any, in_test: bool = False) -> None:
+    def __init__(
+        self, row: sessions.Row, lease_end: float, db: Any, limits: list[str], rehearsal: Rehearsal | None = None
+    ) -> None:
         self.token: str = row[0]
         self.alone = bool(row[7])  # it may have crashed earlier workers
         self.lease_end = lease_end  # never later than in the database
         self.deadline = math.inf
         self.db = db  # for a transaction that names no connection: a Pool, or a connection
-        self.in_test = in_test
+        self.limits = limits or NO_LIMITS  # the first statements of its transaction
+        self.rehearsal = rehearsal  # in run_jobs
+        self.cutter = Cutter()
+        self.abandon_at = math.inf  # finite once its time or its lease is over
         self.aborted_by: AbortCause | None = None
         self.abort_reason: Aborted | None = None
         self.coroutine: asyncio.Task[Any] | None = None
+        self.awaits_loop = False  # the event loop has yet to start it, or to cancel it
+        self.calls_in_threads: set[Future[Any]] = set()
         self.transaction_is_open = False
         self.transaction_error: BaseException | None = None  # of the last one; the job is not done without it
         self.completing = False  # its transaction has locked the job, or has committed
         self.job: Job[Any] = Job(self, *row[1:7])
 
-    def abort(self, by: AbortCause, reason: str) -> bool:
+    def abort(self, by: AbortCause, reason: Aborted) -> None:
+        """What a handler does after its commit is not aborted, because no retry would make up for it."""
         if self.aborted_by or self.completing:
-            return False
-        self.abort_reason = Aborted(f"rowbell: {reason}")
+            return
+        self.abort_reason = reason
         self.aborted_by = by
         self.job.aborted.set()
         if coroutine := self.coroutine:
+            self.awaits_loop = True
             with suppress(RuntimeError):  # it has just ended, and its loop with it
-                coroutine.get_loop().call_soon_threadsafe(coroutine.cancel)
-        return True
+                coroutine.get_loop().call_soon_threadsafe(self._cancel, coroutine)
+
+    def _cancel(self, coroutine: asyncio.Task[Any]) -> None:
+        self.awaits_loop = False
+        coroutine.cancel()
 
     def raise_if_aborted(self) -> None:
         if self.abort_reason:
@@ -104,9 +84,12 @@ class Task:
     async def finish(self, handler: Awaitable[object]) -> BaseException | None:
         """Awaits an async handler. It returns the error, because raising SystemExit would end the whole loop."""
         self.coroutine = asyncio.current_task()
-        if self.coroutine and self.aborted_by:
-            self.coroutine.cancel()
+        self.awaits_loop = False
+        current_task.set(self)
         try:
+            if self.aborted_by and isinstance(handler, Coroutine):
+                handler.close()
+            self.raise_if_aborted()
             await handler
         except BaseException as error:
             return error
@@ -115,23 +98,36 @@ class Task:
         return None
 
     @contextmanager
-    def noting_transaction(self) -> Iterator[None]:
+    def noting_transaction(self, db: Any) -> Iterator[None]:
         if self.transaction_is_open or self.completing:
             raise RuntimeError("rowbell: job.transaction completes the job, so it can be used only once")
         self.transaction_is_open = True
         try:
             self.raise_if_aborted()
+            refuse_if_cut(db)
             yield
             # psycopg swallows its own exception Rollback.
-            self.transaction_error = None if self.completing else RuntimeError("rowbell: job.transaction rolled back")
+            self.transaction_error = None if self.completing else RuntimeError(ROLLED_BACK)
         except BaseException as error:
             self.transaction_error, self.completing = error, False
             raise
         finally:
             self.transaction_is_open = False
 
-    def begin_completing(self) -> None:
-        self.raise_if_aborted()  # the block may have left early
+    def may_nest(self, db: Any) -> bool:
+        return bool(self.rehearsal and self.rehearsal.may_nest(db))
+
+    @contextmanager
+    def running_block(self, layers: Layers, until_commit: ExitStack | AsyncExitStack, is_ours: bool) -> Iterator[None]:
+        """Surrounds the handler's part of its transaction."""
+        if not self.rehearsal:
+            until_commit.enter_context(self.cutter.holding(layers))
+        if is_ours:  # what an aborted handler has started must not write on it after the rollback
+            until_commit.callback(lambda: self.cutter.cut() if self.aborted_by else None)
+        self.raise_if_aborted()  # it may have waited for a connection
+        with guarding(layers):
+            yield
+            self.raise_if_aborted()  # the block may have left early
         self.completing = True
 
 
@@ -175,30 +171,40 @@ class Job(Generic[Data]):
     def transaction(self, db: Any = None) -> Iterator[Any]:
         """A transaction that also completes the job, so that its writes commit exactly once. It yields the connection.
 
-        Without `db`, it uses a psycopg connection of the worker, or Django's. Do not commit or roll back yourself.
+        Without `db`, it uses a psycopg connection of the worker, or Django's. A commit inside it is refused.
         If the handler's last transaction has failed, the attempt fails, even if the handler returns.
         """
         task = self._task
+        if db is None and not hasattr(task.db, "in_atomic_block"):
+            _refuse_event_loop()
         db = task.db if db is None else db
         with (
-            task.noting_transaction(),
+            task.noting_transaction(db),
             db.connection() if isinstance(db, Pool) else nullcontext(db) as connection,
-            sessions.transaction(connection, may_nest=task.in_test),
+            ExitStack() as until_commit,
+            sessions.transaction(connection, task.may_nest(connection)),
         ):
-            yield connection
-            task.begin_completing()
+            sessions.run(connection, task.limits)
+            with task.running_block(Layers(connection), until_commit, is_ours=isinstance(db, Pool)):
+                yield connection
             sessions.execute(connection, COMPLETE_STRICTLY, token=task.token)
+            if task.rehearsal:
+                sessions.run(connection, CHECK_DEFERRED)
 
     @asynccontextmanager
     async def async_transaction(self, db: Any = None) -> AsyncIterator[Any]:
         """The same as `transaction`, for an async connection."""
         task = self._task
         db = task.db if db is None else db
-        with task.noting_transaction():
+        with task.noting_transaction(db):
             async with (
                 db.async_connection() if isinstance(db, Pool) else nullcontext(db) as connection,
-                sessions.async_transaction(connection, may_nest=task.in_test),
+                AsyncExitStack() as until_commit,
+                sessions.async_transaction(connection, task.may_nest(connection)),
             ):
-                yield connection
-                task.begin_completing()
+                await sessions.async_run(connection, task.limits)
+                with task.running_block(Layers(connection), until_commit, is_ours=isinstance(db, Pool)):
+                    yield connection
                 await sessions.async_execute(connection, COMPLETE_STRICTLY, token=task.token)
+                if task.rehearsal:
+                    await sessions.async_run(connection, CHECK_DEFERRED)

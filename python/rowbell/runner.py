@@ -7,39 +7,49 @@
 
 The failure modes: the results of a failed round are sent again, which is safe because a token works once. A handler
 whose lease cannot be extended is aborted before the lease ends. Jobs of a fetch whose answer was lost wait for the end
-of their lease.
+of their lease. An aborted handler that does not end is abandoned: its attempt and its transaction end, and a new thread
+takes its place. If abandoned handlers pile up or block the event loop, the worker stalls, and then stops with an error.
 """
 
+import asyncio
 import math
+import os
 import queue
 import random
 import socket
 import threading
 from collections import deque
 from collections.abc import Callable
+from concurrent import futures
 from contextlib import suppress
 from time import monotonic
 from typing import Any, Protocol
 
 import psycopg
 
+from . import process
 from .connections import Failure, LoginRefused, OwnConnection
-from .job import Job, Postpone, Task, failure_of
+from .cutter import ConnectionWasCut
+from .errors import Aborted, Postpone, failure_of, timed_out
+from .job import Job, Task
 
 FETCH_MOST = 500  # a larger batch is no cheaper
 GATHER_SECONDS = 0.001  # how long a round waits for more results, while handlers run
 HINT_SECONDS = 0.02  # between fetches for notifications, because any login can send those
 ABORT_SECONDS = 5  # how long a stop waits for aborted handlers
+ABANDON_SECONDS = 0.25  # a handler that ends this soon after its abort keeps its connection
+ABANDONED_SPARE = 10  # the worker stalls at `concurrency` and this many abandoned handlers
+STALL_SECONDS = 10  # then it stops
 STOP_TICK_SECONDS = 0.02
 RETRY_FIRST_SECONDS = 0.1
 RETRY_MOST_SECONDS = 2.0
 
 
-def _is_refusal(error: Exception) -> bool:
+def _is_refusal(error: BaseException) -> bool:
     """The subscription, a right or the schema is missing, the URL is malformed, or the first login was refused."""
     if isinstance(error, psycopg.ProgrammingError):
         return error.sqlstate is None or error.sqlstate.startswith(("42", "3F"))
-    return isinstance(error, LoginRefused)
+    return isinstance(error, LoginRefused) or not isinstance(error, Exception)  # such as a URL function's SystemExit
 
 
 class Owner(Protocol):
@@ -72,7 +82,9 @@ class Runner:
         self.waiting: deque[Task] = deque()
         self.running: set[Task] = set()
         self.suspect: Task | None = None  # a job that may have crashed earlier workers; nothing is fetched beside it
-        self.threads = 0
+        self.threads = 0  # without those of abandoned handlers
+        self.abandoned: set[Task] = set()  # their handlers still run
+        self.stalled_since: float | None = None
 
         # Results that the database does not have yet. Only a round removes them.
         self.done: list[str] = []
@@ -87,7 +99,7 @@ class Runner:
 
         self.abort_at = math.inf  # finite once it is stopping
         self.finished = threading.Event()
-        self.fatal: Exception | None = None  # why it stops by itself
+        self.fatal: BaseException | None = None  # why it stops by itself
 
     @property
     def stopping(self) -> bool:
@@ -99,7 +111,9 @@ class Runner:
 
     def is_busy(self) -> bool:
         with self.lock:
-            return bool(self.running) or self.has_results or self.fetching
+            # An abandoned handler may be cleaning up, or doing what follows its commit.
+            awaited = any(task.completing or monotonic() < task.abandon_at + ABORT_SECONDS for task in self.abandoned)
+            return bool(self.running) or awaited or self.has_results or self.fetching
 
     def wake_rounds(self) -> None:
         if self.asleep:
@@ -108,9 +122,9 @@ class Runner:
 
     # ---- the watch
 
-    def run(self, stops: queue.SimpleQueue[float]) -> None:
-        """`stops` brings the times at which the grace of a stop ends."""
-        tick = min(self.worker.lease / 12, (self.worker.timeout or math.inf) / 4, 1)
+    def run(self, stops: queue.SimpleQueue[float], loop: asyncio.AbstractEventLoop | None = None) -> None:
+        """`stops` brings the times at which the grace of a stop ends. `loop` is that of async_run."""
+        tick = min(self.worker.lease / 12, (self.worker.timeout or math.inf) / 4, ABANDON_SECONDS)
         threading.Thread(target=self.run_rounds, name="rowbell rounds", daemon=True).start()
         try:
             while not self.stopping or (self.is_busy() and monotonic() < self.abort_at + ABORT_SECONDS):
@@ -118,24 +132,38 @@ class Runner:
                     grace_end = stops.get(timeout=STOP_TICK_SECONDS if self.stopping else tick)
                     self.begin_stopping(grace_end)
                 self.enforce_limits()
+                self.check_stall()
                 self.connection.cut_if_silent()
         finally:
             with self.lock:
                 self.finished.set()
                 self.has_waiting.notify_all()
                 self.wake_rounds()
-        if self.is_busy():
-            text = (
-                "stopped before every handler ended and every result was stored; such jobs run again after their lease"
-            )
+                has_hung = bool(self.running or self.abandoned)
+                for task in self.running:
+                    task.cutter.cut()
+            process.ensure_exit(lambda: bool(self.running or self.abandoned), loop)
+        if has_hung or self.is_busy():
+            text = "stopped before every handler ended and every result was stored; unfinished jobs run again"
             self.worker._report(RuntimeError(f"rowbell: {text}"))
         if self.fatal:
             raise self.fatal
 
+    def give_up(self, error: BaseException) -> None:
+        """It also reports the error, because nobody may be waiting for `run`."""
+        self.fatal = self.fatal or error
+        self.begin_stopping(monotonic() + self.worker.grace)
+        self.worker._report(error)
+
+    def release_waiting(self) -> None:
+        while self.waiting:
+            task = self.waiting.popleft()
+            self.released.append(task.token)
+            self.free_place(task)
+
     def begin_stopping(self, grace_end: float) -> None:
         with self.lock:
-            self.released += [task.token for task in self.waiting]
-            self.waiting.clear()
+            self.release_waiting()
             self.abort_at = min(self.abort_at, grace_end)
             self.wake_rounds()
 
@@ -150,33 +178,84 @@ class Runner:
         return [task for task in due if not task.aborted_by and not task.completing]
 
     def enforce_limits(self) -> None:
-        aborted = []
         with self.lock:
             now = monotonic()
-            for task in self.running:
-                if self.lease_is_over(task, now):
-                    if task.abort("lease", "the lease could not be extended"):
-                        aborted.append(task)
-                elif now > task.deadline:
-                    if task.abort("timeout", f"the handler did not finish within timeout ({self.worker.timeout} s)"):
-                        aborted.append(task)
-                elif now >= self.abort_at:
-                    task.abort("stop", "the worker is stopping")
+            errors = [(error, task.job) for task in list(self.running) if (error := self.enforce_limits_of(task, now))]
             self.extend_wanted = bool(self.leases_to_extend())
             if self.extend_wanted:
                 self.wake_rounds()
-        for task in aborted:
-            assert task.abort_reason
-            self.worker._report(task.abort_reason, task.job)
+        for error, job in errors:
+            self.worker._report(error, job)
+
+    def enforce_limits_of(self, task: Task, now: float) -> Aborted | None:
+        """Returns an error to report."""
+        error = None
+        if task.aborted_by or task.abandon_at != math.inf:
+            if now >= task.abandon_at:
+                self.abandon(task)
+        elif now > task.deadline:
+            # If another handler has blocked the event loop, this one has not begun, and must not lose a retry.
+            task.abort("stop" if task.awaits_loop else "timeout", error := timed_out(self.worker.timeout))
+        elif self.lease_is_over(task, now) and not task.completing:
+            task.abort("lease", error := Aborted("rowbell: the lease could not be extended"))
+        elif now >= self.abort_at:
+            task.abort("stop", Aborted("rowbell: the worker is stopping"))
+        if error:
+            task.abandon_at = now + ABANDON_SECONDS
+        return error
+
+    def abandon(self, task: Task) -> None:
+        task.cutter.cut()
+        self.abandoned.add(task)
+        self.threads -= 1
+        self.end_attempt(task, timed_out(self.worker.timeout))
+        if self.stall_reason():
+            self.stalled_since = self.stalled_since or monotonic()
+            self.release_waiting()
+        self.start_threads()
+
+    def stall_reason(self) -> str | None:
+        if any(task.awaits_loop for task in self.abandoned):
+            return "an async handler blocks the event loop"
+        if len(self.abandoned) >= self.worker.concurrency + ABANDONED_SPARE:
+            return f"{len(self.abandoned)} aborted handlers do not end"
+        return None
+
+    def check_stall(self) -> None:
+        with self.lock:
+            since, reason = self.stalled_since, self.stall_reason()
+            if since and not reason:
+                self.stalled_since = None
+                self.wake_rounds()
+        if since and reason and not self.stopping and monotonic() > since + STALL_SECONDS:
+            advice = "Restart the process, and give the calls of your handlers a time limit"
+            self.give_up(RuntimeError(f"rowbell: the worker stops, because {reason}. {advice}"))
 
     # ---- handlers
 
+    def start_threads(self) -> None:
+        while self.threads < min(self.worker.concurrency, len(self.waiting) + len(self.running)):
+            threading.Thread(target=self.run_handlers, name="rowbell handler", daemon=True).start()
+            self.threads += 1
+
     def run_handlers(self) -> None:
+        pid = os.getpid()
         while task := self.take_task():
             error = self.perform(task)
-            if error is not None and not task.aborted_by and (task.completing or not isinstance(error, Postpone)):
+            if os.getpid() != pid:
+                process.end_child(error)
+            if isinstance(error, ConnectionWasCut):
+                task.abort("stop", Aborted(error))
+                self.give_up(error)
+            if task.aborted_by:
+                futures.wait(task.calls_in_threads.copy())
+            elif error is not None and (task.completing or not isinstance(error, Postpone)):
                 self.worker._report(error, task.job)
-            self.note_result(task, error)
+            with self.lock:
+                if task in self.abandoned:
+                    self.abandoned.remove(task)
+                    return  # another thread has its place
+                self.end_attempt(task, None if task.completing else error)
 
     def take_task(self) -> Task | None:
         with self.lock:
@@ -192,19 +271,18 @@ class Runner:
                 self.released.append(task.token)
                 self.free_place(task)
 
-    def note_result(self, task: Task, error: BaseException | None) -> None:
-        """An aborted handler may have left early without an error."""
-        with self.lock:
-            if task.completing or task.aborted_by == "lease":
-                pass  # after a lost lease, the next fetch logs the attempt as lost
-            elif task.aborted_by == "stop":
-                self.released.append(task.token)
-            elif (error := task.abort_reason or error) is not None:
-                self.failed.append(failure_of(task.token, error))
-            else:
-                self.done.append(task.token)
-            self.running.remove(task)
-            self.free_place(task)
+    def end_attempt(self, task: Task, error: BaseException | None) -> None:
+        """An aborted handler may have left early without an error. The database ignores a failure after a commit."""
+        if task.aborted_by == "lease":
+            pass  # the next fetch logs the attempt as lost
+        elif task.aborted_by == "stop":
+            self.released.append(task.token)
+        elif (error := task.abort_reason or error) is not None:
+            self.failed.append(failure_of(task.token, error))
+        elif not task.completing:
+            self.done.append(task.token)
+        self.running.remove(task)
+        self.free_place(task)
 
     def free_place(self, task: Task) -> None:
         if task is self.suspect:
@@ -217,7 +295,7 @@ class Runner:
     # ---- rounds
 
     def free_places(self) -> int:
-        if self.stopping or self.suspect:
+        if self.stopping or self.suspect or self.stalled_since:
             return 0
         return min(FETCH_MOST, self.worker.concurrency + self.worker.prefetch - len(self.running) - len(self.waiting))
 
@@ -232,7 +310,7 @@ class Runner:
                 if self.wait_for_round():
                     self.round()
                     pause = RETRY_FIRST_SECONDS
-            except Exception as error:
+            except BaseException as error:
                 self.round_failed(error)
                 self.finished.wait(pause * random.uniform(0.5, 1))
                 pause = min(pause * 2, RETRY_MOST_SECONDS, self.worker.lease / 6)
@@ -278,9 +356,10 @@ class Runner:
         rows = self.connection.next(self.worker.subscription, done, most, self.worker.lease) if most > 0 else []
         if done and most == 0:
             self.connection.complete(done)
-        tasks = [Task(row, sent_at + self.worker.lease, self.db) for row in rows]
+        limits = self.connection.transaction_limits(self.worker.timeout)
+        tasks = [Task(row, sent_at + self.worker.lease, self.db, limits) for row in rows]
         with self.lock:
-            if self.stopping:
+            if self.stopping or self.stalled_since:
                 self.released += [task.token for task in tasks]
             elif tasks:
                 self.hand_out(tasks)
@@ -292,9 +371,7 @@ class Runner:
         self.suspect = next((task for task in tasks if task.alone), None)
         self.fetch_at = 0  # only an empty fetch means an empty queue
         self.has_waiting.notify(len(tasks))
-        while self.threads < min(self.worker.concurrency, len(self.waiting) + len(self.running)):
-            threading.Thread(target=self.run_handlers, name=f"rowbell handler {self.threads + 1}", daemon=True).start()
-            self.threads += 1
+        self.start_threads()
 
     def extend_leases(self) -> None:
         with self.lock:
@@ -307,11 +384,10 @@ class Runner:
         if lost:
             self.enforce_limits()
 
-    def round_failed(self, error: Exception) -> None:
+    def round_failed(self, error: BaseException) -> None:
         self.connection.close()
         if _is_refusal(error) and not self.fatal:
-            self.fatal = error
-            self.begin_stopping(monotonic() + self.worker.grace)  # the results may still be stored without the fetch
+            self.give_up(error)  # the results may still be stored without the fetch
         elif not self.finished.is_set():
             self.worker._report(error)
         with self.lock:

@@ -49,7 +49,10 @@ def _begin(db: Any, library: str, may_nest: bool) -> Any:
         is_open = db.in_transaction()
         begin = db.begin_nested if is_open else db.begin
     if is_open and not may_nest:
-        raise RuntimeError("rowbell: job.transaction must commit, but this connection is in a transaction already")
+        raise RuntimeError(
+            "rowbell: job.transaction must commit, but this connection is in a transaction already. "
+            "Remove the block around it, such as atomic(), and move earlier queries into it"
+        )
     return begin()
 
 
@@ -60,10 +63,13 @@ def autocommits(db: Any) -> bool:
     return hasattr(db, "in_atomic_block") and bool(db.get_autocommit())
 
 
+def _connection_of(db: Any) -> Any:
+    return db.connection() if hasattr(db, "flush") else db
+
+
 def _refuse_autocommit(db: Any) -> None:
     """With the isolation level AUTOCOMMIT, begin() of SQLAlchemy does nothing."""
-    connection = db.connection() if hasattr(db, "flush") else db
-    if connection.connection.autocommit:
+    if _connection_of(db).connection.autocommit:
         raise RuntimeError("rowbell: this needs a transaction, but the connection has the isolation level AUTOCOMMIT")
 
 
@@ -108,3 +114,28 @@ async def async_execute(db: Any, statement: str, **parameters: object) -> list[R
     async with psycopg.AsyncCursor(db, row_factory=tuple_row) as cursor:
         await cursor.execute(statement, parameters)
         return list(await cursor.fetchall())
+
+
+def _run_in_sqlalchemy(db: Any, commands: list[str]) -> None:
+    for command in commands:
+        _connection_of(db).exec_driver_sql(command)
+
+
+def run(db: Any, commands: list[str]) -> None:
+    """Runs statements that have no parameters and no rows."""
+    library = _library_of(db, is_async=False)
+    if library == "sqlalchemy":
+        _run_in_sqlalchemy(db, commands)
+    elif library == "psycopg":
+        db.execute("; ".join(commands), prepare=False)
+    else:
+        with db.wrap_database_errors, db.connection.cursor() as cursor:  # assertNumQueries does not count these
+            for command in commands:
+                cursor.execute(command)
+
+
+async def async_run(db: Any, commands: list[str]) -> None:
+    if _library_of(db, is_async=True) == "sqlalchemy":
+        await db.run_sync(_run_in_sqlalchemy, commands)
+    else:
+        await db.execute("; ".join(commands), prepare=False)

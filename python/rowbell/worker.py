@@ -2,52 +2,31 @@
 
 import asyncio
 import inspect
-import logging
 import math
 import queue
 import re
-import signal
 import threading
-from collections.abc import Callable, Coroutine, Iterator, Mapping
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, closing, suppress
 from dataclasses import KW_ONLY, dataclass, field
 from functools import partial
 from time import monotonic
 from typing import Any, TypeVar
 
-from . import sessions
-from .connections import COMPLETE_STRICTLY, FAIL, NEXT, OwnConnection, Pool, Url
-from .job import DAY, Job, Postpone, Task, check_range, failure_of
+from . import process, sessions
+from .connections import COMPLETE_STRICTLY, FAIL, NEXT, OwnConnection, Pool
+from .errors import DAY, Postpone, check_range, failure_of, log_error, timed_out
+from .job import Job, Task
+from .layers import Layers
+from .loops import Wait, loop_in_thread, wait_on
+from .rehearsal import Rehearsal
 from .runner import Runner
+from .urls import Url
 
 Handler = Callable[[Job[Any]], object]
 """Returning completes the job. Raising makes it follow its retry schedule. It may be an `async def`."""
 
 Decorated = TypeVar("Decorated", bound=Handler)
-
-Wait = Callable[[Coroutine[Any, Any, Any]], Any]  # runs a coroutine somewhere, and returns its result
-
-log = logging.getLogger("rowbell")
-
-
-def _wait_on(loop: asyncio.AbstractEventLoop) -> Wait:
-    return lambda coroutine: asyncio.run_coroutine_threadsafe(coroutine, loop).result()
-
-
-@contextmanager
-def _loop_in_thread() -> Iterator[Wait]:
-    """All async handlers share one loop, so that they can share clients and pools."""
-    loop = asyncio.new_event_loop()
-
-    def run() -> None:
-        with closing(loop):
-            loop.run_forever()
-
-    threading.Thread(target=run, name="rowbell loop", daemon=True).start()
-    try:
-        yield _wait_on(loop)
-    finally:
-        loop.call_soon_threadsafe(loop.stop)
 
 
 @dataclass(eq=False)
@@ -65,7 +44,7 @@ class Worker:
     lease: float = 60
     """How long the jobs of a dead process stay leased. Leases are extended after a third of it."""
     timeout: float | None = None
-    """A handler that takes longer is aborted, and its attempt fails."""
+    """A handler that takes longer is aborted, its transaction is ended, and its attempt fails."""
     poll: float = 1
     """The time between fetches while the queue is empty and no notification comes."""
     grace: float = 20
@@ -124,21 +103,23 @@ class Worker:
 
         `url` may be a function, which is called for each new connection. If it leads to a pooler, the worker's own
         connection needs `direct_url` to get notifications. This raises an error only if the subscription, a right or
-        the schema is missing, or the first login is refused. It outlasts all other errors.
+        the schema is missing, the URL or the first login is refused, or hung handlers leave no way to go on.
         """
-        with self._stopping_on_signals(), _loop_in_thread() as wait:
+        with self._stopping_on_signals(), loop_in_thread(self.concurrency, self._report) as wait:
             self._serve(url, direct_url, wait)
 
     async def async_run(self, url: Url, *, direct_url: Url | None = None) -> None:
         """The same as `run`, with the async handlers on the caller's loop. It ends by `stop`, or by cancellation."""
-        serving = asyncio.create_task(
-            asyncio.to_thread(self._serve, url, direct_url, _wait_on(asyncio.get_running_loop()))
-        )
+        loop = asyncio.get_running_loop()
+        serving = asyncio.create_task(asyncio.to_thread(self._serve, url, direct_url, wait_on(loop), loop))
         try:
             await asyncio.shield(serving)
         except asyncio.CancelledError:
             self.stop()
             await serving
+            raise
+        except (TypeError, ValueError) as error:  # of the arguments; nobody may ever await this task
+            self._report(error)
             raise
 
     def stop(self, grace: float | None = None) -> None:
@@ -150,24 +131,19 @@ class Worker:
         check_range("grace", grace, 0, DAY)
         self._stops.put(monotonic() + grace)
 
-    def _serve(self, url: Url, direct_url: Url | None, wait: Wait) -> None:
+    def _serve(
+        self, url: Url, direct_url: Url | None, wait: Wait, loop: asyncio.AbstractEventLoop | None = None
+    ) -> None:
         self._need_handlers()
-        if not isinstance(url, str) and not callable(url):
+        if not isinstance(url, str) and not callable(url) and not hasattr(url, "render_as_string"):
             raise TypeError(f"rowbell: the URL of the database must be a str or a function, not {type(url).__name__}")
         with closing(Pool(url)) as pool:
             connection = OwnConnection(direct_url or url, is_direct=bool(direct_url))
-            Runner(self, connection, pool, partial(self._perform, wait=wait)).run(self._stops)
+            Runner(self, connection, pool, partial(self._perform, wait=wait)).run(self._stops, loop)
 
-    @contextmanager
-    def _stopping_on_signals(self) -> Iterator[None]:
+    def _stopping_on_signals(self) -> AbstractContextManager[None]:
         graces = iter([self.grace])
-        numbers = [signal.SIGTERM, signal.SIGINT] if threading.current_thread() is threading.main_thread() else []
-        before = {number: signal.signal(number, lambda *_: self.stop(next(graces, 0))) for number in numbers}
-        try:
-            yield
-        finally:
-            for number, handler in before.items():
-                signal.signal(number, handler or signal.SIG_DFL)
+        return process.stopping_on_signals(lambda: self.stop(next(graces, 0)))
 
     def _perform(self, task: Task, wait: Wait) -> BaseException | None:
         """Runs the handler of a job, and returns the error of the attempt."""
@@ -179,8 +155,10 @@ class Worker:
             result = handler(job)
             if inspect.isgenerator(result) or inspect.isasyncgen(result):
                 raise TypeError(f"rowbell: the handler for {job.type} is a generator, so its code has not run")
-            if inspect.isawaitable(result) and (error := wait(task.finish(result))) is not None:
-                raise error
+            if inspect.isawaitable(result):
+                task.awaits_loop = True
+                if (error := wait(task.finish(result))) is not None:
+                    raise error
             if task.transaction_is_open:
                 raise RuntimeError(f"rowbell: the handler for {job.type} has returned before its transaction ended")
         except BaseException as error:
@@ -192,11 +170,10 @@ class Worker:
             if self.on_error:
                 self.on_error(error, job)
             else:
-                log.error(
-                    "rowbell worker %s%s:", self.subscription, f", {job.type} {job.id}" if job else "", exc_info=error
-                )
-        except BaseException:
-            log.exception("rowbell: on_error failed")
+                log_error(f"rowbell worker {self.subscription}" + (f", {job.type} {job.id}" if job else ""), error)
+        except BaseException as failure:
+            failure.__context__ = failure.__context__ or error
+            log_error("rowbell: on_error failed", failure)
 
     # ---- inside a test
 
@@ -211,12 +188,20 @@ class Worker:
 
     async def async_run_jobs(self, db: Any, *, committed: bool = False, database: str | None = None) -> list[Job[Any]]:
         """The same as `run_jobs`, for an async connection."""
-        wait = _wait_on(asyncio.get_running_loop())
+        wait = wait_on(asyncio.get_running_loop())
 
         def execute(statement: str, **parameters: object) -> Any:
             return wait(sessions.async_execute(db, statement, **parameters))
 
         return await asyncio.to_thread(self._run_jobs, db, committed, database, execute, wait)
+
+    def _perform_in_time(self, task: Task, wait: Wait) -> BaseException | None:
+        timer = threading.Timer(self.timeout or 0, task.abort, ["timeout", timed_out(self.timeout)])
+        if self.timeout:
+            timer.start()
+        error = self._perform(task, wait)
+        timer.cancel()
+        return task.abort_reason or error
 
     def _run_jobs(
         self, db: Any, committed: bool, database: str | None, execute: Callable[..., list[sessions.Row]], wait: Wait
@@ -229,9 +214,11 @@ class Worker:
             rows = execute(NEXT, subscription=self.subscription, done="{}", most=1, lease=DAY)
             if not rows:
                 return jobs
-            task = Task(rows[0], math.inf, db, in_test=True)
+            rehearsal = Rehearsal(Layers(db))
+            task = Task(rows[0], math.inf, rehearsal.default_db(db), [], rehearsal)
             jobs.append(task.job)
-            error = self._perform(task, wait)
+            with rehearsal.running():
+                error = self._perform_in_time(task, wait)
             if error is None:
                 if not task.completing:
                     execute(COMPLETE_STRICTLY, token=task.token)

@@ -15,6 +15,11 @@ test('python: psycopg, Django and SQLAlchemy, in a worker, in a test and with a 
   await q.run(`${PYTEST} ${root}tests/python/test_{libraries,lost_writes}.py`);
 });
 
+test('python: handlers that hang, commit or fork', HANG, async t => {
+  const q = await application(t);
+  await q.run(`${PYTEST} ${root}tests/python/test_handlers.py`);
+});
+
 test('python: the worker of the manual runs and is tested, also async and with SQLAlchemy', HANG, async t => {
   const SQLALCHEMY = `import sqlalchemy, sqlalchemy.orm as orm
 Session = orm.sessionmaker(sqlalchemy.create_engine("postgresql+psycopg" + "2" * (sqlalchemy.__version__ < "2") + "://"))

@@ -35,8 +35,21 @@ async def hold(job):
         say(aborted=job.subject)
 
 
+async def deaf(job, event):
+    """It ignores its abort."""
+    say(held=job.subject)
+    while is_async and not event.is_set():
+        with suppress(asyncio.CancelledError):
+            await asyncio.sleep(0.1)
+    event.wait()
+
+
 async def never(job):
     say(held=job.subject)
+    await (asyncio.to_thread(threading.Event().wait) if is_async else block(job))
+
+
+async def block(_):
     threading.Event().wait()
 
 
@@ -90,6 +103,26 @@ async def greet_and(job, then):
     await then(job)
 
 
+async def try_each(execute, statements):
+    for statement in statements:
+        with suppress(Exception):
+            await execute(statement)
+
+
+async def late(job):
+    with suppress(Exception):
+        async with greeting(job) as execute:
+            await deaf(job, opened)
+            await try_each(execute, ["commit", "insert into greetings values ('late')"])
+    with suppress(Exception):
+        await greet(job)
+    say(aborted=job.subject)
+
+
+async def quote(job):
+    raise ValueError("no") from OSError(job.data)
+
+
 async def crash(job):
     threading.Event().wait(0.2)  # time for a fetch that must not come
     os._exit(9)
@@ -98,6 +131,12 @@ async def crash(job):
 WAYS = {
     "hold": hold,
     "never": never,
+    "late": late,
+    "greet_never": lambda job: greet(job, lambda _: never(job)),
+    "never_after": lambda job: greet_and(job, never),
+    "greet_block": lambda job: greet(job, block),
+    "greet_sql": lambda job: greet(job, lambda execute: try_each(execute, job.data)),
+    "quote": quote,
     "fail": fail,
     "postpone": lambda job: throw(rowbell.Postpone(7 * 86_400, "not yet")),
     "permanent": lambda job: throw(rowbell.PermanentError("never")),
@@ -135,7 +174,7 @@ def obey():
 worker = rowbell.Worker(
     "w",
     {name: handler(name) for name in options["types"]},
-    on_error=lambda error, job: say(error=str(error)),
+    on_error=None if options.get("logs") else lambda error, job: say(error=str(error)),
     **{name: options[name] for name in ("concurrency", "prefetch") if name in options},
     **{name: options[name + "Ms"] / 1000 for name in ("lease", "timeout", "poll") if name + "Ms" in options},
 )

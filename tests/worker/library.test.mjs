@@ -7,6 +7,7 @@ import pg from 'pg';
 import oldestPg from 'pg-oldest';
 import { PermanentError, Postpone, runJobs, startWorker } from '../../client/worker.js';
 import { borrow, complete } from '../../client/worker_database.js';
+import { endingIn } from '../../client/worker_text.js';
 import { psql, root, until } from '../docs/world.mjs';
 import { LONG } from '../support/long.mjs';
 import { ATTEMPTS, ERRORS, HANG, JOBS, numbers, queue } from './queue.mjs';
@@ -190,6 +191,40 @@ test('library: only the owner of a subscription learns that a job is alone', { .
   assert.equal(await q.value('select rowbell.worker_alone($1)', [token]), true);
   const asStranger = `create role stranger in role rowbell_app; set role stranger; select rowbell.worker_alone('${token}')`;
   assert.equal(psql(q.superuserUrl, asStranger), 'f');
+});
+
+test('library: a handler that blocks beyond its timeout finishes nothing, and a hung one gives its client back', { ...HANG, ...LONG }, async t => {
+  for (const driver of [pg, oldestPg]) {
+    const q = await queue(t), block = () => q.sql('select pg_sleep(0.4)');
+    const ways = [block, job => job.transaction(block), job => job.transaction(client => client.query('select pg_sleep(3600)'))];
+    await q.add(numbers(ways.length));
+    const { pool, stop } = work(q, { mail: job => ways[job.subject - 1](job) }, { timeoutMs: 300 }, { max: 1 }, driver);
+    await q.untilIs(ATTEMPTS, 'failed failed failed');
+    await pool.query('select');
+    await stop();
+  }
+});
+
+test('library: runJobs refuses what a worker does: a commit, a deferred violation, and a query after the rollback', { ...HANG, ...LONG }, async t => {
+  const q = await queue(t), db = new pg.Client(q.url);
+  await db.connect();
+  q.atEnd(() => db.end());
+  await db.query('begin; create table once (n int unique deferrable initially deferred)');
+  for (const [text, error] of [['commit', /is refused/], ['rollback', /rolled back/], ['insert into once values (1), (1)', /duplicate key/]]) {
+    await db.query(`select rowbell.record('mail', 'a', '{}', 't')`);
+    let kept;
+    await assert.rejects(runJobs(db, 'w', { mail: job => job.transaction(client => (kept = client).query({ text })) }), error);
+    await assert.rejects(kept.query('select'), /job.transaction/);
+    assert.match((await new Promise(resolve => kept.query('select', resolve))).message, /job.transaction/);
+  }
+  assert.equal((await db.query('select from once')).rowCount, 0);
+  assert.equal(await q.value(`select to_regclass('once')`), null);
+});
+
+test('library: it finds the statements that end a transaction', () => {
+  for (const [ending, texts] of Object.entries(JSON.parse(readFileSync(`${root}tests/worker/endings.json`, 'utf8')))) {
+    for (const text of texts) assert.equal(endingIn(text) ?? 'none', ending, text);
+  }
 });
 
 test('library: wrong arguments are refused at once', () => {

@@ -62,13 +62,13 @@ export async function queue(t, options = {}, login = {}) {
 export const numbers = count => Array.from({ length: count }, (_, i) => String(i + 1));
 
 /** Returns the URL of a PgBouncer in transaction mode. */
-export async function poolerStart({ url, start }) {
+export async function poolerStart({ url, start }, sessions = 2) {
   const direct = new URL(url), pooled = new URL(url);
   pooled.port = await freePort();
   const folder = mkdtempSync(`${tmpdir()}/rowbell-pooler-`);
   chmodSync(folder, 0o755);
   writeFileSync(`${folder}/ini`, `[databases]\n* = host=${direct.hostname} port=${direct.port} user=${direct.username} password=${direct.password}
-[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = ${pooled.port}\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 2\nunix_socket_dir =\n`);
+[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = ${pooled.port}\nauth_type = any\npool_mode = transaction\ndefault_pool_size = ${sessions}\nunix_socket_dir =\n`);
   const pooler = start('pgbouncer', [...(process.getuid() === 0 ? ['-u', 'postgres'] : []), `${folder}/ini`]);
   await until('PgBouncer listens', () => pooler.output.includes('process up'));
   rmSync(folder, { recursive: true });

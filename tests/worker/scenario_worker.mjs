@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import pg from 'pg';
 import { PermanentError, Postpone, startWorker } from '../../client/worker.js';
 
-const { url, types, dieAt, ...options } = JSON.parse(process.argv[2]);
+const { url, types, dieAt, logs, ...options } = JSON.parse(process.argv[2]);
 const say = event => writeSync(1, `${JSON.stringify(event)}\n`);
 let open;
 const opened = new Promise(resolve => (open = resolve));
@@ -24,9 +24,32 @@ const greet = (job, then) => job.transaction(async client => {
 });
 const fail = () => Promise.reject(new Error('no\0\ud800'));
 
+const never = job => new Promise(() => say({ held: job.subject }));
+const block = ms => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+const ignore = () => {};
+
+/** It ignores its abort, and goes on when the test says so. */
+async function late(job) {
+  await greet(job, async client => {
+    say({ held: job.subject });
+    await opened;
+    await client.query('commit').catch(ignore);
+    await client.query(`insert into greetings values ('late')`).catch(ignore);
+  }).catch(() => greet(job)).catch(ignore);
+  say({ aborted: job.subject });
+}
+
 const ways = {
   hold,
-  never: job => new Promise(() => say({ held: job.subject })),
+  never,
+  late,
+  greet_never: job => greet(job, () => never(job)),
+  never_after: job => greet(job).then(() => never(job)),
+  greet_block: job => greet(job, () => block(Infinity)),
+  greet_sql: job => greet(job, async client => {
+    for (const statement of job.data) await client.query(statement).catch(ignore);
+  }),
+  quote: job => Promise.reject(new Error('no', { cause: new Error(job.data) })),
   fail,
   postpone: () => Promise.reject(new Postpone(7 * 86_400_000, 'not yet')),
   permanent: () => Promise.reject(new PermanentError('never')),
@@ -45,7 +68,7 @@ const handler = name => job => {
   say({ job: { ...job, data: undefined, handler: name, timestamp: job.timestamp.getTime() } });
   return ways[job.subject.split(' ')[0]]?.(job);
 };
-const onError = error => say({ error: error.message });
+const onError = logs ? undefined : error => say({ error: error.message });
 const pool = new pg.Pool({ connectionString: url });
 const worker = startWorker(pool, 'w', Object.fromEntries(types.map(type => [type, handler(type)])), { ...options, onError });
 createInterface(process.stdin).on('line', line => (line === 'open' ? open() : worker.stop({ graceMs: Number(line) }).catch(() => {})));

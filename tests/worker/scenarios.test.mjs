@@ -22,6 +22,10 @@ const LEASE_MS = 30_000; // it is extended after 10 s, and over after 25 s
 const LISTENERS = `select count(*)::int from pg_stat_activity where datname = current_database() and state = 'idle' and query ~ 'worker_next'`;
 const GREETINGS = 'select count(*)::int from greetings';
 const LEASED = 'select count(lease_until)::int from rowbell.jobs';
+const LOCKS = `select count(*)::int from pg_locks join pg_database d on d.oid = database
+                where datname = current_database() and relation = 'greetings'::regclass`;
+const TIMEOUTS = `select count(*)::int from rowbell.attempts where error ~ 'rowbell: the handler did not finish within timeout'`;
+const TIMEOUT_MS = 5000; // enough for a good job on a busy machine
 const TAKE_OVER = `update rowbell.jobs set lease_token = 1, lease_until = now() + '1 h' where lease_token is not null`;
 const EXPIRE = `update rowbell.jobs set lease_until = now()
                  where ctid = any (array(select ctid from rowbell.jobs where lease_until is not null for update skip locked))`;
@@ -113,15 +117,103 @@ test('scenario: after the grace, a stop aborts handlers, and their early return 
   }
 });
 
-test('scenario: a handler that takes too long is aborted and fails, and a stop ends even if a handler never does', SLOW, async t => {
+test('scenario: a handler that takes too long fails, and the next job takes its place', HANG, async t => {
   const q = await queue(t);
-  await q.add(['hold', 'never']);
-  const worker = work(q, { timeoutMs: 50 });
-  await worker.holds(2);
+  await q.add(['never', 'hold', 'never']);
+  work(q, { timeoutMs: 50, leaseMs: HOUR_MS });
+  await q.untilIs(TIMEOUTS, 3);
+});
+
+test('scenario: a timeout ends the transaction wherever it hangs, also behind a pooler, and a late handler changes nothing', SLOW, async t => {
+  await Promise.all(STYLES.flatMap(style => [false, true].map(async pooled => {
+    const q = await queue(t), url = pooled ? await poolerStart(q, 10) : q.url;
+    await q.rows(`alter database ${q.env.PGDATABASE} set idle_in_transaction_session_timeout = '1 h'`); // so the worker must act
+    await q.rows(`create table once (n int unique deferrable initially deferred)`);
+    const bystander = new pg.Client(url);
+    await bystander.connect();
+    q.atEnd(() => bystander.end());
+    await bystander.query('begin; select pg_advisory_xact_lock(1); insert into once values (1)');
+    await q.add(['late', 'greet_never', 'never_after']);
+    for (const statement of ['select pg_sleep(3600)', 'select pg_advisory_xact_lock(1)', 'insert into once values (1)']) {
+      await q.add(['greet_sql'], JSON.stringify([statement]));
+    }
+    await q.add(['greet']);
+    const worker = work(q, { url, concurrency: 6, timeoutMs: TIMEOUT_MS, leaseMs: HOUR_MS, ...style });
+    const attempts = 'failed failed delivered failed failed failed delivered';
+    await q.untilIs(ATTEMPTS, attempts);
+    await q.untilIs(LOCKS, 0);
+    await bystander.query('commit');
+    worker.tell('open');
+    await until('the late handler ends', () => worker.aborted.length > 0);
+    assert.deepEqual([await q.value(ATTEMPTS), await q.value(TIMEOUTS)], [attempts, 5]);
+    assert.deepEqual(await q.rows('select email from greetings order by 1'), ['greet', 'never_after']);
+  })));
+});
+
+test('scenario: a stop ends the process and the transaction, even if a handler never ends', SLOW, async t => {
+  const q = await queue(t);
+  await q.add(['greet_sql'], '["select pg_sleep(3600)"]');
+  const worker = work(q);
+  await q.untilIs(`select count(*)::int from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep'`, 1);
   await worker.stop(0);
-  assert.match((await q.rows(ERRORS)).join('|'), /^\w+: rowbell: the handler did not finish within timeout[^|]*$/);
+  await q.untilIs(LOCKS, 0);
   assert.match(worker.error.at(-1), /stopped before every handler ended/);
   assert.equal(await q.value(LEASED), 1);
+});
+
+test('scenario: if hung handlers pile up or block the event loop, the process ends with an error', SLOW, async t => {
+  const pileUp = async style => {
+    const q = await queue(t);
+    await q.add(subjects('never', 40));
+    const worker = work(q, { concurrency: 5, prefetch: 5, timeoutMs: 500, ...style });
+    assert.equal(await worker.ended, 1);
+    assert.match(worker.error.join(), /the worker stops, because 1[5-9] aborted handlers do not end/);
+    assert.deepEqual([await q.value(TIMEOUTS), await q.value(LEASED)], [worker.held.length, 0]);
+  };
+  const block = async style => {
+    const q = await queue(t);
+    await q.add(['greet_block', 'greet']);
+    const worker = work(q, { timeoutMs: TIMEOUT_MS, ...style });
+    await q.untilIs(LOCKS, 1);
+    await q.untilIs(LOCKS, 0);
+    assert.doesNotMatch(worker.child.output, /blocks the event loop/, 'the lock is released earlier');
+    assert.notEqual(await worker.ended, 0);
+    assert.match(worker.child.output, /blocks the event loop/);
+    assert.match(await q.value(JOBS), /, ready 0$/);
+  };
+  await Promise.all([...STYLES.map(pileUp), block(STYLES.at(-1))]);
+});
+
+test('scenario: a handler cannot end its transaction, or write after trying to', SLOW, async t => {
+  for (const style of STYLES) {
+    const q = await queue(t), write = `insert into greetings values ('; commit')`;
+    for (const statement of ['commit', 'select 1; END', 'rollback', 'savepoint a; rollback to a']) {
+      await q.add(['greet_sql'], JSON.stringify([statement, write]));
+    }
+    work(q, style);
+    await q.untilIs(ATTEMPTS, 'failed failed failed delivered');
+    assert.match((await q.rows(ERRORS)).join('|'), /^([^|]*a commit inside job.transaction is refused[^|]*\|){2}[^|]*rolled back$/);
+    assert.equal(await q.value(GREETINGS), 2);
+  }
+});
+
+test('scenario: it takes a URL of SQLAlchemy, and neither prints nor stores a password', SLOW, async t => {
+  const q = await queue(t), { host } = new URL(q.url);
+  await q.add(['quote'], JSON.stringify(`postgres://u:a@/Hidden@${host}/d password='a Hidden' ?sslpassword=Hidden&kept`));
+  const worker = work(q, { url: q.url.replace(/^\w+/, 'postgresql+asyncpg'), logs: true });
+  let log = '';
+  worker.child.stderr.on('data', bytes => (log += bytes));
+  await q.untilIs(ATTEMPTS, 'failed');
+  await worker.stop();
+  for (const text of [log, await q.value(ERRORS)]) assert.ok(text.includes('***&kept') && !text.includes('Hidden'), text);
+
+  for (const url of [`postgres://127.0.0.1:Hidden/x@${host}/d`, `postgres://127.0.0.1:${host.split(':')[1]}/Hidden@${host}/d`,
+    `postgres://u:Hidden@[${host}/d`, `jdbc:postgresql://u:Hidden@${host}/d`, `postgres://u:Hidden%ff@${host}/d`]) {
+    const refused = work(q, { url, logs: true });
+    assert.equal(await refused.ended, 1);
+    assert.match(refused.child.output, /rowbell worker w:.*the URL of the database is invalid/s);
+    assert.doesNotMatch(refused.child.output, /Hidden/);
+  }
 });
 
 test('scenario: a handler is aborted if another worker has its job, or the database does not answer', SLOW, async t => {

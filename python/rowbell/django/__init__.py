@@ -12,9 +12,10 @@ from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
 from .. import sessions, worker
-from ..connections import OwnConnection, Url
+from ..connections import OwnConnection
 from ..job import Job, Task
 from ..runner import Runner
+from ..urls import Url
 from .discovery import import_jobs
 
 __all__ = ["Worker"]

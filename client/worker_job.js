@@ -1,0 +1,154 @@
+// worker_job.js: a job as its handler sees it and as the worker does, and the errors that decide what happens to it.
+import { types } from "node:util";
+import * as database from "./worker_database.js";
+import { errorText, parseExactly } from "./worker_text.js";
+import { Guard } from "./worker_transaction.js";
+
+/** @import { PoolClient } from "pg" */
+/** @import * as api from "./worker.js" */
+/** @import { Failure, Fetched } from "./worker_database.js" */
+/** @import { InTransaction } from "./worker_transaction.js" */
+
+export const DAY_MS = 86_400_000;
+
+/** @type {(name: string, value: number, least: number, most: number) => void} */
+export function checkRange(name, value, least, most) {
+  if (!Number.isInteger(value) || value < least || value > most) {
+    throw new RangeError(`rowbell: ${name} must be a whole number from ${least} to ${most}, not ${typeof value} ${String(value)}`);
+  }
+}
+
+export class Postpone extends Error {
+  name = "Postpone";
+
+  /** @param {number} delayMs */
+  constructor(delayMs, message = "postponed") {
+    super(message);
+    this.delayMs = typeof delayMs === "number" ? Math.max(Math.ceil(delayMs), 0) : delayMs; // a time that has just passed means now
+    checkRange("the delayMs of Postpone", this.delayMs, 0, 7 * DAY_MS);
+  }
+}
+
+export class PermanentError extends Error {
+  name = "PermanentError";
+}
+
+/** @type {(token: string, thrown: unknown) => Failure} */
+export function failureOf(token, thrown) {
+  const isError = types.isNativeError(thrown); // instanceof can throw
+  if (isError && thrown instanceof Postpone) return { token, error: errorText(thrown.message), delayMs: thrown.delayMs, final: false };
+  return { token, error: errorText(thrown), delayMs: null, final: isError && thrown instanceof PermanentError };
+}
+
+// One job, from its fetch until its handler ends.
+export class Task {
+  /** @type {Job | undefined} set when the handler starts */
+  job;
+  deadline = Infinity;
+  abandonAt = Infinity; // finite once its time or its lease is over
+  /** @type {(() => void) | undefined} aborts it if it is late; no timer does that while a handler blocks the event loop */
+  checkTime;
+  /** @type {(() => void) | undefined} ends its open transaction */
+  cut;
+  /** @type {"lease" | "timeout" | "stop" | undefined} */
+  abortedBy;
+  /** @type {AbortController | undefined} made on demand, because it costs more than all else that a job needs here */
+  controller;
+  /** @type {Promise<unknown> | undefined} the last one that began */
+  transaction;
+  transactionIsOpen = false;
+  completing = false; // its transaction has locked the job, or has committed
+
+  /**
+   * @param {Fetched} row
+   * @param {number} leaseEnd never later than in the database
+   */
+  constructor(row, leaseEnd) {
+    this.row = row;
+    this.token = row[0];
+    this.alone = row[7] === "t";
+    this.leaseEnd = leaseEnd;
+  }
+
+  /**
+   * What a handler does after its commit is not aborted, because no retry would make up for it.
+   * @type {(by: Task["abortedBy"], reason: Error) => void}
+   */
+  abort(by, reason) {
+    if (this.completing) return;
+    this.abortedBy = by;
+    (this.controller ??= new AbortController()).abort(reason);
+  }
+
+  throwIfAborted() {
+    this.checkTime?.();
+    this.controller?.signal.throwIfAborted();
+  }
+}
+
+/** @implements {api.Job} */
+export class Job {
+  #task;
+
+  /**
+   * @param {Task} task
+   * @param {InTransaction} inTransaction
+   */
+  constructor(task, inTransaction) {
+    const [, id, type, subject, scope, json, attempt] = task.row;
+    this.#task = task;
+    this.id = id;
+    this.type = type;
+    this.subject = subject;
+    this.scope = scope;
+    this.timestamp = new Date(parseInt(id.slice(0, 8) + id.slice(9, 13), 16)); // a UUIDv7 begins with it
+    this.attempt = Number(attempt);
+    this.data = parseExactly(json);
+    this.json = json;
+    /** @type {api.Job["transaction"]} */
+    this.transaction = (work) => transact(task, inTransaction, work);
+  }
+
+  get signal() {
+    return (this.#task.controller ??= new AbortController()).signal;
+  }
+}
+
+/** @type {<Result>(task: Task, inTransaction: InTransaction, work: (client: PoolClient) => Result | Promise<Result>) => Promise<Result>} */
+function transact(task, inTransaction, work) {
+  if (task.transactionIsOpen || task.completing) throw new Error("rowbell: job.transaction completes the job, so it can be used only once");
+  /** @type {Guard | undefined} */
+  let guard;
+  const transaction = inTransaction(async (client) => {
+    guard = new Guard(client);
+    try {
+      task.throwIfAborted();
+      const result = await work(guard.client);
+      task.throwIfAborted(); // `work` may have left early
+      if (guard.doom) throw guard.doom;
+      task.completing = true;
+      await database.completeStrictly(client, task.token);
+      return result;
+    } catch (error) {
+      guard.rollingBack();
+      throw error;
+    }
+  });
+  task.transaction = transaction;
+  task.transactionIsOpen = true;
+  transaction.then(
+    () => (task.transactionIsOpen = false),
+    () => {
+      guard?.rollingBack(); // the commit may have failed
+      task.transactionIsOpen = task.completing = false;
+    },
+  );
+  return transaction;
+}
+
+/** @type {(handlers: Map<string, api.Handler>, job: Job) => unknown} */
+export function callHandler(handlers, job) {
+  const handler = handlers.get(job.type) ?? handlers.get("*");
+  if (!handler) throw new Error(`rowbell: no handler for type ${job.type}; add one, or one for "*"`);
+  return handler(job);
+}

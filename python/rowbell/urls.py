@@ -1,0 +1,57 @@
+"""Reads the URL of a database, and keeps its password out of errors."""
+
+import re
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, Protocol
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+
+
+class SqlAlchemyUrl(Protocol):
+    def render_as_string(self, hide_password: bool) -> str: ...
+
+
+Url = str | SqlAlchemyUrl | Callable[[], str | SqlAlchemyUrl]
+
+DRIVER = re.compile(r"^postgres(?:ql)?\+\w+://")
+ASYNCPG_CACHE = re.compile(r"(?<=[?&])(?:prepared_)?statement_cache_size=\d+&?")
+ASYNCPG_SSL = re.compile(r"(?<=[?&])ssl=(?!true)")
+SLASH_IN_PASSWORD = re.compile(r"\w+://[^/@]*:[^/]*/[^?]*@[^?]*[:/]")
+PASSWORD = re.compile(
+    r"(://[^\s:/]*:)(?!\d+/)\S{1,4096}(?=@)|(password=)(?:'(?:\\.|[^'\\])*'|[^\s&\"]+)", re.IGNORECASE
+)
+
+
+class InvalidUrl(psycopg.ProgrammingError):
+    """It quotes nothing, because any part of a malformed URL may be the password."""
+
+
+def _is_misread(settings: dict[str, Any]) -> bool:
+    """An unescaped character can move a part of the password into a setting that errors quote."""
+    host, port, *names = (settings.get(name, "") for name in ("host", "port", "dbname", "user"))
+    return bool(re.match("[^/].*@", host) or re.search(r"[^\d, ]", port) or any(map(PASSWORD.search, [host, *names])))
+
+
+def settings_of(url: Url) -> dict[str, Any]:
+    """Takes what libpq does, and SQLAlchemy's forms, such as postgresql+asyncpg://host/shop?ssl=require."""
+    given = url() if callable(url) else url
+    text = given.render_as_string(hide_password=False) if hasattr(given, "render_as_string") else given
+    if not isinstance(text, str):
+        raise InvalidUrl(f"rowbell: the URL of the database must be a str, not {type(text).__name__}")
+    if DRIVER.match(text):
+        text = ASYNCPG_SSL.sub("sslmode=", ASYNCPG_CACHE.sub("", DRIVER.sub("postgresql://", text)))
+    with suppress(psycopg.Error, UnicodeError):  # these quote the text, so they must not become the context of ours
+        settings = conninfo_to_dict(text)
+        if not SLASH_IN_PASSWORD.match(text) and not _is_misread(settings):
+            return settings
+    raise InvalidUrl(
+        "rowbell: the URL of the database is invalid. It must begin with postgresql://, and have only parameters "
+        "that libpq knows. In its password, write @ as %40, / as %2F and % as %25"
+    )
+
+
+def without_passwords(text: str) -> str:
+    """Hides the passwords of the connection strings that a text quotes."""
+    return PASSWORD.sub(r"\1\2***", text)
