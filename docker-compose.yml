@@ -179,6 +179,8 @@ services:
     command: ["rowbell-dispatcher"]
     environment:
       <<: *environment
+      # It has no default, so that this file does not deliver from a copy of production (docs/operations/environments.md).
+      ROWBELL_ENVIRONMENT: ${ROWBELL_ENVIRONMENT:-}
       # Webhooks go to public addresses only, unless a network is named here: 10.1.0.0/16.
       ROWBELL_ALLOW_EGRESS: ${ROWBELL_ALLOW_EGRESS:-}
       ROWBELL_PROXY: ${ROWBELL_PROXY:-}
@@ -248,6 +250,8 @@ services:
     <<: *once
     profiles: [tools]
     command: ["rowbell", "status"]
+    environment:
+      ROWBELL_ENVIRONMENT: ${ROWBELL_ENVIRONMENT:-}
     volumes:
       - secrets-operator:/secrets:ro
     networks: [database]
@@ -259,6 +263,7 @@ services:
     command: rowbell console --listen 0.0.0.0:8070 --token-file /secrets/token ${CONSOLE_FLAGS:-}
     environment:
       ROWBELL_ALLOW_EGRESS: ${ROWBELL_ALLOW_EGRESS:-} # for "Send a test"
+      ROWBELL_ENVIRONMENT: ${ROWBELL_ENVIRONMENT:-}
       ROWBELL_PROXY: ${ROWBELL_PROXY:-}
       ROWBELL_PROXY_BYPASS: ${ROWBELL_PROXY_BYPASS:-}
       ROWBELL_PROXY_RESOLVES: ${ROWBELL_PROXY_RESOLVES:-}

@@ -55,6 +55,7 @@ table_migrations = [
   '0054_object_events.sql',
   '0055_net_changes.sql',
   '0056_fair_workers.sql',
+  '0057_environment.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

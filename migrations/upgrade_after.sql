@@ -94,6 +94,8 @@ begin
                      (54, 'index_read_rows', 'objects_store'),
                      (56, 'condition_put_aside', 'turns_give_all'), (56, 'hold_jobs', 'turns_give_all'),
                      (56, 'prune_orphans', 'turns_tend'),
+                     (57, 'hold_jobs', 'environment_join'), (57, 'hold_jobs', 'environment_check'),
+                     (57, 'doctor', 'environment_check'), (57, 'doctor', 'environment_mark'),
                      (41, 'prune_orphans', 'prune_portal'), (53, 'doctor', 'doctor_rows'),
                      (41, 'housekeeping_result', 'sealing_due'), (41, 'housekeeping_result', 'sealing_store')) as n (version, known, added)
         join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a

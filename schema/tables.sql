@@ -895,6 +895,19 @@ create table rowbell.permits (
   primary key (subscription_id, place, used_at)
 );
 
+-- The mark of `rowbell environment`. The table is empty only during a restore.
+create table rowbell.environment (
+  name text                                             -- The ROWBELL_ENVIRONMENT that dispatchers must have. NULL allows all.
+);
+alter table rowbell.environment replica identity full;
+
+-- What `rowbell environment adopt` has paused, and nobody has resumed.
+create table rowbell.copied_subscriptions (
+  subscription_id int primary key references rowbell.subscriptions(id) on delete cascade,
+                                                        -- The subscription. It gets no test, and no customer can resume it.
+  was_active      boolean not null                      -- Whether it was active before, so that a mistake can be undone.
+);
+
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (
   name            text primary key,                     -- The name of the file, without its extension.

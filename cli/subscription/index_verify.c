@@ -16,6 +16,7 @@
 #include "cli/secrets.h"
 #include "cli/sql.h"
 #include "cli/subscription/engine_reader.h"
+#include "cli/subscription/outbound.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/base/plain_text.h"
@@ -329,7 +330,8 @@ static bool open_engine(struct verify *verify, const PGresult *index, struct buf
     if (PQclientEncoding(conn) != pg_char_to_encoding("UTF8") && PQsetClientEncoding(conn, "UTF8") != 0) {
         return error_set(ret_error, ERROR_SQL, "the database cannot use UTF-8: %s", PQerrorMessage(conn));
     }
-    if (!read_authorization(index, authorization, ret_error)) {
+    if (!outbound_check_environment(verify->cli, verify->cli->arguments[0], ret_error) ||
+        !read_authorization(index, authorization, ret_error)) {
         return false;
     }
     verify->engine = engine_reader_new(verify->cli,

@@ -1,12 +1,15 @@
 #include "cli/subscription/outbound.h"
 #include "cli/line/arguments.h"
+#include "cli/line/connect.h"
 #include "cli/line/parameters.h"
+#include "cli/sql.h"
 #include "common/base/buffer.h"
 #include "common/base/config.h"
 #include "common/base/flags.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/variables.h"
+#include "common/db/db_row.h"
 #include "common/net/resolver.h"
 #include "common/webhook/pem.h"
 #include <stdio.h>
@@ -111,6 +114,16 @@ bool outbound_read(const struct cli *cli, struct outbound *ret_outbound, struct 
 
 void outbound_close(struct outbound *outbound) {
     egress_policy_close(&outbound->egress);
+}
+
+bool outbound_check_environment(struct cli *cli, const char *subscription, struct error *ret_error) {
+    char name[VARIABLE_SIZE], *environment = NULL;
+    PGresult *result = NULL;
+    bool ok = variables_read("environment", 0, &environment, name, ret_error) &&
+              cli_query(cli, &sql_environment_allows, DB_VALUES(environment, subscription), &result, ret_error);
+    PQclear(result);
+    free(environment);
+    return ok;
 }
 
 struct http_client *outbound_client_new(const struct cli *cli, uv_loop_t *loop, const struct outbound *outbound) {

@@ -15,5 +15,7 @@ const char *outbound_flag_given(const struct cli *cli);
 // *ret_outbound in any case.
 bool outbound_read(const struct cli *cli, struct outbound *ret_outbound, struct error *ret_error);
 void outbound_close(struct outbound *outbound);
+// Fails if the database, or this subscription, belongs to another environment than ROWBELL_ENVIRONMENT.
+bool outbound_check_environment(struct cli *cli, const char *subscription, struct error *ret_error);
 // Returns an owned client, which keeps outbound.
 struct http_client *outbound_client_new(const struct cli *cli, uv_loop_t *loop, const struct outbound *outbound);

@@ -394,7 +394,8 @@ static void run_steps(struct test *test, const PGresult *row) {
 bool subscription_test_quietly(struct cli *cli, const struct outbound *outbound, const struct seal_keys *keys,
                                const char *name, struct error *ret_error) {
     PGresult *row = NULL;
-    if (!cli_query(cli, &sql_subscription_test, DB_VALUES(name, NULL), &row, ret_error)) {
+    if (!outbound_check_environment(cli, name, ret_error) ||
+        !cli_query(cli, &sql_subscription_test, DB_VALUES(name, NULL), &row, ret_error)) {
         return false;
     }
     struct error fault = {0};
@@ -425,7 +426,8 @@ bool run_subscription_test(struct cli *cli, struct error *ret_error) {
     if (ok && db_bool(row, 0, PQfnumber(row, "is_foreign"))) {
         ok = error_set(ret_error, ERROR_USAGE, "%s gets no events of this scope: leave --scope out", cli->arguments[0]);
     }
-    ok = ok && read_sample(&test, row, option_value(cli, "type"), ret_error);
+    ok = ok && outbound_check_environment(cli, test.name, ret_error) &&
+         read_sample(&test, row, option_value(cli, "type"), ret_error);
     if (ok) {
         test.steps = cli->json ? json_object_new_array() : NULL;
         run_steps(&test, row);

@@ -1,5 +1,5 @@
 // The happy path: one batch without side effects reads the backend's pid, whether the server allows writes, and the
-// schema's owner and version. A second one sets the session up (settings, LISTEN).
+// schema's owner and version. A second one sets the session up (settings, LISTEN, admission).
 //
 // A pooler announces an invented pid in the handshake. If that pid differs from the backend's, other clients may share
 // the backend, and no test can rule that out. So nothing is set for the session or prepared: each batch carries its
@@ -15,6 +15,7 @@
 #include "common/db/db_session.h"
 #include "common/db/db_url.h"
 #include "common/db/schema_version.h"
+#include "common/rules/sqlstates.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,6 +53,10 @@ static void session_ask(struct db_setup *setup, struct db_batch *batch) {
         buffer_format(&setup->listens[i], "listen %s", quoted ? quoted : "");
         PQfreemem(quoted);
         statement_add(setup, batch, 1 + i, setup->listens[i].bytes);
+    }
+    if (setup->options->admission) {
+        setup->admission = (struct db_statement){NULL, setup->options->admission->sql};
+        db_batch_add(batch, &setup->admission, 1, &setup->options->admission_value);
     }
 }
 
@@ -154,7 +159,11 @@ enum db_setup_next db_setup_answer(struct db_setup *setup, const struct db_reply
     }
     if (error) {
         *ret_error = *error;
-        error_wrap(ret_error, "set the session up");
+        if (strcmp(error->sqlstate, SQLSTATE_NOT_ADMITTED) == 0) {
+            ret_error->code = ERROR_USAGE;
+        } else {
+            error_wrap(ret_error, "set the session up");
+        }
         return DB_SETUP_FAILED;
     }
     return DB_SETUP_DONE;

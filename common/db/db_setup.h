@@ -32,6 +32,7 @@ struct db_setup {
     char *settings_sql;                                        // owned
     char guard_sql[120];                                       // fails in any other process than server_pid
     struct db_statement statements[1 + DB_SETUP_MAX_CHANNELS]; // of the latest question
+    struct db_statement admission;
     struct buffer listens[DB_SETUP_MAX_CHANNELS];
 };
 

@@ -26,6 +26,8 @@
 #define LOCK_CUSTOMER 0x726f776b
 // Second key: random. Shared by each gateway, which keeps the stream on. Session.
 #define LOCK_GATEWAY 0x726f776c
+// Second key: a hash of ROWBELL_ENVIRONMENT. Shared by the dispatchers that have that name. Session.
+#define LOCK_ENVIRONMENT 0x726f776d
 // Second key: random. Shared by each gateway that has no Redis and needs NOTIFY. Session.
 #define LOCK_NOTIFY_REQUEST 0x726f776e
 // Second key: a hash of a sealing key's id, times 1024, plus a lane's offset. Shared by the dispatchers that have that

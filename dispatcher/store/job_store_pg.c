@@ -287,6 +287,9 @@ static void send_request(void *arg, const struct store_request *request) {
     if (loads(request->operation)) {
         db_batch_add(batch, &sql_subscription_snapshot, 0, NULL);
     }
+    if (loads(request->operation) || request->operation == STORE_CLAIM_TESTS) {
+        db_batch_add(batch, &sql_environment_check, 1, &store->options.environment);
+    }
     if (request->measured) {
         db_batch_add(batch, sql->cost, 0, NULL);
     }
@@ -364,6 +367,8 @@ struct job_store_pg *job_store_pg_new(uv_loop_t *loop, const struct job_store_pg
                                                               .idle_session_timeout_ms = IDLE_SESSION_MS,
                                                               .keepalive_ms = KEEPALIVE_MS,
                                                               .channels = channels,
+                                                              .admission = &sql_environment_join,
+                                                              .admission_value = options->environment,
                                                               .arg = store,
                                                               .on_up = on_up,
                                                               .on_down = on_down,

@@ -11,6 +11,7 @@ struct job_store_pg;
 
 struct job_store_pg_options {
     const char *url, *direct_url; // copied; the second may be NULL
+    const char *environment;      // keeps; may be NULL
     bool once;                    // a lasting error goes to on_down and is not retried
     bool on_demand;               // as in db_conn_options
     const char *kind;             // of the subscriptions, and the name of the lane; static

@@ -7,10 +7,12 @@
 #include "common/db/db_array.h"
 #include "common/db/db_row.h"
 #include "common/rules/channels.h"
+#include "common/rules/sqlstates.h"
 #include "dispatcher/sealer.h"
 #include "dispatcher/sql.h"
 #include "dispatcher/store/job_hints.h"
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     SURVEY_MS = 2000,    // also keeps the session alive
@@ -34,13 +36,14 @@ struct main_session {
     int64_t sent_us;
 };
 
-void main_session_ask_work(struct db_conn *conn, bool housekeeps, db_done *done, void *arg) {
+void main_session_ask_work(struct db_conn *conn, const char *environment, bool housekeeps, db_done *done, void *arg) {
     struct buffer kinds = {0};
     db_array_begin(&kinds);
     for (const struct kind *kind = kind_table; kind->name; kind++) {
         db_array_text(&kinds, kind->name);
     }
-    db_query(conn, &sql_work_survey, DB_VALUES(db_array_end(&kinds), housekeeps ? "t" : "f"), DEADLINE_MS, done, arg);
+    db_query(conn, &sql_work_survey, DB_VALUES(db_array_end(&kinds), housekeeps ? "t" : "f", environment), DEADLINE_MS,
+             done, arg);
     buffer_free(&kinds);
 }
 
@@ -62,7 +65,8 @@ static void survey(struct main_session *session) {
         session->surveying = true;
         session->hinted = false;
         session->sent_us = (int64_t)(clock_ns() / 1000);
-        main_session_ask_work(session->conn, !session->options.once, on_surveyed, session);
+        main_session_ask_work(session->conn, session->options.environment, !session->options.once, on_surveyed,
+                              session);
     }
 }
 
@@ -70,7 +74,9 @@ static void on_surveyed(void *arg, const struct db_reply *reply, const struct er
     struct main_session *session = arg;
     session->surveying = false;
     if (error) {
-        if (error->code == ERROR_SQL && !session->failing) { // on_down reports the others
+        if (strcmp(error->sqlstate, SQLSTATE_NOT_ADMITTED) == 0) { // the next admission reports it
+            db_conn_reset(session->conn, "the database has another mark now");
+        } else if (error->code == ERROR_SQL && !session->failing) { // on_down reports the others
             session->failing = true;
             log_warn("work_unknown", LOG_TEXT("error", error->text));
         }
@@ -135,6 +141,8 @@ struct main_session *main_session_new(uv_loop_t *loop, const struct main_session
                                                                 .statement_timeout_ms = STATEMENT_MS,
                                                                 .idle_session_timeout_ms = IDLE_SESSION_MS,
                                                                 .channels = channels,
+                                                                .admission = &sql_environment_join,
+                                                                .admission_value = options->environment,
                                                                 .arg = session,
                                                                 .on_up = on_up,
                                                                 .on_down = on_down,

@@ -15,6 +15,7 @@ struct dispatcher_work {
 struct main_session_options {
     const char *url, *direct_url; // copied; the second may be NULL
     const char *secret_key;       // for the sealer; may be NULL
+    const char *environment;      // keeps; may be NULL
     bool once;                    // no heartbeat, sealer or housekeeper; a lasting error goes to on_down
     struct clock_watch *clock;    // borrows
     void *arg;
@@ -32,5 +33,5 @@ struct db_conn *main_session_conn(struct main_session *session); // a view
 void main_session_close(struct main_session *session, void (*on_closed)(void *arg), void *arg);
 
 // The question behind on_work, on any connection, and the reader of its answer.
-void main_session_ask_work(struct db_conn *conn, bool housekeeps, db_done *done, void *arg);
+void main_session_ask_work(struct db_conn *conn, const char *environment, bool housekeeps, db_done *done, void *arg);
 struct dispatcher_work main_session_read_work(const struct db_reply *reply);

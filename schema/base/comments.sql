@@ -591,6 +591,13 @@ begin
       ('capture_made', 'published_id', 'See published.'),
       ('capture_made', 'fingerprint', 'A digest of the inputs, and the versions of the functions.'),
 
+      ('environment', null, 'The mark of `rowbell environment`. The table is empty only during a restore.'),
+      ('environment', 'name', 'The ROWBELL_ENVIRONMENT that dispatchers must have. NULL allows all.'),
+
+      ('copied_subscriptions', null, 'What `rowbell environment adopt` has paused, and nobody has resumed.'),
+      ('copied_subscriptions', 'subscription_id', 'The subscription. It gets no test, and no customer can resume it.'),
+      ('copied_subscriptions', 'was_active', 'Whether it was active before, so that a mistake can be undone.'),
+
       ('file_patterns', null, 'The patterns of applied files. Doctor misses the events of the tables that match.'),
       ('file_patterns', 'file', 'The key `name` of the file.'),
       ('file_patterns', 'entry', 'The pattern, as the file has it.'),

@@ -5,6 +5,7 @@
 create or replace function rowbell.test_queue(subscription int, seq bigint) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
+  perform rowbell.refuse_copied(subscription);
   insert into rowbell.endpoint_tests (event_seq, subscription_id, attempt)
     select seq, subscription, rowbell.job_next_attempt(coalesce(max(a.attempt), 0))
       from rowbell.attempts_of(seq) a where a.subscription_id = subscription

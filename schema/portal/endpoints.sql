@@ -155,6 +155,14 @@ begin
   return rowbell.endpoint_json(added) || jsonb_build_object('secret', secret);
 end $$;
 
+-- Refuses to send to an endpoint that came with an adopted copy. The portal's user there is not the real customer.
+create or replace function rowbell.endpoint_check_not_copied(endpoint rowbell.subscriptions) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.portal_refuse('conflict', 'The endpoint was copied from another environment. Add a new one.')
+     from rowbell.copied_subscriptions c where c.subscription_id = endpoint.id;
+end $$;
+
 -- Answers change_endpoint.
 create or replace function rowbell.portal_change(link rowbell.portal_links, endpoint rowbell.subscriptions, given jsonb)
 returns jsonb
@@ -164,6 +172,7 @@ declare
     rowbell.input_text(given, 'state', 'active|paused|' || endpoint.state, 'active or paused') collate "C");
   changes   constant jsonb := rowbell.endpoint_changes(link, endpoint, given);
 begin
+  perform rowbell.endpoint_check_not_copied(endpoint) where new_state = 'active';
   if endpoint.condition_aside and new_state = 'active' and (changes ? 'condition') is not true then
     perform rowbell.portal_refuse('conflict', 'The condition was too slow. Change it first.', 'condition');
   end if;

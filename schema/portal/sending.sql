@@ -43,6 +43,7 @@ declare
   data    jsonb := '{}'::jsonb;
   seqs    bigint[];
 begin
+  perform rowbell.endpoint_check_not_copied(endpoint);
   if wanted is not null then
     select * into subject, data from rowbell.portal_test_example(link, endpoint, wanted);
   end if;
@@ -64,6 +65,7 @@ declare
   event constant uuid := (select e.id from rowbell.offer_event(link, seq) e);
   gone  constant text := 'The event is no longer available.';
 begin
+  perform rowbell.endpoint_check_not_copied(endpoint);
   perform rowbell.endpoint_check_active(endpoint)
     where (select rowbell.event_is_test(e) from rowbell.events e where e.seq = seq) is not true;
   perform rowbell.portal_refuse('conflict', gone) where event is null;

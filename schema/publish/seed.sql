@@ -10,6 +10,7 @@ begin
   insert into rowbell.installation (timeline, system_identifier)
     select rowbell.timeline(), c.system_identifier from pg_control_system() c;
   insert into rowbell.stream_keys default values;
+  insert into rowbell.environment (name) select null where not exists (select from rowbell.environment);
   insert into rowbell.publish_defaults (webhook) select (note ->> 'webhook_default')::boolean where note ->> 'webhook_default' is not null
     on conflict do nothing;
   insert into rowbell.dumped_sources (type, source)

@@ -76,6 +76,11 @@ begin
   end if;
   update rowbell.subscriptions s set state = new_state where s.id = changed.id;
   if new_state = 'active' then
+    delete from rowbell.copied_subscriptions c where c.subscription_id = changed.id;
+    if found then
+      raise warning 'rowbell: % was copied from another environment, and now delivers from this one', changed.name
+        using hint = 'Pause it again unless its destination is yours.';
+    end if;
     -- Restarts the period after which a failing subscription is disabled.
     update rowbell.subscription_state h set failing_since = null, not_before = null
      where h.subscription_id = changed.id and changed.kind <> 'worker';   -- a worker may have locked the row

@@ -77,9 +77,11 @@ step('the fleet starts: two relays, three dispatchers, two gateways, two portals
     // The endpoint is on this machine, whose address in their network is known when the network is made.
     await stack.compose('up', '-d', '--no-build', 'setup');
     stack.environment.ROWBELL_ALLOW_EGRESS = `${await stack.hostAddress()}/32`;
+    stack.environment.ROWBELL_ENVIRONMENT = 'production';
     await stack.compose('up', '-d', '--no-build', ...services.flatMap((name) => ['--scale', `${name}=${SCALE[name]}`]));
     for (const service of services) await stack.ready(service, SCALE[service]);
     await stack.ready('proxy', 1);
+    await stack.cli('environment', 'set', 'production');
 });
 
 step('the application makes a table, and a rowbell.yaml publishes it', async () => {

@@ -34,7 +34,7 @@ export class World {
         this.servers = new Servers(options.directory, options['database-url'], options['redis-url']);
         this.brokers = brokersIn(options.directory);
         this.shop = options.objects ? new Shop() : null;
-        this.fleet = new Fleet(options.directory, {});
+        this.fleet = new Fleet(options.directory, { ROWBELL_ENVIRONMENT: process.env.ROWBELL_ENVIRONMENT });
         this.gatewayUrls = options['gateway-port'].map((port) => `http://127.0.0.1:${port}`);
     }
 

@@ -27,3 +27,8 @@ test_programs += {'elsewhere-e2e': {
   'sources': files('test_elsewhere.c', 'world.c'),
   'suites': ['restore', 'slow'],
 }}
+
+test_scripts += {'environment-e2e': {
+  'sources': files('environment.test.mjs'),
+  'needs': ['npm'],
+}}

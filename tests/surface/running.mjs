@@ -209,6 +209,9 @@ async function changingCommands({ command }, database, seq) {
 export async function runInstallation(database, record) {
   const { command, lines } = record;
   for (const label of ['stream off', 'stream on']) await command(label);
+  await command('environment set', ['production']);
+  await command('environment show');
+  for (const label of ['environment adopt', 'environment unset']) await command(label, ['staging']);
   const { receipt, seq } = await fillDatabase(database, record);
   const flags = [[], ['--allow-egress', '127.0.0.1'], ['--listen', '127.0.0.1:0', '--auth', 'none', '--demo'],
     ['--listen', '127.0.0.1:0', '--allow-privileged-login']];

@@ -86,7 +86,9 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_job_unblock', 2, 20, $$'{3}', array['posts/' || unit(4) + 1]$$),
   ('dispatcher_job_cost', 1, 1, ''),
   ('dispatcher_lease_cut', 20, 500 + dead(), $$'{2}', '{0}'$$),
-  ('dispatcher_work_survey', 1, 20, $$'{webhook,index,broker,sse,worker}', true$$),
+  ('dispatcher_work_survey', 1, 20, $$'{webhook,index,broker,sse,worker}', true, null$$),
+  ('dispatcher_environment_join', 1, 10, 'null'),
+  ('dispatcher_environment_check', 1, 10, 'null'),
   ('dispatcher_ready_survey', 1, 100 + 2 * subscriptions() + 4 * dead(), ''),   -- here each subscription has a job
   ('dispatcher_test_claim', 0, 10, $$'{webhook}', 64$$),
   ('dispatcher_lease_survey', 1, 500 + dead(), $$'{2}', 1$$),

@@ -65,7 +65,8 @@ export async function wrongClocks({ fleet }, random) {
     const sign = random.pick([1, -1]);
     for (const member of fleet.members) {
         const hours = member.name.endsWith('1') ? sign : -sign;
-        member.environment = { LD_PRELOAD: libfaketime, FAKETIME: hours > 0 ? '+1h' : '-1h', FAKETIME_DONT_FAKE_MONOTONIC: '1' };
+        member.environment = { ...member.environment,
+            LD_PRELOAD: libfaketime, FAKETIME: hours > 0 ? '+1h' : '-1h', FAKETIME_DONT_FAKE_MONOTONIC: '1' };
         await fleet.restart(member, 'SIGKILL');
         await fleet.ready(member.name);
         const [, time] = /\btime=(\S+)/.exec(await fleet.log(member));
