@@ -4,6 +4,7 @@ Taking a read for a write costs only time. So a query counts as a write if it ca
 """
 
 import re
+from functools import lru_cache
 
 FIRST_WORD = re.compile(r"(?:[\s(;]|--[^\n]*|/\*.*?\*/)*+(\w*)", re.S)
 QUERIES = {"select", "with", "values"}
@@ -24,10 +25,19 @@ HARMLESS = re.compile(
 )
 
 
+def _hides_write(query: str) -> bool:
+    query = query.lower()
+    return bool(HIDDEN_WRITE.search(query)) or not all(map(HARMLESS.fullmatch, CALL.findall(query)))
+
+
+# The ORM repeats its queries. Leaving out the longest ones limits the cache's memory.
+CACHED_LENGTH = 8192
+_hides_write_cached = lru_cache(512)(_hides_write)
+
+
 def needs_context(sql: str, autocommits: bool) -> bool:
     """True if the statement may write rows, and a transaction around it does not change what it does."""
     verb = first[1].lower() if (first := FIRST_WORD.match(sql)) else ""
     if verb in QUERIES:
-        query = sql.lower()
-        return bool(HIDDEN_WRITE.search(query)) or not all(map(HARMLESS.fullmatch, CALL.findall(query)))
+        return _hides_write(sql) if len(sql) > CACHED_LENGTH else _hides_write_cached(sql)
     return verb in WRITES or (verb in MAY_COMMIT and not autocommits)
