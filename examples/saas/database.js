@@ -23,7 +23,8 @@ export async function asTenant(tenant, work) {
     await client.query('begin');
     await setTenant(client, tenant);
     const result = await work(client);
-    await client.query('commit');
+    const { command } = await client.query('commit');
+    if (command !== 'COMMIT') throw new Error('the transaction was rolled back, after an error that was caught');
     return result;
   } catch (error) {
     await client.query('rollback');
