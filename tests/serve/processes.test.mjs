@@ -65,8 +65,8 @@ test('serve: the children that face the internet get only their own settings, an
   assert.deepEqual(namesOf(all.pids.gateway), ['PGSSLMODE', 'ROWBELL_DATABASE_URL', 'ROWBELL_JWT_SECRET']);
   assert.deepEqual(namesOf(all.pids.portal), ['PGSSLMODE', 'ROWBELL_COLOR', 'ROWBELL_DATABASE_URL_FILE']);
   for (const [program, url] of [['gateway', gatewayUrl], ['portal', portalUrl]]) {
-    assert.equal(app.admin(`select distinct usename from pg_stat_activity
-                            where datname = '${app.name}' and application_name like 'rowbell-${program}%'`), new URL(url).username);
+    assert.equal(app.sql(`select distinct usename from pg_stat_activity
+                          where datname = current_database() and application_name like 'rowbell-${program}%'`), new URL(url).username);
   }
   for (const [i, metric] of [/fanout_passes/, /leases_lost/, /stream_gap_fills/, /portal_open_requests/].entries()) {
     assert.match(await (await fetch(`http://${host}:${9410 + i}/metrics`)).text(), metric);

@@ -54,7 +54,7 @@ subscriptions:
   const start = command => shell.start(`${env} ${command}`);
   const run = (command, ...expected) => shell.run(`${env} ${command}`, ...expected);
   return {
-    sql: shell.sql, url: urlOf(name), name, admin, folder, receiver, start, run,
+    sql: shell.sql, url: urlOf(name), folder, receiver, start, run,
     install: () => run('rowbell apply --migrate --no-roles'),
     // Returns the URL of a new login that may only use the schema.
     login() {
