@@ -80,18 +80,30 @@ static json_object *entry_new(const struct option_rule *rule, json_object *store
     return entry;
 }
 
+static void add_entry(json_object *options, json_object *subscription, const struct option_rule *rule) {
+    json_object *settings = json_object_object_get(subscription, "settings"), *stored = NULL;
+    bool is_stored =
+        json_object_object_get_ex((rule->traits & TRAIT_NO_SETTING) ? subscription : settings, rule->key, &stored);
+    // Options such as --add-header are instructions, which leave no value of their own.
+    bool is_lasting = !(rule->traits & (TRAIT_NO_SETTING | TRAIT_SET_ONLY | TRAIT_TRANSIENT));
+    if (rule->kinds != 0 && !(rule->traits & TRAIT_DERIVED) && (is_stored || is_lasting)) {
+        json_object_array_add(options, entry_new(rule, stored));
+    }
+}
+
 json_object *option_list_new(json_object *subscription) {
-    json_object *options = json_object_new_array(), *settings = json_object_object_get(subscription, "settings");
+    json_object *options = json_object_new_array();
     unsigned kind = kind_of(subscription);
     for (const struct option_rule *row = option_rules; kind != 0 && row->key; row++) {
         struct option_rule rule = option_rule_for(row, kind);
-        json_object *stored = NULL;
-        bool is_stored =
-            json_object_object_get_ex((rule.traits & TRAIT_NO_SETTING) ? subscription : settings, rule.key, &stored);
-        // Options such as --add-header are instructions, which leave no value of their own.
-        bool is_lasting = !(rule.traits & (TRAIT_NO_SETTING | TRAIT_SET_ONLY | TRAIT_TRANSIENT));
-        if (rule.kinds != 0 && !(rule.traits & TRAIT_DERIVED) && (is_stored || is_lasting)) {
-            json_object_array_add(options, entry_new(&rule, stored));
+        if (!rule.listed_after) {
+            add_entry(options, subscription, &rule);
+        }
+        for (const struct option_rule *earlier = option_rules; earlier < row; earlier++) {
+            struct option_rule moved = option_rule_for(earlier, kind);
+            if (moved.listed_after && strcmp(moved.listed_after, row->key) == 0) {
+                add_entry(options, subscription, &moved);
+            }
         }
     }
     return options;

@@ -85,6 +85,7 @@ static void apply_variant(struct option_rule *rule, const struct option_rule *va
     TAKE(choices);
     TAKE(fallback);
     TAKE(label);
+    TAKE(listed_after);
     TAKE(example);
     TAKE(hint);
 #undef TAKE

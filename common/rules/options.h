@@ -83,6 +83,7 @@ struct option_rule {
     const char *fallback;       // the default, as JSON
     const char *part_of;        // the key of an option that it needs, and is removed with
     const char *unshared;       // why `subscription set` refuses it for many subscriptions, and what to do
+    const char *listed_after;   // for a kind that got it later: the key that it follows in `subscription show`
     // Its field in the console's forms. A file or a credential gets no label, because the console runs command lines.
     const char *label, *example, *hint;
 };

@@ -54,10 +54,12 @@ async function assertWaitingCallsReturn(t, release) {
   await shop.sql('postgres', `
     create table late (id int primary key); create table gone (id int primary key); create table altered (id int primary key);
     select rowbell.publish('gone'), rowbell.publish('altered'), rowbell.add_index('i', '{altered.*}', null, '{"target": "postgres"}');
+    select rowbell.add_worker('idle', '{altered.*}', 'a');
     select rowbell.add_webhook('w' || n, 'https://127.0.0.1/', '{altered.*}') from generate_series(1, 4) n`);
   const calls = [
     `select secret like 'whsec_%' from rowbell.add_webhook('late', 'https://127.0.0.1/', '{*}')`,
     `select rowbell.add_worker('late_work', '{*}', 'a', '{"ordered": true}') > 0`,
+    `select count(*) = 0 from rowbell.worker_fetch('idle')`,
     `select rowbell.declare_type('late.type') > 0`,
     `select rowbell.set_webhook('w1', '{"rate": 5}')`,
     `select rowbell.rotate_secret('w2', '1 hour') like 'whsec_%'`,
