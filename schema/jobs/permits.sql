@@ -96,7 +96,7 @@ language plpgsql stable set enable_sort = off as $$
 declare
   rate   constant float8 := (select s.settings -> 'rate' from rowbell.subscriptions s where s.id = worker_id);
   newest constant bigint := rowbell.permit_at(rate, statement_timestamp());
-  oldest constant bigint := newest - greatest(floor(5 * rate), 1);
+  oldest constant bigint := newest - greatest(floor(5 * rate), 1)::bigint;
 begin
   return (select avg((g.first_free > g.last_free)::int) >= 0.5
             from rowbell.permit_groups(worker_id, rate, oldest, newest) g) is true;

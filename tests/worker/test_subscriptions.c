@@ -19,7 +19,7 @@ START_TEST(invalid_arguments_are_refused) {
         {"add_worker('x', '{mail}', 't', '[]')", "22023"},
         {"add_worker('x', '{mail}', 't', '{\"scope\": \"u\"}')", "22023"},
         {"add_webhook('x', 'https://a.example/', '{*}', 't', '{\"coalesce\": true}')", "22023"},
-        {"set_worker('w', '{\"rate\": 1}')", "22023"},
+        {"set_worker('w', '{\"rate\": 0}')", "22023"},
         {"set_worker('w', '{\"ordered\": 1}')", "22023"},
         {"set_worker('w', '{\"retry\": [-1]}')", "22023"},
         {"set_worker('w', '{\"max_in_flight\": 1000000000}')", "22023"},
@@ -52,7 +52,8 @@ START_TEST(the_cli_adds_and_changes_a_worker) {
     rowbell(0, WITH("subscription", "set", "x", "--unset", "coalesce,retry", "--max-in-flight", "1"));
     EXPECT(admin, "t f {\"max_in_flight\": 1}",
            "select concat_ws(' ', ordered, \"coalesce\", settings) from rowbell.subscriptions where name = 'x'");
-    ck_assert(strstr(rowbell(2, WITH("subscription", "set", "x", "--rate", "1")), "no option 'rate' for worker"));
+    ck_assert(
+        strstr(rowbell(2, WITH("subscription", "set", "x", "--batch-size", "1")), "no option 'batch_size' for worker"));
     ck_assert(strstr(rowbell(2, WITH("worker", "x")), "the command is missing"));
     add_events(3, "n");
     EXPECT(admin, "2", "select string_agg(subject, ' ') from rowbell.worker_fetch('x', 9)");
