@@ -7,6 +7,7 @@
 #include "cli/line/output.h"
 #include "cli/stream/sse_parser.h"
 #include "common/http/http_client.h"
+#include "common/net/authorities.h"
 #include <curl/curl.h>
 #include <poll.h>
 #include <stdio.h>
@@ -163,6 +164,10 @@ static bool may_reconnect(struct tail *tail, CURLcode code, struct error *ret_er
                          "%s answered %ld and no event stream (%.*s): is it a gateway's /events?", url, status,
                          (int)strcspn(buffer_cstr(&tail->refusal), "\r\n"), buffer_cstr(&tail->refusal));
     }
+    if (code == CURLE_PEER_FAILED_VERIFICATION && !tail->opened) {
+        return error_set(ret_error, ERROR_CONNECT, "cannot reach %s: %s%s", url, curl_easy_strerror(code),
+                         authorities_hint());
+    }
     if (status == 0 && !tail->opened) {
         return error_set(ret_error, ERROR_CONNECT,
                          "cannot reach %s: %s: is rowbell-gateway running, and is --url right?", url,
@@ -212,6 +217,9 @@ static bool tail_set_up(struct tail *tail, struct error *ret_error) {
     option_each(tail->cli, "table", 0, add_tables, tail);
     curl_easy_setopt(tail->curl, CURLOPT_URL, buffer_cstr(&tail->url));
     curl_easy_setopt(tail->curl, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(tail->curl, CURLOPT_CAINFO, authorities_file());
+    curl_easy_setopt(tail->curl, CURLOPT_CAPATH, authorities_directory());
+    curl_easy_setopt(tail->curl, CURLOPT_PROXY_CAINFO, authorities_file());
     curl_easy_setopt(tail->curl, CURLOPT_USERAGENT, "rowbell/" ROWBELL_VERSION);
     curl_easy_setopt(tail->curl, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_TIMEOUT_S);
     curl_easy_setopt(tail->curl, CURLOPT_LOW_SPEED_LIMIT, 1L);

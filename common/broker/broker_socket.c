@@ -1,5 +1,6 @@
 #include "common/broker/broker_socket.h"
 #include "common/base/clock.h"
+#include "common/net/authorities.h"
 #include <arpa/inet.h>
 #include <assert.h>
 #include <errno.h>
@@ -13,8 +14,8 @@
 
 bool broker_socket_fail(const struct broker_socket *sock, struct broker_batch *batch, enum attempt_class class,
                         const char *why) {
-    return broker_fault_set(&batch->fault, class, "%s at %s:%s: %s", sock->title, sock->host.name, sock->host.port,
-                            why);
+    return broker_fault_set(&batch->fault, class, "%s at %s:%s: %s%s", sock->title, sock->host.name, sock->host.port,
+                            why, class == CLASS_TLS ? broker_target_tls_hint(batch->target) : "");
 }
 
 static bool await(const struct broker_socket *sock, struct broker_batch *batch, short events, uint64_t until_ms) {
@@ -41,13 +42,18 @@ static bool await_retry(const struct broker_socket *sock, struct broker_batch *b
 
 // ---- connecting
 
-static bool trust(SSL_CTX *context, const char *pem) {
+// Without a text, it trusts the system's authorities.
+static void trust(SSL_CTX *context, const char *pem) {
+    if (!pem) {
+        authorities_load(SSL_CTX_get_cert_store(context));
+        return;
+    }
     BIO *text = BIO_new_mem_buf(pem, -1);
     for (X509 *certificate; (certificate = PEM_read_bio_X509(text, NULL, NULL, NULL)); X509_free(certificate)) {
         X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate);
     }
     ERR_clear_error(); // the end of the text
-    return BIO_free(text);
+    BIO_free(text);
 }
 
 static bool identify(SSL_CTX *context, const char *certificates, const char *key_pem) {
@@ -71,10 +77,9 @@ static bool start_tls(struct broker_socket *sock, struct broker_batch *batch, ui
     assert(context);
     SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+    trust(context, target->authorities.bytes);
     bool ok =
-        (target->authorities.bytes ? trust(context, target->authorities.bytes)
-                                   : SSL_CTX_set_default_verify_paths(context) == 1) &&
-        (!target->client_key.bytes || identify(context, target->values.client_certificate, target->client_key.bytes));
+        !target->client_key.bytes || identify(context, target->values.client_certificate, target->client_key.bytes);
     sock->bio = BIO_push(BIO_new_ssl(context, 1), sock->bio);
     SSL_CTX_free(context);
     BIO_get_ssl(sock->bio, &sock->ssl);

@@ -1,10 +1,10 @@
 #include "common/broker/broker_target.h"
 #include "common/base/text_file.h"
 #include "common/http/http_target.h"
+#include "common/net/authorities.h"
 #include "common/rules/formats.h"
 #include <assert.h>
 #include <openssl/crypto.h>
-#include <openssl/x509.h>
 #include <regex.h>
 #include <stdio.h>
 #include <string.h>
@@ -101,8 +101,9 @@ static bool read_authorities(struct broker_target *target, const struct broker_r
     if (target->values.ca) {
         buffer_text(&target->authorities, target->values.ca);
     } else if (target->url.tls && rules->ca_file && *rules->ca_file) {
-        if (!rules->ca_only) {
-            append_file(&target->authorities, X509_get_default_cert_file(), &(struct error){0}); // there may be none
+        const char *system_file = rules->ca_only ? NULL : authorities_file();
+        if (system_file) {
+            append_file(&target->authorities, system_file, &(struct error){0}); // ca_file may be enough
         }
         return append_file(&target->authorities, rules->ca_file, ret_error);
     }
@@ -139,6 +140,10 @@ bool broker_target_init(struct broker_target *target, const struct broker_stored
                          "it has a user and no password: give one with rowbell subscription set --password-file");
     }
     return read_authorities(target, rules, ret_error);
+}
+
+const char *broker_target_tls_hint(const struct broker_target *target) {
+    return target->authorities.bytes ? "" : authorities_hint();
 }
 
 static void wipe(struct buffer *secret) {

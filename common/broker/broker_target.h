@@ -52,3 +52,6 @@ struct broker_stored {
 bool broker_target_init(struct broker_target *target, const struct broker_stored *stored, const struct seal_keys *keys,
                         const struct broker_rules *rules, struct error *ret_error);
 void broker_target_close(struct broker_target *target);
+
+// What to append to an error of TLS: a remedy if the target has no authorities at all, else "".
+const char *broker_target_tls_hint(const struct broker_target *target);

@@ -14,12 +14,14 @@
 #include "common/http/curl_loop.h"
 #include "common/http/http_tunnel.h"
 #include "common/http/tls_sessions.h"
+#include "common/net/authorities.h"
 #include "common/net/tcp_race.h"
 #include "common/rules/states.h"
 #include <arpa/inet.h>
 #include <assert.h>
 #include <curl/curl.h>
 #include <errno.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/ssl.h>
 #include <stdio.h>
@@ -68,6 +70,7 @@ struct http_connection {
     int given_fd;               // from then until libcurl takes it; else -1
     struct buffer pin;
     struct curl_slist pins;
+    bool own_authorities; // the call has brought its ca_pem
     char curl_error[CURL_ERROR_SIZE];
 };
 
@@ -75,7 +78,8 @@ struct http_pool {
     struct curl_loop *curl;
     struct http_pool_options options;
     char *ca_file;
-    char *ca_path; // the system's CA directory; NULL if it is not needed
+    X509_STORE *authorities; // of ca_file and the system; NULL until they are needed
+    uint64_t authorities_read_ms;
     struct origin *origins;
     struct http_connection *idle; // of all origins, the oldest first
     size_t connections;
@@ -96,10 +100,44 @@ static int set_pem(CURL *easy, CURLoption option, const char *text) {
     return curl_easy_setopt(easy, option, text ? &blob : NULL);
 }
 
-// Many servers close without close_notify, which OpenSSL 3 reports as an error. Treat it as the end of the stream:
-// HTTP's framing shows whether the answer is complete.
-static CURLcode set_end_of_stream(CURL *easy, void *context, void *arg) {
+// Returns a view of the pool's authorities, or NULL if ca_file cannot be used. We keep them ourselves, because libcurl
+// takes only one file, and parses it again for every connection if there is a directory too.
+static X509_STORE *pool_authorities(struct http_pool *pool) {
+    uint64_t quiet_ms = rotation_quiet_ms(), age_ms = clock_ms() - pool->authorities_read_ms;
+    if (pool->authorities && age_ms < LIFETIME_MS && age_ms < quiet_ms) {
+        return pool->authorities;
+    }
+    X509_STORE *store = X509_STORE_new();
+    assert(store);
+    if (pool->ca_file && X509_STORE_load_file(store, pool->ca_file) != 1) {
+        ERR_clear_error();
+        X509_STORE_free(store);
+        return NULL;
+    }
+    if (!pool->options.ca_only) {
+        authorities_load(store);
+    }
+    X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN); // as in libcurl, an authority need not be a root
+    X509_STORE_free(pool->authorities);
+    pool->authorities = store;
+    pool->authorities_read_ms = clock_ms();
+    return store;
+}
+
+static CURLcode on_tls_context(CURL *easy, void *context, void *arg) {
+    struct http_connection *connection = arg;
+    // Many servers close without close_notify, which OpenSSL 3 reports as an error. Treat it as the end of the stream:
+    // HTTP's framing shows whether the answer is complete.
     SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF);
+    if (connection->own_authorities) {
+        return CURLE_OK;
+    }
+    X509_STORE *store = pool_authorities(connection->pool);
+    if (!store) {
+        return CURLE_SSL_CACERT_BADFILE;
+    }
+    SSL_CTX_set1_verify_cert_store(context, store);
+    SSL_CTX_set1_chain_cert_store(context, store); // it completes the chain of a client certificate
     return CURLE_OK;
 }
 
@@ -115,19 +153,9 @@ static CURL *easy_new(struct http_pool *pool) {
     curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 1L);
     curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 2L);
     curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
-    curl_easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, set_end_of_stream);
-    if (pool->ca_file) {
-        curl_easy_setopt(easy, CURLOPT_CAINFO, pool->ca_file);
-    }
-    // With a CA directory, libcurl parses the CA file again for every connection. The system's directory repeats the
-    // system's bundle, so it is used only if that bundle is not.
-    char *bundle = NULL;
-    char *ca_path = NULL;
-    curl_easy_getinfo(easy, CURLINFO_CAINFO, &bundle);
-    if ((pool->ca_file || !bundle) && !pool->options.ca_only && !pool->ca_path &&
-        curl_easy_getinfo(easy, CURLINFO_CAPATH, &ca_path) == CURLE_OK) {
-        pool->ca_path = memory_copy_text(ca_path);
-    }
+    curl_easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, on_tls_context);
+    curl_easy_setopt(easy, CURLOPT_CAINFO, (char *)NULL);
+    curl_easy_setopt(easy, CURLOPT_CAPATH, (char *)NULL);
     curl_easy_setopt(easy, CURLOPT_DNS_CACHE_TIMEOUT, (long)PIN_LIFETIME_S);
     curl_easy_setopt(easy, CURLOPT_CLOSESOCKETFUNCTION, curl_loop_close_socket);
     curl_easy_setopt(easy, CURLOPT_CLOSESOCKETDATA, pool->curl);
@@ -484,10 +512,15 @@ static void on_connected(void *easy_private, CURLcode code) {
         facts->code = facts->tcp_connected ? CODE_HANDSHAKE_TIMEOUT : CODE_CONNECT_TIMEOUT;
         snprintf(facts->error, sizeof facts->error, "no result after %.0f ms, %s", took_ms,
                  facts->tcp_connected ? "in the TLS handshake" : "connecting");
+    } else if (code == CURLE_SSL_CACERT_BADFILE && !connection->own_authorities && connection->pool->ca_file) {
+        snprintf(facts->error, sizeof facts->error, "cannot read the certificate authorities in %s",
+                 connection->pool->ca_file);
     } else {
+        bool trusts_system = !connection->own_authorities && !connection->pool->options.ca_only;
         facts->code = cause_of(connection->easy, code);
-        snprintf(facts->error, sizeof facts->error, "%s",
-                 connection->curl_error[0] ? connection->curl_error : curl_easy_strerror(code));
+        snprintf(facts->error, sizeof facts->error, "%s%s",
+                 connection->curl_error[0] ? connection->curl_error : curl_easy_strerror(code),
+                 code == CURLE_PEER_FAILED_VERIFICATION && trusts_system ? authorities_hint() : "");
     }
     connection->pool->options.opened(connection->user);
 }
@@ -511,12 +544,13 @@ static void set_pins(struct http_connection *connection, const struct http_conne
 }
 
 // Handles are reused, so every option is set each time.
-static void set_tls(CURL *easy, const struct http_pool *pool, const struct http_connect *to) {
+static void set_tls(struct http_connection *connection, const struct http_connect *to) {
+    CURL *easy = connection->easy;
+    connection->own_authorities = to->ca_pem != NULL;
     int failed = set_pem(easy, CURLOPT_CAINFO_BLOB, to->ca_pem);
     failed |= set_pem(easy, CURLOPT_SSLCERT_BLOB, to->certificate_pem);
     failed |= set_pem(easy, CURLOPT_SSLKEY_BLOB, to->key_pem);
-    // A call with its own CA must not trust the system's directory.
-    failed |= curl_easy_setopt(easy, CURLOPT_CAPATH, to->ca_pem ? NULL : pool->ca_path);
+    failed |= curl_easy_setopt(easy, CURLOPT_SSL_CTX_DATA, connection);
     assert(!failed); // else a setting would be left out silently
 }
 
@@ -644,10 +678,9 @@ struct http_connection *http_pool_connect(struct http_pool *pool, const struct h
     curl_easy_setopt(easy, CURLOPT_OPENSOCKETDATA, connection);
     set_connect_timeout(easy, (long)to->connect_ms);
     set_pins(connection, to);
-    set_tls(easy, pool, to);
+    set_tls(connection, to);
     // What was cached before the file of authorities changed is too old.
     uint64_t quiet_ms = rotation_quiet_ms();
-    curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, (long)(quiet_ms < LIFETIME_MS ? quiet_ms : LIFETIME_MS) / 1000);
     pool->sessions.lifetime_ms = quiet_ms < SESSION_LIFETIME_MS ? quiet_ms : SESSION_LIFETIME_MS;
     // Also without TLS: libcurl 7 would give the handle a cache of its own, and leak it at the next CURLOPT_SHARE.
     connection->tls_cache = tls_sessions_find(&pool->sessions, connection->origin->key, clock_ms());
@@ -712,7 +745,7 @@ static void pool_free(void *arg) {
     struct http_pool *pool = arg;
     free(pool->free_easies);
     free(pool->ca_file);
-    free(pool->ca_path);
+    X509_STORE_free(pool->authorities);
     free(pool);
 }
 

@@ -16,6 +16,7 @@
 #include "common/base/random.h"
 #include "common/base/rotation.h"
 #include "common/db/db_url.h"
+#include "common/net/authorities.h"
 #include "common/net/dead_addresses.h"
 #include "common/net/resolver.h"
 #include "common/net/socket_watch.h"
@@ -363,7 +364,8 @@ static void context_error(const redisAsyncContext *context, struct error *ret_er
     char word[24];
     const char *problem = conn ? redis_tls_problem(conn->tls) : NULL;
     if (problem) {
-        error_set(ret_error, ERROR_CONNECT, "TLS: certificate verify failed: %s", problem);
+        error_set(ret_error, ERROR_CONNECT, "TLS: certificate verify failed: %s%s", problem,
+                  conn->options.ca_file ? "" : authorities_hint());
         return;
     }
     if (conn && conn->sent_wrong) {

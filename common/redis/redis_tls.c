@@ -1,6 +1,7 @@
 #include "common/redis/redis_tls.h"
 
 #ifdef ROWBELL_REDIS_TLS
+#include "common/net/authorities.h"
 #include <arpa/inet.h>
 #include <hiredis/hiredis_ssl.h>
 #include <openssl/err.h>
@@ -18,7 +19,10 @@ static SSL *handle_new(const char *host, const char *ca_file, struct error *ret_
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     SSL *ssl = NULL;
     bool good = context && SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1 &&
-                (ca_file ? SSL_CTX_load_verify_file(context, ca_file) : SSL_CTX_set_default_verify_paths(context)) == 1;
+                (!ca_file || SSL_CTX_load_verify_file(context, ca_file) == 1);
+    if (good && !ca_file) {
+        authorities_load(SSL_CTX_get_cert_store(context));
+    }
     if (good) {
         SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
         ssl = SSL_new(context);

@@ -246,6 +246,22 @@ static void system_trusts(const char *ca_file) {
 }
 
 // _i: only the private authority is trusted.
+// Without a hashed directory, as on Red Hat. tests/archive tries each usual path and each client.
+START_TEST(the_file_of_the_system_counts_beside_a_private_one) {
+    static struct tls_server public, private;
+    tls_server_start(&public, "IP:127.0.0.1");
+    tls_server_start(&private, "DNS:localhost");
+    webhooks(fresh(), "public", 1, text("https://127.0.0.1:%d", public.port), "");
+    setenv("ROWBELL_ALLOW_EGRESS", "127.0.0.1", 1);
+    setenv("SSL_CERT_FILE", public.ca_file, 1);
+    expect_run("rowbell", WITH("subscription", "test", "public1", "--ca-file", private.ca_file), 0, "verified");
+    setenv("SSL_CERT_FILE", "/no/such/file", 1);
+    expect_run("rowbell", WITH("subscription", "test", "public1"), 1, "SSL_CERT_FILE names no readable file");
+    tls_server_stop(&public);
+    tls_server_stop(&private);
+}
+END_TEST
+
 START_TEST(a_private_authority_can_be_the_only_one) {
     own_system_authorities();
     PGconn *conn = fresh();
@@ -310,6 +326,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, proxy_variables_are_ignored_aloud);
     add_long_test(tcase, bad_outbound_settings_stop_the_start);
     add_long_loop_test(tcase, a_private_authority_can_be_the_only_one, 0, 2);
+    add_long_test(tcase, the_file_of_the_system_counts_beside_a_private_one);
 }
 
 int main(void) {

@@ -2,6 +2,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/broker/broker_identity.h"
+#include "common/net/authorities.h"
 #include <ctype.h>
 #include <errno.h>
 #include <json-c/json.h>
@@ -60,11 +61,11 @@ static void on_error(rd_kafka_t *handle, int code, const char *reason, void *arg
     } else if (code == RD_KAFKA_RESP_ERR__AUTHENTICATION) {
         broker_fault_set(&producer->trouble, CLASS_REJECTED, "Kafka refuses the login%s: %s",
                          login_advice(&producer->target->values), reason);
+    } else if (code == RD_KAFKA_RESP_ERR__SSL) {
+        broker_fault_set(&producer->trouble, CLASS_TLS, "Kafka: %s%s", reason,
+                         broker_target_tls_hint(producer->target));
     } else if (!strstr(reason, strerror(EPERM))) { // `denial` says it better
-        broker_fault_set(&producer->trouble,
-                         code == RD_KAFKA_RESP_ERR__SSL       ? CLASS_TLS
-                         : code == RD_KAFKA_RESP_ERR__RESOLVE ? CLASS_DNS
-                                                              : CLASS_CONNECT,
+        broker_fault_set(&producer->trouble, code == RD_KAFKA_RESP_ERR__RESOLVE ? CLASS_DNS : CLASS_CONNECT,
                          "Kafka: %s", reason);
     }
 }
@@ -129,6 +130,7 @@ static bool set_security(rd_kafka_conf_t *conf, const struct broker_target *targ
            set(conf, "sasl.mechanism", mechanism, ret_fault) && set(conf, "sasl.username", values->user, ret_fault) &&
            set(conf, "sasl.password", target->password.bytes, ret_fault) &&
            set(conf, "ssl.ca.pem", target->authorities.bytes, ret_fault) &&
+           set(conf, "ssl.ca.location", target->authorities.bytes ? NULL : authorities_extra_file(), ret_fault) &&
            set(conf, "ssl.key.pem", target->client_key.bytes, ret_fault);
 }
 

@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/broker/broker_driver.h"
 #include "common/broker/broker_identity.h"
+#include "common/net/authorities.h"
 #include "common/net/resolver.h"
 #include <inttypes.h>
 #include <nats/nats.h>
@@ -65,6 +66,10 @@ static natsStatus set_tls(natsOptions *options, const struct broker_target *targ
     natsStatus status = natsOptions_SetExpectedHostname(options, host);
     if (status == NATS_OK && target->url.tls) {
         status = natsOptions_SetSecure(options, true);
+    }
+    const char *system_file = target->authorities.bytes ? NULL : authorities_extra_file();
+    if (status == NATS_OK && system_file) {
+        status = natsOptions_LoadCATrustedCertificates(options, system_file);
     }
     if (status == NATS_OK && target->authorities.bytes) {
         status = natsOptions_SetCATrustedCertificates(options, target->authorities.bytes);
@@ -126,8 +131,8 @@ static void *nats_connect(struct broker_batch *batch, const struct broker_host *
                          : status == NATS_SSL_ERROR ? CLASS_TLS
                          : status == NATS_TIMEOUT   ? CLASS_TIMEOUT
                                                     : CLASS_CONNECT,
-                         "NATS at %s:%s%s: %s", host->name, host->port, login ? " refuses the login" : "",
-                         reason_of(status));
+                         "NATS at %s:%s%s: %s%s", host->name, host->port, login ? " refuses the login" : "",
+                         reason_of(status), status == NATS_SSL_ERROR ? broker_target_tls_hint(batch->target) : "");
         nats_close(nats);
     }
     natsOptions_Destroy(options);
