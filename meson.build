@@ -16,6 +16,11 @@ if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
 
+# Unlike a RUNPATH, an RPATH also serves the libraries' own dependencies, and comes before LD_LIBRARY_PATH.
+if get_option('archive')
+  add_project_link_arguments('-Wl,--disable-new-dtags', '-Wl,-rpath,$ORIGIN/../lib/rowbell', language: 'c')
+endif
+
 root = include_directories('.')
 embed_sources = files(
   'common/base/embed.py', 'common/rules/attempts.h', 'common/rules/channels.h', 'common/rules/jobs.h',
@@ -45,6 +50,9 @@ subdir('schema')
 subdir('migrations')
 configure_file(output: 'schema_number.h', configuration: {'SCHEMA_VERSION': schema_version})
 subdir('common')
+if get_option('archive')
+  common = declare_dependency(dependencies: common, sources: files('packaging/archive/isolate.c'))
+endif
 subdir('relay')
 subdir('dispatcher')
 subdir('gateway')

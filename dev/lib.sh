@@ -61,6 +61,10 @@ packages_for() {
     bench_sse) printf '%s\n' nodejs npm nginx-light libnginx-mod-nchan pushpin zurl pkg-config ;;
     compose) printf '%s\n' docker.io docker-compose debootstrap ;;
     package) printf '%s\n' build-essential debhelper ;;
+    cross_amd64) printf '%s\n' gcc-x86-64-linux-gnu ;;
+    cross_arm64) printf '%s\n' gcc-aarch64-linux-gnu ;;
+    emulator) printf '%s\n' qemu-user ;;
+    wheel) printf '%s\n' python3-pip python3-setuptools python3-wheel ;;
     package_lint) printf '%s\n' lintian zsh fish ;;
     package_server) printf '%s\n' systemd systemd-sysv postgresql ;;
     package_boot) printf '%s\n' systemd-container ;;
@@ -213,6 +217,8 @@ conda_install() {
 }
 
 # ---- build ---------------------------------------------------------------------------------------------------------
+
+source_version() { sed -n "s/^  version: '\(.*\)',$/\1/p" "$root/meson.build"; }
 
 # build NAME [MESON ARGUMENT...]: configures and builds in .rowbell/NAME, which is printed. One at a time in each. MESON
 # ARGUMENTs are those of `meson setup`; CC counts when the directory is made; build_targets limits what is built.

@@ -65,9 +65,9 @@ const char *redis_tls_problem(const struct ssl_st *handle) {
 }
 #else
 bool redis_tls_is_possible(struct error *ret_error) {
-    return error_set(ret_error, ERROR_USAGE,
-                     "rediss:// needs hiredis 1.0 or newer with TLS (libhiredis_ssl: Debian 13 has it, Debian 12 has "
-                     "not), and this program was built without it");
+    return error_set(
+        ret_error, ERROR_USAGE,
+        "rediss:// needs hiredis 1.0 or newer with TLS (libhiredis_ssl: Debian 13 and the image have it, Debian 12 and the archive do not), and this program was built without it");
 }
 
 bool redis_tls_start(redisAsyncContext *context, const char *host, const char *ca_file, struct ssl_st **ret_handle,
