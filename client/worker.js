@@ -8,18 +8,18 @@
 // end of their lease. An aborted handler that does not end is abandoned: its attempt and its transaction end, and the next
 // job takes its place. If abandoned handlers pile up, the worker stalls, and then stops with an error.
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from "node:timers";
+import { types } from "node:util";
 import * as database from "./worker_database.js";
-import { DAY_MS, Job, PermanentError, Postpone, Task, callHandler, checkRange, failureOf } from "./worker_job.js";
+import { Job, Task, callHandler } from "./worker_job.js";
 import { errorText, loggable } from "./worker_text.js";
 import { inTestTransaction, inTransaction } from "./worker_transaction.js";
 import { Watchdog } from "./worker_watchdog.js";
-
-export { PermanentError, Postpone };
 
 /** @import { Pool, PoolClient } from "pg" */
 /** @import * as api from "./worker.js" */
 /** @import { Failure, Session } from "./worker_database.js" */
 
+const DAY_MS = 86_400_000;
 const FETCH_MAX = 500; // a larger batch is no cheaper
 const BORROWED_MAX = 3; // clients of the pool that rounds use during a backlog
 const HINT_MS = 20; // between fetches for notifications, because any login can send those
@@ -30,6 +30,35 @@ const ABANDONED_SPARE = 10; // the worker stalls at `concurrency` and this many 
 const STALL_MS = 10_000; // then it stops
 const RETRY_FIRST_MS = 100;
 const RETRY_MOST_MS = 2000;
+
+/** @type {(name: string, value: number, least: number, most: number) => void} */
+function checkRange(name, value, least, most) {
+  if (!Number.isInteger(value) || value < least || value > most) {
+    throw new RangeError(`rowbell: ${name} must be a whole number from ${least} to ${most}, not ${typeof value} ${String(value)}`);
+  }
+}
+
+export class Postpone extends Error {
+  name = "Postpone";
+
+  /** @param {number} delayMs */
+  constructor(delayMs, message = "postponed") {
+    super(message);
+    this.delayMs = typeof delayMs === "number" ? Math.max(Math.ceil(delayMs), 0) : delayMs; // a time that has just passed means now
+    checkRange("the delayMs of Postpone", this.delayMs, 0, 7 * DAY_MS);
+  }
+}
+
+export class PermanentError extends Error {
+  name = "PermanentError";
+}
+
+/** @type {(token: string, thrown: unknown) => Failure} */
+function failureOf(token, thrown) {
+  const isError = types.isNativeError(thrown); // instanceof can throw
+  if (isError && thrown instanceof Postpone) return { token, error: errorText(thrown.message), delayMs: thrown.delayMs, final: false };
+  return { token, error: errorText(thrown), delayMs: null, final: isError && thrown instanceof PermanentError };
+}
 
 class Worker {
   /** @type {Task[]} */

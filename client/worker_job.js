@@ -1,44 +1,12 @@
-// worker_job.js: a job as its handler sees it and as the worker does, and the errors that decide what happens to it.
-import { types } from "node:util";
+// worker_job.js: a job as its handler sees it, and as the worker does.
 import * as database from "./worker_database.js";
-import { errorText, parseExactly } from "./worker_text.js";
+import { parseExactly } from "./worker_text.js";
 import { Guard } from "./worker_transaction.js";
 
 /** @import { PoolClient } from "pg" */
 /** @import * as api from "./worker.js" */
-/** @import { Failure, Fetched } from "./worker_database.js" */
+/** @import { Fetched } from "./worker_database.js" */
 /** @import { InTransaction } from "./worker_transaction.js" */
-
-export const DAY_MS = 86_400_000;
-
-/** @type {(name: string, value: number, least: number, most: number) => void} */
-export function checkRange(name, value, least, most) {
-  if (!Number.isInteger(value) || value < least || value > most) {
-    throw new RangeError(`rowbell: ${name} must be a whole number from ${least} to ${most}, not ${typeof value} ${String(value)}`);
-  }
-}
-
-export class Postpone extends Error {
-  name = "Postpone";
-
-  /** @param {number} delayMs */
-  constructor(delayMs, message = "postponed") {
-    super(message);
-    this.delayMs = typeof delayMs === "number" ? Math.max(Math.ceil(delayMs), 0) : delayMs; // a time that has just passed means now
-    checkRange("the delayMs of Postpone", this.delayMs, 0, 7 * DAY_MS);
-  }
-}
-
-export class PermanentError extends Error {
-  name = "PermanentError";
-}
-
-/** @type {(token: string, thrown: unknown) => Failure} */
-export function failureOf(token, thrown) {
-  const isError = types.isNativeError(thrown); // instanceof can throw
-  if (isError && thrown instanceof Postpone) return { token, error: errorText(thrown.message), delayMs: thrown.delayMs, final: false };
-  return { token, error: errorText(thrown), delayMs: null, final: isError && thrown instanceof PermanentError };
-}
 
 // One job, from its fetch until its handler ends.
 export class Task {
