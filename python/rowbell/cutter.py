@@ -4,9 +4,11 @@ That needs no right and no second connection, and the handler can send nothing m
 the session that has the transaction. OwnConnection.transaction_limits makes a busy server notice it.
 """
 
+import math
 import socket
 import threading
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Any
 from weakref import WeakSet
@@ -44,6 +46,7 @@ class Cutter:
         self.lock = threading.Lock()
         self.db: Any = None
         self.socket: socket.socket | None = None  # a second handle, whose number cannot be reused meanwhile
+        self.pool: tuple[object, float] = None, math.inf
         self.has_cut = False
 
     @contextmanager
@@ -55,7 +58,7 @@ class Cutter:
             elif layers.library == "sqlalchemy":
                 self._follow_sqlalchemy(layers.connection)
                 hooks.callback(_unusable.discard, layers.db)  # it connects again
-            self.db = layers.db
+            self.db, self.pool = layers.db, layers.pool()
             if (file := layers.fileno()) is not None:
                 self.socket = socket.fromfd(file, socket.AF_INET, socket.SOCK_STREAM)
             yield
@@ -91,3 +94,9 @@ class Cutter:
                 self.has_cut = True
                 _unusable.add(self.db)
                 self.socket.shutdown(socket.SHUT_RDWR)
+
+
+def hold_whole_pool(cutters: Iterable[Cutter]) -> bool:
+    """A connection that was cut counts for its pool until the handler ends. No other thread can safely return it."""
+    held = Counter(cutter.pool for cutter in cutters if cutter.socket)
+    return any(count >= most for (_, most), count in held.items())

@@ -1,6 +1,6 @@
 """Keeps a handler from ending its job's transaction.
 
-No commit or rollback reaches the server, so no later statement can run outside the transaction. Each dooms it, and
+A commit or a rollback dooms the transaction, so no later statement can run outside of it. Each of them also
 raises an error. SQLAlchemy's rollback() raises none, because it often stands before a `raise` that must not be hidden.
 """
 
@@ -42,15 +42,20 @@ class _Guard:
     def __init__(self, layers: Layers) -> None:
         self.layers = layers
         self.doom: Exception | None = None
+        self.is_rolled_back = False  # by SQLAlchemy, which may have returned the connection to its pool
 
     def refuse(self, ending: Ending) -> None:
         self.doom = self.doom or RuntimeError(COMMIT_REFUSED if ending == "commit" else ROLLED_BACK)
         if ending == "commit":
             raise self.doom
 
-    def raise_if_doomed(self) -> None:
-        if self.layers.transaction_has_ended():  # past our hooks, as by the driver below SQLAlchemy
+    def note_escape(self) -> None:
+        """The transaction may have ended past our hooks, as by the driver below SQLAlchemy."""
+        if not self.is_rolled_back and self.layers.transaction_has_ended():
             self.doom = PermanentError(ESCAPED)
+
+    def raise_if_doomed(self) -> None:
+        self.note_escape()
         if self.doom:
             raise self.doom
 
@@ -77,7 +82,7 @@ class _Guard:
         hooks.enter_context(self.layers.db.execute_wrapper(wrapper))
 
     def hook_sqlalchemy(self, hooks: ExitStack) -> None:
-        """SQLAlchemy's event for a commit comes too late: after an error there, it does not roll back."""
+        """The methods are replaced so that a test's transaction survives. The events catch the other ways."""
         from sqlalchemy import event
 
         def before(_connection: Any, _cursor: Any, query: str, *_: Any) -> None:
@@ -89,9 +94,21 @@ class _Guard:
             else:  # a Session of SQLAlchemy 1.4 ends only the handler's savepoint
                 getattr(db.get_nested_transaction(), ending)()
 
+        def on_rollback(_connection: Any) -> None:
+            self.note_escape()
+            self.is_rolled_back = True
+            self.doom = self.doom or RuntimeError(ROLLED_BACK)
+
+        def on_commit(connection: Any) -> None:
+            self.doom = self.doom or RuntimeError(COMMIT_REFUSED)
+            on_rollback(connection)
+            connection.connection.rollback()  # after an error in this event, SQLAlchemy does not
+            raise self.doom
+
         connection = self.layers.connection
-        event.listen(connection, "before_cursor_execute", before)
-        hooks.callback(event.remove, connection, "before_cursor_execute", before)
+        for name, listener in ("before_cursor_execute", before), ("rollback", on_rollback), ("commit", on_commit):
+            event.listen(connection, name, listener)
+            hooks.callback(event.remove, connection, name, listener)
         for db in {self.layers.db, connection}:
             for ending in "commit", "rollback":
                 hooks.enter_context(replacing(db, ending, partial(end, db, ending, db.get_nested_transaction())))
@@ -103,5 +120,11 @@ def guarding(layers: Layers) -> Iterator[None]:
     with ExitStack() as hooks:
         hook = {"psycopg": guard.hook_psycopg, "django": guard.hook_django, "sqlalchemy": guard.hook_sqlalchemy}
         hook[layers.library](hooks)
-        yield
+        try:
+            yield
+        except Exception as error:
+            guard.note_escape()
+            if isinstance(guard.doom, PermanentError) and not isinstance(error, PermanentError):
+                raise guard.doom from error
+            raise
     guard.raise_if_doomed()

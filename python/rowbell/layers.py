@@ -1,5 +1,6 @@
 """What lies below a connection of the application: the object of its library, the driver, and the socket."""
 
+import math
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -51,13 +52,17 @@ class Layers:
         source = transport.get_extra_info("socket") if transport else self.driver
         return source.fileno() if hasattr(source, "fileno") else None
 
+    def pool(self) -> tuple[object, float]:
+        """The pool of SQLAlchemy or Django, and how many connections it can have."""
+        if self.library == "sqlalchemy":
+            pool = self.connection.engine.pool
+            overflow = getattr(pool, "_max_overflow", -1)
+            return pool, pool.size() + overflow if overflow >= 0 else math.inf
+        pool = getattr(self.db, "pool", None)
+        return pool, getattr(pool, "max_size", math.inf)
+
     def transaction_has_ended(self) -> bool:
         """False if it has only failed, or its connection is lost."""
-        if self.library == "sqlalchemy":
-            if not getattr(self.db, "is_active", True) or self.connection.invalidated:
-                return False
-            if not self.connection.in_transaction():
-                return True
         if hasattr(self.driver, "is_in_transaction"):
             return not self.driver.is_closed() and not self.driver.is_in_transaction()
         return hasattr(self.driver, "info") and self.driver.info.transaction_status == TransactionStatus.IDLE

@@ -29,7 +29,7 @@ import psycopg
 
 from . import process
 from .connections import Failure, LoginRefused, OwnConnection
-from .cutter import ConnectionWasCut
+from .cutter import ConnectionWasCut, hold_whole_pool
 from .errors import Aborted, Postpone, failure_of, timed_out
 from .job import Job, Task
 
@@ -217,6 +217,8 @@ class Runner:
     def stall_reason(self) -> str | None:
         if any(task.awaits_loop for task in self.abandoned):
             return "an async handler blocks the event loop"
+        if hold_whole_pool(task.cutter for task in self.abandoned):
+            return "aborted handlers hold every connection of a pool"
         if len(self.abandoned) >= self.worker.concurrency + ABANDONED_SPARE:
             return f"{len(self.abandoned)} aborted handlers do not end"
         return None

@@ -118,7 +118,7 @@ def test_the_worker_stops_if_all_jobs_share_a_connection_that_was_cut():
 
     add("a", "b")
     with pytest.raises(RuntimeError, match="give each job its own connection"):
-        quiet(handle, timeout=1).run(URL)
+        quiet(handle, timeout=TIMEOUT).run(URL)
     assert column(ATTEMPTS) == ["failed"]
 
 
@@ -161,20 +161,45 @@ def test_a_worker_and_run_jobs_refuse_the_same(connect):
     assert "is refused" in tested[2] and "rolled back" in tested[3]
 
 
-def test_a_commit_of_the_driver_poisons_and_a_rollback_hides_no_error():
-    def handle(job):
-        with LIBRARIES["session" if job.subject == "later" else job.subject]() as db, job.transaction(db):
-            if job.subject == "later":
-                db.rollback()
-                raise rowbell.Postpone(3600)
-            Layers(db).driver.commit()
-            sessions.execute(db, GREET, email="after")
+def test_only_a_commit_of_the_driver_poisons_and_a_rollback_hides_no_error():
+    ways = [
+        ("django", lambda db: (Layers(db).driver.commit(), sessions.execute(db, GREET, email="after"))),
+        ("session", lambda db: Layers(db).driver.commit()),
+        ("psycopg", lambda db: psycopg.ClientCursor(db).execute("commit")),
+        ("session", lambda db: db.get_transaction().commit()),
+        ("connection", lambda db: db.get_transaction().commit()),
+        ("session", lambda db: db.rollback()),
+        ("session", lambda db: db.close()),
+    ]
 
-    add("django", "session", "later")
+    def handle(job):
+        library, way = ways[int(job.subject)]
+        with LIBRARIES[library]() as db, job.transaction(db):
+            sessions.execute(db, GREET, email=job.subject)
+            way(db)
+            raise rowbell.Postpone(3600)
+
+    add(*map(str, range(len(ways))))
     with running(quiet(handle), URL):
-        until(lambda: column(ATTEMPTS) == ["failed", "failed", "postponed"])
-    assert column("select state from rowbell.job_states order by event_seq") == ["poisoned", "poisoned", "waiting"]
-    assert column(GREETINGS) == []
+        until(lambda: len(column(ATTEMPTS)) == len(ways))
+    assert column(ATTEMPTS) == ["failed"] * 5 + ["postponed"] * 2
+    assert column("select state from rowbell.job_states order by event_seq") == ["poisoned"] * 3 + ["waiting"] * 4
+    assert (sorted(column(GREETINGS)), column(LOCKS)) == (["0", "1", "2"], [])
+
+
+def test_the_worker_stops_if_hung_handlers_hold_a_whole_pool(monkeypatch):
+    single, opened = sqlalchemy.create_engine(SQLALCHEMY_URL, future=True, pool_size=1, max_overflow=0), threading.Event()
+
+    def handle(job):
+        with sqlalchemy.orm.Session(single) as db, job.transaction(db):
+            opened.wait()
+
+    monkeypatch.setattr("rowbell.runner.STALL_SECONDS", 0)
+    add("a", "b")
+    with pytest.raises(RuntimeError, match="every connection of a pool"):
+        quiet(handle, timeout=TIMEOUT).run(URL)
+    opened.set()
+    assert column(ATTEMPTS) == ["failed"]
 
 
 def test_run_jobs_has_the_timeout_the_callbacks_and_the_sessions_of_a_worker():
