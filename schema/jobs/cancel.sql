@@ -81,7 +81,11 @@ begin
   if subjects is null then
     return 0;
   end if;
-  perform rowbell.turns_cancel(target.id, seqs) where target.takes_turns;
+  if target.takes_turns then   -- or their tenant's next jobs would come after the cancelled ones
+    perform rowbell.turns_drop(target.id, array(
+      select seq from unnest(seqs) as seq
+       where (select true from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) is null));
+  end if;
   perform rowbell.jobs_unblock(target.id, subjects);
   perform rowbell.jobs_announce_requeue(target.id);
   return cardinality(subjects);

@@ -94,7 +94,7 @@ end;
 create or replace function rowbell.permits_are_used(worker_id int) returns boolean
 language plpgsql stable set enable_sort = off as $$
 declare
-  rate   constant float8 := (select s.settings -> 'rate' from rowbell.subscriptions s where s.id = worker_id);
+  rate   constant float8 := (select s.settings -> 'rate' from rowbell.subscriptions s where s.id = worker_id)::float8;
   newest constant bigint := rowbell.permit_at(rate, statement_timestamp());
   oldest constant bigint := newest - greatest(floor(5 * rate), 1)::bigint;
 begin

@@ -35,14 +35,27 @@ begin atomic
                         where k.subscription_id = worker_id and k.event_seq = t.event_seq offset 0) j on true;
 end;
 
--- Returns the lap that the workers have reached: that of the first job which still waits for its turn.
-create or replace function rowbell.turns_lap(worker_id int) returns bigint
+-- Returns the first laps in which jobs wait, and the last lap that it has read. A job that was given back, or that an
+-- open fetch has, can be far behind the others. New jobs must skip the laps between, or they would have them to
+-- themselves. After 50 untouched jobs, it assumes that no such gap follows.
+create or replace function rowbell.turns_front(worker_id int, out laps bigint[], out last_lap bigint)
 language plpgsql stable as $$
+declare
+  turn      record;
+  untouched int := 0;
 begin
-  return coalesce(
-    (select t.lap from rowbell.turns_ahead(worker_id, now()) t where t.untouched or t.state = 'held' limit 1),
-    (select max(t.lap) from rowbell.turns_ahead(worker_id, now()) t),
-    (select q.sampled_lap from rowbell.fair_queues q where q.subscription_id = worker_id), 0);
+  laps := '{}'::bigint[];
+  last_lap := coalesce((select q.sampled_lap from rowbell.fair_queues q where q.subscription_id = worker_id), 0);
+  for turn in select t.lap, t.state, t.untouched from rowbell.turns_ahead(worker_id, statement_timestamp()) t loop
+    last_lap := turn.lap;
+    if turn.state in ('ready', 'held') and turn.lap is distinct from laps[cardinality(laps)] then
+      laps := array_append(laps, turn.lap);
+    end if;
+    if turn.untouched or turn.state = 'held' then
+      untouched := untouched + 1;
+      exit when untouched = 50;
+    end if;
+  end loop;
 end $$;
 
 -- Gives these jobs their turns, after those that their tenants have, and from the next lap on. The present lap gets
@@ -51,16 +64,23 @@ create or replace function rowbell.turns_give(worker_id int, seqs bigint[]) retu
 language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan
 set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
 declare
-  reached constant bigint := rowbell.turns_lap(worker_id);
+  front   record;
+  reached bigint;
 begin
+  perform rowbell.turns_drop(worker_id, seqs);   -- a job that comes back may still have its former turn
+  front := rowbell.turns_front(worker_id);
+  reached := coalesce(front.laps[1], front.last_lap);
   insert into rowbell.turns (subscription_id, tenant, lap, event_seq)
-    select worker_id, g.tenant, coalesce(latest.lap, reached) + job.nth, job.seq
+    select worker_id, g.tenant,
+           coalesce(front.laps[passed + job.nth],
+                    greatest(latest.lap, front.last_lap) + passed + job.nth - cardinality(front.laps)), job.seq
       from (select hashtextextended(coalesce(rowbell.scope_tenant(
                      (select e.scope from rowbell.events e where e.seq = u.seq)), ''), worker_id) as tenant,
                    array_agg(u.seq order by u.seq) as seqs
               from unnest(seqs) as u (seq) group by 1) g
       left join lateral (select t.lap from rowbell.turns t where t.tenant = g.tenant and t.lap > reached
                           order by t.lap desc limit 1) latest on true
+     cross join width_bucket(coalesce(latest.lap, reached), front.laps) as passed   -- the laps up to the tenant's last
      cross join unnest(g.seqs) with ordinality as job (seq, nth);
 end $$;
 
@@ -84,16 +104,15 @@ begin
    where t.ctid = any (array(select k.ctid from rowbell.turns k where k.ctid = any (stale) for update skip locked));
 end $$;
 
--- Deletes the turns of those of these jobs that were cancelled, or their tenant's next jobs would come after them.
-create or replace function rowbell.turns_cancel(worker_id int, seqs bigint[]) returns void
+-- Deletes the turns of these jobs.
+create or replace function rowbell.turns_drop(worker_id int, seqs bigint[]) returns void
 language plpgsql set enable_sort = off as $$
 begin
   perform rowbell.turns_delete(array(
     select t.ctid from unnest(seqs) as seq
      cross join lateral (select k.ctid from rowbell.turns k
                           where k.subscription_id = worker_id and k.event_seq between seq and seq
-                          order by k.event_seq offset 0) t
-     where (select true from rowbell.jobs j where j.subscription_id = worker_id and j.event_seq = seq) is null));
+                          order by k.event_seq offset 0) t));
 end $$;
 
 -- Compares the jobs and turns of the next 5,000 seqs that have either, and mends the differences. The caller has locked
@@ -110,7 +129,7 @@ declare
   missing bigint[];
 begin
   select case when count(*) = most then max(s.seq) else 0 end,
-         array_agg(s.turn) filter (where not s.has_job or s.is_passed),
+         array_agg(s.turn) filter (where not s.has_job),
          array_agg(s.seq) filter (where s.has_job and s.is_passed is not false)
     into checked, stale, missing
     from (select r.seq, bool_or(r.turn is null) as has_job, max(r.turn) as turn,

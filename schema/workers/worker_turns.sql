@@ -19,7 +19,7 @@ end $$;
 
 -- Locks the next qty ready jobs, and returns their seqs in the order of their turns, or NULL if there are none. A turn
 -- stays while its job runs, so a job that is given back or whose lease expires keeps its place. The stale turns that
--- the search has passed are deleted, except the last, from which turns_lap knows the lap of an empty queue.
+-- the search has passed are deleted, except the last, from which turns_front knows the lap of an empty queue.
 create or replace function rowbell.worker_lock_turns(worker_id int, qty int, clock timestamptz) returns bigint[]
 language plpgsql as $$
 declare
@@ -42,7 +42,7 @@ begin
   if cardinality(stale) > least_stale then
     perform rowbell.turns_delete(trim_array(stale, 1));
   end if;
-  if cardinality(seqs) > 1 then   -- a job that has come back may also have its former turn
+  if cardinality(seqs) > 1 then   -- a job that has come back keeps its former turn if that was locked
     seqs := array(select u.seq from unnest(seqs) with ordinality as u (seq, nth) group by u.seq order by min(u.nth));
   end if;
   return seqs;

@@ -97,19 +97,37 @@ test('a cancelled backlog does not delay the next job of its tenant', LONG, asyn
   assert.equal(await q.next(3), 'aab');
 });
 
-test('an open fetch stops no other worker, and gives a new tenant no lead', LONG, async t => {
+test('an open fetch stops no other worker, and gives a new tenant no lead beyond its own jobs', LONG, async t => {
   const q = await tenantQueue(t, FAIR);
   const [open, other] = [await q.session(), await q.session()];
-  await q.add(200, `'a'`);
+  await q.add(400, `'a'`);
   await q.work(20);
   await open('begin');
-  await q.work(1, open);
+  await q.work(60, open);
   await q.work(100, other);
   await other('select rowbell.turns_tend()');
-  await q.add(50, `'b'`);
-  assert.equal(await q.next(5, other), 'aabab');
+  await q.add(100, `'b'`);
+  assert.match(await q.next(64, other), /^b{0,60}abab/);
   await open('rollback');
   assert.equal(await q.value(`select subject from rowbell.worker_fetch('w')`), '21');
+});
+
+test('a new tenant alternates with jobs that have come back', LONG, async t => {
+  const q = await tenantQueue(t, FAIR);
+  const fetch = `from rowbell.worker_fetch('w', 200)`;
+  for (const [way, statements] of Object.entries({
+    rollback: ['begin', `select ${fetch}`, 'rollback'],
+    release: [`select rowbell.worker_release(array[token]) ${fetch}`],
+    'one given back': [`select ${fetch}`, `select rowbell.worker_release(array[rowbell.worker_token(subscription_id, event_seq, lease_token)])
+                                             from (select * from rowbell.jobs order by event_seq limit 1) j`],
+    'retries in two steps': [`select rowbell.worker_fail(token, 'x') ${fetch}`, PROMOTE.replace('))', ' limit 60))'), 'select rowbell.turns_tend()', PROMOTE],
+  })) {
+    await q.rows('select rowbell.clear_events()');
+    await q.add(300, `'a'`);
+    for (const statement of statements) await q.rows(statement);
+    await q.add(100, `'b'`);
+    assert.equal(await q.next(201), `a${'ab'.repeat(100)}`, way);
+  }
 });
 
 test('a fetch reads few turns while vacuum is held back', LONG, async t => {
