@@ -10,6 +10,7 @@
 #include "common/base/variables.h"
 #include "common/daemon/process.h"
 #include "common/daemon/supervisor.h"
+#include "common/redis/redis_conn.h"
 #include <stdlib.h>
 #include <sys/wait.h>
 
@@ -41,6 +42,17 @@ static bool wants_gateway(void) {
         }
     }
     return wanted;
+}
+
+// In a shared container, REDIS_URL is the application's. Rowbell works without it, so it must not stop the start.
+static void ignore_unusable_redis(void) {
+    char *url = variables_get("REDIS_URL", FLAG_SECRET);
+    struct error error;
+    if (url && !redis_url_check(url, &error)) {
+        log_warn("setting_ignored", LOG_TEXT("name", "REDIS_URL"), LOG_TEXT("why", error.text));
+        unsetenv("REDIS_URL");
+    }
+    free(url);
 }
 
 static void log_start(const struct child *child) {
@@ -84,7 +96,7 @@ static void explain(const struct family *family, struct error *error) {
                               "ROWBELL_GATEWAY_DIRECT_DATABASE_URL.";
     struct error plain = *error;
     error_set(error, codes[status], "%s. The reason is above.%s%s", plain.text,
-              status == 2 && program != PROGRAM_CLI ? " Give its flags as variables: --auth is ROWBELL_AUTH." : "",
+              status == 2 && program == PROGRAM_GATEWAY ? " Give its flags as variables: --auth is ROWBELL_AUTH." : "",
               inheritance_has_own_login(program) ? login : "");
 }
 
@@ -97,6 +109,7 @@ bool run_serve(struct cli *cli, struct error *ret_error) {
     bool ok = listen_find(cli, &listen, ret_error) && stack_open(&stack, cli, ret_error);
     if (ok) {
         process_start_log("rowbell-serve", &stack.config);
+        ignore_unusable_redis();
         start(&stack, cli, listen.bytes);
         ok = family_wait(&stack.family, ret_error);
         explain(&stack.family, ret_error);

@@ -5,6 +5,7 @@
 #include "common/http/portal_http.h"
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static const struct config_program no_flags = {.name = "rowbell"};
 
@@ -30,6 +31,10 @@ static bool read_admin(struct stack *stack, struct error *ret_error) {
 bool stack_open(struct stack *stack, const struct cli *cli, struct error *ret_error) {
     if (option_given(cli, "no-roles") && !option_given(cli, "apply")) {
         return error_set(ret_error, ERROR_USAGE, "--no-roles is an option of --apply: give both, or neither");
+    }
+    const char *file = option_value(cli, "apply");
+    if (file && access(file, R_OK) != 0) {
+        return error_set(ret_error, ERROR_USAGE, "--apply \"%s\": %m: give the path of a rowbell.yaml", file);
     }
     program_export_database_url(cli);
     bool exits;

@@ -33,15 +33,16 @@ test('serve: it has production\'s defaults, and says what is wrong', SLOWER, asy
   app.run(`rowbell serve --database-url postgres://127.0.0.1:${await freePort()}/x`, 3);
   app.run('PORT=http rowbell serve', 2, /PORT: "http"/);
   app.run('rowbell serve --no-roles', 2, /option of --apply/);
-  app.run('rowbell serve --apply missing.yaml', 2, /missing.yaml.*no process was started/s);
+  app.run('rowbell serve --apply missing.yaml', 2, /--apply "missing.yaml": No such file/);
+  app.run('rowbell serve --apply rowbell.yaml', 1, /--no-roles.*no process was started/s);
   app.install();
   app.run('PORT=0 ROWBELL_AUTH=none rowbell serve', 2, /lets everybody in.*as variables/s);
   app.run('PORT=0 ROWBELL_PORTAL_DATABASE_URL=$DATABASE_URL rowbell serve', 2, /owns the schema.*ROWBELL_PORTAL_DATABASE_URL/s);
   app.run(`rowbell serve --listen ${new URL(app.receiver.url).host}`, 1, /address already in use/);
 
-  const serve = await app.serve(`ROWBELL_ALLOW_EGRESS= ROWBELL_JWT_SECRET=${JWT_SECRET}`);
+  const serve = await app.serve(`ROWBELL_ALLOW_EGRESS= REDIS_URL=unix:///run/redis.sock ROWBELL_JWT_SECRET=${JWT_SECRET}`);
   assert.deepEqual(Object.keys(serve.pids), ['dispatcher', 'relay']);
-  assert.match(serve.log, /ROWBELL_JWT_SECRET .*only if ROWBELL_AUTH/);
+  assert.match(serve.log, /setting_ignored .*REDIS_URL.*ROWBELL_JWT_SECRET .*only if ROWBELL_AUTH/s);
   app.sql(`insert into posts values (1, 'acme')`);
   await until('the refusal', () => app.sql('select count(*) > 0 from rowbell.attempts') === 't');
   assert.deepEqual(app.receiver.requests, []);
