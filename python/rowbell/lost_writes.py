@@ -8,6 +8,7 @@
 import warnings
 import weakref
 from collections.abc import Callable
+from functools import cache
 from typing import Any
 
 import psycopg
@@ -55,6 +56,12 @@ def raise_if_failed(db: Any) -> None:
             raise RuntimeError(ROLLED_BACK) from error
 
 
+def committer(db: Any) -> Any:
+    """A Session that has joined the transaction of a Connection leaves the commit to that Connection."""
+    bind = getattr(db, "bind", None)
+    return bind if hasattr(bind, "in_transaction") and not db.in_transaction() else db
+
+
 def awaits_commit(db: Any) -> bool:
     """True if a transaction is open that the library may have begun by itself."""
     if isinstance(db, psycopg.BaseConnection):
@@ -72,24 +79,15 @@ class _Watch:
         self.place: Place | None = None  # of a block whose writes await a commit
         self.pgconn = getattr(db, "pgconn", None)  # shows a COMMIT that was sent as SQL
         weakref.finalize(db, self.warn)
-        if hasattr(db, "begin_nested"):
-            self._listen_to_sqlalchemy(db)
-        else:
-            _call_before(db, "commit", self.settle)
-            _call_before(db, "rollback", self.settle)
-            _call_before(db, "close", self.warn)
+        if hasattr(db, "flush"):
+            self._listen_to_session(db)
 
-    def _listen_to_sqlalchemy(self, db: Any) -> None:
+    def _listen_to_session(self, db: Any) -> None:
         from sqlalchemy.event import listen
 
-        if hasattr(db, "flush"):
-            for event in "after_commit", "after_rollback":
-                listen(db, event, lambda session: None if session.in_nested_transaction() else self.settle())
-            listen(db, "after_transaction_end", lambda _, transaction: None if transaction.parent else self.warn())
-        else:
-            for event in "commit", "rollback":
-                listen(db, event, lambda _: self.settle())
-            _call_before(db, "close", self.warn)
+        for event in "after_commit", "after_rollback":
+            listen(db, event, lambda session: None if session.in_nested_transaction() else self.settle())
+        listen(db, "after_transaction_end", lambda _, transaction: None if transaction.parent else self.warn())
 
     def settle(self) -> None:
         self.place = None
@@ -100,23 +98,31 @@ class _Watch:
             warnings.warn_explicit(UNCOMMITTED, UncommittedWarning, *place)
 
 
-def _call_before(db: Any, method: str, hook: Callable[[], None]) -> None:
-    """For a method that has no event. It still runs if a filter turns our warning into an error."""
-    reference = weakref.ref(db)
+_watches: weakref.WeakKeyDictionary[Any, _Watch] = weakref.WeakKeyDictionary()
 
-    def hooked(*args: Any, **kwargs: Any) -> Any:
-        if (owner := reference()) is None:
-            return None
+
+def _hooked(method: Callable[..., Any], hook: Callable[[_Watch], None]) -> Callable[..., Any]:
+    """The method still runs if a filter turns our warning into an error."""
+
+    def hooked(self: Any, *args: Any, **kwargs: Any) -> Any:
+        is_transaction = hasattr(self, "is_active")  # of SQLAlchemy
         try:
-            hook()
+            if watch := _watches.get(self.connection if is_transaction else self):
+                hook(watch)
         finally:
-            result = getattr(type(owner), method)(owner, *args, **kwargs)
+            result = method(self, *args, **kwargs)
         return result
 
-    setattr(db, method, hooked)
+    return hooked
 
 
-_watches: weakref.WeakKeyDictionary[Any, _Watch] = weakref.WeakKeyDictionary()
+@cache
+def _watched_class(base: type) -> type:
+    """For methods that have no event. A hook in the instance would refer to it, and so keep a forgotten one open."""
+    hooks = {"commit": _Watch.settle, "rollback": _Watch.settle, "close": _Watch.warn}
+    methods = {name: _hooked(getattr(base, name), hook) for name, hook in hooks.items()}
+    members = {**methods, "__slots__": (), "__module__": base.__module__, "_rowbell_watched": True}
+    return type(base.__name__, (base,), members)
 
 
 def warn_unless_committed(db: Any, place: Place) -> None:
@@ -128,3 +134,8 @@ def warn_unless_committed(db: Any, place: Place) -> None:
     if db not in _watches:
         _watches[db] = _Watch(db)
     _watches[db].place = place
+    if not hasattr(db, "flush"):
+        # A Session ends its Connection's transaction directly, and the Connection reports that close as a rollback.
+        target = db.get_transaction() if hasattr(db, "begin_nested") else db
+        if not hasattr(target, "_rowbell_watched"):
+            target.__class__ = _watched_class(target.__class__)

@@ -47,6 +47,7 @@ def context(db: Any, values: Mapping[str, object] | None = None, traceparent: st
         sessions.execute(db, SET, **settings)
         yield
         lost_writes.raise_if_failed(db)
+    db = lost_writes.committer(db)
     if lost_writes.awaits_commit(db) and sessions.execute(db, lost_writes.HAS_WRITTEN)[0][0]:
         lost_writes.warn_unless_committed(db, place)
 
@@ -64,6 +65,7 @@ async def async_context(
             await db.run_sync(lost_writes.raise_if_failed)
         else:
             lost_writes.raise_if_failed(db)
+    db = lost_writes.committer(db)
     inner = await db.run_sync(lambda sync: sync) if hasattr(db, "run_sync") else db
     if lost_writes.awaits_commit(inner) and (await sessions.async_execute(db, lost_writes.HAS_WRITTEN))[0][0]:
         lost_writes.warn_unless_committed(inner, place)

@@ -107,6 +107,28 @@ def test_a_forgotten_connection_warns(connect: Connect, warned: list[Any]) -> No
     assert len(warned) == 1
 
 
+@pytest.mark.parametrize("end", ["commit", "rollback", "close"])
+def test_a_session_and_its_connection_warn_for_each_other(end: str, warned: list[Any]) -> None:
+    with LIBRARIES["session"]() as session:
+        read_and_write(session.connection())
+        getattr(session, end)()
+    with LIBRARIES["connection"]() as connection:
+        column("select 1", connection)
+        if IS_SQLALCHEMY_2:  # before, the session commits the connection's transaction
+            with sqlalchemy.orm.Session(connection) as session, rowbell.context(session):
+                sessions.execute(session, GREET, email="a")
+        getattr(connection, end)()
+    blocks = 1 + IS_SQLALCHEMY_2
+    assert (len(warned), len(column(EMAILS))) == (blocks * (end == "close"), blocks * (end == "commit"))
+
+
+def test_a_watched_connection_commits_through_its_last_reference(warned: list[Any]) -> None:
+    held = [psycopg.connect(URL)]
+    read_and_write(held[0])
+    held.pop().commit()
+    assert (warned, column(EMAILS)) == ([], ["a"])
+
+
 async def async_connect(library: str) -> Any:
     if library == "psycopg":
         return await psycopg.AsyncConnection.connect(URL)

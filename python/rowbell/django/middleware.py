@@ -144,7 +144,7 @@ def _loaded(user: Any) -> Any:
     """Loading a user can write, as when it ends an invalid session. That write must not load the user again."""
     with _serving(None):
         bool(user)
-    return user
+    return user._wrapped
 
 
 class ContextMiddleware(MiddlewareMixin):
