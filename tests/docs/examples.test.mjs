@@ -38,6 +38,7 @@ const OTHER_PAGES = {
 const OTHER_BLOCKS = {
   'rowbell-relay & ': 'tests/docs/commands.test.mjs',
   'pg_restore ': 'tests/docs/operating.test.mjs',
+  'rowbell serve ': 'tests/serve',
   'systemctl ': 'tests/package/release',
   'docker compose ': 'tests/compose',
 };
@@ -65,6 +66,7 @@ const APPLICATION = `
 const ORDERS = `psql -c 'create table orders (id int primary key, status text)'; rowbell publish orders --include id,status`;
 const ASSUMED = {
   'event-types.md': `${ORDERS}; rowbell subscription set partner --type 'orders.*'; echo '{"type": "object"}' >sent.json`,
+  'fleet.md': `echo 'tables: {posts: {scope: tenant}}' >rowbell.yaml`,
   'net.md': `psql -c 'create table orders (id int primary key, status text, total numeric)'`,
   'templates.md': `psql -c 'create table orders (id int primary key, buyer text, status text, total numeric)'
     rowbell publish orders --include buyer,status,total --net`,
