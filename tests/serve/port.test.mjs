@@ -41,7 +41,7 @@ test('port: a browser follows the stream and uses the portal, and the limits see
   await page.goto(app.link(`${serve.url}/portal`, 'acme'));
   await page.evaluate(() => new Promise(onopen => {
     globalThis.keys = [];
-    Object.assign(new EventSource('/events'), { onopen }).addEventListener('change', event => globalThis.keys.push(JSON.parse(event.data).key));
+    Object.assign(new globalThis.EventSource('/events'), { onopen }).addEventListener('change', event => globalThis.keys.push(JSON.parse(event.data).key));
   }));
   const add = page.getByRole('button', { name: 'Add endpoint' }).or(page.getByRole('link', { name: 'Add endpoint' })).first();
   await add.click();
