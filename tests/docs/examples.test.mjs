@@ -17,6 +17,7 @@ const OTHER_PAGES = {
   'start.md': 'tests/docs/examples.test.mjs',
   'frameworks.md': 'tests/frameworks',
   'saas.md': 'tests/examples',
+  'docker.md': 'tests/compose/application.test.mjs',
   'backfill.md': 'tests/docs/backfill.test.mjs',
   'batches.md': 'tests/batches',
   'timers.md': 'tests/docs/timers.test.mjs',

@@ -30,6 +30,7 @@ test_scripts += {'guides-e2e': {
     'rotation.test.mjs',
     'scaling.test.mjs',
     'shapes.test.mjs',
+    'systems.test.mjs',
     'timers.test.mjs',
     'values.test.mjs',
   ),
