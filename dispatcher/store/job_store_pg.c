@@ -223,6 +223,11 @@ static bool loads(enum store_operation operation) {
     return operation == STORE_LOAD || operation == STORE_LOAD_CHANGES;
 }
 
+static bool claims(const struct store_request *request) {
+    return request->operation == STORE_CLAIM_TESTS ||
+           (request->operation == STORE_ROUND && request->round.claim_count > 0);
+}
+
 static bool changes_locks(enum store_operation operation) {
     return operation == STORE_STAND || operation == STORE_TAKE_SHARDS || operation == STORE_RELEASE_SHARDS;
 }
@@ -287,14 +292,14 @@ static void send_request(void *arg, const struct store_request *request) {
     if (loads(request->operation)) {
         db_batch_add(batch, &sql_subscription_snapshot, 0, NULL);
     }
-    if (loads(request->operation) || request->operation == STORE_CLAIM_TESTS) {
-        db_batch_add(batch, &sql_environment_check, 1, &store->options.environment);
-    }
     if (request->measured) {
         db_batch_add(batch, sql->cost, 0, NULL);
     }
     if (request->operation == STORE_ROUND) {
         round_pg_write(&store->round, batch, &request->round, clock_ms());
+    }
+    if (loads(request->operation) || claims(request)) {
+        db_batch_add(batch, &sql_environment_check, 1, &store->options.environment);
     }
     struct buffer texts[MOST_PARAMETERS] = {0};
     const char *values[MOST_PARAMETERS] = {0};

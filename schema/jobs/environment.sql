@@ -43,8 +43,11 @@ begin
   end if;
   if mark <> rowbell.environment_spelled(claimed) then
     raise exception 'this database is marked as "%", but ROWBELL_ENVIRONMENT is %. On a copy, that name would send to '
-      'the real receivers of %: run `rowbell environment adopt NAME` with a new name, which pauses them. '
-      'See docs/operations/environments.md', mark, coalesce('"' || left(claimed, 63) || '"', 'not set'), mark
+      'the real receivers of %: run `rowbell environment adopt NAME` with a new name, which pauses them. %',
+      mark, coalesce('"' || left(claimed, 63) || '"', 'not set'), mark,
+      case when exists (select from rowbell.copied_subscriptions)
+           then 'If you have adopted this very database, set the variable to its mark instead'
+           else 'See docs/operations/environments.md' end
       using errcode = :SQLSTATE_NOT_ADMITTED;
   end if;
   if subscription is not null then

@@ -87,18 +87,20 @@ test('environment: a dispatcher that starts while the mark is being set is refus
 
 test('environment: a restore beneath a dispatcher sends nothing, even if the mark comes last', { ...HANG, ...LONG }, async t => {
   const site = await shop(t), acme = await site.link('acme');
-  await (await site.link('developer')).add(); // so that the lane is connected
+  await (await site.link('developer')).add();
   const running = await dispatcher(t, site);
+  site.sh(`psql -c "insert into orders values (0, 'developer')"; rowbell-relay --once`);
+  await site.settled();
   site.sql('truncate rowbell.environment');
   await acme.ok('send_test', await acme.add(), {});
-  site.sql(`insert into orders values (1, 'acme')`);
+  site.sql(`insert into orders values (1, 'acme'), (2, 'developer')`);
   site.sh('rowbell-relay --once');
   const failures = () => Number(site.sql('select xact_rollback from pg_stat_database where datname = current_database()'));
   const before = failures();
   await until('the dispatcher has asked several times', () => failures() >= before + 5);
   site.sql(`insert into rowbell.environment values ('production')`);
   await ends(running, 2, REFUSED);
-  assert.deepEqual(site.receiver.got, []);
+  assert.equal(site.receiver.got.length, 1);
 });
 
 test('environment: adopting pauses what leaves the database, and only an explicit resume undoes it', { ...HANG, ...LONG }, async t => {

@@ -1,5 +1,5 @@
--- Fails if the database belongs to another environment. It precedes each statement that returns destinations, because a
--- dump can be restored beneath a session. Its lock keeps a restore from beginning between the two.
+-- Fails if the database belongs to another environment. It is part of each transaction that loads destinations or
+-- claims, because a dump can be restored beneath a session.
 -- Parameters:
 --   @environment  or NULL
 -- Rows: 1. Locks: rowbell.environment, access share. Index: none.
