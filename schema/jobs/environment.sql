@@ -110,7 +110,7 @@ declare
 begin
   if former <> mark then
     raise exception 'this database is already marked as "%"', former using errcode = 'object_not_in_prerequisite_state',
-      hint = format('If it is a copy, run: rowbell environment adopt %s', mark);
+      hint = 'If it is a new copy, give it a name of its own with: rowbell environment adopt NAME';
   elsif former is null and stranger is not null then
     raise exception 'a dispatcher runs without ROWBELL_ENVIRONMENT=% (%)', mark, stranger
       using errcode = 'object_in_use', hint = 'Restart every dispatcher with that variable first.';

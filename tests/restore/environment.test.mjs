@@ -47,7 +47,7 @@ test('environment: a restored dump calls no customer, before and after it is ado
   await ends(start(copy, DISPATCHER, 'staging'), 2, REFUSED);
   await ends(start(copy, 'rowbell check dispatcher'), 1, REFUSED);
   await ends(start(copy, sendTest), 1, REFUSED);
-  assert.throws(() => copy.sh('rowbell environment set staging'), /already marked.*adopt staging/);
+  assert.throws(() => copy.sh('rowbell environment set staging'), /already marked.*environment adopt/);
   assert.throws(() => copy.sh('rowbell environment adopt production'), /needs another name/);
 
   assert.deepEqual(JSON.parse(copy.sh('rowbell environment adopt staging --json')), { environment: 'staging', paused: 1 });
