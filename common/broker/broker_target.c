@@ -101,9 +101,11 @@ static bool read_authorities(struct broker_target *target, const struct broker_r
     if (target->values.ca) {
         buffer_text(&target->authorities, target->values.ca);
     } else if (target->url.tls && rules->ca_file && *rules->ca_file) {
-        const char *system_file = rules->ca_only ? NULL : authorities_file();
-        if (system_file) {
-            append_file(&target->authorities, system_file, &(struct error){0}); // ca_file may be enough
+        const char *const system_files[] = {authorities_file(), authorities_replaced_file()};
+        for (size_t i = 0; i < 2 && !rules->ca_only; i++) {
+            if (system_files[i]) {
+                append_file(&target->authorities, system_files[i], &(struct error){0}); // ca_file may be enough
+            }
         }
         return append_file(&target->authorities, rules->ca_file, ret_error);
     }

@@ -115,6 +115,10 @@ static X509_STORE *pool_authorities(struct http_pool *pool) {
         return NULL;
     }
     if (!pool->options.ca_only) {
+        const char *replaced = authorities_replaced_file();
+        if (replaced) {
+            X509_STORE_load_file(store, replaced);
+        }
         authorities_load(store);
     }
     X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN); // as in libcurl, an authority need not be a root

@@ -26,11 +26,7 @@ static bool is_usable(const char *path) {
     return stat(path, &file) == 0 && S_ISREG(file.st_mode) && file.st_size > 0 && access(path, R_OK) == 0;
 }
 
-const char *authorities_file(void) {
-    const char *named = variable("SSL_CERT_FILE");
-    if (named) {
-        return is_usable(named) ? named : NULL;
-    }
+static const char *usual_file(void) {
     if (is_usable(X509_get_default_cert_file())) {
         return X509_get_default_cert_file();
     }
@@ -40,6 +36,15 @@ const char *authorities_file(void) {
         }
     }
     return NULL;
+}
+
+const char *authorities_file(void) {
+    const char *named = variable("SSL_CERT_FILE");
+    return !named ? usual_file() : is_usable(named) ? named : NULL;
+}
+
+const char *authorities_replaced_file(void) {
+    return variable("SSL_CERT_FILE") ? usual_file() : NULL;
 }
 
 const char *authorities_extra_file(void) {

@@ -8,6 +8,9 @@
 
 // Returns a view of the file's path, or NULL if there is no readable file.
 const char *authorities_file(void);
+// The system's own file if SSL_CERT_FILE names another, or NULL. That variable may be meant for another program, or for
+// one broker, and must not stop all webhooks. So HTTP clients trust both files.
+const char *authorities_replaced_file(void);
 // For a library that loads OpenSSL's defaults itself. Returns the same, but NULL if those include the file.
 const char *authorities_extra_file(void);
 // Returns a view of the directory's path. It may not exist.

@@ -245,7 +245,6 @@ static void system_trusts(const char *ca_file) {
     X509_free(certificate);
 }
 
-// _i: only the private authority is trusted.
 // Without a hashed directory, as on Red Hat. tests/archive tries each usual path and each client.
 START_TEST(the_file_of_the_system_counts_beside_a_private_one) {
     static struct tls_server public, private;
@@ -262,6 +261,7 @@ START_TEST(the_file_of_the_system_counts_beside_a_private_one) {
 }
 END_TEST
 
+// _i: only the private authority is trusted.
 START_TEST(a_private_authority_can_be_the_only_one) {
     own_system_authorities();
     PGconn *conn = fresh();
