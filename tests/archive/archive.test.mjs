@@ -78,6 +78,8 @@ test('archive: each client finds the authorities of Red Hat, and says if there a
       await (await dial(t, world, client)).trusts();
     });
   }
+  put(`${fs}/home/named.pem`, newIdentity('unrelated').cert);
+  await (await dial(t, world, 'webhook', { variables: 'SSL_CERT_FILE=/home/named.pem' })).trusts();
 });
 
 test('archive: each usual path counts beside --ca-file, and not with --ca-only', HANG, async t => {

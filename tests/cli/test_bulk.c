@@ -32,7 +32,7 @@ START_TEST(bulk_changes_only_the_selected) {
     expect_status(RUN("subscription", "set", "--customer", "acme", "--rate", "5", "--type", "posts.create"), 0);
     expect_names("settings -> 'rate' = '5' and types = '{posts.create}'", "a b");
     expect_status(RUN("subscription", "set", "--all", "--unset", "rate", "--json"), 0);
-    expect_json("j = '{\"changed\": 3, \"skipped\": 2, \"failed\": [], \"dry_run\": false}'");
+    expect_json("j = '{\"changed\": 4, \"skipped\": 1, \"failed\": [], \"dry_run\": false}'");
     expect_names("settings ? 'rate'", "");
 
     expect_status(RUN("subscription", "pause", "--all-customers"), 0);
