@@ -1,6 +1,6 @@
 -- The order of a worker subscription with the option fair. docs/internals/decisions/0014-turns.md has the reasons.
 --
--- Each ready, running or held job has a row in rowbell.turns, with a lap. A tenant gets one job in each lap, and
+-- Each ready or held job has a row in rowbell.turns, with a lap. A tenant gets one job in each lap, and
 -- fetches go through the laps in order (workers/worker_turns.sql). Here b and c have come during lap 7:
 --
 --   lap 7   a
@@ -130,20 +130,20 @@ declare
 begin
   select case when count(*) = most then max(s.seq) else 0 end,
          array_agg(s.turn) filter (where not s.has_job),
-         array_agg(s.seq) filter (where s.has_job and s.is_passed is not false)
+         array_agg(s.seq) filter (where s.has_job and s.runs is not true and s.is_passed is not false)
     into checked, stale, missing
-    from (select r.seq, bool_or(r.turn is null) as has_job, max(r.turn) as turn,
+    from (select r.seq, bool_or(r.turn is null) as has_job, max(r.turn) as turn, bool_or(r.runs) as runs,
                  max(r.lap) < queue.first_lap as is_passed
-            from ((select t.event_seq, t.ctid, t.lap from rowbell.turns t
+            from ((select t.event_seq, t.ctid, t.lap, false from rowbell.turns t
                     where t.subscription_id = worker_id and t.event_seq >= lowest order by t.event_seq limit 2 * most)
                   union all
-                  (select j.event_seq, null, null from rowbell.jobs j
+                  (select j.event_seq, null, null, j.lease_until >= statement_timestamp() from rowbell.jobs j
                     where j.subscription_id = worker_id and j.event_seq >= lowest order by j.event_seq limit most)
                   union all
-                  (select w.event_seq, null, null from rowbell.jobs_waiting w
+                  (select w.event_seq, null, null, false from rowbell.jobs_waiting w
                     where (w.subscription_id, w.event_seq) >= (worker_id, lowest) and w.subscription_id <= worker_id
                       and w.state = 'held' and not w.blocked
-                    order by w.subscription_id, w.event_seq limit most)) as r (seq, turn, lap)
+                    order by w.subscription_id, w.event_seq limit most)) as r (seq, turn, lap, runs)
            group by r.seq order by r.seq limit most) s;
   perform rowbell.turns_delete(stale) where stale is not null;
   perform rowbell.turns_give(worker_id, missing) where missing is not null;

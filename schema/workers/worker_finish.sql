@@ -281,14 +281,16 @@ declare
   caller   constant name := rowbell.caller_of(ticket);
   leases   record;
   accepted uuid[] := '{}';
+  returned bigint[];
 begin
   for leases in select * from rowbell.worker_leases(caller, tokens) loop
     with released as (
       update rowbell.jobs j set lease_until = null, lease_token = null, attempts = j.attempts - 1
        where j.subscription_id = leases.subscription_id and j.event_seq = any (leases.seqs)
          and j.event_seq between leases.lowest and leases.highest and j.lease_token::bit(32) = leases.stamp
-      returning rowbell.worker_token(j.subscription_id, j.event_seq, leases.stamp::bigint) as token)
-    select accepted || array_agg(r.token) into accepted from released r;
+      returning j.event_seq, rowbell.worker_token(j.subscription_id, j.event_seq, leases.stamp::bigint) as token)
+    select accepted || array_agg(r.token), array_agg(r.event_seq) into accepted, returned from released r;
+    perform rowbell.worker_return_turns(leases.subscription_id, returned);
   end loop;
   return rowbell.worker_refused(tokens, accepted);
 end $$;

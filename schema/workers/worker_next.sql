@@ -151,6 +151,7 @@ declare
   stamp   bigint;     -- identifies this fetch, in jobs.lease_token and in the tokens
   slots   tid[];      -- NULL without max_in_flight
   permits record;     -- from permits_lock
+  turns   tid[];      -- from worker_lock_turns
   heads   bigint[];   -- the jobs that order or turns have chosen and locked; NULL for the oldest
   taken   tid[] := '{}'::tid[];
   filled  float8 := 0;
@@ -199,7 +200,7 @@ begin
     heads := rowbell.worker_lock_first(worker.id, qty, clock);
     qty := cardinality(heads);
   elsif worker.takes_turns and qty > 0 then
-    heads := rowbell.worker_lock_turns(worker.id, qty, clock);
+    select t.seqs, t.turns into heads, turns from rowbell.worker_lock_turns(worker.id, qty, clock) t;
   end if;
 
   -- Lock the oldest jobs, or find the chosen ones. The loop reads each event straight into the columns of the result.
@@ -252,7 +253,10 @@ begin
     return next;
   end loop;
   perform rowbell.worker_lease(taken, slots, lease_until, stamp);
-  if worker.rate is not null then
-    perform rowbell.permits_use(permits.places, permits.numbers, cardinality(taken), clock);
+  if worker.rate is not null or turns is not null then   -- other fetches pay for only one test
+    perform rowbell.worker_use_turns(turns, cardinality(taken));
+    if worker.rate is not null then
+      perform rowbell.permits_use(permits.places, permits.numbers, cardinality(taken), clock);
+    end if;
   end if;
 end $$;

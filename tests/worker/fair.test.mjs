@@ -89,6 +89,19 @@ test('jobs without a turn, as from an older relay, run oldest first until the ho
   assert.equal(await q.next(4), 'abab');
 });
 
+test('a large fetch leaves no turns to look past, and its jobs get new ones when they come back', LONG, async t => {
+  const q = await tenantQueue(t, FAIR);
+  await q.add(502, `case when n <= 500 then 'a' when n = 501 then 'b' else 'c' end`);
+  const [b, c] = await q.rows(`select token from rowbell.worker_fetch('w', 202, '1 hour') where scope <> 'a' order by scope`);
+  await q.tend();
+  assert.equal(await q.value(TURNS), 301);
+  await q.rows('select rowbell.worker_release(array[$1::uuid])', [b]);
+  assert.equal(await q.next(3), 'aab');
+  await q.rows(`select rowbell.worker_extend(array[$1::uuid], '1 ms'), pg_sleep(0.002)`, [c]);
+  await q.tend();
+  assert.equal(await q.next(3), 'aac');
+});
+
 test('a cancelled backlog does not delay the next job of its tenant', LONG, async t => {
   const q = await tenantQueue(t, FAIR);
   await q.add(100, `case when n <= 50 then 'a' else 'b' end`);
@@ -137,8 +150,7 @@ test('a fetch reads few turns while vacuum is held back', LONG, async t => {
   await snapshot('begin isolation level repeatable read');
   await snapshot('select 1');
   for (const qty of [1000, 1000, 1000, 1]) await q.work(qty);
-  await q.tend();
-  await q.tend();
+  for (let step = 0; step < 3; step++) await q.tend(); // deletes the stale turns, samples the start, and raises it
   assert.ok(await q.entriesRead('rowbell.turns') < 20);
 });
 
