@@ -79,8 +79,11 @@ const formFields = {
     { name: "rate", key: "rate", holds: "rate", label: "Messages per second", example: "no limit" },
     { name: "topic", key: "topic", holds: "text", label: "Topic", example: "rowbell.{table}" },
     { name: "format", key: "format", holds: "text", label: "Format", example: "rowbell (default)", choices: ["rowbell", "cloudevents", "supabase", "hasura", "template", "debezium"] },
+    { name: "id-header", key: "id_header", holds: "text", label: "Id header", example: "none" },
+    { name: "type-header", key: "type_header", holds: "text", label: "Type header", example: "none" },
     { name: "body", key: "body", holds: "template", label: "Body template", example: '{"text": "{{type}} of {{subject|slack}}"}', hint: "JSON with placeholders. If empty, the usual body is sent." },
     { name: "exchange", key: "exchange", holds: "text", label: "Exchange", example: "amq.topic", hint: "Only for RabbitMQ. If empty, the topic names a queue." },
+    { name: "drop-unrouted", key: "drop_unrouted", holds: "boolean", label: "Drop messages that no RabbitMQ queue is bound for" },
   ],
 };
 // end

@@ -347,6 +347,8 @@ static void publish_event(struct test *test, const PGresult *row) {
     if (message.result == BROKER_STORED) {
         step(test, true, "publish", "%s acknowledged it after %.0f ms", message.topic, ms_since(test->began_ns));
         inspect_nodes(test, &broker);
+    } else if (message.result == BROKER_DROPPED) {
+        step(test, true, "publish", "no queue is bound for %s, so it was dropped (--drop-unrouted)", message.topic);
     } else {
         step(test, false, "publish", "%s", message.fault ? message.fault->text : "the broker did not answer in time");
     }

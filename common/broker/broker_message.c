@@ -4,6 +4,7 @@
 #include "common/rules/formats.h"
 #include "common/webhook/scope_text.h"
 #include <ctype.h>
+#include <json-c/json.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -127,8 +128,19 @@ static void append_topics(struct buffer *texts, const struct broker_target *targ
 // ---- the message
 
 static void add_header(struct broker_message *message, const char *name, const char *value) {
-    if (value) {
+    if (name && value) {
         message->headers[message->header_count++] = (struct broker_header){name, value};
+    }
+}
+
+// rowbell.broker_header_problem refuses the names of Rowbell's own headers.
+static void add_chosen_headers(struct broker_message *message, const struct settings *values, const char *type) {
+    add_header(message, values->id_header, message->id);
+    add_header(message, values->type_header, type);
+    if (values->headers) {
+        json_object_object_foreach(values->headers, name, value) {
+            add_header(message, name, json_object_get_string(value));
+        }
     }
 }
 
@@ -181,6 +193,7 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
     add_header(message, "traceparent", event->traceparent ? traceparent : NULL);
     add_header(message, "row-version", event->row_version ? row_version : NULL);
     add_header(message, "scope", *scope ? scope : NULL);
+    add_chosen_headers(message, &target->values, type);
 
     if (strlen(message->topic) > BROKER_TOPIC_MOST_BYTES) {
         struct broker_fault fault;

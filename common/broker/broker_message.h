@@ -3,14 +3,19 @@
 #include "common/broker/broker_target.h"
 #include "common/rules/states.h"
 #include "common/webhook/webhook_body.h"
+#include "common/webhook/webhook_header.h"
 
-enum { BROKER_HEADERS_MOST = 8, BROKER_TOPIC_MOST_BYTES = 249 };
+enum {
+    BROKER_HEADERS_MOST = 10 + WEBHOOK_HEADERS_MAX, // Rowbell's, with id_header and type_header, and the custom ones
+    BROKER_TOPIC_MOST_BYTES = 249,
+};
 
 enum broker_result {
     BROKER_OPEN,    // no answer yet
     BROKER_STORED,  // the broker has acknowledged it
     BROKER_FAILED,  // not now; it may have been stored
     BROKER_REFUSED, // never
+    BROKER_DROPPED, // it has no listener, and drop_unrouted accepts that
 };
 
 struct broker_fault {
@@ -36,10 +41,10 @@ struct broker_message {
 
     enum broker_result result;
     struct broker_fault *fault; // owned; with BROKER_FAILED and BROKER_REFUSED
-    struct buffer texts;        // all strings above
+    struct buffer texts;        // all strings above, except those of the target
 };
 
-// Copies what it needs of the event. A message whose topic is too long is refused at once.
+// Copies what it needs of the event, and keeps the target. A message whose topic is too long is refused at once.
 void broker_message_init(struct broker_message *message, const struct broker_target *target,
                          const struct webhook_event *event, int64_t version);
 void broker_message_close(struct broker_message *message);

@@ -3,6 +3,7 @@
 #include "common/http/http_target.h"
 #include "common/net/authorities.h"
 #include "common/rules/formats.h"
+#include "common/webhook/webhook_header.h"
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <regex.h>
@@ -118,6 +119,13 @@ static bool open_secret(const struct seal_keys *keys, struct seal_place place, c
     return !stored || seal_open(keys, place, seal_split(stored, &end_s), ret_text, ret_error);
 }
 
+// SQL has checked them, but the schema's owner can store anything.
+static bool check_headers(const struct settings *values, struct error *ret_error) {
+    return (!values->headers || webhook_headers_check(values->headers, ret_error)) &&
+           (!values->id_header || webhook_header_check_own(values->id_header, ret_error)) &&
+           (!values->type_header || webhook_header_check_own(values->type_header, ret_error));
+}
+
 bool broker_target_init(struct broker_target *target, const struct broker_stored *stored, const struct seal_keys *keys,
                         const struct broker_rules *rules, struct error *ret_error) {
     const char *seal_id = stored->seal_id, *secret = stored->secret;
@@ -141,7 +149,7 @@ bool broker_target_init(struct broker_target *target, const struct broker_stored
         return error_set(ret_error, ERROR_USAGE,
                          "it has a user and no password: give one with rowbell subscription set --password-file");
     }
-    return read_authorities(target, rules, ret_error);
+    return check_headers(values, ret_error) && read_authorities(target, rules, ret_error);
 }
 
 const char *broker_target_tls_hint(const struct broker_target *target) {

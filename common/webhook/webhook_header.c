@@ -1,4 +1,5 @@
 #include "common/webhook/webhook_header.h"
+#include <json-c/json.h>
 #include <string.h>
 #include <strings.h>
 
@@ -14,7 +15,6 @@ const char *const webhook_reserved_headers[] = {"accept-encoding",
                                                 "trailer",
                                                 "transfer-encoding",
                                                 "upgrade",
-                                                "user-agent",
                                                 "x-hub-signature-256",
                                                 NULL};
 
@@ -55,6 +55,22 @@ bool webhook_header_check(const char *name, const char *value, size_t value_leng
     }
     if (strlen(name) + value_length > WEBHOOK_HEADER_MAX_BYTES) {
         return error_set(ret_error, ERROR_USAGE, "%.60s is longer than %d bytes", name, WEBHOOK_HEADER_MAX_BYTES);
+    }
+    return true;
+}
+
+bool webhook_headers_check(json_object *headers, struct error *ret_error) {
+    if (json_object_object_length(headers) > WEBHOOK_HEADERS_MAX) {
+        return error_set(ret_error, ERROR_USAGE, "headers: at most %d", WEBHOOK_HEADERS_MAX);
+    }
+    json_object_object_foreach(headers, name, value) {
+        if (!json_object_is_type(value, json_type_string)) {
+            return error_set(ret_error, ERROR_USAGE, "headers: the value of %.60s must be a text", name);
+        }
+        size_t length = (size_t)json_object_get_string_len(value);
+        if (!webhook_header_check(name, json_object_get_string(value), length, ret_error)) {
+            return error_wrap(ret_error, "headers");
+        }
     }
     return true;
 }

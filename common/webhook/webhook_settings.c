@@ -18,18 +18,11 @@ _Static_assert(WEBHOOK_HEADERS_MAX + OWN_HEADERS < HTTP_CALL_MAX_HEADERS, "a cal
 // ---- settings
 
 static bool read_headers(struct webhook_settings *settings, struct json_object *object, struct error *ret_error) {
+    if (!webhook_headers_check(object, ret_error)) {
+        return false;
+    }
     json_object_object_foreach(object, name, value) {
-        if (!json_object_is_type(value, json_type_string)) {
-            return error_set(ret_error, ERROR_USAGE, "headers: the value of %.60s must be a text", name);
-        }
         const char *text = json_object_get_string(value);
-        size_t length = (size_t)json_object_get_string_len(value);
-        if (!webhook_header_check(name, text, length, ret_error)) {
-            return error_wrap(ret_error, "headers");
-        }
-        if (settings->header_count == WEBHOOK_HEADERS_MAX) {
-            return error_set(ret_error, ERROR_USAGE, "headers: at most %d", WEBHOOK_HEADERS_MAX);
-        }
         struct buffer line = {0};
         buffer_format(&line, text[strspn(text, " \t")] == '\0' ? "%s:" : "%s: %s", name, text);
         settings->headers[settings->header_count++] = line.bytes;

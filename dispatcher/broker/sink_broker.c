@@ -111,7 +111,8 @@ static void batch_answer(const struct batch *batch, const struct broker_fault *f
     static const enum verdict verdicts[] = {[BROKER_OPEN] = VERDICT_RETRY,
                                             [BROKER_STORED] = VERDICT_DELIVERED,
                                             [BROKER_FAILED] = VERDICT_RETRY,
-                                            [BROKER_REFUSED] = VERDICT_REJECTED};
+                                            [BROKER_REFUSED] = VERDICT_REJECTED,
+                                            [BROKER_DROPPED] = VERDICT_DELIVERED};
     struct destinations *destinations = &batch->line->outlet->destinations;
     uint64_t now_ms = clock_ms();
     destinations_review(destinations, now_ms);
@@ -123,7 +124,7 @@ static void batch_answer(const struct batch *batch, const struct broker_fault *f
         outcome.verdict = verdicts[result];
         outcome.unsent = result == BROKER_OPEN;
         outcome.class = why ? why->class : CLASS_DELIVERED;
-        outcome.code = why ? why->code : NULL;
+        outcome.code = why ? why->code : result == BROKER_DROPPED ? CODE_UNROUTED : NULL;
         outcome.error = why ? why->text : NULL;
         outcome.of_destination = why && why->of_destination;
         outcome.after_ms =

@@ -232,6 +232,9 @@ static enum job_stage judge(struct lane *lane, struct job *job, const struct att
     }
     metric_add(METRIC_ATTEMPTS, lane->options.name, attempt_class_name(outcome->class), 1);
     metric_add(METRIC_OWN_ATTEMPTS, lane->options.name, attempt_class_name(outcome->class), !job->version->customer);
+    if (outcome->code && strcmp(outcome->code, CODE_UNROUTED) == 0) {
+        metric_add(METRIC_MESSAGES_UNROUTED, NULL, NULL, 1);
+    }
     metric_observe(METRIC_ATTEMPT_SECONDS, lane->options.name, (double)(lane->now_ms - job->end.started_ms) / 1000);
     if (outcome->class == CLASS_LOST) {
         return JOB_FREED; // it may or may not have arrived; the next claim records the attempt as lost

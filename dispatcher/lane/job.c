@@ -187,6 +187,7 @@ void job_note_batch(struct job *first, const char *batch_id) {
 void job_repeat(struct job *job) {
     job->end.fate = JOB_WAITING;
     job->end.outcome.class = CLASS_LOST;
+    job->end.outcome.code = NULL;
     job->end.outcome.error = "it arrived, but is sent again, because an earlier event of its subject may be";
 }
 

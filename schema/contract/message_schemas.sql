@@ -166,7 +166,8 @@ begin atomic
                    where coalesce((target).kind, 'webhook') = 'webhook'
                      and coalesce(o.option, o.name) = any (h.of_webhook)
                   union all
-                  select h.of_broker where (target).kind = 'broker') as n (name)
+                  select unnest(array[h.of_broker, (target).settings ->> (h.of_broker || '_header')])   -- id and type
+                   where (target).kind = 'broker') as n (name)
    where h.applies and n.name is not null;
 end;
 

@@ -1,9 +1,11 @@
 -- INTERNAL for operator.
--- The most exact name of an attempt's failure: certificate_expired, dns_nxdomain, http_401, or else its class. NULL after a success.
+-- The most exact name of an attempt's failure: certificate_expired, dns_nxdomain, http_401, or else its class.
+-- After a success it is NULL, or unrouted.
 -- `error` is unused; the CLI of schema 48 passes it.
 create or replace function rowbell.attempt_code(code text, class text, status smallint, error text) returns text
 language sql immutable parallel safe
-return case when class <> 'delivered' then coalesce(code, case when status >= 300 then 'http_' || status::text end, class) end;
+return coalesce(code, case when class = 'delivered' then null when status >= 300 then 'http_' || status::text
+                           else class end);
 
 -- PUBLIC for subscribe, index, operator.
 -- The latest attempts of the caller's subscriptions, newest first. The filters by subscription and class are optional. `until` leaves out

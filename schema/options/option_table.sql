@@ -64,9 +64,11 @@ begin atomic
        "default": 262144}'),
     ('headers', '{webhook}',
      '{"type": "headers", "since": 6, "traits": ["hidden"]}'),
-    ('add_headers', '{webhook}',
+    ('headers', '{kafka, nats, redis, rabbitmq}',
+     '{"type": "headers", "since": 57, "traits": ["hidden"]}'),
+    ('add_headers', '{webhook, kafka, nats, redis, rabbitmq}',
      '{"type": "headers", "since": 35, "traits": ["set_only"]}'),
-    ('remove_headers', '{webhook}',
+    ('remove_headers', '{webhook, kafka, nats, redis, rabbitmq}',
      '{"type": "list", "since": 35, "traits": ["set_only"]}'),
     ('statuses', '{webhook}',
      '{"type": "statuses", "since": 6, "traits": ["tuning"]}'),
@@ -171,10 +173,14 @@ begin atomic
      '{"type": "text", "since": 48, "traits": ["trimmed"]}'),
     ('id_header', '{webhook}',
      '{"type": "text", "since": 48, "traits": ["trimmed"]}'),
+    ('id_header', '{kafka, nats, redis, rabbitmq}',
+     '{"type": "text", "since": 57, "traits": ["trimmed"]}'),
     ('timestamp_header', '{webhook}',
      '{"type": "text", "since": 48, "traits": ["trimmed"]}'),
     ('type_header', '{webhook}',
      '{"type": "text", "since": 48, "traits": ["trimmed"]}'),
+    ('type_header', '{kafka, nats, redis, rabbitmq}',
+     '{"type": "text", "since": 57, "traits": ["trimmed"]}'),
     ('signature_digest', '{webhook}',
      '{"type": "text", "since": 48, "traits": ["word", "trimmed"],
        "choices": ["sha1", "sha256", "sha512"]}'),
@@ -201,7 +207,9 @@ begin atomic
     ('skip_ddl', '{webhook, worker, kafka, nats, redis, rabbitmq}',
      '{"type": "boolean", "since": 50, "traits": ["tuning", "of_relay"]}'),
     ('fair', '{worker}',
-     '{"type": "boolean", "since": 56, "traits": ["tuning"]}')
+     '{"type": "boolean", "since": 56, "traits": ["tuning"]}'),
+    ('drop_unrouted', '{rabbitmq}',
+     '{"type": "boolean", "since": 57, "traits": []}')
     -- end
   ) as o (key, kinds, rule);
 end;

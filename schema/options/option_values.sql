@@ -18,7 +18,7 @@ return
     "header_bytes": 2048, "pem_bytes": 65536,
     "reserved_headers": [
       "accept-encoding", "connection", "content-encoding", "content-length", "content-type", "expect", "host",
-      "keep-alive", "te", "trailer", "transfer-encoding", "upgrade", "user-agent", "x-hub-signature-256"],
+      "keep-alive", "te", "trailer", "transfer-encoding", "upgrade", "x-hub-signature-256"],
     "property_patterns": {
       "allow.auto.create.topics": "true|false",
       "batch.size": "[1-9][0-9]{0,7}",

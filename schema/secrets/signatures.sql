@@ -14,7 +14,7 @@ begin atomic
     ('webhook-signature', not settings ? 'signature_header' and not settings @> '{"signature": "body"}'
                           or settings @> '{"standard_headers": true}'),
     ('x-hub-signature-256', not settings ? 'signature_header' and settings @> '{"signature": "body"}'),
-    ('webhook-source', true), ('webhook-scope', true), ('traceparent', true),
+    ('webhook-source', true), ('webhook-scope', true), ('traceparent', true), ('user-agent', true),
     ('authorization', settings ? 'oauth_token_url')) as h (name, is_sent)
    where h.is_sent;
 end;

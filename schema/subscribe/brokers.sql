@@ -51,6 +51,30 @@ begin
       'two scopes could share a topic: make {scope} the first or the last placeholder, as in app.{scope}.{table}' end;
 end $$;
 
+-- Checks the name of a header that a subscription adds to those of common/broker/broker_message.c and its driver.
+create or replace function rowbell.broker_header_problem(broker text, name text) returns text
+language sql stable
+return case
+  when length(name) > 100 then 'a name has at most 100 characters'
+  when lower(name collate "C") = any ('{id,version,source,type,content-type,traceparent,row-version,scope,key}')
+       or (broker = 'redis' and name = 'value') then format('Rowbell sets %s itself: choose another name', name)
+  when (broker = 'nats' and name collate "C" ilike 'nats-%') or (broker = 'rabbitmq' and name in ('CC', 'BCC')) then
+    format('%s is an instruction to the broker: choose another name', name)
+  else rowbell.option_header_problem(name, '""') end;
+
+-- Raises an error unless the headers that a broker's options add have valid and distinct names.
+create or replace function rowbell.broker_headers_check(called text, broker text, settings jsonb) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.option_refuse(called, h.option || ': ' || coalesce(
+            rowbell.broker_header_problem(broker, h.name),
+            case when count(*) over (partition by lower(h.name collate "C")) > 1
+                 then format('the message has another header %s: choose another name', h.name) end), h.option)
+     from (select key, settings ->> key from unnest('{id_header,type_header}'::text[]) key where settings ? key
+           union all
+           select 'headers', jsonb_object_keys(settings -> 'headers')) as h (option, name);
+end $$;
+
 -- Makes the checks that only a broker has.
 create or replace function rowbell.broker_check(
   called text, caller name, was rowbell.subscriptions, wanted rowbell.subscriptions, changes jsonb, planning boolean)
@@ -82,6 +106,8 @@ begin
            'fence needs enable.idempotence'
          when settings ->> 'exchange' ~ '[{}[:cntrl:]]' or octet_length(settings ->> 'exchange') > 255 then
            'exchange must be a name of at most 255 bytes; only the topic has placeholders'
+         when settings -> 'drop_unrouted' = 'true' and coalesce(settings ->> 'exchange', '') in ('', 'amq.default') then
+           'drop_unrouted needs an exchange: without one, it would drop all messages of a missing queue'
          when jsonb_typeof(changes -> 'backfill_with_creates') not in ('boolean', 'null') then
            'backfill_with_creates must be true or false'
          -- A role that may change the URL is not always allowed to know the password.
@@ -90,6 +116,7 @@ begin
            'the URL leads to another host, which would be sent the password: give the password again, or unset it' end,
     rowbell.broker_topic_problem(broker.name, settings ->> 'topic'),
     rowbell.redirect_problem(was.settings, settings, changes)));
+  perform rowbell.broker_headers_check(called, broker.name, settings);
 end $$;
 
 -- Stores whether each tenant of a broker has its own order. If that changes, so do the keys of its waiting jobs.

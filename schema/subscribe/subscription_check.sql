@@ -114,7 +114,8 @@ begin
   end if;
   perform rowbell.subscription_keys_check(called, kind, was, changes);
   if rules ? 'headers' and not is_new then
-    options := options || jsonb_build_object('headers', rowbell.headers_changed(was.settings -> 'headers', changes));
+    options := options
+               || jsonb_build_object('headers', rowbell.headers_changed(called, was.settings -> 'headers', changes));
   end if;
   options := jsonb_strip_nulls(options - rowbell.option_keys('set_only')
                                - array(select r.key from jsonb_each(rules) r where r.value -> 'traits' ? 'derived'));
@@ -163,7 +164,16 @@ begin
      from jsonb_each_text(rowbell.option_parts()) p where settings ? p.key and not settings ? p.value order by p.key;
 end $$;
 
--- Returns each option and each broker that is newer than a running process which applies it, with that process.
+-- Returns what a process must know to apply these settings, named as in rowbell.options_ignored.
+create or replace function rowbell.options_used(settings jsonb) returns text[]
+language sql stable
+return array(select unnest(array_remove(array[key, broker, key || ' for ' || broker], null))
+               from jsonb_object_keys(settings) key, rowbell.broker_of(settings ->> 'url') broker
+             union
+             select 'the header ' || lower(name collate "C") from jsonb_object_keys(settings -> 'headers') name);
+
+-- Returns each option, broker and header that is newer than a running process which applies it, with that process.
+-- An option that a broker gained later is named as in "headers for kafka".
 create or replace function rowbell.options_ignored()
 returns table (key text, program text, host text, pid int, version text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -171,9 +181,13 @@ begin
   return query
     select distinct o.key, o.program, d.host, d.pid, d.version
       from rowbell.process_schemas() d
-      join (select t.key, (t.rule -> 'since')::int,
+      join (select case when (t.rule -> 'since')::int = min((t.rule -> 'since')::int) over (partition by t.key)
+                        then t.key else t.key || ' for ' || kind end,
+                   (t.rule -> 'since')::int,
                    case when t.rule -> 'traits' ? 'of_relay' then 'relay' else 'dispatcher' end
-              from rowbell.option_table() t
+              from rowbell.option_table() t cross join unnest(t.kinds) as kind
+            union all
+            select 'the header user-agent', 57, 'dispatcher'
             union all
             select b.name, b.since, 'dispatcher' from rowbell.broker_table() b) as o (key, since, program)
         on o.since > d.schema_version and d.program = 'rowbell-' || o.program;
@@ -186,8 +200,7 @@ begin
   return (select format('a %s of version %s is running, which does not know %s: upgrade it first',
                         d.program, d.version, string_agg(distinct d.key, ', ' order by d.key))
             from rowbell.options_ignored() d
-           where (wanted ? d.key and (was ? d.key) is not true)
-              or d.key = nullif(rowbell.broker_of(wanted ->> 'url'), rowbell.broker_of(was ->> 'url'))
+           where d.key = any (rowbell.options_used(wanted)) and d.key <> all (rowbell.options_used(was))
            group by d.program, d.version limit 1);
 end $$;
 

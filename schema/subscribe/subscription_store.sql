@@ -56,6 +56,7 @@ begin
   end if;
   perform rowbell.flaws_warn(caller, was, wanted);
   perform rowbell.alerts_warn(was, wanted);
+  perform rowbell.placeholders_warn(was, wanted) where wanted.kind in ('webhook', 'broker');
   return wanted.id;
 end $$;
 

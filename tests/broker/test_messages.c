@@ -26,6 +26,23 @@ START_TEST(a_change_arrives_with_its_id_version_and_source) {
     ck_assert_int_eq(daemon_wait_exit(dispatcher, HANG_MS), 0);
 }
 
+START_TEST(a_message_has_the_headers_that_were_chosen) {
+    server_start(_i, NULL);
+    ADD("--type", "posts.*", "--header", "X-Team: red, \"a\"", "--header", "X-Old: 1", "--id-header", "Idempotency-Key",
+        "--type-header", "__TypeId__");
+    expect_status(RUN("subscription", "set", "bus", "--remove-header", "x-old", "--add-header", "X-Raw: {{id}}"), 0);
+    expect_text(err, "the header X-Raw has {{");
+    start_fleet();
+    sql_run(conn, "insert into posts values ('p1', 'title')");
+    wait_delivered();
+    expect_sql("select concat_ws('|', headers ->> 'X-Team', headers ->> 'X-Old', headers ->> 'X-Raw', "
+               "headers ->> '__TypeId__', headers ->> 'Idempotency-Key' = headers ->> 'id') from got",
+               "red, \"a\"|{{id}}|posts.create|t");
+    expect_sql("select count(*) from rowbell.subscriptions s, rowbell.contract_headers(s) h "
+               "where h.name in ('__TypeId__', 'Idempotency-Key')",
+               "2");
+}
+
 START_TEST(debeziums_form_has_the_aggregate_as_topic_and_the_data_alone) {
     server_start(_i, NULL);
     ADD("--type", "order.*", "--format", "Debezium");
@@ -165,6 +182,7 @@ void messages_tests(Suite *suite) {
     add_long_test(tcase, kafka_keys_have_javas_partitions_and_deletes_their_tombstones);
     add_long_test(tcase, a_redis_stream_is_trimmed_in_its_database);
     tcase = broker_case(suite, "options", true);
+    ADD_FOR_EACH_BROKER(tcase, a_message_has_the_headers_that_were_chosen);
     ADD_FOR_EACH_BROKER(tcase, debeziums_form_has_the_aggregate_as_topic_and_the_data_alone);
     ADD_FOR_EACH_BROKER(tcase, cloudevents_carry_values_and_the_trace);
     ADD_FOR_EACH_BROKER(tcase, a_backfill_goes_to_the_topic_of_its_table);
@@ -173,6 +191,7 @@ void messages_tests(Suite *suite) {
 
 void messages_rabbitmq_tests(TCase *tcase) {
     ADD_FOR_RABBITMQ(tcase, a_change_arrives_with_its_id_version_and_source);
+    ADD_FOR_RABBITMQ(tcase, a_message_has_the_headers_that_were_chosen);
     ADD_FOR_RABBITMQ(tcase, debeziums_form_has_the_aggregate_as_topic_and_the_data_alone);
     ADD_FOR_RABBITMQ(tcase, cloudevents_carry_values_and_the_trace);
     ADD_FOR_RABBITMQ(tcase, users_text_adds_no_token_wildcard_or_header);

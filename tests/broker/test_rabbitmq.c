@@ -64,6 +64,27 @@ START_TEST(a_client_certificate_is_the_login_unless_there_is_a_user) {
     expect_status(RUN("subscription", "test", "bus", LOOPBACK), 0);
 }
 
+START_TEST(an_unrouted_message_is_counted_and_holds_nothing_back) {
+    server_start(BROKER_RABBITMQ, NULL);
+    rabbitmq_server_declare("all", QUEUE_CLASSIC, WITH("rowbell.posts.update"));
+    ADD("--type", "posts.*", "--drop-unrouted");
+    expect_test("--topic", "rowbell.{type}", 0, "so it was dropped");
+    struct daemon *dispatcher = start_fleet();
+    change_each_row(3);
+    wait_delivered();
+    expect_sql("select count(distinct headers ->> 'id') from got", "40");
+    expect_sql("select count(*) from rowbell.attempt_log('bus', 'delivered', 100) where code = 'unrouted'", "20");
+    expect_sql("select (failing_since, last_error) is null from rowbell.subscription_health where name = 'bus'", "t");
+    expect_status(RUN("attempt", "list", "--subscription", "bus", "--code", "unrouted"), 0);
+    expect_text(out, "unrouted");
+    const char *metrics;
+    ck_assert_int_eq(http_get(url_of("http", daemon_log_port(dispatcher, "admin"), "/metrics"), &metrics), 200);
+    expect_text(metrics, "rowbell_messages_unrouted_total 20\n");
+    rabbitmq_server_declare("audit", QUEUE_FULL, WITH("rowbell.posts.delete"));
+    sql_run(conn, "delete from posts");
+    wait_error("it is full or down");
+}
+
 START_TEST(a_memory_alarm_holds_the_jobs_and_doctor_names_it) {
     server_start(BROKER_RABBITMQ, RABBITMQ_ALARM);
     ADD("--type", "posts.*");
@@ -110,6 +131,7 @@ void rabbitmq_tests(Suite *suite) {
     tcase_add_test(tcase, subscription_test_names_a_wrong_exchange_queue_virtual_host_or_port);
     tcase_add_test(tcase, a_denied_address_gets_no_connection_and_the_next_host_is_tried);
     tcase_add_test(tcase, a_client_certificate_is_the_login_unless_there_is_a_user);
+    tcase_add_test(tcase, an_unrouted_message_is_counted_and_holds_nothing_back);
     tcase_add_test(tcase, a_memory_alarm_holds_the_jobs_and_doctor_names_it);
     tcase_add_test(tcase, a_quorum_queue_has_each_event_after_the_server_is_killed);
 }

@@ -85,6 +85,14 @@ START_TEST(a_wrong_setting_is_refused_with_its_reason) {
         {"rabbitmq", "amqp://app:hunter2@a/", "--json", "--json", "give them as --user and --password-file"},
         {"rabbitmq", "a", "--topic", "rowbell.#", "belong in a queue's binding"},
         {"rabbitmq", "a", "--exchange", "app.{scope}", "only the topic has placeholders"},
+        {"rabbitmq", "a", "--drop-unrouted", "--json", "needs an exchange"},
+        {"kafka", "a", "--header", "Type: hunter2", "Rowbell sets Type itself"},
+        {"kafka", "a", "--header=x-a: hunter2", "--id-header=X-A", "the message has another header"},
+        {"kafka", "a", "--id-header", "a b", "is not a header name"},
+        {"redis", "a", "--type-header", "value", "Rowbell sets value itself"},
+        {"nats", "a", "--header", "Nats-Msg-Id: 1", "is an instruction to the broker"},
+        {"rabbitmq", "a", "--header", "CC: audit", "is an instruction to the broker"},
+        {"webhook", "https://a.example", "--id-header", "User-Agent", "of Rowbell's own"},
         {"nats", "a", "--exchange", "app", "no option 'exchange' for nats"},
         {"webhook", "https://a.example", "--format", "debezium", "--format debezium: expected one of rowbell"},
     };
@@ -168,11 +176,30 @@ START_TEST(rabbitmq_is_refused_beside_a_dispatcher_that_does_not_know_it) {
                "subscription bus");
 }
 
+START_TEST(headers_are_refused_beside_a_dispatcher_that_does_not_know_them) {
+    apply("    url: kafka://a\n    headers: {X-Team: red}\n");
+    expect_status(RUN("subscription", "set", "bus", "--url", "kafka://b"), 2);
+    expect_text(err, "give headers again");
+    sql_run(conn, "select rowbell.heartbeat('rowbell-dispatcher', 1, 'old', 1, '0.4.0', null, 0, 'schema_version 48')");
+    expect_status(RUN("subscription", "add", "rabbitmq", "late", "a", "--type", "posts.*", "--type-header", "T",
+                      "--exchange", "shop", "--drop-unrouted"),
+                  2);
+    expect_text(err, "does not know drop_unrouted, type_header for rabbitmq");
+    expect_status(
+        RUN("subscription", "add", "webhook", "hook", "https://a.example", "--type", "posts.*", "--type-header", "T"),
+        0);
+    expect_status(RUN("subscription", "set", "hook", "--header", "User-Agent: shop"), 2);
+    expect_text(err, "does not know the header user-agent");
+    expect_sql("select string_agg(subject, ' ') from rowbell.doctor() where problem = 'option is ignored'",
+               "subscription bus");
+}
+
 void settings_tests(Suite *suite) {
     TCase *tcase = broker_case(suite, "settings", false);
     tcase_add_test(tcase, sql_and_the_dispatcher_read_a_url_alike);
     add_long_test(tcase, a_wrong_setting_is_refused_with_its_reason);
     add_long_test(tcase, rabbitmq_is_refused_beside_a_dispatcher_that_does_not_know_it);
+    add_long_test(tcase, headers_are_refused_beside_a_dispatcher_that_does_not_know_them);
     add_long_test(tcase, a_credentials_file_gives_the_user_and_the_seed);
     add_long_loop_test(tcase, a_file_adds_changes_and_exports_a_broker, 0, 2);
 }

@@ -59,8 +59,27 @@ static void confirm(struct flight *flight, uint64_t tag, bool multiple, bool sto
     }
 }
 
+static void end_unrouted(struct broker_message *message, const struct broker_target *target) {
+    if (target->values.drop_unrouted) {
+        broker_message_end(message, BROKER_DROPPED, NULL);
+        return;
+    }
+    const char *exchange = exchange_of(target);
+    struct broker_fault fault;
+    if (*exchange) {
+        broker_fault_set(
+            &fault, CLASS_REJECTED,
+            "no RabbitMQ queue takes the routing key %s: bind one to the exchange %s, or set --drop-unrouted",
+            message->topic, exchange);
+    } else {
+        broker_fault_set(&fault, CLASS_REJECTED, "RabbitMQ has no queue %s: declare it, or set --exchange",
+                         message->topic);
+    }
+    broker_message_blame_destination(message, &fault);
+}
+
 // A return has no delivery tag, so its message is found by the id in its header. False if there is none.
-static bool take_return(struct flight *flight, const char *exchange, const amqp_frame_t *header) {
+static bool take_return(struct flight *flight, const struct broker_target *target, const amqp_frame_t *header) {
     const amqp_basic_properties_t *properties = header->payload.properties.decoded;
     if (header->payload.properties.class_id != AMQP_BASIC_CLASS || !(properties->_flags & AMQP_BASIC_MESSAGE_ID_FLAG)) {
         return false;
@@ -70,16 +89,7 @@ static bool take_return(struct flight *flight, const char *exchange, const amqp_
         struct broker_message *message = flight->messages[i];
         if (message && message->result == BROKER_OPEN && strlen(message->id) == id.len &&
             memcmp(message->id, id.bytes, id.len) == 0) {
-            struct broker_fault fault;
-            if (*exchange) {
-                broker_fault_set(&fault, CLASS_REJECTED,
-                                 "no RabbitMQ queue takes the routing key %s: bind one to the exchange %s",
-                                 message->topic, exchange);
-            } else {
-                broker_fault_set(&fault, CLASS_REJECTED, "RabbitMQ has no queue %s: declare it, or set --exchange",
-                                 message->topic);
-            }
-            broker_message_blame_destination(message, &fault);
+            end_unrouted(message, target);
             return true;
         }
     }
@@ -121,7 +131,7 @@ static bool fly(struct rabbitmq_link *link, struct broker_batch *batch, size_t c
         }
         if (frame.frame_type == AMQP_FRAME_METHOD) {
             take_method(flight, &frame.payload.method);
-        } else if (frame.frame_type == AMQP_FRAME_HEADER && !take_return(flight, exchange, &frame)) {
+        } else if (frame.frame_type == AMQP_FRAME_HEADER && !take_return(flight, batch->target, &frame)) {
             return broker_socket_fail(&link->socket, batch, CLASS_CONNECT, "it returned an unknown message");
         }
     }
