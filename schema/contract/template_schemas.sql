@@ -70,7 +70,9 @@ begin
   return (
     select case when bool_and((known -> 'type' ? 'null') is false) then filtered
                 else rowbell.schema_nullable(filtered) end
-      from jsonb_build_object('type', rowbell.template_filter_type(placeholder.filter)) as filtered,
+      from jsonb_strip_nulls(jsonb_build_object(
+             'type', rowbell.template_filter_type(placeholder.filter),
+             'maxLength', rowbell.template_filter_length(placeholder.filter))) as filtered,
            jsonb_array_elements(coalesce(schema -> 'anyOf', jsonb_build_array(schema))) as choice,
            coalesce(whole #> rowbell.schema_reference_path(choice ->> '$ref'), choice) as known
      group by filtered);

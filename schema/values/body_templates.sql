@@ -44,7 +44,19 @@ return ((settings ->> 'body') || coalesce(settings ->> 'bodies', '')) collate "C
 -- Returns the JSON type of what a filter makes of a value other than null, or NULL if there is no such filter.
 create or replace function rowbell.template_filter_type(filter text) returns text
 language sql immutable
-return case when filter in ('slack', 'text') then 'string' when filter in ('unix', 'unix_ms') then 'integer' end;
+return case when filter in ('slack', 'text') then 'string' when filter in ('unix', 'unix_ms') then 'integer'
+            when filter collate "C" ~ '^((slack|text)[|])?truncate:[1-9][0-9]{0,6}([|](slack|text))?$'
+            then 'string' end;
+
+-- Returns the N of a filter such as slack|truncate:N, or NULL if it does not truncate.
+create or replace function rowbell.template_filter_length(filter text) returns int
+language sql immutable
+return nullif(split_part(split_part(filter, ':', 2), '|', 1), '')::int;
+
+-- Returns what follows the path within a placeholder's braces, without spaces, or NULL.
+create or replace function rowbell.template_filter(inside text) returns text
+language sql immutable
+return replace(substr(inside, nullif(strpos(inside, '|'), 0) + 1), ' ', '');
 
 -- Returns the parts of a template that rowbell.template_problem accepts. Each claim calls it, so the usual path needs
 -- no regular expression. Valid JSON has {{ only within strings, and no backslash before a string's opening quote.
@@ -72,7 +84,7 @@ begin
     end if;
     is_whole := right(literal, 1) = '"' and right(literal, 2) <> '\"' and starts_with(piece, '"');
     parts := array_append(parts, row(case when is_whole then left(literal, -1) else literal end, path,
-                                     nullif(btrim(split_part(inside, '|', 2)), ''), is_whole)::rowbell.template_part);
+                                     rowbell.template_filter(inside), is_whole)::rowbell.template_part);
     literal := case when is_whole then substr(piece, 2) else piece end;
   end loop;
   return array_append(parts, row(literal, null, null, false)::rowbell.template_part);
@@ -87,7 +99,7 @@ declare
   most_copies       constant int := 20;   -- a claim's budget counts a value once
   word              constant text := $re$[^].[|{}'"[:space:]]+$re$;
   form              constant text :=
-    format($re$^ *\w+(\.%1$s( +%1$s)*|\[-?[0-9]+\]|\['[^'|]+'\])* *(\| *\w+ *)?\Z$re$, word);
+    format($re$^ *\w+(\.%1$s( +%1$s)*|\[-?[0-9]+\]|\['[^'|]+'\])* *(\|.+)?\Z$re$, word);
   pieces            constant text[] := string_to_array(template collate "C", '{{');
   piece             text collate "C";
   inside            text collate "C";
@@ -119,12 +131,13 @@ begin
       return format('{{%s}} is in the name of a member, but only values can have placeholders', left(inside, 100));
     end if;
     inside := concat('"', inside, '"')::jsonb #>> '{}';
-    filter := btrim(split_part(inside, '|', 2));
+    filter := rowbell.template_filter(inside);
     if inside !~ form then
       return format('{{%s}} is not a placeholder such as {{data.items[0].name}} or {{timestamp|unix}}',
                     left(inside, 100));
-    elsif filter <> '' and rowbell.template_filter_type(filter) is null then
-      return format('there is no filter %L: filters are slack, text, unix and unix_ms', left(filter, 60));
+    elsif filter is not null and rowbell.template_filter_type(filter) is null then
+      return format('there is no filter %L: filters are slack, text, unix, unix_ms, truncate:N and slack|truncate:N, '
+                    'where N is a length such as 2000', left(filter, 60));
     end if;
   end loop;
   return (with used as (select p.path from unnest(rowbell.template_parts(template)) p
@@ -158,6 +171,32 @@ exception when data_exception then
   return null;
 end $$;
 
+-- Returns the text of a jsonb without the spaces between its tokens. json_strip_nulls prints it so in one pass, and keeps
+-- each number as it is written. To survive that, a null member travels as the number -0E0, which jsonb never prints.
+-- Within a string, -0E travels as -0E1, so that it is not taken for a null.
+create or replace function rowbell.json_compact(printed text) returns text
+language plpgsql immutable strict as $$
+declare
+  masked constant text := replace(replace(printed collate "C", '-0E', '-0E1'), ': null', ': -0E0');
+begin
+  return replace(replace(json_strip_nulls(masked::json)::text collate "C", '-0E0', 'null'), '-0E1', '-0E');
+end $$;
+
+-- Returns a text with at most as many characters as the filter allows. A shortened one ends with three dots, if there
+-- is room for them. The text has Slack's escapes already, because Slack counts them. JSON's are added later.
+create or replace function rowbell.template_truncated(value text, filter text) returns text
+language plpgsql stable strict as $$
+declare
+  most constant int := rowbell.template_filter_length(filter);
+  dots constant text := case when most > 3 then '...' else '' end;
+begin
+  if length(value) <= most then
+    return value;
+  end if;
+  value := left(value, most - length(dots));
+  return case when strpos(filter, 'slack') > 0 then regexp_replace(value, '&[a-z]*$', '') else value end || dots;
+end $$;
+
 -- Returns the body for an envelope. A value that the envelope lacks is null, or an empty text. A value is never
 -- searched for placeholders. If there is a `problem`, the body must not be delivered. It never quotes a value.
 create or replace function rowbell.template_filled(
@@ -171,12 +210,12 @@ declare
 begin
   body := '';
   foreach part in array parts loop
-    if part.is_whole and part.filter is null then
-      body := body || part.literal || coalesce((envelope #> part.path)::text, 'null');
-    elsif part.path is null then
-      body := body || part.literal;
-    else
-      value := envelope #>> part.path;
+    value := (envelope #> part.path)::text;
+    -- Each statement costs time in every claim, so a scalar without a filter passes only this one test.
+    if part.filter is not null or ascii(value) in (ascii('{'), ascii('[')) or octet_length(body) > most_bytes then
+      exit when octet_length(body) > most_bytes;
+      value := case when ascii(value) in (ascii('{'), ascii('[')) then rowbell.json_compact(value)
+                    else envelope #>> part.path end;
       if value is not null and rowbell.template_filter_type(part.filter) = 'integer' then
         seconds := case when part.path = '{timestamp}' then extract(epoch from value::timestamptz)   -- it cannot fail
                         else rowbell.template_seconds(value) end;
@@ -184,19 +223,22 @@ begin
         if value is null then
           problem := format('the template needs a time in ISO 8601 at %s', array_to_string(part.path, '.'));
         end if;
-      else
-        value := to_json(case part.filter
-          when 'slack' then replace(replace(replace(value, '&', '&amp;'), '<', '&lt;'), '>', '&gt;') else value end);
-        value := case when part.is_whole then value else substr(value, 2, length(value) - 2) end;
+      elsif part.filter is not null or not part.is_whole then
+        value := case when strpos(part.filter, 'slack') > 0
+                      then replace(replace(replace(value, '&', '&amp;'), '<', '&lt;'), '>', '&gt;') else value end;
+        value := to_json(case when strpos(part.filter, 'truncate') > 0
+                              then rowbell.template_truncated(value, part.filter) else value end);
       end if;
-      body := body || part.literal || coalesce(value, case when part.is_whole then 'null' else '' end);
     end if;
-    if octet_length(body) > most_bytes then
-      body := null;
-      problem := format('the template makes a body of more than %s bytes', most_bytes);
-      return;
-    end if;
+    -- The value is JSON here. Within a longer string, a string loses its quotes.
+    body := body || part.literal || case when part.is_whole then coalesce(value, 'null')
+                                         when starts_with(value, '"') then substr(value, 2, length(value) - 2)
+                                         when value <> 'null' then value else '' end;
   end loop;
+  if octet_length(body) > most_bytes then
+    body := null;
+    problem := format('the template makes a body of more than %s bytes', most_bytes);
+  end if;
 end $$;
 
 -- Returns the body that a template makes of an envelope, for callers that have only one event.

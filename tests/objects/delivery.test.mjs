@@ -80,7 +80,7 @@ test('object delivery', async t => {
     assert.deepEqual(JSON.parse(await arrival('batch'))[0].data, data);
     assert.deepEqual(JSON.parse(await arrival('strings')).data,
       { ...data, context: { user: 5 }, object: { ...OBJECT, total: '69' } });
-    assert.deepEqual(JSON.parse(await arrival('template')), { lines: OBJECT.lines });
+    assert.equal(await arrival('template'), `{"lines": ${JSON.stringify(OBJECT.lines)}}`);
     assert.deepEqual(lookalike.data, { key: '1', op: 'create' });
     assert.ok(!requests.some(({ name }) => name === 'small'));
   });

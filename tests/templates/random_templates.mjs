@@ -14,9 +14,10 @@ const SLACK = 'a "b" \\ &lt;!channel&gt; &amp; {{id}} %s \n\u001f é😀';
 const PLACEHOLDERS = [
   ['id', 'e1'], ['data.text', DATA.text], [' data.text | slack ', SLACK], ['data.number', 1.5], ['data.yes', true],
   ['data.number|text', '1.5'], ['data.none', null, ''], ['data.none|slack', null, ''], ['data.none|unix', null, ''],
-  ['data.no.such', null, ''], ['data.list', DATA.list, '[1, {"in": "x\\""}]'], ['data.list[1].in', 'x"'],
+  ['data.no.such', null, ''], ['data.list', DATA.list, '[1,{"in":"x\\""}]'], ['data.list[1].in', 'x"'],
   ['data.list.0', 1], ['data.list[-2]', 1], ["data['a b.c']", 'odd'], ['data.é', '\\'], ['data.at|unix', -2],
   ['data.at|unix_ms', -1250], ['data.empty', ''], ['data.two words[0] ', 2],
+  ['data.text | truncate: 6', 'a "...'], ['data.none|truncate:5', null, ''], ['data.list|text', JSON.stringify(DATA.list)],
 ];
 const LITERALS = ['"', '\\', '\\"', '}}', '{ ', '}', '%', '%1$s', ':', '": ', ',', ' ', '\n', 'é', '😀', 'x', '|', '['];
 const DAMAGE = ['', '"', '\\', '{', '}', '{{', '}}', '|', '.', '[', ']', "'", ':', ',', ' ', '\\u0000', '\\ud800', '\\n'];

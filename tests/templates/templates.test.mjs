@@ -30,12 +30,12 @@ const HOME_MADE = `{"zone":"eu","event":"order.paid","at":"{{data.new.paid_at|un
   + '"id":"{{data.key}}","tags":["web","{{data.new.status}}",1.50]},"tenant":"{{scope}}"}';
 
 test('templates', async t => {
-  /** @type {{ name: string, id: string, body: string }[]} */
+  /** @type {{ name: string, id: string, agents: unknown, body: string }[]} */
   const requests = [];
   // As Slack does, the receiver of that name refuses a body without a text.
   const receiver = createServer(async (request, response) => {
     const body = await text(request), name = String(request.url).slice(1);
-    requests.push({ name, id: String(request.headers['webhook-id']), body });
+    requests.push({ name, id: String(request.headers['webhook-id']), agents: request.headersDistinct['user-agent'], body });
     const refuses = name === 'slack' && typeof JSON.parse(body).text !== 'string';
     response.writeHead(refuses ? 400 : 200).end(refuses ? 'no_text' : 'ok');
   }).listen(0, '127.0.0.1');
@@ -127,7 +127,7 @@ test('templates', async t => {
     const [created, deleted, invoice, free] = got('own');
     assert.equal(created, '{"zone":"eu","event":"order.paid","at":1000000000,"order":{"total":9007199254740993.10,'
       + '"id":"2","tags":["web",null,1.50]},"tenant":"acme"}');
-    assert.deepEqual([deleted, invoice], ['["table", "orders.delete"]', '{"number": "A-2", "omitted": ["number"]}']);
+    assert.deepEqual([deleted, invoice], ['["table", "orders.delete"]', '{"number":"A-2","omitted":["number"]}']);
     assert.match(free, /^{"id":"[-0-9a-f]+","type":"free.form","timestamp":"[^"]+","subject":null,"data":\[1\]}$/);
     const { id, timestamp } = JSON.parse(got('usual')[0]), source = await value('select rowbell.source()');
     assert.deepEqual(JSON.parse(got('envelope')[0]), [id, timestamp, Date.parse(timestamp), 'orders/2', source, false, 'create']);
@@ -145,7 +145,7 @@ test('templates', async t => {
     writeFileSync(`${folder}/draft.json`, '\ufeff{"sum": "{{data.new.total|text}}"}\r\n');
     assert.equal(await rowbell('subscription', 'preview', 'own', '--event', id, '--body-file', 'draft.json'),
       '{"sum": "9007199254740993.10"}');
-    assert.equal(await rowbell('subscription', 'preview', 'own', '--type', 'invoice.sent'), '{"number": "A-1"}');
+    assert.equal(await rowbell('subscription', 'preview', 'own', '--type', 'invoice.sent'), '{"number":"A-1"}');
     assert.equal(await rowbell('subscription', 'preview', '--type', 'orders.create', '--body', '["{{data.new.buyer}}"]'),
       '["example"]');
     const blind = await run('rowbell', 'subscription', 'preview', '--type', 'free.form', '--body', '["{{data.id}}"]');
@@ -215,10 +215,59 @@ test('templates', async t => {
     assert.deepEqual([got('c'), await causes('c')], [['["c",null]'], [omits('c'), lacks('c')]]);
     assert.deepEqual([got('d'), await causes('d')], [['["d",null]', '["d",null]'], [lacks('d')]]);
     assert.deepEqual([got('side'), await causes('side')], [[], [omits('a'), omits('b, c')]]);
-    assert.deepEqual(got('told'), ['["1",null,["a"]]', '["2","a",["b", "c"]]', '["",null,["a", "b", "c", "d"]]']);
+    assert.deepEqual(got('told'), ['["1",null,["a"]]', '["2","a",["b","c"]]', '["",null,["a","b","c","d"]]']);
     assert.deepEqual(await poisoned('large'), ['the template makes a body of more than 4194304 bytes']);
     assert.match(await value(`select hidden from rowbell.job_body('d', (select max(seq) from rowbell.events where op = 'delete'))`),
       /the template reads d/);
+  });
+
+  await check('inserted JSON is compact, and keeps its strings, nulls and digits', async () => {
+    const pieces = ['', ' ', ', ', '": ', '"', '\\', ': null', 'null', '-0E', '-0E0', '-0E1', '0', '\n', '\u001f', 'é😀'];
+    const texts = pieces.flatMap(first => pieces.map(second => first + second));
+    const data = JSON.stringify(texts.map(each => [{ [each]: null }, { a: each, b: { c: null }, d: [null, [], {}] }]));
+    await add('compact', ['free.form'], { body: '"{{data}}"' });
+    await add('rows', ['orders.create'], { include: ['buyer', 'total'], batch_size: 5, body: '{"row":"{{data.new}}"}' });
+    await query(`select rowbell.record('free.form', null, $1)`, data);
+    await query(`insert into orders (id, tenant, total) values (3, 'acme', 19.90)`);
+    await settled();
+    assert.deepEqual([got('compact'), got('rows')], [[data], ['[{"row":{"buyer":null,"total":19.90}}]']]);
+  });
+
+  await check('truncate counts characters, cuts no escape, and is in the schema', async () => {
+    for (const [filter, data, expected] of [
+      ['truncate:5', 'größe', 'größe'], ['truncate:5', '😀é😀é😀é', '😀é...'], ['truncate:6', '\n"\\abcd', '\n"\\...'],
+      ['truncate:3', 12345, '123'], ['truncate:9', { a: [1, 2] }, '{"a":[...'], ['truncate:6', 'a&bcdefg', 'a&b...'],
+      ['slack|truncate:8', 'a<&>', 'a&lt;...'], ['slack|truncate:12', 'a<&>', 'a&lt;...'], ['truncate:7|slack', 'a<&>', 'a...'],
+    ]) {
+      assert.equal(await value('select rowbell.template_render($1, $2)', `["{{data|${filter}}}","={{data|${filter}}}"]`, { data }),
+        JSON.stringify([expected, `=${expected}`]));
+    }
+    await add('short', ['orders.create'], { include: ['buyer'], body: '{"a":"{{data.new.buyer|slack|truncate:9}}"}' });
+    assert.deepEqual(await value(`select body_schema #> '{properties,a}' from rowbell.describe_types('short', '{orders.create}')`),
+      { type: ['string', 'null'], maxLength: 9 });
+  });
+
+  await check('headers and URLs stay literal, with a warning on each way in', async () => {
+    const warning = (/** @type {string} */ place) => new RegExp(`${place} has {{.*--id-header or --type-header`);
+    await add('literal', ['free.form'], { headers: { 'User-Agent': 'private/{{id}}' } });
+    await set('literal', { rate: 100 });
+    assert.equal(warnings.length, 1);
+    assert.match(warnings[0], warning('the header User-Agent'));
+    await query(`select rowbell.record('free.form', null, '1')`);
+    await settled();
+    assert.deepEqual(requests.find(({ name }) => name === 'literal')?.agents, ['private/{{id}}']);
+
+    const url = `${base}/private/{{id}}`, flags = ['--allow-http', '--type', 'free.form', '--header', 'Key: private{{id}}'];
+    writeFileSync(`${folder}/endpoints.csv`, `customer,url\nacme,${url}\n`);
+    writeFileSync(`${folder}/literal.yaml`, JSON.stringify({ name: 'literal', subscriptions: { applied:
+      { kind: 'webhook', url, secret_url: true, allow_http: true, types: ['free.form'], headers: { Key: 'private{{id}}' } } } }));
+    for (const words of [['subscription', 'add', 'webhook', 'typed', url, '--secret-url', ...flags],
+      ['endpoint', 'import', 'endpoints.csv', '--new-secrets', ...flags], ['plan', '--file', 'literal.yaml'],
+      ['apply', '--file', 'literal.yaml']]) {
+      const { error } = await run('env', `ROWBELL_SECRET_KEY=${Buffer.alloc(32, 7).toString('base64')}`, 'rowbell', ...words);
+      for (const place of ['the header Key', 'the URL']) assert.match(error, warning(place), `${words[0]}: ${error}`);
+      assert.doesNotMatch(error, /private[/{]/);
+    }
   });
 
   await check('mistakes are refused when a template is saved', async () => {
@@ -243,6 +292,9 @@ test('templates', async t => {
       ['orders.*', '{"a {{id}} b" : 1}', /only values can have placeholders/],
       ['orders.*', '"{{#each data}}"', /is not a placeholder/],
       ['orders.*', '"{{id|upper}}"', /no filter 'upper'/],
+      ['orders.*', '"{{id|truncate(5)}}"', /no filter .* truncate:N/],
+      ['orders.*', '"{{id|truncate:0}}"', /no filter/],
+      ['orders.*', '"{{timestamp|unix|truncate:5}}"', /no filter/],
       ['orders.*', JSON.stringify('x'.repeat(16383)), /more than 16384 bytes/],
       ['orders.*', JSON.stringify('{{id}}'.repeat(201)), /more than 200 placeholders/],
       ['orders.*', JSON.stringify('{{data}}'.repeat(11) + '{{data.key}}'.repeat(10)), /more than 20 copies of data.key/],
