@@ -7,12 +7,15 @@ import { brokers, formFields } from "./rules.js";
 const NO_PREFIX = "''"; // as in a shell, because an empty field means the default
 
 // Most webhooks need neither a body nor a signature of their own.
-const groupOf = ({ key }) =>
-  (key === "body" ? "A body of its own" : /^signature|^timestamp_|_headers?$/.test(key) ? "A signature of its own" : undefined);
+function groupOf(kind, { key }) {
+  if (key === "body") return "A body of its own";
+  if (!/^signature|^timestamp_|_headers?$/.test(key)) return undefined;
+  return kind === "broker" ? "Headers of its own" : "A signature of its own";
+}
 
 // Check boxes come last.
 const formOf = (kind) => formFields[kind]
-  .map((field) => ({ ...field, check: field.holds === "boolean", lines: field.holds === "template", group: groupOf(field) }))
+  .map((field) => ({ ...field, check: field.holds === "boolean", lines: field.holds === "template", group: groupOf(kind, field) }))
   .sort((a, b) => a.check - b.check);
 const fields = formOf("webhook");
 const [example, ...otherExamples] = brokers.map(({ scheme, port }) => `${scheme}://host:${port}`);
