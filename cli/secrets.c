@@ -237,6 +237,45 @@ void secrets_seal(const struct seal_keys *keys, const struct secret_place *place
         json_object_object_add(options, key, json_object_new_string(form.bytes));
         buffer_free(&form);
     }
+    if (keys->count > 0) {
+        hidden_add_twins(keys, (struct hidden_place){.seal_id = place->seal_id}, options);
+    }
+}
+
+bool stored_hidden_read(struct cli *cli, const char *name, struct stored_hidden *ret_stored, struct error *ret_error) {
+    *ret_stored = (struct stored_hidden){0};
+    if (!cli_query(cli, &sql_subscription_hidden, DB_VALUES(name), &ret_stored->row, ret_error)) {
+        return false;
+    }
+    const PGresult *row = ret_stored->row;
+    if (PQntuples(row) > 0) {
+        ret_stored->place = (struct hidden_place){PQgetvalue(row, 0, 0), PQgetvalue(row, 0, 1),
+                                                  json_tokener_parse(PQgetvalue(row, 0, 2))};
+    }
+    return true;
+}
+
+void stored_hidden_close(struct stored_hidden *stored) {
+    json_object_put(stored->place.headers);
+    PQclear(stored->row);
+}
+
+bool secrets_seal_hidden(struct cli *cli, const struct seal_keys *keys, const char *name, json_object *options,
+                         struct error *ret_error) {
+    bool has_any = false;
+    for (const char *const *key = FIELDS("url", "secret_url", "headers", "add_headers"); *key; key++) {
+        has_any |= json_object_object_get(options, *key) != NULL;
+    }
+    if (keys->count == 0 || !has_any) {
+        return true;
+    }
+    struct stored_hidden stored;
+    bool ok = stored_hidden_read(cli, name, &stored, ret_error);
+    if (stored.place.seal_id) {
+        hidden_add_twins(keys, stored.place, options);
+    }
+    stored_hidden_close(&stored);
+    return ok;
 }
 
 // ---- secrets rekey
@@ -271,6 +310,23 @@ static bool rekey_one(struct cli *cli, struct rekeying *rekeying, const PGresult
     return ok;
 }
 
+// A wrong key must not begin the sealing of headers and URLs, so all secrets are opened before that is committed.
+static bool list_secrets(struct cli *cli, const struct rekeying *rekeying, PGresult **ret_rows,
+                         struct error *ret_error) {
+    if (!option_given(cli, "headers-and-urls")) {
+        return cli_query(cli, &sql_secrets_list, 0, NULL, ret_rows, ret_error);
+    }
+    bool ok = cli_script(cli, "begin", ret_error) &&
+              cli_query(cli, &sql_secrets_begin_hidden, 0, NULL, NULL, ret_error) &&
+              cli_query(cli, &sql_secrets_list, 0, NULL, ret_rows, ret_error);
+    struct rekeying trial = {.keys = rekeying->keys, .dry_run = true};
+    for (int row = 0; ok && row < PQntuples(*ret_rows); row++) {
+        ok = rekey_one(cli, &trial, *ret_rows, row, ret_error);
+    }
+    seal_keys_close(&trial.keys);
+    return ok && cli_script(cli, rekeying->dry_run ? "rollback" : "commit", ret_error);
+}
+
 bool run_secrets_rekey(struct cli *cli, struct error *ret_error) {
     struct rekeying rekeying = {.dry_run = option_given(cli, "dry-run")};
     if (!secrets_keys(&rekeying.keys, ret_error)) {
@@ -280,8 +336,7 @@ bool run_secrets_rekey(struct cli *cli, struct error *ret_error) {
     bool ok = rekeying.keys.count > 0 ||
               error_set(ret_error, ERROR_USAGE,
                         "ROWBELL_SECRET_KEY is not set: give the new key, then the old ones, with commas between");
-    ok = ok && cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
-         cli_query(cli, &sql_secrets_list, 0, NULL, &rows, ret_error);
+    ok = ok && cli_connect(cli, CONNECT_FOR_WORK, ret_error) && list_secrets(cli, &rekeying, &rows, ret_error);
     for (int row = 0; ok && row < PQntuples(rows); row++) {
         progress_show("subscription %d of %d", row + 1, PQntuples(rows));
         ok = rekey_one(cli, &rekeying, rows, row, ret_error);

@@ -3,7 +3,7 @@
 #include "cli/line/command.h"
 #include "common/base/buffer.h"
 #include "common/rules/kinds.h"
-#include "common/webhook/seal.h"
+#include "common/webhook/hidden.h"
 #include <json-c/json.h>
 
 struct new_secret {
@@ -45,6 +45,19 @@ bool secret_place_read(struct cli *cli, const char *name, const char *new_kind, 
 // The place of the signing secret, or of a search engine's authorization.
 struct seal_place secret_place_main(const struct secret_place *place);
 // Seals each member of `texts` into the option of the same key, which is `secret` or that of a secret setting.
+// Also seals the headers and the secret URL among the options, as for a new subscription.
 void secrets_seal(const struct seal_keys *keys, const struct secret_place *place, json_object *texts,
                   json_object *options);
 void secret_generate(struct buffer *text); // appends a whsec_ secret
+
+// What an existing webhook or broker has. place.seal_id is NULL if there is none of that name.
+struct stored_hidden {
+    struct hidden_place place;
+    PGresult *row;
+};
+// Close it also after a failure.
+bool stored_hidden_read(struct cli *cli, const char *name, struct stored_hidden *ret_stored, struct error *ret_error);
+void stored_hidden_close(struct stored_hidden *stored);
+// Seals the headers and the URL among `options` for an existing subscription. Does nothing if there is none, or no key.
+bool secrets_seal_hidden(struct cli *cli, const struct seal_keys *keys, const char *name, json_object *options,
+                         struct error *ret_error);

@@ -56,6 +56,7 @@ table_migrations = [
   '0055_net_changes.sql',
   '0056_fair_workers.sql',
   '0057_environment.sql',
+  '0058_sealed_headers.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

@@ -908,6 +908,12 @@ create table rowbell.copied_subscriptions (
   was_active      boolean not null                      -- Whether it was active before, so that a mistake can be undone.
 );
 
+-- Has a row while an upgraded installation keeps headers and secret URLs plain.
+create table rowbell.sealing_deferred (
+  since timestamptz not null default now()              -- When it was upgraded.
+);
+alter table rowbell.sealing_deferred replica identity full;
+
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (
   name            text primary key,                     -- The name of the file, without its extension.

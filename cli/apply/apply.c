@@ -286,6 +286,7 @@ static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
     const char *messages = applies ? "error" : "warning"; // the steps would repeat the warnings of their rehearsal
     bool ok = cli_read_urls(cli, ret_error) && (!applies || !option_given(cli, "migrate") || migrate(cli, ret_error)) &&
               cli_connect(cli, CONNECT_FOR_APPLY, ret_error) && (!applies || take_turn(cli, ret_error)) &&
+              sealing_compare(&applying->sealing, cli, applying->file.document, ret_error) &&
               ask(cli, &sql_plan, applying->file.document, option_given(cli, "prune"), messages, &steps, ret_error) &&
               check_secrets(applying, steps, ret_error) && check_steps(applying, steps, ret_error);
     bool planned = ok;

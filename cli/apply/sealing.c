@@ -88,6 +88,21 @@ static const char *text_at(json_object *object, const char *key) {
     return json_object_get_string(json_object_object_get(object, key));
 }
 
+bool sealing_compare(struct sealing *sealing, struct cli *cli, json_object *document, struct error *ret_error) {
+    json_object *subscriptions = json_object_object_get(document, "subscriptions");
+    if (!subscriptions) {
+        return true;
+    }
+    json_object_object_foreach(subscriptions, name, options) {
+        const char *former = text_at(options, "renamed_from");
+        if ((former && !secrets_seal_hidden(cli, &sealing->keys, former, options, ret_error)) ||
+            !secrets_seal_hidden(cli, &sealing->keys, name, options, ret_error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool sealing_check(struct sealing *sealing, struct cli *cli, json_object *step, json_object *entry,
                    struct error *ret_error) {
     json_object *texts = json_object_object_get(sealing->secrets, text_at(step, "entry"));
@@ -129,5 +144,5 @@ bool sealing_fill(struct sealing *sealing, struct cli *cli, json_object *step, b
     if (is_new && place.secret == KIND_SECRET_SIGNING && !text_at(options, "secret")) {
         generate_secret(sealing, &place, options);
     }
-    return true;
+    return is_new || secrets_seal_hidden(cli, &sealing->keys, text_at(step, "stored_name"), options, ret_error);
 }

@@ -306,6 +306,30 @@ static void compare_secret(struct import *import, json_object *line, const PGres
     seal_wipe(&stored);
 }
 
+// The database has compared the names of the headers, and the values that are not sealed.
+static bool compare_headers(struct import *import, json_object *line, struct error *ret_error) {
+    json_object *differences = json_object_object_get(line, "differences");
+    for (size_t i = 0; i < json_object_array_length(differences); i++) {
+        if (strcmp(json_object_get_string(json_object_array_get_idx(differences, i)), "headers") == 0) {
+            return true;
+        }
+    }
+    json_object *options = json_object_new_object();
+    copy_member(import->shared, "headers", options);
+    if (json_object_object_get(line, "headers")) {
+        merge_headers(options, json_object_object_get(line, "headers"));
+    }
+    json_object *headers = json_object_object_get(options, "headers");
+    struct stored_hidden stored = {0};
+    bool ok = !headers || stored_hidden_read(import->cli, import_line_text(line, "id"), &stored, ret_error);
+    if (headers && hidden_headers_differ(&import->credentials.keys, stored.place, headers)) {
+        json_object_array_add(differences, json_object_new_string("headers"));
+    }
+    stored_hidden_close(&stored);
+    json_object_put(options);
+    return ok;
+}
+
 static bool run_batch(struct import *import, json_object *const *lines, int count, bool is_rehearsal,
                       struct error *ret_error) {
     struct cli *cli = import->cli;
@@ -322,6 +346,7 @@ static bool run_batch(struct import *import, json_object *const *lines, int coun
             import_line_refuse(lines[row], "%s", cli_message_shown(db_text(rows, row, PROBLEM)));
         } else if (db_text(rows, row, DIFFERENCES)) {
             json_object_object_add(lines[row], "differences", json_tokener_parse(db_text(rows, row, DIFFERENCES)));
+            ok = compare_headers(import, lines[row], ret_error);
             compare_secret(import, lines[row], rows, row);
         } else {
             import->added++;

@@ -167,8 +167,9 @@ static const struct command_option index_verify_options[] = {
     {0},
 };
 
-static const struct command_option dry_run_options[] = {
+static const struct command_option rekey_options[] = {
     FLAG("dry-run", NULL, "print the count without changing anything"),
+    FLAG("headers-and-urls", NULL, "from now on, also seal headers and secret URLs; this ends going back to 0.4.0"),
     {0},
 };
 
@@ -571,7 +572,7 @@ const struct command commands[] = {
      schedule_add_options, run_schedule_add},
     {"schedule list", "", 0, 0, "List the schedules with their next run", timer_list_options, run_schedule_list},
     {"schedule remove", "NAME", 1, 1, "Remove a schedule", timer_options, run_schedule_remove},
-    {"secrets rekey", "", 0, 0, "Seal all secrets under the first key of ROWBELL_SECRET_KEY", dry_run_options,
+    {"secrets rekey", "", 0, 0, "Seal all secrets under the first key of ROWBELL_SECRET_KEY", rekey_options,
      run_secrets_rekey},
     {"environment set", "NAME", 1, 1,
      "Mark the database, so that only dispatchers with this ROWBELL_ENVIRONMENT deliver", NULL, run_environment_set},

@@ -147,14 +147,13 @@ bool credentials_read(struct credentials *credentials, struct cli *cli, json_obj
 bool credentials_seal(const struct credentials *credentials, struct cli *cli, const char *name, const char *new_kind,
                       json_object *options, struct error *ret_error) {
     struct secret_place place;
-    if (json_object_object_length(credentials->unsealed) == 0) {
-        return true;
+    if (json_object_object_length(credentials->unsealed) > 0 || (new_kind && credentials->keys.count > 0)) {
+        if (!secret_place_read(cli, name, new_kind, &place, ret_error)) {
+            return false;
+        }
+        secrets_seal(&credentials->keys, &place, credentials->unsealed, options);
     }
-    if (!secret_place_read(cli, name, new_kind, &place, ret_error)) {
-        return false;
-    }
-    secrets_seal(&credentials->keys, &place, credentials->unsealed, options);
-    return true;
+    return new_kind || secrets_seal_hidden(cli, &credentials->keys, name, options, ret_error);
 }
 
 void credentials_close(struct credentials *credentials) {

@@ -3,6 +3,7 @@
 #include "common/http/http_target.h"
 #include "common/net/authorities.h"
 #include "common/rules/formats.h"
+#include "common/webhook/hidden.h"
 #include "common/webhook/webhook_header.h"
 #include <assert.h>
 #include <openssl/crypto.h>
@@ -132,6 +133,7 @@ bool broker_target_init(struct broker_target *target, const struct broker_stored
     *target = (struct broker_target){.egress = rules->egress};
     const struct settings *values = &target->values;
     if (!settings_init(&target->values, stored->settings, ret_error) ||
+        !hidden_open(&target->values, seal_id, keys, NULL, ret_error) ||
         !broker_url_parse(values->url, &target->url, ret_error)) {
         return false;
     }

@@ -59,6 +59,7 @@ struct call {
 
     struct known_url *url;
     char *ca_pem, *certificate_pem, *key_pem; // owned; NULL
+    char *secret_words;                       // owned; NULL
     struct buffer request;
     size_t sent;
     struct http_connection *connection; // may be NULL
@@ -99,7 +100,7 @@ static void wake_deferred(struct http_client *client) {
     uv_timer_start(&client->deferred, on_deferred, 0, 0);
 }
 
-static void free_pem(char **text) {
+static void free_text(char **text) {
     free(*text);
     *text = NULL;
 }
@@ -110,9 +111,10 @@ static void call_release(struct call *call) {
         call->url->calls--;
     }
     call->url = NULL;
-    free_pem(&call->ca_pem);
-    free_pem(&call->certificate_pem);
-    free_pem(&call->key_pem);
+    free_text(&call->ca_pem);
+    free_text(&call->certificate_pem);
+    free_text(&call->key_pem);
+    free_text(&call->secret_words);
     DL_DELETE(client->active, call);
     call->next_free = client->free_calls;
     client->free_calls = call;
@@ -139,6 +141,22 @@ static void watch_proxy(struct call *call) {
     }
 }
 
+// Also hides a word that the end of the text cuts off. A short one, such as Bearer, is no credential.
+static void hide_words(const char *words, char *text) {
+    enum { LEAST_BYTES = 8 };
+    const char *end = text + strlen(text);
+    for (size_t length; *words; words += length + (words[length] == ' ')) {
+        length = strcspn(words, " ");
+        for (char *at = text; length >= LEAST_BYTES && (at = memmem(at, (size_t)(end - at), words, LEAST_BYTES));
+             at++) {
+            size_t quoted = strnlen(at, length);
+            if (memcmp(at, words, quoted) == 0) {
+                memset(at, '*', quoted);
+            }
+        }
+    }
+}
+
 static void call_finish(struct call *call) {
     struct http_client *client = call->client;
     struct http_outcome *outcome = &call->outcome;
@@ -155,6 +173,10 @@ static void call_finish(struct call *call) {
     if (call->url_is_secret && call->url) {
         http_target_hide_resource(&call->url->target, answer->head);
         http_target_hide_resource(&call->url->target, answer->location);
+    }
+    if (call->secret_words) {
+        hide_words(call->secret_words, answer->head);
+        hide_words(call->secret_words, answer->location);
     }
     outcome->response_head = answer->head;
     outcome->answer = answer->whole_max_bytes ? buffer_cstr(&answer->body) : NULL;
@@ -506,6 +528,7 @@ void http_client_send(struct http_client *client, const struct http_call *spec, 
     call->deadline_ms = spec->deadline_ms;
     call->connect_ms = spec->connect_ms;
     call->url_is_secret = spec->url_is_secret;
+    call->secret_words = memory_copy_text(spec->secret_words);
     call->ca_pem = memory_copy_text(spec->ca_pem);
     call->certificate_pem = memory_copy_text(spec->certificate_pem);
     call->key_pem = memory_copy_text(spec->key_pem);

@@ -35,6 +35,7 @@ struct http_call {
     unsigned connect_ms;  // TCP and TLS
     bool allow_http;
     bool url_is_secret;          // response_head and location get asterisks where they quote its path or query
+    const char *secret_words;    // the same where they quote one of these, which spaces separate; NULL. Copied
     bool get;                    // a GET: body is not sent
     bool put;                    // a PUT
     const char *ca_pem;          // certificates that this call trusts instead of the client's; NULL. Copied

@@ -2,6 +2,7 @@
 #include "common/base/memory.h"
 #include "common/base/typed.h"
 #include "common/rules/formats.h"
+#include "common/webhook/hidden.h"
 #include "common/webhook/pem.h"
 #include "common/webhook/scope_text.h"
 #include <json-c/json.h>
@@ -126,7 +127,8 @@ bool webhook_settings_init(struct webhook_settings *settings, const char *json, 
                            struct error *ret_error) {
     *settings = (struct webhook_settings){0};
     struct settings *values = &settings->values;
-    if (!settings_init(values, json, ret_error)) {
+    if (!settings_init(values, json, ret_error) ||
+        !hidden_open(values, seal_id, keys, &settings->sealed_words, ret_error)) {
         return false;
     }
     if (!values->url) {
@@ -152,6 +154,7 @@ void webhook_settings_close(struct webhook_settings *settings) {
     }
     oauth_unref(settings->oauth);
     seal_wipe(&settings->client_key);
+    seal_wipe(&settings->sealed_words);
     settings_close(&settings->values);
     *settings = (struct webhook_settings){0};
 }
@@ -240,6 +243,7 @@ struct http_call webhook_settings_call(const struct webhook_settings *settings, 
         .connect_ms = settings->values.connect_timeout_ms,
         .allow_http = settings->values.allow_http,
         .url_is_secret = settings->values.secret_url,
+        .secret_words = settings->sealed_words.bytes,
         .ca_pem = settings->values.ca,
         .certificate_pem = settings->values.client_certificate,
         .key_pem = settings->values.client_certificate ? settings->client_key.bytes : NULL,

@@ -17,8 +17,9 @@ struct webhook_settings {
     char *headers[WEBHOOK_HEADERS_MAX]; // "name: value"
     size_t header_count;
     struct status_policy statuses;
-    bool secret_has_blanks;   // at its ends; they sign too
-    struct buffer client_key; // opened
+    bool secret_has_blanks;     // at its ends; they sign too
+    struct buffer client_key;   // opened
+    struct buffer sealed_words; // the opened values of headers, which stored answers must not quote
     struct webhook_signer *signer;
     struct webhook_signer *beside; // of standard_headers; NULL if `signer` has the standard style
     struct oauth *oauth;           // for oauth_send; NULL if the webhook does not use OAuth2

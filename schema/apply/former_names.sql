@@ -5,8 +5,8 @@
 -- may be used again for something else. `options` are as rowbell.subscription_normal returns them.
 create or replace function rowbell.former_name_fingerprint(name text, options jsonb) returns jsonb
 language sql stable
-return jsonb_build_object('name ' || name, encode(sha256(convert_to(
-  coalesce(options ->> 'url', concat(options ->> 'kind', options -> 'types')), 'UTF8')), 'hex'));
+return jsonb_build_object('name ' || name, rowbell.url_digest(
+  coalesce(options ->> 'url', concat(options ->> 'kind', options -> 'types'))));
 
 -- Returns the subscriptions of a document, with `renamed_from` added to each entry that undoes a rename: it stands for
 -- no subscription, and is the former entry of one that the file manages and no longer has. An entry that is renamed
@@ -54,6 +54,6 @@ begin
                         || rowbell.former_name_fingerprint(stored.name, rowbell.subscription_declared(stored))
     from rowbell.subscriptions s
    where s.id = m.subscription_id and s.created_at = now() and rowbell.may_manage(caller, s.owner)
-     and s.kind <> 'index' and s.settings -> 'url' = stored.settings -> 'url'
+     and s.kind <> 'index' and rowbell.url_digest(s.settings ->> 'url') = rowbell.url_digest(stored.settings ->> 'url')
      and (s.scope, s.settings -> 'topic') is not distinct from (stored.scope, stored.settings -> 'topic');
 end $$;

@@ -146,7 +146,8 @@ begin
   step.effects := array['the file no longer has it: prune removes it'] || array(
     select format('its receiver also gets events from %s, so they arrive twice', e.key)
       from rowbell.subscriptions s
-      join jsonb_each(document -> 'subscriptions') e on e.value -> 'url' = s.settings -> 'url'
+      join jsonb_each(document -> 'subscriptions') e
+        on rowbell.url_digest(e.value ->> 'url') = rowbell.url_digest(s.settings ->> 'url')
      where step.object = 'subscription' and s.name = step.name and s.kind <> 'index'
        and (e.value ->> 'scope' <> s.scope) is not true
        and e.value -> 'topic' is not distinct from s.settings -> 'topic'

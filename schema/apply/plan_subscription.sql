@@ -103,8 +103,9 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   header text;
 begin
-  before := case when stored.id is not null then rowbell.subscription_declared(stored) end;
-  after := rowbell.subscription_normal(options - '{references,fingerprints,renamed_from,replace}'::text[]);
+  before := case when stored.id is not null
+                 then rowbell.hidden_recognized(rowbell.subscription_declared(stored), options) end;
+  after := rowbell.subscription_normal(options - '{references,fingerprints,sealed_twins,renamed_from,replace}'::text[]);
   if after ? 'owner' then   -- an entry without an owner accepts any
     before := before || jsonb_build_object('owner', stored.owner);
   end if;
@@ -148,6 +149,9 @@ begin
   end if;
   if before is null and options -> 'backfill' = 'true' then
     keys := keys || '{backfill}';
+  end if;
+  if options ? 'sealed_twins' and keys && '{url,secret_url,headers}' then
+    keys := keys || '{sealed_twins}';
   end if;
   passed := (select coalesce(jsonb_object_agg(key, options -> key), '{}') from unnest(keys) key) - 'kind' - 'owner';
 

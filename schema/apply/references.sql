@@ -61,7 +61,7 @@ return case when (entry @> '{"secret_url": true}') is not true then given else
 create or replace function rowbell.references_origin(author name, target rowbell.subscriptions) returns jsonb
 language sql stable
 return jsonb_build_object('author', author) || (
-  select jsonb_object_agg(key, encode(sha256(convert_to((target).settings ->> key, getdatabaseencoding())), 'hex'))
+  select jsonb_object_agg(key, rowbell.url_digest((target).settings ->> key))
     from unnest('{url,oauth_token_url}'::text[]) key);
 
 -- Returns why the caller's export must not have a subscription's references, or NULL if it may. Their author needs the

@@ -413,6 +413,9 @@ begin
       ('stream_keys', 'key', 'The secret.'),
       ('stream_keys', 'created_at', 'When it was added. It signs only after all processes have had time to read it.'),
 
+      ('sealing_deferred', null, 'Has a row while an upgraded installation keeps headers and secret URLs plain.'),
+      ('sealing_deferred', 'since', 'When it was upgraded.'),
+
       ('sealed_destinations', null, 'Where each sealed credential, also a former one, may be sent.'),
       ('sealed_destinations', 'subscription_id', 'The subscription for which it is sealed.'),
       ('sealed_destinations', 'digest', 'The SHA-256 of its sealed form.'),

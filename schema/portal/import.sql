@@ -70,10 +70,14 @@ begin
 end $$;
 
 -- Returns the names of what differs between an endpoint and its line. A secret counts only if both are plain.
-create or replace function rowbell.import_differences(stored rowbell.subscriptions, wanted rowbell.subscriptions)
+-- The CLI compares the values of sealed headers. `options` are those of the line.
+create or replace function rowbell.import_differences(
+  stored rowbell.subscriptions, wanted rowbell.subscriptions, options jsonb)
 returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
+  wanted.settings := rowbell.hidden_masked(rowbell.hidden_recognized(wanted.settings, options), stored.settings);
+  stored.settings := rowbell.hidden_masked(rowbell.hidden_recognized(stored.settings, options), stored.settings);
   return rowbell.options_differing(rowbell.subscription_declared(stored), rowbell.subscription_declared(wanted))
          || array(select d.key from (values
               ('customer', stored.customer is distinct from wanted.customer),
@@ -137,7 +141,7 @@ declare
     has_function_privilege(caller, 'rowbell.subscription_sealed_secrets'::regproc::oid, 'execute');
   by_scope    constant boolean := exists (select from rowbell.published p where p.tenant is not null);
   room        int;
-  known       jsonb;                    -- the customers' endpoints, by the import_name of their present URLs
+  known       jsonb;                    -- the customers' endpoints, by the import_name of their URLs' digests
   rehearsed   text[] := '{}'::text[];   -- the lists of types that were stored on trial
   line        jsonb;
   place       bigint;
@@ -148,7 +152,8 @@ begin
   perform rowbell.caller_granted(blank.owner, granted)
      from unnest('{rowbell.add_webhook,rowbell.portal_link}'::regproc[]) as granted;
   room := rowbell.owner_room(blank.owner) - greatest(earlier, 0);
-  select jsonb_object_agg(rowbell.import_name(s.customer, s.scope, s.settings ->> 'url'), s.name) into known
+  select jsonb_object_agg(rowbell.import_name(s.customer, s.scope, rowbell.url_digest(s.settings ->> 'url')), s.name)
+    into known
     from (select distinct l ->> 'customer' as customer from jsonb_array_elements(lines) l) c
    cross join lateral (select * from rowbell.subscriptions t where t.customer = c.customer
                        offset 0) s   -- by the customer's index, and not by the owner's
@@ -161,14 +166,16 @@ begin
     differences := null;
     begin
       wanted := rowbell.import_checked(blank, line, place, wanted.settings);
-      select * into stored from rowbell.subscriptions s where s.name in (wanted.name, known ->> wanted.name)
+      select * into stored from rowbell.subscriptions s
+       where s.name in (wanted.name, known ->> rowbell.import_name(wanted.customer, wanted.scope,
+                                                                   rowbell.url_digest(wanted.settings ->> 'url')))
        order by s.name <> wanted.name limit 1;
       if stored.owner <> blank.owner then
         perform rowbell.refuse('rowbell', format(
           'it was imported for another role than %I: give that as --owner, or use subscription set-owner',
           blank.owner));
       elsif stored.id is not null then
-        differences := rowbell.import_differences(stored, wanted);
+        differences := rowbell.import_differences(stored, wanted, line -> 'options');
       else
         room := room - 1;
         perform rowbell.refuse('rowbell', format(

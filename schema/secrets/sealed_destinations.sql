@@ -2,7 +2,8 @@
 -- credentials again when the destination changes. But operators and readers of a dump can see a sealed form, and could
 -- give that, at once or after other changes. Only a holder of the key can make a new form.
 
--- Returns a row of sealed_destinations for each sealed secret that is sent. A signing secret is never sent.
+-- Returns a row of sealed_destinations for each sealed secret that is sent. A signing secret is never sent, and
+-- the purpose of a hidden value already has its destination.
 create or replace function rowbell.sealed_credentials(subscription rowbell.subscriptions)
 returns setof rowbell.sealed_destinations
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -12,7 +13,8 @@ begin
            jsonb_build_object('url', rowbell.url_origin(subscription.settings ->> 'url'),
                               'oauth_token_url', subscription.settings -> 'oauth_token_url')
       from jsonb_each(rowbell.secrets_by_purpose(subscription) - 'signing') p, jsonb_array_elements_text(p.value) form
-     where starts_with(form, 'sealed:');
+     where starts_with(form, 'sealed:')
+       and p.key not in (select h.purpose from rowbell.hidden_values(subscription.settings) h);
 end $$;
 
 -- Notes the destination of the credentials that a subscription had, and refuses those of another destination.

@@ -72,7 +72,11 @@ begin atomic
    group by s.name
   union all
   select 'process is too old', null, p.program, p.detail, rowbell.remedy_of(shell => format('sudo systemctl restart ''%s@*''', p.program))
-    from rowbell.programs_too_old() p
+    from (select * from rowbell.programs_too_old()
+          union all
+          select 'rowbell-dispatcher', lacking from rowbell.hidden_release_problem() as lacking
+           where case when lacking is not null then
+                   exists (select from rowbell.subscriptions s where rowbell.hidden_is_sealed(s.settings)) end) p
   union all
   select 'objects are ignored', null, p.program,
          min(format('process %s on %s is of version %s, which does not know object events', p.pid, p.host, p.version)),

@@ -123,7 +123,12 @@ begin
   perform rowbell.option_refuse(called, case
             when rules ? o.key then rowbell.option_problem(o.key, rules -> o.key, o.value)
             else rowbell.option_unknown_problem(kind, o.key) end, o.key)
-     from jsonb_each(options) o;
+     from jsonb_each(case when changes ? 'headers' or is_new then options
+                          else rowbell.hidden_masked(options, was.settings) end) o;
+  if rules ? 'headers' and changes ? 'add_headers' then   -- one that replaces a sealed header was masked above
+    perform rowbell.option_refuse(called, rowbell.option_problem(
+      'headers', rules -> 'headers', jsonb_strip_nulls(changes -> 'add_headers')), 'headers');
+  end if;
 
   wanted.settings := options - rowbell.option_keys('no_setting');
   if changes ? 'types' then
@@ -237,11 +242,13 @@ returns rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   called constant text := format('rowbell.%s_%s', case when was.id is null then 'add' else 'set' end, was.kind);
+  twins  constant jsonb := changes -> 'sealed_twins';
   wanted rowbell.subscriptions;
+  plain  rowbell.subscriptions;
 begin
   perform rowbell.refuse(called, rowbell.subscription_name_problem(was.name));
   perform rowbell.refuse_builder(called, was);
-  changes := rowbell.options_read(changes);
+  changes := rowbell.options_read(changes) - 'sealed_twins';
   if was.id is null then   -- a missing scope must not mean all scopes
     changes := '{"types": null, "scope": null}' || coalesce(changes, '{}');
   end if;
@@ -276,6 +283,11 @@ begin
   when 'index' then wanted := rowbell.index_checked(called, caller, was, wanted, changes, planning);
   end case;
 
+  if twins is not null then
+    plain := wanted;
+    wanted.settings := rowbell.hidden_sealed(called, wanted.settings, twins);
+    perform rowbell.placeholders_warn(wanted, plain) where not planning;   -- subscription_store cannot read them
+  end if;
   wanted.own_alerts := rowbell.worker_has_own_alerts(caller, wanted, changes);
   if changes ?| '{scope,all_scopes}' and not wanted.own_alerts then
     perform rowbell.subscription_scope(caller, changes ->> 'scope', (changes ->> 'all_scopes')::boolean);

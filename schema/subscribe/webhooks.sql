@@ -11,7 +11,8 @@ declare
   dropped     text;
 begin
   perform rowbell.option_refuse(called, rowbell.url_shown(rowbell.url_visible(wanted.settings))
-                                        || ' is not a URL for a webhook: ' || rowbell.url_problem(url), 'url');
+                                        || ' is not a URL for a webhook: ' || rowbell.url_problem(url), 'url')
+    where changes ? 'url' or rowbell.url_sealed_form(url) is null;
   perform rowbell.option_refuse(called, rowbell.secret_url_problem(was.settings, wanted.settings, changes), 'url');
   perform rowbell.signature_check(called, wanted.settings);
   perform rowbell.option_refuse(called, 'ca and client_certificate cannot be used without https',

@@ -11,6 +11,11 @@ test_scripts += {'apply-e2e': {
   'needs': ['npm'],
 }}
 
+test_scripts += {'sealed_headers-e2e': {
+  'sources': files('hidden.test.mjs'),
+  'needs': ['npm'],
+}}
+
 test_scripts += {'apply_features-e2e': {
   'sources': files('backfill.test.mjs', 'databases.test.mjs', 'deploy.test.mjs', 'export.test.mjs',
                    'patterns.test.mjs', 'scopes.test.mjs', 'secrets.test.mjs', 'triggers.test.mjs', 'values.test.mjs'),

@@ -253,3 +253,38 @@ test('a gateway of the last release never serves a stream that is off', { skip }
   await shop.sql('app', `insert into posts (id, tenant) values ('streamed', 'acme')`);
   await readStream(gateway, { 'last-event-id': position }, messages => messages.some(({ data }) => data?.includes('streamed')));
 });
+
+test('headers and secret URLs are sealed only on request, and the last release then sends none', { skip }, async t => {
+  const shop = await openShop(t, LAST, MODES['with roles']);
+  const today = shop.build, last = await buildRelease(LAST), step = 'secrets rekey --headers-and-urls';
+  const sealed = () => shop.values('postgres', 'select name from rowbell.subscriptions where rowbell.hidden_is_sealed(settings)');
+  const startOlder = async () => {
+    shop.build = last;
+    await shop.start('dispatcher', '--lanes', 'webhook');
+    shop.build = today;
+    await eventually(async () => assert.notDeepEqual(await shop.values('postgres', 'select rowbell.hidden_release_problem()'), [null]));
+  };
+  await shop.rowbell('admin', migrateLine(shop));
+  await shop.sql('postgres', `select rowbell.declare_type('ping', webhook => true)`);
+  for (const line of [
+    'subscription add webhook by-header https://127.0.0.1:1 --type ping --header x-token:hush',
+    'subscription add webhook by-url https://127.0.0.1:1/hush --type ping --secret-url',
+    `${step} --dry-run`, 'secrets rekey',
+  ]) await shop.rowbell('admin', line);
+  await startOlder();
+  await assert.rejects(shop.rowbell('admin', step), /cannot open sealed headers and URLs: upgrade it first/);
+  assert.deepEqual(await sealed(), []);
+
+  await shop.stop();
+  await eventually(() => shop.rowbell('admin', step));
+  assert.ok((await sealed()).includes('tuned'));
+  await shop.sql('postgres', `select rowbell.record('ping', 'one')`);
+  await shop.start('relay');
+  await startOlder();
+  await eventually(() => {
+    assert.match(shop.log, /subscription_unusable.*by-header.*must be a text/);
+    assert.match(shop.log, /subscription_unusable.*by-url.*no fragment/);
+  });
+  assert.ok((await shop.values('postgres', 'select problem from rowbell.doctor()')).includes('process is too old'));
+  await assert.rejects(shop.rowbell('admin', 'subscription set by-url --add-header a:b'), /upgrade it first/);
+});
