@@ -127,23 +127,22 @@ static const char *member(const struct json_value *answer, const char *name, con
     return value ? value->text : NULL;
 }
 
-// Compares only the letters and digits. Apigee says BearerToken, and some servers name the token's format or purpose.
-// A type such as DPoP or MAC needs a proof with each request, and so may not be sent as a Bearer token.
+// Servers have many names for a bearer token, so only the types that are known to be something else are refused. These
+// need a proof with each request, and N_A is no access token (RFC 8693). Only the letters and digits are compared.
 static bool is_bearer(const char *type) {
-    static const char *const names[] = {"",    "bearer", "bearertoken", "accesstoken", "token",
-                                        "jwt", "oauth",  "oauth2",      "jwtbearer"};
+    static const char *const others[] = {"dpop", "pop", "mac", "na"};
     char word[16] = "";
     for (size_t length = 0; type && *type && length < sizeof word - 1; type++) {
         if (isalnum((unsigned char)*type)) {
             word[length++] = *type;
         }
     }
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (strcasecmp(word, names[i]) == 0) {
-            return true;
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        if (strcasecmp(word, others[i]) == 0) {
+            return false;
         }
     }
-    return false;
+    return true;
 }
 
 // Returns a view without the blanks around the token, and without the "Bearer " that some servers put before it.

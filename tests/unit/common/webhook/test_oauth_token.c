@@ -19,6 +19,9 @@ static const struct {
     {"{\"access_token\": \" t\\n\", \"token_type\": \" bearer_token \", \"expires_in\": \" 6e1\"}", 60},
     {"{\"access_token\": \"Bearer t\", \"token_type\": \"JWT\", \"expires_in\": 1799999}", 86400},
     {"{\"access_token\": \"t\", \"token_type\": \"\", \"expires_in\": -1, \"error\": null}", 3600},
+    {"{\"access_token\": \"t\", \"token_type\": \"Application Access Token\"}", 3600},
+    {"{\"access_token\": \"t\", \"token_type\": \"machine\"}", 3600},
+    {"{\"access_token\": \"t\", \"token_type\": \"urn:ietf:params:oauth:token-type:jwt\"}", 3600},
     {"{\"access_token\": \"t\", \"token_type\": null, \"expires_in\": null}", 3600},
     {"\xef\xbb\xbf {\"accessToken\": \"t\", \"tokenType\": \"BEARER\", \"expiresIn\": 60}\n", 60},
 };
@@ -40,6 +43,8 @@ static const struct {
 } refusals[] = {
     {"{\"access_token\": \"hush\", \"token_type\": \"DPoP\"}", "wrong_type", 200, true},
     {"{\"access_token\": \"hush\", \"token_type\": \"mac\"}", "wrong_type", 200, true},
+    {"{\"access_token\": \"hush\", \"token_type\": \" PoP\"}", "wrong_type", 200, true},
+    {"{\"access_token\": \"hush\", \"token_type\": \"N_A\"}", "wrong_type", 200, true},
     {"{\"access_token\": \"hush\\r\\nx: y\"}", "bad_token", 200, true},
     {"{\"access_token\": \" \", \"id_token\": \"hush\"}", "no_token", 200, true},
     {"access_token=hush", "not_json", 200, true},
