@@ -237,6 +237,7 @@ cli_dependency = declare_dependency(
     'import/import.c',
     'import/import_file.c',
     'import/import_line.c',
+    'import/import_url.c',
     'subscription/index.c',
     'subscription/index_verify.c',
     'subscription/backfill.c',

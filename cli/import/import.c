@@ -2,6 +2,7 @@
 // short transactions: one long one would hold up new types and tables, and behind those every new subscription.
 // schema/portal/import.sql has the rules.
 #include "cli/import/import_file.h"
+#include "cli/import/import_url.h"
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
@@ -165,8 +166,9 @@ static void check_secret(const struct import *import, json_object *line) {
     }
 }
 
-// `seen` has the number of the first line with each customer, scope and URL.
+// `seen` has the first good line with each customer, scope and URL.
 static void check_line(const struct import *import, json_object *line, json_object *seen) {
+    import_url_tidy(line);
     const char *customer = import_line_text(line, "customer"), *url = import_line_text(line, "url");
     struct error error = {0};
     if (!customer || !url) {
@@ -190,18 +192,29 @@ static void check_line(const struct import *import, json_object *line, json_obje
     }
     if (!json_object_object_get(line, "types") && !json_object_object_get(import->shared, "types")) {
         import_line_refuse(line, "the types are missing: write them into the line, or * if it gets all events");
+    } else if (!json_object_object_get(line, "types")) {
+        json_object *types = NULL; // a copy, because later lines may add to it
+        json_object_deep_copy(json_object_object_get(import->shared, "types"), &types, NULL);
+        json_object_object_add(line, "types", types);
     }
     check_secret(import, line);
+    if (import_line_text(line, "problem")) {
+        return;
+    }
 
     struct buffer key = {0};
     buffer_format(&key, "%zu %s %s %s", strlen(customer), customer, url, import_line_text(line, "scope"));
     if (json_object_object_get(seen, key.bytes)) {
-        import_line_refuse(line, "line %s has the same customer and URL: give all their types in one line",
-                           import_line_text(seen, key.bytes));
+        import_line_join(line, json_object_object_get(seen, key.bytes));
     } else {
-        json_object_object_add(seen, key.bytes, json_object_get(json_object_object_get(line, "line")));
+        json_object_object_add(seen, key.bytes, json_object_get(line));
     }
     buffer_free(&key);
+}
+
+static bool loses_description(json_object *line) {
+    json_object *first = json_object_object_get(line, "first"), *own = json_object_object_get(line, "description");
+    return first && own && !json_object_equal(own, json_object_object_get(first, "description"));
 }
 
 // ---- a batch
@@ -357,7 +370,7 @@ static bool run_batch(struct import *import, json_object *const *lines, int coun
     return ok;
 }
 
-// Sends the lines that are not known to be bad, or to exist.
+// Sends the first line of each endpoint, unless it is known to be bad, or to exist.
 static bool run_pass(struct import *import, bool is_rehearsal, struct error *ret_error) {
     const char *verb = is_rehearsal ? "checking" : "storing";
     size_t total = json_object_array_length(import->lines);
@@ -365,7 +378,8 @@ static bool run_pass(struct import *import, bool is_rehearsal, struct error *ret
     int count = 0;
     import->added = 0;
     for (size_t done = 1; (line = line_at(import->lines, done - 1)); done++) {
-        if (!json_object_object_get(line, "problem") && !json_object_object_get(line, "differences")) {
+        if (!json_object_object_get(line, "problem") && !json_object_object_get(line, "differences") &&
+            !json_object_object_get(line, "first")) {
             batch[count++] = line;
         }
         if (count == BATCH_LINES || (count > 0 && done == total)) {
@@ -441,6 +455,9 @@ static void print_text(const struct import *import, bool dry_run) {
     }
     printf("endpoints: %d %s, %d already there, of which %d differ\n", import->added,
            dry_run ? "would be added" : "added", count_lines(import, "differences"), differing);
+    if (count_lines(import, "first") > 0) {
+        printf("lines that add their types to an earlier line's endpoint: %d\n", count_lines(import, "first"));
+    }
     if (differing > 0) {
         puts("An import changes no endpoint: use rowbell subscription set, or rotate-secret.");
     }
@@ -463,6 +480,8 @@ static void print_json(const struct import *import, bool dry_run, int bad) {
         for (const char *const *key = FIELDS("line", "id", "differences", "problem"); *key; key++) {
             json_object_object_add(shown, *key, json_object_get(json_object_object_get(line, *key)));
         }
+        copy_member(json_object_object_get(line, "first"), "id", shown);
+        copy_member(json_object_object_get(line, "first"), "differences", shown);
         json_object_array_add(lines, shown);
     }
     json_object_object_add(report, "dry_run", json_object_new_boolean(dry_run));
@@ -486,6 +505,7 @@ static bool check_and_store(struct import *import, struct error *ret_error) {
         check_line(import, line_at(import->lines, i), seen);
     }
     json_object_put(seen);
+    warn_of_lines(import, loses_description, "an endpoint keeps its first description, and others are left out");
     if (!run_pass(import, true, ret_error)) {
         return error_wrap(ret_error, "nothing was stored");
     }

@@ -75,7 +75,7 @@ test('an import stores all or nothing, can be repeated, and shows no secret', HA
     'f,https://f.example/,order.private,MARK9': /^f:10: .*order.private/,
     '*,https://g.example/,order.paid,MARK10': /^f:11: the scope may not be/,
     'h,https://h.example/,order.paid,MARK11,Bearer MARK12': /^f:12: headers: /,
-    'i,https://i.example/,order.paid,MARK13,,,off': /^f:13: the state must be active or paused/,
+    'i,https://i.example/,order.paid,MARK13,,,deleted': /^f:13: the state must be active or paused/,
   };
   const refused = run(env, good + Object.keys(bad).join('\n'));
   [...Object.values(bad), /nothing was stored.* 10 of 12/]
@@ -164,6 +164,52 @@ test('an imported secret keeps the blanks between its quotes, and a warning name
   const standard = spawnSync('rowbell', ['endpoint', 'import', 'f'], { env, cwd: folder, encoding: 'utf8' });
   assert.deepEqual([standard.stderr, sql(`select secrets[1] || '.' from rowbell.subscriptions where customer = 'globex'`)],
     ['', `plain:${key}.`]);
+});
+
+test('an import takes URLs, headers and states as a sender has stored them', HANG, async t => {
+  const { env, sql, superuserUrl } = await world(t, TYPES);
+  const basic = (/** @type {string} */ login) => ({ Authorization: `Basic ${Buffer.from(login).toString('base64')}` });
+  const url = 'https://c.example/', paused = { state: 'paused' };
+  const file = (/** @type {object[]} */ lines) =>
+    lines.map((line, i) => JSON.stringify({ customer: `c${i}`, url, types: 'order.paid', secret: 's', ...line })).join('\n');
+  const good = [
+    [{ url: 'https://a%40b:MARK%2f+%C3%BC@c.example/' }, { headers: basic('a@b:MARK/+ü') }],
+    [{ url: 'https://a@b:MARK:5%@c.example/@x' }, { url: `${url}@x`, headers: basic('a@b:MARK:5%') }],
+    [{ url: 'https://MARK@c.example/' }, { headers: basic('MARK:') }],
+    [{ url: 'https://:MARK@c.example/', headers: basic(':MARK') }, { headers: basic(':MARK') }],
+    [{ url: `${url}ü?a=b c%20d#top` }, { url: `${url}%C3%BC?a=b%20c%20d` }],
+    [{ headers: { 'Content-Type': 'application/json; charset=UTF-8', Connection: 'close' } }],
+    [{ Status: 'Enabled' }], [{ is_active: 't' }], [{ disabled: false }], [{ disabled_at: null }], [{ active: 1 }],
+    [{ status: 'INACTIVE' }, paused], [{ enabled: 0 }, paused], [{ isDisabled: 'Yes' }, paused],
+    [{ disabled_at: '2026-01-01' }, paused], [{ paused: true, state: 'active' }, paused],
+  ];
+  const bad = [
+    [{ url: 'https://a:MARK@c.example/', headers: { authorization: 'Bearer MARK' } }, /has a login, and the header/],
+    [{ url: 'https://MARK:1#2@c.example/' }, /%23/], [{ url: 'https://a:MARK/2@c.example/' }, /url: /],
+    [{ url: 'https://MARK\\@c.example/' }, /backslash/], [{ headers: { 'Content-Type': 'text/xml' } }, /Content-Type/],
+    [{ status: 0 }, /the state/], [{ enabled: null }, /the state/], [{ disabled_at: '0001-01-01' }, /the state/],
+  ];
+  const { stderr } = importFile(env, file(bad.map(([line]) => line)));
+  bad.forEach(([, cause], i) => assert.match(stderr.split('\n')[i], cause));
+  const added = importFile(env, file(good.map(([line]) => line)), '--json');
+  assert.doesNotMatch(stderr + added.stdout + added.stderr, /MARK|Basic/i);
+  assert.deepEqual(JSON.parse(psql(superuserUrl, `
+    select json_agg(json_build_object('url', settings -> 'url', 'headers', settings -> 'headers', 'state', state) order by id)
+      from rowbell.subscriptions where customer is not null`)),
+  good.map(([, stored]) => ({ url, headers: null, state: 'active', ...stored })));
+
+  // A row for each type.
+  const rows = [`acme,${url},order.sent,s,X-Key: 1,,`, `globex,${url},order.paid,s`, `acme,${url},order.paid,s,x-key: 1,Ours,on`,
+    `acme,${url},order.sent,s,X-Key: 1`];
+  const run = (/** @type {string[]} */ lines, /** @type {string[]} */ ...flags) => importFile(env, TITLES + lines.join('\n'), ...flags);
+  assert.match(run([...rows, ...['t,X-Key: 1', 's', 's,X-Key: 1,,off'].map(rest => `acme,${url},order.paid,${rest}`)]).stderr,
+    /^f:6: line 2 .* another secret.*\nf:7: line 2 .* another header.*\nf:8: line 2 .* another state.*\n.*nothing was stored/);
+  const report = JSON.parse(run(rows, '--json').stdout);
+  assert.deepEqual([report.added, report.lines.map(({ id }) => id === report.lines[0].id)], [2, [true, false, true, true]]);
+  assert.equal(sql(`select array(select unnest(types) order by 1), description from rowbell.subscriptions where customer = 'acme'`),
+    '{order.paid,order.sent}|Ours');
+  assert.match(run([rows[2].replace('x-key', 'X-Key'), ...rows]).stdout, /0 added, 2 already there, of which 0 differ/);
+  assert.match(run([...rows, `${rows[3]},Other`]).stderr, /first description.*: lines 6\n$/);
 });
 
 test('lines with one cause are one range, even if the error names the endpoint', HANG, async t => {

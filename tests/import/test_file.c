@@ -49,7 +49,7 @@ static const struct {
 } refused[] = {
     {"", "1: expected a line of titles"},
     {"acme,https://a.example/,a.b,MARK\n" TITLES, "1: expected a line of titles"},
-    {"customer,url,active\n", "1: the column active is unknown"},
+    {"customer,url,colour\n", "1: the column colour is unknown"},
     {"customer,url,type,events\n", "1: columns 3 and 4 both give the types"},
     {"[{\"url\": 1}]", "1: this is a JSON array"},
     {"customer,url,\na,u,MARK", "2: column 3 has no title"},
@@ -73,7 +73,7 @@ static const struct {
     {"{}\n{\"secret\": \"MARK\"", "2: expected one JSON object"},
     {"{\"customer\": 1.2e11}", "1: customer: a number with a fraction"},
     {"{\"secret\": [\"MARK\"]}", "1: secret: expected a text"},
-    {"{\"disabled\": true}", "1: the column disabled is unknown"},
+    {"{\"deleted\": true}", "1: the column deleted is unknown"},
 };
 
 START_TEST(a_fault_is_named_with_its_line_and_without_a_secret) {

@@ -1,0 +1,69 @@
+#include "cli/import/import_url.h"
+#include "common/base/buffer.h"
+#include "common/base/memory.h"
+#include <ctype.h>
+#include <openssl/evp.h>
+#include <stdlib.h>
+#include <string.h>
+
+// A % that begins no escape stands for itself, as in the WHATWG URL Standard.
+static void append_decoded(struct buffer *decoded, const char *text, size_t length) {
+    for (size_t i = 0; i < length; i++) {
+        if (text[i] == '%' && i + 2 < length && isxdigit((unsigned char)text[i + 1]) &&
+            isxdigit((unsigned char)text[i + 2])) {
+            buffer_char(decoded, (char)strtol((char[]){text[i + 1], text[i + 2], '\0'}, NULL, 16));
+            i += 2;
+        } else {
+            buffer_char(decoded, text[i]);
+        }
+    }
+}
+
+// RFC 7617. Beside a header Authorization, some libraries send the login, and others the header.
+static void add_login(json_object *line, const char *login, size_t length) {
+    struct buffer pair = {0}, value = {0};
+    append_decoded(&pair, login, length);
+    buffer_text(&pair, memchr(login, ':', length) ? "" : ":");
+    char *base64 = memory_alloc(pair.length / 3 * 4 + 5);
+    EVP_EncodeBlock((unsigned char *)base64, (unsigned char *)pair.bytes, (int)pair.length);
+    buffer_format(&value, "Basic %s", base64);
+
+    const char *given = import_line_header(line, "Authorization");
+    if (!given) {
+        import_line_add_header(line, "Authorization", value.bytes);
+    } else if (strcmp(given, value.bytes) != 0) {
+        import_line_refuse(line, "the URL has a login, and the header Authorization has another: keep the one that "
+                                 "your sender sends");
+    }
+    free(base64);
+    buffer_free(&pair);
+    buffer_free(&value);
+}
+
+void import_url_tidy(json_object *line) {
+    const char *url = import_line_text(line, "url"), *scheme_end = url ? strstr(url, "://") : NULL;
+    if (!scheme_end) {
+        return;
+    }
+    const char *authority = scheme_end + strlen("://"), *resource = authority + strcspn(authority, "/?#\\");
+    const char *at_sign = memrchr(authority, '@', (size_t)(resource - authority));
+    const char *host = at_sign ? at_sign + 1 : authority;
+    if (*resource == '#' && strchr(resource, '@')) { // a part of the login would become the host
+        import_line_refuse(line, "url: write a # in a login as %%23");
+    } else if (at_sign && at_sign > authority) {
+        add_login(line, authority, (size_t)(at_sign - authority));
+    }
+
+    struct buffer tidy = {0};
+    buffer_append(&tidy, url, (size_t)(authority - url));
+    buffer_append(&tidy, host, (size_t)(resource - host));
+    for (const char *at = resource; *at && *at != '#'; at++) {
+        if (*at == ' ' || !isascii((unsigned char)*at)) {
+            buffer_format(&tidy, "%%%02X", (unsigned char)*at);
+        } else {
+            buffer_char(&tidy, *at);
+        }
+    }
+    json_object_object_add(line, "url", json_object_new_string(tidy.bytes));
+    buffer_free(&tidy);
+}
