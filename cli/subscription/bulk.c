@@ -13,7 +13,19 @@ struct tally {
     PGresult *selected;
     int changed, skipped, failed;
     json_object *failures; // NULL: for people
+    json_object *warnings; // its keys are those that were printed
+    PQnoticeReceiver print_warning;
 };
+
+// An option that draws a warning does so for every subscription.
+static void warn_once(void *arg, const PGresult *notice) {
+    struct tally *tally = arg;
+    if (!json_object_object_get_ex(tally->warnings, PQresultErrorMessage(notice), NULL)) {
+        json_object_object_add(tally->warnings, PQresultErrorMessage(notice), NULL);
+        progress_clear();
+        tally->print_warning(NULL, notice);
+    }
+}
 
 // `customer` may be NULL.
 static void note_failure(struct tally *tally, const char *name, const char *customer, const char *error) {
@@ -96,10 +108,14 @@ static bool change_all(struct tally *tally, struct error *ret_error) {
     const struct cli *cli = tally->bulk->cli;
     option_each(cli, "subscription", ',', check_named, tally);
     int row = 0, count = PQntuples(tally->selected);
+    tally->warnings = json_object_new_object();
+    tally->print_warning = PQsetNoticeReceiver(cli->conn, warn_once, tally);
     for (; row < count && PQstatus(cli->conn) == CONNECTION_OK; row++) {
         progress_show("subscription %d of %d", row + 1, count);
         change_one(tally, row);
     }
+    PQsetNoticeReceiver(cli->conn, tally->print_warning, NULL);
+    json_object_put(tally->warnings);
     progress_clear();
     if (cli->json) {
         print_json(tally, option_given(cli, "dry-run"));

@@ -151,7 +151,9 @@ begin
      or exists (select from unnest('{body,bodies,include,context,shapes}'::text[]) as key
                  where new.settings -> key is distinct from old.settings -> key) then
     perform rowbell.templates_check(
-      format('rowbell.%s_%s', case tg_op when 'INSERT' then 'add' else 'set' end, new.kind), new.owner, new, null);
+      format('rowbell.%s_%s', case tg_op when 'INSERT' then 'add' else 'set' end, new.kind), new.owner, new, null)
+      where old.customer is null;
+    perform rowbell.endpoint_templates_check(new) where old.customer is not null;
     perform rowbell.warn_unknown_types(array(
               select key from jsonb_object_keys(new.settings -> 'bodies') as key
                where key not in ('rowbell.test', 'rowbell.backfill.read', 'rowbell.backfill.done', 'rowbell.backfill.*')

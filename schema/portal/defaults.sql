@@ -105,7 +105,10 @@ begin
     included := (select jsonb_agg(name order by name) from (
                    select to_jsonb(c.name) from rowbell.offer_columns(link) c
                    union
-                   select jsonb_array_elements(chosen - link.columns)) as c (name));
+                   select jsonb_array_elements(chosen - link.columns)
+                   union
+                   select to_jsonb(unnest(rowbell.offer_other_names(link, rowbell.template_columns(was.settings))))
+                 ) as c (name));
     changes := changes || jsonb_build_object('include', included);
   end if;
   return changes;

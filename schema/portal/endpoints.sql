@@ -49,16 +49,46 @@ exception when invalid_parameter_value or program_limit_exceeded then
   return null;
 end $$;
 
+-- Returns the columns that an endpoint names, and that neither its present nor its new types have, as after a drop.
+create or replace function rowbell.endpoint_columns_gone(was rowbell.subscriptions, changes jsonb) returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  named constant text[] := rowbell.values_columns(was);
+begin
+  was.types := was.types || rowbell.call_texts(rowbell.options_read(changes), 'types');
+  return array(select unnest(named) except select unnest(rowbell.columns_carried(was, named)) where named <> '{}');
+end $$;
+
+-- Returns the changes so that the endpoint stops including the columns that are gone and not on offer. It may not keep
+-- them: earlier events still have their values, and a new URL would get those.
+create or replace function rowbell.changes_without_gone(
+  link rowbell.portal_links, was rowbell.subscriptions, changes jsonb)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  included constant jsonb := coalesce(changes -> 'include', was.settings -> 'include');
+  gone     constant text[] :=
+    array(select unnest(rowbell.endpoint_columns_gone(was, changes)) except select unnest(link.columns));
+begin
+  return changes || case when included ?| gone then jsonb_build_object('include', nullif(included - gone, '[]'))
+                         else '{}' end;
+end $$;
+
 -- Ends the request unless the changes give a valid endpoint within the link's offer.
 create or replace function rowbell.endpoint_check(link rowbell.portal_links, was rowbell.subscriptions, changes jsonb)
 returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   wanted rowbell.subscriptions;
+  gone   text[];
 begin
   wanted := rowbell.endpoint_changed(was, changes);
+  -- A condition that stays may name a column that is gone. Only the customer knows what should replace it.
+  gone := array(select c from unnest(rowbell.endpoint_columns_gone(was, changes)) c
+                 where not changes ? 'condition' and (wanted.settings -> 'include' ? c) is not true);
+  link.columns := link.columns || gone;
   perform rowbell.offer_check(link, wanted);
-  perform rowbell.offer_check_known(link, was, wanted);
+  perform rowbell.offer_check_known(link, was, wanted, gone);
   wanted.condition_aside := false;
   perform rowbell.offer_check_condition(wanted) where wanted.condition is not null and changes ?| '{condition,types}';
   perform rowbell.offer_check_backlog(link, was) where was.id is not null and changes ?| '{url,types}';
@@ -119,7 +149,7 @@ begin
       where link.options -> 'allow_http' <> 'true';
     changes := changes || '{"allow_http": true}';
   end loop;
-  changes := rowbell.changes_with_defaults(link, was, changes);
+  changes := rowbell.changes_without_gone(link, was, rowbell.changes_with_defaults(link, was, changes));
   perform rowbell.refuse('rowbell', rowbell.subscription_release_problem(was.settings, jsonb_strip_nulls(changes)));
   perform rowbell.endpoint_check(link, was, changes);
   return changes;

@@ -55,11 +55,16 @@ begin
       from (select unnest(names) except select unnest(link.columns)) as o (other)
      where (select bool_and(exists (
                      select from unnest(link.columns) as offered
-                      where offered = any (rowbell.included_names(p))
-                        and rowbell.included_column(p, offered) = rowbell.included_column(p, other)))
+                      where rowbell.included_column(p, offered) = rowbell.included_column(p, other)))
               from rowbell.contract_tables(offer) p
              where other = any (rowbell.included_names(p)) and rowbell.subscribed_ops(offer, p) <> '{}'));
 end $$;
+
+-- True for a pattern such as * or billing.*, whose star stands for names of tables too. False for orders.*.
+create or replace function rowbell.pattern_spans_tables(pattern text) returns boolean
+language sql stable
+return strpos(pattern, '*') > 0
+       and not exists (select from rowbell.event_types t where regexp_replace(t.type, '[.][^.]+$', '.*') = pattern);
 
 -- True if a link offers this type, or every type that this pattern can ever match.
 create or replace function rowbell.offer_covers(link rowbell.portal_links, wanted text) returns boolean
@@ -113,9 +118,9 @@ begin
 end $$;
 
 -- Ends the request if a change adds a type or a column that no event has. The application would get a warning for
--- that, which a customer cannot see.
+-- that, which a customer cannot see. gone: the columns that the endpoint may go on naming.
 create or replace function rowbell.offer_check_known(
-  link rowbell.portal_links, was rowbell.subscriptions, wanted rowbell.subscriptions)
+  link rowbell.portal_links, was rowbell.subscriptions, wanted rowbell.subscriptions, gone text[])
 returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -128,7 +133,7 @@ begin
       and not exists (select from unnest(known) as type where rowbell.type_matches(added, type));
 
   link.types := wanted.types;
-  known := case when wanted.types @> was.types then rowbell.values_columns(was) end
+  known := case when wanted.types @> was.types then rowbell.values_columns(was) else gone end
            || array(select c.name from rowbell.offer_columns(link) c);
   perform rowbell.portal_refuse('invalid', format('None of the chosen event types has the column %s.', to_json(added)),
                                 case when wanted.settings -> 'include' ? added then 'include' else 'condition' end)

@@ -57,11 +57,13 @@ create or replace function rowbell.portal_perform(
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  -- An endpoint keeps the old name of a renamed column, but not for more types: there it may be another column.
+  -- An endpoint keeps the old name of a renamed column, but not for later tables: there it may be another column.
   if operation in ('get_attempt', 'change_endpoint', 'replay')
-     and (given -> 'types' <@ to_jsonb(endpoint.types)) is not false then
-    link.columns := link.columns || rowbell.offer_other_names(
-      link, rowbell.values_columns(endpoint) || case when operation = 'get_attempt' then endpoint.once_included end);
+     and not exists (select from jsonb_array_elements_text(nullif(given -> 'types', 'null') - endpoint.types) as added
+                      where rowbell.pattern_spans_tables(added)) then
+    link.columns := link.columns || rowbell.offer_other_names(link, rowbell.values_columns(endpoint) || case operation
+      when 'get_attempt' then endpoint.once_included
+      when 'change_endpoint' then rowbell.template_columns(endpoint.settings) end);
   end if;
   case operation
   when 'get_session' then return rowbell.portal_session(link);
