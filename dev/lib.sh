@@ -183,7 +183,7 @@ packages_switches_back() {
     [ -z "$cluster_made" ] || rmdir --ignore-fail-on-non-empty "$cluster"
 }
 
-# pip_need PACKAGE VERSION: installs a program from PyPI in the virtual environment .rowbell/PACKAGE, once for each version.
+# pip_need PACKAGE VERSION [LIBRARY...]: installs a program from PyPI in the virtual environment .rowbell/PACKAGE, once for each version.
 pip_need() {
     packages_need venv
     mkdir -p "$state"
@@ -193,7 +193,7 @@ pip_install() {
     local home=$state/$1
     [ ! -e "$home/installed-$2" ] || return 0
     say "installing $1 $2 from PyPI"
-    { /usr/bin/python3 -m venv --clear "$home" && "$home/bin/pip" install --no-compile "$1==$2"; } >"$home.log" 2>&1 &&
+    { /usr/bin/python3 -m venv --clear "$home" && "$home/bin/pip" install --no-compile "$1==$2" "${@:3}"; } >"$home.log" 2>&1 &&
         touch "$home/installed-$2"
 }
 

@@ -7,7 +7,7 @@ test_programs += {'portal-unit': {
 
 test_scripts += {'portal-integration': {
   'sql_only': true,
-  'sources': files('sql/attempts.test.mjs', 'sql/defaults.test.mjs', 'sql/links.test.mjs', 'sql/tests.test.mjs'),
+  'sources': files('sql/attempts.test.mjs', 'sql/columns.test.mjs', 'sql/defaults.test.mjs', 'sql/links.test.mjs', 'sql/tests.test.mjs'),
   'needs': ['npm'],
 }}
 
@@ -33,6 +33,12 @@ test_scripts += {'portal_expiry-e2e': {
 test_scripts += {'schemathesis-e2e': {
   'sources': files('schemathesis.test.mjs'),
   'needs': ['npm'],
+  'suites': ['named'],
+}}
+
+test_scripts += {'generated_client-e2e': {
+  'sources': files('generated_client.test.mjs'),
+  'needs': ['npm', 'openapi_generator'],
   'suites': ['named'],
 }}
 

@@ -7,7 +7,7 @@ import addFormats from 'ajv-formats';
 export const document = JSON.parse(readFileSync(new URL('../../portal/openapi.json', import.meta.url), 'utf8'));
 
 const ajv = addFormats(new Ajv({ strict: false })).addSchema(document, 'portal');
-const resolve = node => node?.$ref?.split('/').slice(1).reduce((parent, key) => parent[key], document) ?? node;
+export const resolve = node => node?.$ref?.split('/').slice(1).reduce((parent, key) => parent[key], document) ?? node;
 
 export const operations = Object.entries(document.paths).flatMap(([path, methods]) =>
   Object.entries(methods).map(([method, { operationId, requestBody, responses }]) => ({

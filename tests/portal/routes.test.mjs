@@ -67,9 +67,11 @@ test('the document has only forms that the generators of clients understand', ()
     assert.ok(!(node?.allOf && node.properties), `${key}: they drop the properties beside an allOf`);
     for (const [name, member] of Object.entries(node?.properties ?? {})) {
       assert.ok(!('default' in member), `${name}: they make a member with a default required`);
+      assert.ok([member.type].flat().filter(type => type !== 'null').length === 1, `${name}: they read only one of several types`);
     }
     return node;
   });
+  for (const { name, responses } of operations) assert.ok(responses['4XX'] && responses['5XX'], `${name}: they read only the errors that it lists`);
   const { NewEndpoint, EndpointChange } = document.components.schemas, { state } = EndpointChange.properties;
   assert.deepEqual(EndpointChange.properties, { state, ...NewEndpoint.properties });
 });
