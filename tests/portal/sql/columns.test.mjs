@@ -13,31 +13,34 @@ const template = column => `{"sum": "{{data.new.${column}}}"}`;
 const offer = (column, isFixed) =>
   ({ types: ['orders.*', 'notes.*', 'audit.*'], include: [column], options: isFixed && { defaults: { body: template(column) } } });
 
-for (const [name, migration, column] of [
-  ['a rename', RENAME, 'amount'],
-  ['a rename that the options repeat', `${RENAME}; ${including('total=amount', 'margin')}`, 'amount'],
-  ['a drop', DROP, 'margin'],
-  ['a drop that the options repeat', `${including('margin')}; ${DROP}`, 'margin'],
-]) {
-  test(`a customer changes its URL and its types after ${name}`, { ...HANG, ...LONG }, async t => {
-    const { admin, link } = await shop(t), isRenamed = column === 'amount';
-    await admin(NOTES);
-    const plain = await link('acme', offer('total')), fixed = await link('acme', offer('total', true)), types = ['orders.create'];
-    const templated = await fixed.add({ types }), chosen = await plain.add({ types, include: ['total'] });
-    const filtered = await plain.add({ types, condition: '$.new.total > 5' }), late = await fixed.add({ types: ['notes.*'] });
-    await admin(migration);
-    const acme = await link('acme', offer(column, true));
-    for (const at of [templated, chosen, filtered, late]) {
-      await acme.ok('change_endpoint', at, { ...await acme.ok('get_endpoint', at), url: `${acme.usual.url}/new` });
-      for (const next of [['orders.create', 'orders.update'], ['orders.update'], ...at === filtered ? [] : [['orders.*', 'audit.*']]]) {
-        const { include, condition } = await acme.ok('change_endpoint', at, { types: next });
-        assert.deepEqual([include.includes('total'), condition !== null], [isRenamed && at !== filtered, at === filtered]);
-      }
+// column: the one that links offer after the migration.
+async function assertEditable(t, migration, column) {
+  const { admin, link } = await shop(t), isRenamed = column === 'amount';
+  await admin(NOTES);
+  const plain = await link('acme', offer('total')), fixed = await link('acme', offer('total', true)), types = ['orders.create'];
+  const templated = await fixed.add({ types }), chosen = await plain.add({ types, include: ['total'] });
+  const filtered = await plain.add({ types, condition: '$.new.total > 5' }), late = await fixed.add({ types: ['notes.*'] });
+  await admin(migration);
+  const acme = await link('acme', offer(column, true));
+  for (const at of [templated, chosen, filtered, late]) {
+    await acme.ok('change_endpoint', at, { ...await acme.ok('get_endpoint', at), url: `${acme.usual.url}/new` });
+    for (const next of [['orders.create', 'orders.update'], ['orders.update'], ...at === filtered ? [] : [['orders.*', 'audit.*']]]) {
+      const { include, condition } = await acme.ok('change_endpoint', at, { types: next });
+      assert.deepEqual([include.includes('total'), condition !== null], [isRenamed && at !== filtered, at === filtered]);
     }
-    assert.equal(await acme.code('change_endpoint', filtered, { condition: '$.new.total > 6' }), isRenamed ? undefined : 'not_offered');
-    await acme.ok('change_endpoint', filtered, { condition: null });
-  });
+  }
+  assert.equal(await acme.code('change_endpoint', filtered, { condition: '$.new.total > 6' }), isRenamed ? undefined : 'not_offered');
+  await acme.ok('change_endpoint', filtered, { condition: null });
 }
+
+test('a customer changes its URL and its types after a rename', { ...HANG, ...LONG },
+  t => assertEditable(t, RENAME, 'amount'));
+test('a customer changes its URL and its types after a rename that the options repeat', { ...HANG, ...LONG },
+  t => assertEditable(t, `${RENAME}; ${including('total=amount', 'margin')}`, 'amount'));
+test('a customer changes its URL and its types after a drop', { ...HANG, ...LONG },
+  t => assertEditable(t, DROP, 'margin'));
+test('a customer changes its URL and its types after a drop that the options repeat', { ...HANG, ...LONG },
+  t => assertEditable(t, `${including('margin')}; ${DROP}`, 'margin'));
 
 test('one command gives a template to all endpoints, whatever their types', { ...HANG, ...LONG }, async t => {
   const { admin, env, link, receiver, settled } = await shop(t, { delivers: true });
