@@ -171,8 +171,8 @@ exception when data_exception then
   return null;
 end $$;
 
--- Returns the text of a jsonb without the spaces between its tokens. json_strip_nulls prints it so in one pass, and keeps
--- each number as it is written. To survive that, a null member travels as the number -0E0, which jsonb never prints.
+-- Returns the text of a jsonb without the spaces between its tokens. json_strip_nulls prints it so in one pass, and
+-- keeps each number's digits. To survive that, a null member travels as the number -0E0, which jsonb never prints.
 -- Within a string, -0E travels as -0E1, so that it is not taken for a null.
 create or replace function rowbell.json_compact(printed text) returns text
 language plpgsql immutable strict as $$
