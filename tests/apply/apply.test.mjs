@@ -264,7 +264,8 @@ subscriptions:
   const printed = [await p.exits(5, 'plan'), await p.exits(0, 'apply'), await p.exits(0, 'export'), await p.exits(0, 'export', '--json')];
   assert.equal(p.sql('select string_agg(left(s, 9), \'\') from rowbell.subscriptions, unnest(secrets || (settings ->> \'client_key\')) s'),
     'sealed:2:'.repeat(4));
-  assert.equal(stored(p, 'settings -> \'headers\' ->> \'Authorization\''), 'Bearer hidden-token-1');
+  assert.doesNotMatch(stored(p, 'settings -> \'headers\''), /hidden/);
+  p.env.TOKEN = 'hidden-token-1'; // the plans below show that this is what was sealed
   assert.doesNotMatch(p.sql('select json_agg(m) from rowbell.managed m'), /hidden|CCCC/);
   assert.deepEqual(await p.plan(), []);
   p.write(printed[2].out, 'exported.yaml');

@@ -133,7 +133,7 @@ START_TEST(a_url_that_leads_to_another_host_takes_no_credentials_along) {
         sql_run(operator, sql);
     }
     bool told =
-        strstr(sql_text(admin, "select settings from rowbell.subscriptions where name = 'victim'"), "Bearer theirs") &&
+        strstr(sql_text(admin, "select settings from rowbell.subscriptions where name = 'victim'"), "sealed:2:") &&
         strstr(sql_text(admin, "select settings from rowbell.subscriptions where name = 'victim'"), "evil");
     ck_assert(!told);
 }

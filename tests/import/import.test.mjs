@@ -87,7 +87,8 @@ test('an import stores all or nothing, can be repeated, and shows no secret', HA
   const flags = ['--owner', 'shop', '--header', 'x-key: all', '--header', 'x-from: shop'];
   assert.match(run(keyed, Buffer.from('\ufeff' + good, 'utf16le'), ...flags).stdout, /2 added.*\n.* role shop/);
   assert.equal(admin(`select settings -> 'headers', secrets[1] ^@ 'sealed:2:' from rowbell.subscriptions
-                       where customer = 'acme'`), '{"X-Key": "MARK2", "x-from": "shop"}|t');
+                       where customer = 'acme'`).replace(/{"sealed": "sealed:2:[^"]+"}/g, 'SEALED'),
+  '{"X-Key": SEALED, "x-from": SEALED}|t');
   const portal = (/** @type {string} */ customer) => JSON.parse(sql(`select answer
     from rowbell.portal_link('https://p.example', '${customer}', '{order.*}', owner => 'shop') l,
          rowbell.portal_request(l.token, 'list_endpoints', '{}', null, null)`)).data;
