@@ -65,7 +65,7 @@ begin atomic
     ('headers', '{webhook}',
      '{"type": "headers", "since": 6, "traits": ["hidden"]}'),
     ('headers', '{kafka, nats, redis, rabbitmq}',
-     '{"type": "headers", "since": 57, "traits": ["hidden"]}'),
+     '{"type": "headers", "since": 58, "traits": ["hidden"]}'),
     ('add_headers', '{webhook, kafka, nats, redis, rabbitmq}',
      '{"type": "headers", "since": 35, "traits": ["set_only"]}'),
     ('remove_headers', '{webhook, kafka, nats, redis, rabbitmq}',
@@ -174,13 +174,13 @@ begin atomic
     ('id_header', '{webhook}',
      '{"type": "text", "since": 48, "traits": ["trimmed"]}'),
     ('id_header', '{kafka, nats, redis, rabbitmq}',
-     '{"type": "text", "since": 57, "traits": ["trimmed"]}'),
+     '{"type": "text", "since": 58, "traits": ["trimmed"]}'),
     ('timestamp_header', '{webhook}',
      '{"type": "text", "since": 48, "traits": ["trimmed"]}'),
     ('type_header', '{webhook}',
      '{"type": "text", "since": 48, "traits": ["trimmed"]}'),
     ('type_header', '{kafka, nats, redis, rabbitmq}',
-     '{"type": "text", "since": 57, "traits": ["trimmed"]}'),
+     '{"type": "text", "since": 58, "traits": ["trimmed"]}'),
     ('signature_digest', '{webhook}',
      '{"type": "text", "since": 48, "traits": ["word", "trimmed"],
        "choices": ["sha1", "sha256", "sha512"]}'),
@@ -209,7 +209,7 @@ begin atomic
     ('fair', '{worker}',
      '{"type": "boolean", "since": 56, "traits": ["tuning"]}'),
     ('drop_unrouted', '{rabbitmq}',
-     '{"type": "boolean", "since": 57, "traits": []}')
+     '{"type": "boolean", "since": 58, "traits": []}')
     -- end
   ) as o (key, kinds, rule);
 end;

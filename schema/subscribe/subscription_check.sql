@@ -192,7 +192,7 @@ begin
                    case when t.rule -> 'traits' ? 'of_relay' then 'relay' else 'dispatcher' end
               from rowbell.option_table() t cross join unnest(t.kinds) as kind
             union all
-            select 'the header user-agent', 57, 'dispatcher'
+            select 'the header user-agent', 58, 'dispatcher'
             union all
             select b.name, b.since, 'dispatcher' from rowbell.broker_table() b) as o (key, since, program)
         on o.since > d.schema_version and d.program = 'rowbell-' || o.program;
