@@ -102,6 +102,7 @@ START_TEST(a_secret_sealed_for_no_place_is_taken_from_nobody) {
                                                    old, "")),
                      "22023");
     // Sealed again where it is, it opens there alone.
+    sql_run(admin, "select rowbell.set_webhook('victim', '{\"headers\": null}')"); // sealed under the other key
     setenv("ROWBELL_SECRET_KEY", "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=", 1);
     ck_assert_msg(RUN("secrets", "rekey") == 0, "%s", err);
     ck_assert_int_eq(strncmp(stolen(), "sealed:2:", 9), 0);
