@@ -5,7 +5,7 @@
 -- One row or none: kind, settings, secrets as stored (JSON array, newest first; NULL where this login may not read
 -- one), id and time of the event, whether this login may read all that a request needs, seal_id, the time in seconds
 -- since 1970, source, a subject in the first table that it gets, the scopes of the event and the subscription, and
--- whether they exclude each other, and the URL as it may be shown.
+-- whether they exclude each other, the URL as it may be shown, and whether its owner is an operator.
 -- The last column says whether it has a template.
 -- Locks: none. Index: subscriptions_name_key.
 select s.kind, rowbell.subscription_settings(s.name)::text as settings,
@@ -27,6 +27,7 @@ select s.kind, rowbell.subscription_settings(s.name)::text as settings,
                 'rowbell') || '/rowbell-test' as subject,
        coalesce(g.scope, s.scope) as scope, s.scope as subscription_scope, g.scope not in (s.scope, '*') as is_foreign,
        rowbell.url_visible(rowbell.subscription_settings(s.name)) as url_visible,
+       has_function_privilege(to_regrole(quote_ident(s.owner))::oid, 'rowbell.administer()', 'execute') as of_operator,
        rowbell.subscription_settings(s.name) ->> 'format' = 'template' as has_template
   from rowbell.subscriptions s
  cross join (select case @scope::text when '*' then '*' else rowbell.scope_of(@scope::text) end as scope) g

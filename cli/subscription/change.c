@@ -60,7 +60,7 @@ static bool read_broker_url(const struct cli *cli, struct buffer *ret_url, struc
     const char *name = strrchr(cli->command->path, ' ') + 1, *typed = cli->arguments[1];
     for (const struct broker_protocol *broker = broker_table; broker->name && !strstr(typed, "://"); broker++) {
         if (strcmp(broker->name, name) == 0) {
-            buffer_format(ret_url, "%s://", broker->scheme);
+            buffer_format(ret_url, "%s://", broker->has_queue_urls ? broker->tls_scheme : broker->scheme);
         }
     }
     buffer_text(ret_url, typed);

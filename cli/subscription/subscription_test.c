@@ -85,7 +85,8 @@ static bool step(struct test *test, bool passed, const char *name, const char *f
 
 static bool read_broker(struct test *test, const PGresult *row, const char *secret, struct error *ret_error) {
     struct broker_stored stored = {PQgetvalue(row, 0, 1), secret, PQgetvalue(row, 0, 6),
-                                   PQgetvalue(row, 0, PQfnumber(row, "source"))};
+                                   PQgetvalue(row, 0, PQfnumber(row, "source")),
+                                   db_bool(row, 0, PQfnumber(row, "of_operator"))};
     struct broker_rules rules = {&test->outbound->egress, option_value(test->cli, "ca-file"),
                                  option_given(test->cli, "ca-only")};
     return broker_target_init(&test->broker, &stored, test->keys, &rules, ret_error) &&
@@ -339,6 +340,7 @@ static void publish_event(struct test *test, const PGresult *row) {
     use_sample(test, &event);
     struct broker_message message;
     broker_message_init(&message, &test->broker, &event, 0);
+    message.made_s = db_int64(row, 0, PQfnumber(row, "at_s"));
     snprintf(test->broker.seal_id, sizeof test->broker.seal_id, "test");
     signal(SIGPIPE, SIG_IGN);
     struct broker broker = {.target = &test->broker};

@@ -2,6 +2,7 @@
 #pragma once
 #include "common/broker/broker_message.h"
 #include "common/net/name_cache.h"
+#include <openssl/types.h>
 
 // After a batch has timed out, a broker that answers a question within this time is taken to work.
 enum { BROKER_PING_MS = 500 };
@@ -14,6 +15,10 @@ struct broker_batch {
     struct broker_fault fault; // why a call failed
     int hangups;    // with a fault: how often the broker closed a connection that had worked, instead of answering
     bool oversized; // it said that it did so for the size of a message
+
+    // For broker_socket_open. Both are optional.
+    const char *title;    // names the peer in a fault, if that is not the broker
+    SSL_CTX *tls_context; // borrows that of another socket to this target, because loading authorities is slow
 };
 
 struct broker_driver {

@@ -85,6 +85,15 @@ static void write_part(struct buffer *topic, bool plain, struct span part, bool 
     }
 }
 
+// Only the template decides whether a queue is FIFO, and no text of a user does.
+static void make_queue_name(char *name, const char *template) {
+    const char *suffix = strrchr(template, '.');
+    const char *kept = suffix && strcmp(suffix, BROKER_FIFO_SUFFIX) == 0 ? strrchr(name, '.') : NULL;
+    for (char *dot = strchr(name, '.'); dot && dot != kept; dot = strchr(dot, '.')) {
+        *dot = '_';
+    }
+}
+
 static void write_topic(struct buffer *topic, const struct broker_target *target, const struct names *names) {
     const struct {
         const char *name;
@@ -94,7 +103,7 @@ static void write_topic(struct buffer *topic, const struct broker_target *target
                  {"{table}", names->table, true},
                  {"{aggregate}", names->aggregate, false},
                  {"{key}", names->key, false}};
-    const size_t count = sizeof parts / sizeof *parts;
+    const size_t count = sizeof parts / sizeof *parts, start = topic->length;
     bool plain = broker_table[target->url.kind].plain_topics;
     for (const char *at = target->topic; *at;) {
         size_t i = *at == '{' ? 0 : count;
@@ -110,6 +119,9 @@ static void write_topic(struct buffer *topic, const struct broker_target *target
         } else {
             buffer_char(topic, *at++);
         }
+    }
+    if (broker_table[target->url.kind].has_queue_urls && topic->length > start) {
+        make_queue_name(topic->bytes + start, target->topic);
     }
 }
 

@@ -38,6 +38,7 @@ struct broker_message {
     int header_count;
     bool deletes;      // its subject is gone
     bool is_requested; // as in struct delivery: it must arrive even if the broker knows the event
+    int64_t made_s;    // the database's time, for a signature; 0: this machine's is used
 
     enum broker_result result;
     struct broker_fault *fault; // owned; with BROKER_FAILED and BROKER_REFUSED

@@ -71,8 +71,13 @@ static bool identify(SSL_CTX *context, const char *certificates, const char *key
     return ok;
 }
 
-static bool start_tls(struct broker_socket *sock, struct broker_batch *batch, uint64_t until_ms) {
+// Puts TLS over the socket. False if the client's certificate is unusable.
+static bool push_tls(struct broker_socket *sock, const struct broker_batch *batch) {
     const struct broker_target *target = batch->target;
+    if (batch->tls_context) {
+        sock->bio = BIO_push(BIO_new_ssl(batch->tls_context, 1), sock->bio);
+        return true;
+    }
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     assert(context);
     SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
@@ -82,6 +87,11 @@ static bool start_tls(struct broker_socket *sock, struct broker_batch *batch, ui
         !target->client_key.bytes || identify(context, target->values.client_certificate, target->client_key.bytes);
     sock->bio = BIO_push(BIO_new_ssl(context, 1), sock->bio);
     SSL_CTX_free(context);
+    return ok;
+}
+
+static bool start_tls(struct broker_socket *sock, struct broker_batch *batch, uint64_t until_ms) {
+    bool ok = push_tls(sock, batch);
     BIO_get_ssl(sock->bio, &sock->ssl);
     const char *name = sock->host.name;
     bool is_address = strchr(name, ':') || inet_pton(AF_INET, name, &(struct in_addr){0}) == 1;
@@ -115,7 +125,8 @@ static bool connect_socket(struct broker_socket *sock, struct broker_batch *batc
 
 bool broker_socket_open(struct broker_socket *sock, struct broker_batch *batch, const struct broker_host *host,
                         const union resolver_address *address, uint64_t until_ms) {
-    *sock = (struct broker_socket){.title = broker_table[batch->target->url.kind].title, .host = *host};
+    const char *title = batch->title ? batch->title : broker_table[batch->target->url.kind].title;
+    *sock = (struct broker_socket){.title = title, .host = *host};
     return connect_socket(sock, batch, address, until_ms) &&
            (!batch->target->url.tls || start_tls(sock, batch, until_ms));
 }

@@ -130,7 +130,7 @@ static bool check_headers(const struct settings *values, struct error *ret_error
 bool broker_target_init(struct broker_target *target, const struct broker_stored *stored, const struct seal_keys *keys,
                         const struct broker_rules *rules, struct error *ret_error) {
     const char *seal_id = stored->seal_id, *secret = stored->secret;
-    *target = (struct broker_target){.egress = rules->egress};
+    *target = (struct broker_target){.egress = rules->egress, .of_operator = stored->of_operator};
     const struct settings *values = &target->values;
     if (!settings_init(&target->values, stored->settings, ret_error) ||
         !hidden_open(&target->values, seal_id, keys, NULL, ret_error) ||
@@ -138,6 +138,8 @@ bool broker_target_init(struct broker_target *target, const struct broker_stored
         return false;
     }
     target->topic = values->topic ? values->topic : format_find(values->format)->topic;
+    const char *queue = broker_table[target->url.kind].has_queue_urls ? strchr(target->url.path, '/') : NULL;
+    target->topic = queue && queue[1] ? queue + 1 : target->topic;
     snprintf(target->seal_id, sizeof target->seal_id, "%s", seal_id);
     snprintf(target->source, sizeof target->source, "%s", stored->source);
     if (!open_secret(keys, (struct seal_place){seal_id, SEAL_AUTHORIZATION}, secret, &target->password, ret_error)) {

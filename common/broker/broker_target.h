@@ -38,6 +38,7 @@ struct broker_target {
     char seal_id[40], source[65];       // as stored
     struct buffer password, client_key; // opened; empty if there is none
     struct buffer authorities;          // PEM; empty: the system's
+    bool of_operator;                   // as stored
 };
 
 // What the database has.
@@ -46,6 +47,7 @@ struct broker_stored {
     const char *secret;  // NULL if there is none
     const char *seal_id; // tells the subscription from all others
     const char *source;  // the id of the installation
+    bool of_operator;    // its owner is one, so it may use the credentials of this process
 };
 
 // Errors never contain a secret. Close the target also after a failure.

@@ -4,6 +4,8 @@ broker_drivers = {
   'nats': [nats, files('nats/nats_driver.c')],
   'redis': [hiredis, files('redis/redis_driver.c', 'redis/redis_link.c', 'redis/redis_nodes.c')],
   'rabbitmq': [rabbitmq, files('rabbitmq/rabbitmq_driver.c', 'rabbitmq/rabbitmq_link.c')],
+  'sqs': [ssl, files('sqs/aws_credentials.c', 'sqs/aws_hosts.c', 'sqs/aws_link.c', 'sqs/aws_signature.c',
+                     'sqs/sqs_answer.c', 'sqs/sqs_driver.c', 'sqs/sqs_request.c')],
 }
 
 # A library of its own, so that relays and gateways load no broker's client.

@@ -8,6 +8,7 @@ enum broker_kind {
     BROKER_COUNT
 };
 enum { BROKER_HOSTS_MOST = 16 };
+#define BROKER_FIFO_SUFFIX ".fifo"
 
 struct broker_protocol {
     const char *name;
@@ -20,6 +21,10 @@ struct broker_protocol {
     bool several_hosts;              // up to BROKER_HOSTS_MOST
     const char *path_pattern;        // a POSIX extended expression, which C and SQL both use; NULL: it takes no path
     const char *path_meaning;        // for the message about a wrong path
+
+    // Its URL is that of a queue, or lacks only the queue's name. The topic then gives the name, with _ for each dot
+    // except that of BROKER_FIFO_SUFFIX. TLS is the default.
+    bool has_queue_urls;
 
     bool password_needs_user; // otherwise a password alone is a token
 

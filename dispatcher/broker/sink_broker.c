@@ -61,6 +61,7 @@ struct outlet {
 struct brokers {
     struct broker_rules rules;
     struct seal_keys keys;
+    const struct database_clock *clock;
     struct errands *errands;
     struct outlet *outlets;
     uv_idle_t soon;   // starts the gathered batches
@@ -279,7 +280,8 @@ static bool brokers_prepare(void *arg, struct subscription *subscription, struct
     struct broker_stored stored = {.settings = subscription->settings,
                                    .secret = subscription->secret_count > 0 ? subscription->secrets[0] : NULL,
                                    .seal_id = subscription->seal_id,
-                                   .source = subscription->source};
+                                   .source = subscription->source,
+                                   .of_operator = subscription->of_operator};
     if (!broker_target_init(&outlet->target, &stored, &brokers->keys, &brokers->rules, ret_error) ||
         !broker_is_built(outlet->target.url.kind, ret_error)) {
         outlet_release(outlet);
@@ -306,6 +308,7 @@ static void brokers_send(void *arg, const struct delivery *delivery, sink_done *
     struct webhook_event event = delivery_as_event(delivery);
     broker_message_init(&send.message, &outlet->target, &event, delivery->event_seq);
     send.message.is_requested = delivery->is_requested;
+    send.message.made_s = database_clock_now_s(brokers->clock);
     send.route = destinations_route(&outlet->destinations, &send.message, clock_ms());
     bool aside = (send.route == ROUTE_ASIDE || send.route == ROUTE_PROBE) && !outlet->destinations.shares_line;
     struct line *line = &outlet->lines[aside ? LINE_ASIDE : LINE_MAIN];
@@ -340,6 +343,7 @@ bool sink_broker_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink_
         return false;
     }
     brokers->rules = (struct broker_rules){options->egress, options->ca_file, options->ca_only};
+    brokers->clock = options->clock;
     brokers->errands = errands_new(loop);
     uv_idle_init(loop, &brokers->soon);
     uv_timer_init(loop, &brokers->watch);

@@ -162,6 +162,7 @@ void ownership_load_changes(struct lane *lane) {
 
 static bool is_known(const struct lane *lane, const struct queue *queue, const struct subscription_change *change) {
     return change->name && !queue->outdated && strcmp(change->version, queue->version->row_version) == 0 &&
+           change->of_operator == queue->version->subscription.of_operator &&
            !queue_is_in(queue, lane->shards.in[SHARD_LOADING]);
 }
 

@@ -14,8 +14,9 @@ struct subscription {
     char *kind;  // "webhook"
     char *state; // "active"
     bool ordered, order_by_scope;
-    char *settings; // JSON text; each sink reads its own keys
-    char **secrets; // newest first, as stored ("plain:whsec_...")
+    bool of_operator; // it is a broker whose owner is an operator
+    char *settings;   // JSON text; each sink reads its own keys
+    char **secrets;   // newest first, as stored ("plain:whsec_...")
     int secret_count;
     char *scope;      // NULL if it spans tenants; only that of a broker has its text
     char *owner;      // the role

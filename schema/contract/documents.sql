@@ -78,8 +78,11 @@ returns json
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   form  constant record := rowbell.format_of(target.settings);
-  topic constant text := case target.kind when 'broker' then coalesce(target.settings ->> 'topic', form.topic) end;
+  topic text := case target.kind when 'broker' then coalesce(target.settings ->> 'topic', form.topic) end;
 begin
+  if rowbell.option_kind(target.kind, target.settings ->> 'url') = 'sqs' then
+    topic := rowbell.sqs_queue(target.settings ->> 'url', topic);
+  end if;
   return json_build_object(
     'asyncapi', '3.0.0',
     'info', info,

@@ -150,7 +150,8 @@ begin
     changes := changes || '{"allow_http": true}';
   end loop;
   changes := rowbell.changes_without_gone(link, was, rowbell.changes_with_defaults(link, was, changes));
-  perform rowbell.refuse('rowbell', rowbell.subscription_release_problem(was.settings, jsonb_strip_nulls(changes)));
+  perform rowbell.refuse('rowbell',
+                         rowbell.subscription_release_problem('webhook', was.settings, jsonb_strip_nulls(changes)));
   perform rowbell.endpoint_check(link, was, changes);
   return changes;
 exception when sqlstate 'RBP00' then

@@ -66,7 +66,7 @@ begin atomic
   select 'option is ignored', 'subscription', s.name,
          min(format('rowbell-%s %s on %s is of version %s, which does not know %s', d.program, d.pid, d.host, d.version, d.key)),
          rowbell.remedy_of(command => array['subscription', 'pause', s.name])
-    from rowbell.options_ignored() d, rowbell.subscriptions s, unnest(rowbell.options_used(s.settings)) as used
+    from rowbell.options_ignored() d, rowbell.subscriptions s, unnest(rowbell.options_used(s.kind, s.settings)) as used
    where exists (select from rowbell.options_ignored())   -- usually false, and then no subscription is read
      and s.state = 'active' and used = d.key
    group by s.name

@@ -14,6 +14,8 @@ begin
                                rowbell.broker_list('schemes'), rowbell.broker_list('tls_schemes'))
     when url ~ '@' then
       'it has a user or a password; give them as --user and --password-file, or as the options user and password'
+    when broker.name = 'sqs' and path collate "C" !~ broker.path_pattern then
+      'only SQS takes HTTP, as https://sqs.REGION.amazonaws.com/ACCOUNT/QUEUE with an account of 12 digits'
     when url ~ '[?#]' or path !~ broker.path_pattern then
       format('nothing may follow its hosts, except %s; the topic is an option', rowbell.broker_list('paths'))
     when cardinality(hosts) not between 1 and case when broker.several_hosts then 16 else 1 end then
@@ -115,8 +117,10 @@ begin
               and rowbell.url_origin(was.settings ->> 'url') <> rowbell.url_origin(url) then
            'the URL leads to another host, which would be sent the password: give the password again, or unset it' end,
     rowbell.broker_topic_problem(broker.name, settings ->> 'topic'),
+    case broker.name when 'sqs' then rowbell.sqs_problem(wanted) end,
     rowbell.redirect_problem(was.settings, settings, changes)));
   perform rowbell.broker_headers_check(called, broker.name, settings);
+  perform rowbell.sqs_owner_check(called, wanted, wanted.owner) where not planning;
 end $$;
 
 -- Stores whether each tenant of a broker has its own order. If that changes, so do the keys of its waiting jobs.

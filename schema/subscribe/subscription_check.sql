@@ -170,10 +170,11 @@ begin
 end $$;
 
 -- Returns what a process must know to apply these settings, named as in rowbell.options_ignored.
-create or replace function rowbell.options_used(settings jsonb) returns text[]
+create or replace function rowbell.options_used(kind text, settings jsonb) returns text[]
 language sql stable
 return array(select unnest(array_remove(array[key, broker, key || ' for ' || broker], null))
-               from jsonb_object_keys(settings) key, rowbell.broker_of(settings ->> 'url') broker
+               from jsonb_object_keys(settings) key
+               left join rowbell.broker_of(settings ->> 'url') broker on kind = 'broker'
              union
              select 'the header ' || lower(name collate "C") from jsonb_object_keys(settings -> 'headers') name);
 
@@ -199,13 +200,13 @@ begin
 end $$;
 
 -- Checks that no running process would ignore an option that the subscription gains.
-create or replace function rowbell.subscription_release_problem(was jsonb, wanted jsonb) returns text
+create or replace function rowbell.subscription_release_problem(kind text, was jsonb, wanted jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (select format('a %s of version %s is running, which does not know %s: upgrade it first',
                         d.program, d.version, string_agg(distinct d.key, ', ' order by d.key))
             from rowbell.options_ignored() d
-           where d.key = any (rowbell.options_used(wanted)) and d.key <> all (rowbell.options_used(was))
+           where d.key = any (rowbell.options_used(kind, wanted)) and d.key <> all (rowbell.options_used(kind, was))
            group by d.program, d.version limit 1);
 end $$;
 
@@ -259,7 +260,7 @@ begin
   perform rowbell.subscription_patterns_check(array(select jsonb_object_keys(wanted.settings -> 'bodies')))
     where changes ? 'bodies' and wanted.settings ? 'bodies';
   perform rowbell.subscription_settings_check(called, wanted.settings);
-  perform rowbell.refuse(called, rowbell.subscription_release_problem(was.settings, wanted.settings));
+  perform rowbell.refuse(called, rowbell.subscription_release_problem(was.kind, was.settings, wanted.settings));
   if was.customer is not null and wanted.scope is distinct from was.scope then
     perform rowbell.refuse(called, format(
       'the scope of %s cannot change, because the customer %L would get other tenants'' events: first take it back '

@@ -39,7 +39,7 @@ begin
                                         'rowbell.reassign_owned', role))
      from unnest(array[original.owner, original.chosen_by]) role
     where role is not null and to_regrole(quote_ident(role)) is null;
-  perform rowbell.refuse(called, rowbell.subscription_release_problem(was.settings, original.settings));
+  perform rowbell.refuse(called, rowbell.subscription_release_problem(original.kind, was.settings, original.settings));
   perform rowbell.refuse(called, case when rowbell.seals_hidden() then rowbell.hidden_release_problem() else
       'the target does not seal headers and URLs yet: run rowbell secrets rekey --headers-and-urls there' end)
     where rowbell.hidden_is_sealed(original.settings);

@@ -8,4 +8,7 @@ select s.id, s.name, s.kind, s.state, s.ordered, s.settings::text, to_json(s.sec
        case when s.kind = 'broker' then s.scope when s.scope is not null then '' end, s.order_by_scope,
        -- The same three columns name a customer in rowbell.customer_key.
        case when s.customer is null then 0
-            else hashtextextended(array[s.owner::text, s.customer, s.scope]::text, 0) end
+            else hashtextextended(array[s.owner::text, s.customer, s.scope]::text, 0) end,
+       -- As rowbell.is_operator, which a dispatcher may not call.
+       s.kind = 'broker'
+         and has_function_privilege(to_regrole(quote_ident(s.owner))::oid, 'rowbell.administer()', 'execute') is true
