@@ -29,6 +29,7 @@ const brokers = [
   { name: "nats", title: "NATS", scheme: "nats", tlsScheme: "tls", port: 4222 },
   { name: "redis", title: "Redis", scheme: "redis", tlsScheme: "rediss", port: 6379 },
   { name: "rabbitmq", title: "RabbitMQ", scheme: "amqp", tlsScheme: "amqps", port: 5672 },
+  { name: "sqs", title: "SQS", scheme: "http", tlsScheme: "https", port: 80 },
 ];
 // end
 
@@ -77,6 +78,7 @@ const formFields = {
     { name: "scope", key: "scope", holds: "text", label: "Scope", hint: "If empty, it gets the events of all tenants." },
     { name: "condition", key: "condition", holds: "text", label: "Condition", example: '$.plan == "pro"' },
     { name: "rate", key: "rate", holds: "rate", label: "Messages per second", example: "no limit" },
+    { name: "allow-http", key: "allow_http", holds: "boolean", label: "Allow an http: URL" },
     { name: "topic", key: "topic", holds: "text", label: "Topic", example: "rowbell.{table}" },
     { name: "format", key: "format", holds: "text", label: "Format", example: "rowbell (default)", choices: ["rowbell", "cloudevents", "supabase", "hasura", "template", "debezium"] },
     { name: "id-header", key: "id_header", holds: "text", label: "Id header", example: "none" },

@@ -18,7 +18,8 @@ const formOf = (kind) => formFields[kind]
   .map((field) => ({ ...field, check: field.holds === "boolean", lines: field.holds === "template", group: groupOf(kind, field) }))
   .sort((a, b) => a.check - b.check);
 const fields = formOf("webhook");
-const [example, ...otherExamples] = brokers.map(({ scheme, port }) => `${scheme}://host:${port}`);
+const [example, ...otherExamples] = brokers.map(({ name, scheme, port }) =>
+  (name === "sqs" ? "the URL of an SQS queue" : `${scheme}://host:${port}`));
 const brokerFields = formOf("broker").map((field) =>
   (field.key === "url" ? { ...field, example, hint: `Or ${otherExamples.join(", or ")}.` } : field));
 

@@ -86,9 +86,10 @@ foreach name, row : test_programs
   endif
   if suites.contains('broker')
     ways += {'-rabbitmq': [['rabbitmq', 'named'], 'server rabbitmq', ['ROWBELL_TEST_ONLY_RABBITMQ=1']]}
+    ways += {'-sqs': [['sqs', 'named'], 'server moto', ['ROWBELL_TEST_ONLY_SQS=1']]}
   endif
   foreach suffix, way : ways
-    of = suffix == '-rabbitmq' ? 1 : row.get('shares', 1) # its tests take turns at one server
+    of = suffix in ['-rabbitmq', '-sqs'] ? 1 : row.get('shares', 1) # its tests take turns at one server
     foreach share : range(1, of + 1)
       test(name + suffix + (of > 1 ? '-@0@'.format(share) : ''), program, suite: way[0], priority: 2 * of, timeout: 1200,
         env: way[2] + ['ROWBELL_TEST_NEEDS=' + way[1], 'ROWBELL_TEST_SHARE=@0@/@1@'.format(share, of)])

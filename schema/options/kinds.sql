@@ -44,7 +44,11 @@ begin atomic
     ('rabbitmq', 'RabbitMQ', 48, '^(amqp|amqps)://', '^amqps://', true,
      '^([A-Za-z0-9._~/:+=-]|%[2-9A-Fa-f][0-9A-Fa-f])*$', true, false, false,
      '^[^*#]+$',
-     'a routing key has no * or #, which belong in a queue''s binding')
+     'a routing key has no * or #, which belong in a queue''s binding'),
+    ('sqs', 'SQS', 57, '^(http|https)://', '^https://', false,
+     '^[0-9]{12}(/([A-Za-z0-9_-]{0,80}|[A-Za-z0-9_-]{1,75}[.]fifo))?$', true, true, true,
+     '^(?![.]fifo$)[A-Za-z0-9._-]{1,80}$',
+     'the name of an SQS queue has up to 80 letters, digits, _ and -, and may end with .fifo')
     -- end
   ;
 end;
@@ -54,9 +58,9 @@ create or replace function rowbell.broker_list(what text) returns text
 language sql immutable parallel safe
 return case what
   -- generated from common/rules/brokers.def: lists
-  when 'kinds' then 'webhook, index, worker, kafka, nats, redis or rabbitmq'
-  when 'schemes' then 'kafka://, nats://, redis:// or amqp://'
-  when 'tls_schemes' then 'kafkas://, tls://, rediss:// or amqps://'
+  when 'kinds' then 'webhook, index, worker, kafka, nats, redis, rabbitmq or sqs'
+  when 'schemes' then 'kafka://, nats://, redis://, amqp:// or http://'
+  when 'tls_schemes' then 'kafkas://, tls://, rediss://, amqps:// or https://'
   when 'paths' then 'a Redis database''s number or a percent-encoded virtual host of RabbitMQ'
   when 'several_hosts' then 'Kafka, NATS and RabbitMQ'
   when 'first' then 'kafka'

@@ -45,6 +45,7 @@ const CLIENTS = {
   nats: tested('nats', 'tls://ADDRESS'),
   redis: tested('redis', 'rediss://ADDRESS'),
   rabbitmq: tested('rabbitmq', 'amqps://ADDRESS'),
+  sqs: `echo x | ${tested('sqs', 'https://ADDRESS/123456789012/a --user a --password-file -')}`,
   engine: `rowbell publish posts; rowbell subscription add index NAME --target meilisearch --url https://ADDRESS --type posts.*
     exec rowbell index verify NAME`,
   jwks: 'exec rowbell-gateway --auth jwt --jwt-jwks https://ADDRESS/',

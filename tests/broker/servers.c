@@ -1,5 +1,6 @@
 #include "tests/broker/servers.h"
 #include "tests/broker/rabbitmq_server.h"
+#include "tests/broker/sqs/server.h"
 #include "tests/support/support.h"
 #include <fcntl.h>
 #include <json-c/json.h>
@@ -148,6 +149,10 @@ void server_start(enum broker_kind kind, const char *configuration) {
         server.kafka = kafka_client(RD_KAFKA_PRODUCER, "");
         server.cluster = rd_kafka_mock_cluster_new(server.kafka, KAFKA_NODES);
         snprintf(server.url, sizeof server.url, "kafka://%s", rd_kafka_mock_cluster_bootstraps(server.cluster));
+        return;
+    }
+    if (kind == BROKER_SQS) {
+        sqs_server_reset();
         return;
     }
     if (kind == BROKER_RABBITMQ) {
@@ -308,7 +313,8 @@ static void redis_read(json_object *rows) {
 
 void server_read(PGconn *conn) {
     json_object *rows = json_object_new_array();
-    void (*const readers[])(json_object *rows) = {kafka_read, nats_read, redis_read, rabbitmq_server_read};
+    void (*const readers[])(json_object *rows) = {kafka_read, nats_read, redis_read, rabbitmq_server_read,
+                                                  sqs_server_read};
     readers[server.kind](rows);
     sql_run(conn, "set client_min_messages = warning; drop table if exists got; "
                   "create table got (n int, topic text, key text, headers jsonb, value text, partition int)");

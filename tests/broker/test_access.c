@@ -1,5 +1,6 @@
 // Logins, TLS, rights and the egress rule. tests/broker/kafka has the logins of a real Kafka.
 #include "tests/broker/rabbitmq_server.h"
+#include "tests/broker/sqs/server.h"
 #include "tests/broker/world.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -81,9 +82,10 @@ START_TEST(tls_checks_the_authority_and_the_name_and_shows_a_certificate) {
             : _i == BROKER_RABBITMQ ? RABBITMQ_USER("leaf", "unused")
                                     : NULL);
     setenv("ROWBELL_SECRET_KEY", KEY, 1);
-    const char *scheme = broker_table[_i].tls_scheme;
+    const char *scheme = broker_table[_i].tls_scheme, *path = _i == BROKER_SQS ? SQS_ACCOUNT : "";
     int port = _i == BROKER_NATS ? server.port : server.tls_port;
-    snprintf(server.url, sizeof server.url, "%s://127.0.0.1:%d", scheme, port);
+    snprintf(server.url, sizeof server.url, "%s://127.0.0.1:%d%s", scheme, port, path);
+    setenv("AWS_ENDPOINT_URL_SQS", server.url, 1);
     server_prepare_chain();
     ADD("--type", "posts.*", "--client-certificate", in_folder("chain.pem"), "--client-key", in_folder("leaf.key"));
     expect_status(RUN("subscription", "test", "bus", LOOPBACK), 1);
@@ -93,7 +95,8 @@ START_TEST(tls_checks_the_authority_and_the_name_and_shows_a_certificate) {
     expect_status(RUN("subscription", "test", "bus", LOOPBACK), 0);
     expect_status(RUN("subscription", "set", "bus", "--unset", "client-certificate"), 0);
     expect_status(RUN("subscription", "test", "bus", LOOPBACK), 1);
-    snprintf(server.url, sizeof server.url, "%s://localhost:%d", scheme, port);
+    snprintf(server.url, sizeof server.url, "%s://localhost:%d%s", scheme, port, path);
+    setenv("AWS_ENDPOINT_URL_SQS", server.url, 1);
     expect_status(RUN("subscription", "set", "bus", "--url", server.url), 0);
     expect_status(RUN("subscription", "test", "bus", LOOPBACK), 1);
     expect_text(out, "hostname mismatch");
@@ -150,4 +153,9 @@ void access_tests(Suite *suite) {
 void access_rabbitmq_tests(TCase *tcase) {
     ADD_FOR_RABBITMQ(tcase, a_wrong_password_holds_the_jobs_and_the_right_one_is_sealed);
     ADD_FOR_RABBITMQ(tcase, tls_checks_the_authority_and_the_name_and_shows_a_certificate);
+}
+
+void access_sqs_tests(TCase *tcase) {
+    ADD_FOR_SQS(tcase, a_wrong_password_holds_the_jobs_and_the_right_one_is_sealed);
+    ADD_FOR_SQS(tcase, tls_checks_the_authority_and_the_name_and_shows_a_certificate);
 }

@@ -25,7 +25,7 @@ START_TEST(a_backfill_has_the_topic_of_its_creates_with_every_placeholder) {
 
 // The trigger's update is captured before the insert that fired it.
 START_TEST(the_highest_row_version_has_the_newest_values) {
-    static const char *const formats[] = {"cloudevents", "hasura", "supabase", "rowbell"};
+    static const char *const formats[] = {"cloudevents", "hasura", "supabase", "rowbell", "rowbell"};
     server_start(_i, NULL);
     sql_run(conn, "insert into posts values ('p0'); delete from rowbell.events; grant select on posts to public; "
                   "select rowbell.set_published('posts', '{\"include\": [\"title\"]}'); "
@@ -126,4 +126,8 @@ void copies_tests(Suite *suite) {
 
 void copies_rabbitmq_tests(TCase *tcase) {
     ADD_FOR_RABBITMQ(tcase, the_highest_row_version_has_the_newest_values);
+}
+
+void copies_sqs_tests(TCase *tcase) {
+    ADD_FOR_SQS(tcase, the_highest_row_version_has_the_newest_values);
 }

@@ -29,12 +29,13 @@ static const struct {
     {BROKER_KAFKA, SILENT, false, NULL, "topic audit.x in time"},
     {BROKER_REDIS, WRONG_TYPE, false, NULL, "WRONGTYPE"},
     {BROKER_REDIS, DENIED, true, REDIS_USER, "NOPERM"},
+    {BROKER_SQS, NO_TOPIC, false, NULL, "for the queue audit_x"},
     {BROKER_RABBITMQ, NO_TOPIC, false, NULL, "no RabbitMQ queue takes the routing key audit.x"},
     {BROKER_RABBITMQ, FULL, false, NULL, "refuses the routing key audit.x: it is full"},
     {BROKER_RABBITMQ, DENIED, false, RABBITMQ_TENANT_USER, "access to topic 'audit.x'"},
     {BROKER_RABBITMQ, SILENT, false, NULL, "did not confirm the routing key audit.x"},
 };
-enum { CASES = sizeof cases / sizeof *cases, RABBITMQ_CASES = 4 };
+enum { CASES = sizeof cases / sizeof *cases, RABBITMQ_CASES = 4, SQS_CASE = CASES - RABBITMQ_CASES - 1 };
 
 // Makes audit.x fail, where the server's configuration does not. Returns the NATS subscriber that never answers.
 static natsSubscription *spoil(enum fault fault) {
@@ -122,11 +123,15 @@ START_TEST(a_silent_host_is_dialled_last) {
 void destinations_tests(Suite *suite) {
     TCase *tcase = broker_case(suite, "destinations", false);
     tcase_add_loop_test(tcase, a_failing_destination_holds_only_its_own_jobs, 0, 1);
-    add_long_loop_test(tcase, a_failing_destination_holds_only_its_own_jobs, 1, CASES - RABBITMQ_CASES);
+    add_long_loop_test(tcase, a_failing_destination_holds_only_its_own_jobs, 1, SQS_CASE);
     add_long_test(tcase, doctor_names_a_failing_destination_although_others_succeed);
     tcase_add_test(suite_case(suite, "dial", 60), a_silent_host_is_dialled_last);
 }
 
 void destinations_rabbitmq_tests(TCase *tcase) {
     tcase_add_loop_test(tcase, a_failing_destination_holds_only_its_own_jobs, CASES - RABBITMQ_CASES, CASES);
+}
+
+void destinations_sqs_tests(TCase *tcase) {
+    tcase_add_loop_test(tcase, a_failing_destination_holds_only_its_own_jobs, SQS_CASE, SQS_CASE + 1);
 }

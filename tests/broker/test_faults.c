@@ -115,9 +115,9 @@ START_TEST(kafka_finds_the_message_for_which_a_request_is_refused) {
 }
 
 START_TEST(a_missing_destination_holds_the_jobs_and_names_it) {
-    static const char *const errors[] = {"Kafka has no topic late.posts: create it",
-                                         "no NATS stream takes the subject late.posts", "for late.posts: WRONGTYPE",
-                                         "no RabbitMQ queue takes the routing key late.posts"};
+    static const char *const errors[] = {
+        "Kafka has no topic late.posts: create it", "no NATS stream takes the subject late.posts",
+        "for late.posts: WRONGTYPE", "no RabbitMQ queue takes the routing key late.posts", "for the queue late_posts"};
     server_start(_i, NULL);
     if (server.cluster) {
         rd_kafka_mock_topic_set_error(server.cluster, "late.posts", RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART);
@@ -324,4 +324,11 @@ void faults_rabbitmq_tests(TCase *tcase) {
     ADD_FOR_RABBITMQ(tcase, order_holds_through_takeovers_and_changes_of_leader);
     ADD_FOR_RABBITMQ(tcase, a_message_that_is_too_large_is_poisoned_alone);
     ADD_FOR_RABBITMQ(tcase, a_missing_destination_holds_the_jobs_and_names_it);
+}
+
+void faults_sqs_tests(TCase *tcase) {
+    ADD_FOR_SQS(tcase, an_outage_holds_the_jobs_says_why_and_keeps_their_order);
+    ADD_FOR_SQS(tcase, order_holds_through_takeovers_and_changes_of_leader);
+    ADD_FOR_SQS(tcase, a_message_that_is_too_large_is_poisoned_alone);
+    ADD_FOR_SQS(tcase, a_missing_destination_holds_the_jobs_and_names_it);
 }

@@ -75,7 +75,8 @@ START_TEST(cloudevents_carry_values_and_the_trace) {
 START_TEST(users_text_adds_no_token_wildcard_or_header) {
     static const char *const expected[] = {
         "rowbell.a.b______ x.y *\r\nid: 1 ", "rowbell.a%2Eb%20%2A%3E%0A%C3%A9%25 x.y *%0D%0Aid: 1%20",
-        "rowbell.a%2Eb%20%2A%3E%0A%C3%A9%25 x.y *\r\nid: 1 ", "rowbell.a%2Eb%20%2A%3E%0A%C3%A9%25 x.y *\r\nid: 1 "};
+        "rowbell.a%2Eb%20%2A%3E%0A%C3%A9%25 x.y *\r\nid: 1 ", "rowbell.a%2Eb%20%2A%3E%0A%C3%A9%25 x.y *\r\nid: 1 ",
+        "rowbell.a.b...... x.y *\r\nid: 1 "};
     server_start(_i, NULL);
     ADD("--type", "order.*", "--format", "debezium", "--topic", "rowbell.{aggregate}");
     start_fleet();
@@ -133,7 +134,7 @@ START_TEST(subscription_test_sends_a_message_or_says_why_not) {
     expect_status(RUN("subscription", "test", "bus"), 1);
     expect_text(out, "127.0.0.1 is denied (loopback): allow it with --allow-egress");
     expect_status(RUN("subscription", "test", "bus", LOOPBACK), 0);
-    expect_text(out, "rowbell.posts acknowledged it");
+    expect_text(out, _i == BROKER_SQS ? "rowbell_posts acknowledged it" : "rowbell.posts acknowledged it");
     server_read(conn);
     expect_sql("select string_agg(concat_ws(' ', topic, key, headers ->> 'type'), ';') from got",
                "rowbell.posts posts/rowbell-test rowbell.test");
@@ -199,4 +200,14 @@ void messages_rabbitmq_tests(TCase *tcase) {
     ADD_FOR_RABBITMQ(tcase, a_backfill_goes_to_the_topic_of_its_table);
     ADD_FOR_RABBITMQ(tcase, a_pause_holds_and_a_replay_or_retry_arrives_again);
     ADD_FOR_RABBITMQ(tcase, subscription_test_sends_a_message_or_says_why_not);
+}
+
+void messages_sqs_tests(TCase *tcase) {
+    ADD_FOR_SQS(tcase, a_change_arrives_with_its_id_version_and_source);
+    ADD_FOR_SQS(tcase, debeziums_form_has_the_aggregate_as_topic_and_the_data_alone);
+    ADD_FOR_SQS(tcase, cloudevents_carry_values_and_the_trace);
+    ADD_FOR_SQS(tcase, users_text_adds_no_token_wildcard_or_header);
+    ADD_FOR_SQS(tcase, a_backfill_goes_to_the_topic_of_its_table);
+    ADD_FOR_SQS(tcase, a_pause_holds_and_a_replay_or_retry_arrives_again);
+    ADD_FOR_SQS(tcase, subscription_test_sends_a_message_or_says_why_not);
 }

@@ -21,7 +21,7 @@ START_TEST(each_scope_has_its_topic_and_header) {
     wait_delivered();
     expect_sql(
         ARRIVED,
-        _i == BROKER_KAFKA
+        broker_table[_i].plain_topics
             ? "rowbell.--5F--2E--7B--3E--0A--C3--A9 _.%7B%3E%0A%C3%A9; rowbell.--all *; rowbell.--none; rowbell.a-1 a-1"
             : "rowbell.--all *; rowbell.--none; rowbell._%2E%7B%3E%0A%C3%A9 _.%7B%3E%0A%C3%A9; rowbell.a-1 a-1");
 }
@@ -141,4 +141,8 @@ void scopes_tests(Suite *suite) {
 
 void scopes_rabbitmq_tests(TCase *tcase) {
     ADD_FOR_RABBITMQ(tcase, each_scope_has_its_topic_and_header);
+}
+
+void scopes_sqs_tests(TCase *tcase) {
+    ADD_FOR_SQS(tcase, each_scope_has_its_topic_and_header);
 }

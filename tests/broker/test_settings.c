@@ -79,7 +79,7 @@ START_TEST(a_wrong_setting_is_refused_with_its_reason) {
         {"nats", "a", "--tombstones", "--json", "no option 'tombstones' for nats"},
         {"nats", "a", "--credentials-file", "/dev/null", "expected a user's JWT and seed"},
         {"redis", "redis://:hunter2@a", "--json", "--json", "give them as --user and --password-file"},
-        {"redis", "http://a", "--json", "--json", "redis:// or amqp://, or for TLS with kafkas://, tls://"},
+        {"redis", "ftp://a", "--json", "--json", "amqp:// or http://, or for TLS with kafkas://, tls://"},
         {"redis", "a/x", "--json", "--json", "except a Redis database's number or"},
         {"redis", "a,b", "--json", "--json", "one host, or for Kafka, NATS and RabbitMQ up to 16"},
         {"rabbitmq", "amqp://app:hunter2@a/", "--json", "--json", "give them as --user and --password-file"},

@@ -14,7 +14,8 @@ static const struct {
 } bursts[] = {{BROKER_REDIS, "--fence"},
               {BROKER_NATS, "--context"},
               {BROKER_KAFKA, "--tombstones"},
-              {BROKER_RABBITMQ, "--context"}};
+              {BROKER_RABBITMQ, "--context"},
+              {BROKER_SQS, "--topic=rowbell_posts.fifo"}};
 
 START_TEST(bursts_are_claimed_at_once_and_arrive_in_order) {
     server_start(bursts[_i].kind, NULL);
@@ -65,4 +66,8 @@ void waves_tests(Suite *suite) {
 
 void waves_rabbitmq_tests(TCase *tcase) {
     tcase_add_loop_test(tcase, bursts_are_claimed_at_once_and_arrive_in_order, 3, 4);
+}
+
+void waves_sqs_tests(TCase *tcase) {
+    tcase_add_loop_test(tcase, bursts_are_claimed_at_once_and_arrive_in_order, 4, 5);
 }

@@ -108,9 +108,13 @@ static void add_tests(Suite *suite) {
     redis_tests(suite);
     access_tests(suite);
     settings_tests(suite);
+    sqs_rules_tests(suite);
 }
 
 int main(void) {
+    if (getenv("ROWBELL_TEST_ONLY_SQS")) {
+        return suite_main("sqs", sqs_tests);
+    }
     return getenv("ROWBELL_TEST_ONLY_RABBITMQ") ? suite_main("rabbitmq", rabbitmq_tests)
                                                 : suite_main("broker", add_tests);
 }

@@ -6,7 +6,10 @@
 // Adds the subscription `bus` for the running server, with these flags.
 #define ADD(...)                                                                                                       \
     expect_status(RUN("subscription", "add", broker_kind_name(server.kind), "bus", server.url, __VA_ARGS__,            \
-                      server.exchange ? "--exchange" : NULL, server.exchange),                                         \
+                      server.exchange             ? "--exchange"                                                       \
+                      : server.kind == BROKER_SQS ? "--allow-http"                                                     \
+                                                  : NULL,                                                              \
+                      server.exchange),                                                                                \
                   0)
 #define LOOPBACK "--allow-egress", "127.0.0.0/8"
 #define KEY "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
@@ -33,6 +36,7 @@ TCase *broker_case(Suite *suite, const char *name,
                    bool is_long); // its tests have the table posts and the type order.paid
 #define ADD_FOR_EACH_BROKER(tcase, test) tcase_add_loop_test(tcase, test, BROKER_KAFKA, BROKER_REDIS + 1)
 #define ADD_FOR_RABBITMQ(tcase, test) tcase_add_loop_test(tcase, test, BROKER_RABBITMQ, BROKER_RABBITMQ + 1)
+#define ADD_FOR_SQS(tcase, test) tcase_add_loop_test(tcase, test, BROKER_SQS, BROKER_SQS + 1)
 
 void messages_tests(Suite *suite);
 void copies_tests(Suite *suite);
@@ -44,6 +48,7 @@ void drivers_tests(Suite *suite);
 void redis_tests(Suite *suite);
 void access_tests(Suite *suite);
 void settings_tests(Suite *suite);
+void sqs_rules_tests(Suite *suite);
 
 // The suite rabbitmq runs these instead.
 void rabbitmq_tests(Suite *suite);
@@ -55,3 +60,13 @@ void destinations_rabbitmq_tests(TCase *tcase);
 void waves_rabbitmq_tests(TCase *tcase);
 void access_rabbitmq_tests(TCase *tcase);
 void drivers_rabbitmq_tests(Suite *suite);
+
+// The suite sqs runs these instead.
+void sqs_tests(Suite *suite);
+void messages_sqs_tests(TCase *tcase);
+void copies_sqs_tests(TCase *tcase);
+void scopes_sqs_tests(TCase *tcase);
+void faults_sqs_tests(TCase *tcase);
+void destinations_sqs_tests(TCase *tcase);
+void waves_sqs_tests(TCase *tcase);
+void access_sqs_tests(TCase *tcase);

@@ -74,8 +74,8 @@ async function fillDatabase(database, { command, lines }) {
     '--status', '400=reject', '--ed25519']);
   await command('subscription add worker', ['work', ...posts]);
   await command('subscription add worker', ['other', ...posts, '--scope', 'other']);
-  for (const broker of ['kafka', 'nats', 'redis', 'rabbitmq']) {
-    await command(`subscription add ${broker}`, [broker, '127.0.0.1:1', ...posts]);
+  for (const broker of ['kafka', 'nats', 'redis', 'rabbitmq', 'sqs']) {
+    await command(`subscription add ${broker}`, [broker, `127.0.0.1:1${broker === 'sqs' ? '/123456789012' : ''}`, ...posts]);
     await database.sql(`select rowbell.remove_subscription('${broker}')`);
   }
   await command('subscription add index', ['search', ...posts, '--target', 'postgres']);

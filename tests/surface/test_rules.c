@@ -68,27 +68,27 @@ END_TEST
 // distinct answers: "ok" or an SQLSTATE.
 static PGconn *connect_with_answers(void) {
     PGconn *conn = fixture_connect();
-    sql_run(
-        conn,
-        "create function pg_temp.answers(kind text, options jsonb) returns text language plpgsql as $$ declare"
-        "  stored text := case when kind in ('webhook', 'index', 'worker') then kind else 'broker' end;"
-        "  base jsonb := jsonb_strip_nulls(jsonb_build_object('types', array['*'],"
-        "    'target', case kind when 'index' then 'postgres' end,"
-        "    'url', case stored when 'webhook' then 'https' when 'broker' then replace(kind, 'rabbitmq', 'amqp') end"
-        "           || '://127.0.0.1:1'));"
-        "  entry jsonb := base || options || jsonb_build_object('kind', kind);"
-        "  seen text[];"
-        "begin"
-        "  for way in 1 .. 4 by case when options ? 'resume_rate' then 2 else 1 end loop begin" // a plan ignores it
-        "    perform rowbell.subscription_add_as(stored, 's', base) where way > 2;"
-        "    case way when 1 then perform rowbell.subscription_add_as(stored, 's', base || options);"
-        "    when 3 then perform rowbell.subscription_set_as(stored, 's', options);"
-        "    else perform rowbell.plan(jsonb_build_object('subscriptions', jsonb_build_object('s', entry)));"
-        "    end case;"
-        "    raise 'undo';"
-        "  exception when others then seen := seen || replace(sqlstate, 'P0001', 'ok'); end; end loop;"
-        "  return (select string_agg(distinct answer, ' ') from unnest(seen) answer);"
-        "end $$");
+    sql_run(conn,
+            "create function pg_temp.answers(kind text, options jsonb) returns text language plpgsql as $$ declare"
+            "  stored text := case when kind in ('webhook', 'index', 'worker') then kind else 'broker' end;"
+            "  base jsonb := jsonb_strip_nulls(jsonb_build_object('types', array['*'],"
+            "    'target', case kind when 'index' then 'postgres' end,"
+            "    'url', case when kind in ('webhook', 'sqs') then 'https'"
+            "                when stored = 'broker' then replace(kind, 'rabbitmq', 'amqp') end"
+            "           || '://127.0.0.1:1' || case kind when 'sqs' then '/123456789012' else '' end));"
+            "  entry jsonb := base || options || jsonb_build_object('kind', kind);"
+            "  seen text[];"
+            "begin"
+            "  for way in 1 .. 4 by case when options ? 'resume_rate' then 2 else 1 end loop begin" // a plan ignores it
+            "    perform rowbell.subscription_add_as(stored, 's', base) where way > 2;"
+            "    case way when 1 then perform rowbell.subscription_add_as(stored, 's', base || options);"
+            "    when 3 then perform rowbell.subscription_set_as(stored, 's', options);"
+            "    else perform rowbell.plan(jsonb_build_object('subscriptions', jsonb_build_object('s', entry)));"
+            "    end case;"
+            "    raise 'undo';"
+            "  exception when others then seen := seen || replace(sqlstate, 'P0001', 'ok'); end; end loop;"
+            "  return (select string_agg(distinct answer, ' ') from unnest(seen) answer);"
+            "end $$");
     return conn;
 }
 
