@@ -136,11 +136,11 @@ begin
   end if;
   if found_row.owner <> new_owner then
     perform rowbell.owner_limit_check(new_owner);
-    perform rowbell.sqs_owner_check('rowbell.set_subscription_owner', found_row, new_owner);
     update rowbell.subscriptions s set owner = new_owner where s.id = found_row.id;
     perform rowbell.values_check(caller, found_row, found_row.id);
     perform rowbell.borrowed_rights_check(caller, found_row);
     perform rowbell.objects_check(found_row, found_row.id);
+    perform rowbell.sqs_owner_check('rowbell.set_subscription_owner', found_row, new_owner);
   end if;
   return true;
 end $$;
