@@ -45,7 +45,7 @@ begin atomic
      '^([A-Za-z0-9._~/:+=-]|%[2-9A-Fa-f][0-9A-Fa-f])*$', true, false, false,
      '^[^*#]+$',
      'a routing key has no * or #, which belong in a queue''s binding'),
-    ('sqs', 'SQS', 57, '^(http|https)://', '^https://', false,
+    ('sqs', 'SQS', 58, '^(http|https)://', '^https://', false,
      '^[0-9]{12}(/([A-Za-z0-9_-]{0,80}|[A-Za-z0-9_-]{1,75}[.]fifo))?$', true, true, true,
      '^(?![.]fifo$)[A-Za-z0-9._-]{1,80}$',
      'the name of an SQS queue has up to 80 letters, digits, _ and -, and may end with .fifo')
