@@ -337,11 +337,16 @@ bool run_secrets_rekey(struct cli *cli, struct error *ret_error) {
               error_set(ret_error, ERROR_USAGE,
                         "ROWBELL_SECRET_KEY is not set: give the new key, then the old ones, with commas between");
     ok = ok && cli_connect(cli, CONNECT_FOR_WORK, ret_error) && list_secrets(cli, &rekeying, &rows, ret_error);
+    bool is_deferred = false;
     for (int row = 0; ok && row < PQntuples(rows); row++) {
+        is_deferred |= db_bool(rows, row, 5);
         progress_show("subscription %d of %d", row + 1, PQntuples(rows));
         ok = rekey_one(cli, &rekeying, rows, row, ret_error);
     }
     progress_clear();
+    if (ok && is_deferred) {
+        fputs("rowbell: headers and secret URLs stay plain until you add --headers-and-urls\n", stderr);
+    }
     PQclear(rows);
     if (ok && cli->json) {
         json_object *json = json_object_new_object();

@@ -288,6 +288,11 @@ begin
     plain := wanted;
     wanted.settings := rowbell.hidden_sealed(called, wanted.settings, twins);
     perform rowbell.placeholders_warn(wanted, plain) where not planning;   -- subscription_store cannot read them
+  elsif was.id is not null and was.customer is null and not planning and exists (
+          select from rowbell.hidden_values(was.settings) o join rowbell.hidden_values(wanted.settings) n using (path)
+           where o.form ^@ 'sealed:' and n.form ^@ 'plain:') then
+    raise warning '%: plain text replaces a sealed header or URL of %: set ROWBELL_SECRET_KEY, and run '
+                  'rowbell secrets rekey', called, was.name;
   end if;
   wanted.own_alerts := rowbell.worker_has_own_alerts(caller, wanted, changes);
   if changes ?| '{scope,all_scopes}' and not wanted.own_alerts then

@@ -100,6 +100,12 @@ test('a plan sees what has changed in sealed values, also under a new key', LONG
   assert.deepEqual(await s.plan(), []);
   await s.apply(out.replace(/X-B"?:.*/, 'X-B: hush-c'));
   assert.equal(await s.sent(), '/hush/path hush-a hush-c');
+
+  delete s.env.ROWBELL_SECRET_KEY;
+  assert.match((await s.apply(file())).error, /plain text replaces a sealed header/);
+  s.env.ROWBELL_SECRET_KEY = key(2);
+  s.sql('insert into rowbell.sealing_deferred default values');
+  assert.match((await s.cli('secrets rekey')).error, /stay plain until you add --headers-and-urls/);
 });
 
 test('a dispatcher seals the values of customers, and one without the key sends nothing', LONG, async t => {
