@@ -1,17 +1,23 @@
 -- A new template for customers' endpoints. They share one template, but each customer has chosen its own types, and
 -- none has chosen columns. So the same change must suit all of them.
 
--- Returns the columns that the templates of a subscription name, as in {{data.new.total}}.
-create or replace function rowbell.template_columns(settings jsonb) returns text[]
+-- Returns the paths below `data` that the templates of a subscription insert.
+create or replace function rowbell.template_data_paths(settings jsonb) returns setof text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return array(
-    select distinct p.path[3]
+  return query
+    select p.path[2:]
       from (select settings ->> 'body' where settings ? 'body'
             union select b.value from jsonb_each_text(settings -> 'bodies') b) as t (template)
      cross join unnest(rowbell.template_parts(t.template)) p
-     where p.path[1] = 'data' and p.path[2] in ('old', 'new') and p.path[3] is not null);
+     where p.path[1] = 'data';
 end $$;
+
+-- Returns the columns that the templates of a subscription name, as in {{data.new.total}}.
+create or replace function rowbell.template_columns(settings jsonb) returns text[]
+language sql stable
+return array(select distinct path[2] from rowbell.template_data_paths(settings) as path
+              where path[1] in ('old', 'new') and path[2] is not null);
 
 -- Returns those of these names that stand for a column in the events of a subscription's types.
 create or replace function rowbell.columns_carried(target rowbell.subscriptions, names text[]) returns text[]
@@ -28,9 +34,14 @@ create or replace function rowbell.endpoint_include_follow() returns trigger
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   named    constant text[] := rowbell.template_columns(new.settings);
+  -- Those of the former templates go, so that links need not offer them, unless the body can still depend on them.
+  former   constant text[] := array(
+    select unnest(rowbell.template_columns(old.settings))
+     where not exists (select from rowbell.template_data_paths(new.settings) as path
+                        where (path[1] in ('table', 'key', 'op') or path[2] = any (named)) is not true));
   included constant jsonb := (
     select jsonb_agg(c.name order by c.name)
-      from (select jsonb_array_elements_text((new.settings -> 'include') - named)
+      from (select jsonb_array_elements_text((new.settings -> 'include') - named - former)
             union select unnest(rowbell.columns_carried(new, named))) as c (name));
 begin
   new.settings := (new.settings - 'include') || jsonb_strip_nulls(jsonb_build_object('include', included));

@@ -46,20 +46,23 @@ test('one command gives a template to all endpoints, whatever their types', { ..
   const { admin, env, link, receiver, settled } = await shop(t, { delivers: true });
   await admin(NOTES);
   const acme = await link('acme', offer('total', true));
-  for (const type of ['orders.create', 'orders.delete', 'notes.create', 'notes.create', 'audit.seen']) await acme.add({ types: [type] });
+  const endpoints = [];
+  for (const type of ['orders.create', 'orders.delete', 'notes.create', 'notes.create', 'audit.seen']) endpoints.push(await acme.add({ types: [type] }));
   await admin(`${RENAME}; ${including('total=amount', 'margin')}; grant shop to you`);
-  const set = (column, ...flags) =>
-    spawnSync('rowbell', ['subscription', 'set', '--all-customers', '--body', template(column), ...flags], { env, encoding: 'utf8' });
+  const set = column =>
+    spawnSync('rowbell', ['subscription', 'set', '--all-customers', '--body', template(column)], { env, encoding: 'utf8' });
 
   assert.match(set('amuont').stderr, /4 of 5 subscriptions failed/, 'only the type without a schema may have that path');
-  for (const [id, column, sum, ...flags] of [[1, 'amount', 7], [2, 'margin', 3, '--include', 'margin']]) {
-    const { stdout, stderr } = set(column, ...flags);
+  for (const [id, column, sum] of [[1, 'amount', 7], [2, 'margin', 3]]) {
+    const { stdout, stderr } = set(column);
     assert.equal(stdout, '5 subscriptions changed\n');
     assert.equal(stderr.match(/notes.create gets null/g).length, 1);
     await admin("insert into orders values ($1, 'acme', 7, 3)", id);
     await settled();
     assert.equal(receiver.got.at(-1).sum, sum);
   }
+  const narrower = await link('acme', offer('margin', true));
+  for (const at of endpoints) await narrower.ok('change_endpoint', at, { url: `${acme.usual.url}/new` });
   await admin('revoke select on orders from shop; grant select (id, tenant, margin) on orders to shop');
   assert.match(set('amount').stdout, /failed: .*shop.*amount/);
 });
