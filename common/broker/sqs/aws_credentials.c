@@ -1,5 +1,6 @@
 #include "common/broker/sqs/aws_credentials.h"
 #include "common/base/clock.h"
+#include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/moment.h"
 #include "common/base/text_file.h"
@@ -179,6 +180,10 @@ bool aws_credentials_get(struct broker_batch *batch, const char *region, int64_t
     if (now_s >= own.renew_s && clock_ms() >= own.rest_until_ms && !renew(batch->target, region, now_s, &own.error)) {
         own.renew_s = MIN(now_s + RETRY_S, own.expires_s);
         own.rest_until_ms = clock_ms() + REST_MS;
+        if (now_s < own.expires_s) { // no attempt fails yet, so nothing else would tell
+            log_warn("credentials_not_renewed", LOG_TEXT("error", own.error.text),
+                     LOG_INT("expires_in_s", own.expires_s - now_s));
+        }
     }
     bool ok = now_s < own.expires_s;
     if (ok) {
