@@ -10,13 +10,14 @@
 
 enum { KILL_AFTER_DRAIN_MS = 4000 }; // a process that is not stuck ends itself 2 s after --drain
 
-#define EACH_CHILD(family, each)                                                                                       \
-    for (struct child *each = (family)->children; (each) < (family)->children + (family)->count; (each)++)
+// Declares `child`.
+#define EACH_CHILD(family)                                                                                             \
+    for (struct child *child = (family)->children; child < (family)->children + (family)->count; child++)
 
 // ---- stopping
 
 static void kill_all(struct family *family) {
-    EACH_CHILD(family, child) {
+    EACH_CHILD(family) {
         if (child->pid != 0) {
             kill(child->pid, SIGKILL);
         }
@@ -33,7 +34,7 @@ static void stop(struct family *family) {
         supervisor_notify("STOPPING=1");
         uv_timer_start(&family->deadline, on_deadline, (uint64_t)family->drain_ms + KILL_AFTER_DRAIN_MS, 0);
     }
-    EACH_CHILD(family, child) {
+    EACH_CHILD(family) {
         if (child->pid != 0 && !child->told_to_stop && !(child->front && child->front->pid != 0)) {
             child->told_to_stop = true;
             kill(child->pid, SUPERVISOR_STOP_SIGNAL);
@@ -67,7 +68,7 @@ static void on_child_end(struct family *family, struct child *child, int status)
 static void reap(struct family *family) {
     int status;
     for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
-        EACH_CHILD(family, child) {
+        EACH_CHILD(family) {
             if (child->pid == pid) {
                 on_child_end(family, child, status);
             }
@@ -76,7 +77,7 @@ static void reap(struct family *family) {
 }
 
 static void pass_hangup(struct family *family) {
-    EACH_CHILD(family, child) {
+    EACH_CHILD(family) {
         if (child->pid != 0 && child->ready && child->program != PROGRAM_CLI && !family->stopping) {
             kill(child->pid, SIGHUP);
         }
@@ -108,7 +109,7 @@ static void on_readiness(uv_poll_t *poll, int status, int events) {
     if (!readiness_read(&family->readiness, &news)) {
         return;
     }
-    EACH_CHILD(family, child) {
+    EACH_CHILD(family) {
         if (child->pid != 0 && child->pid == news.pid && !child->ready) {
             child->ready = true;
             memcpy(child->address, news.address, sizeof child->address);
@@ -210,7 +211,7 @@ static bool outcome(const struct family *family, struct error *ret_error) {
 }
 
 bool family_wait(struct family *family, struct error *ret_error) {
-    EACH_CHILD(family, child) {
+    EACH_CHILD(family) {
         while (child->pid != 0) {
             uv_run(family->loop, UV_RUN_ONCE);
         }
