@@ -151,6 +151,11 @@ static const struct {
     {{"table", "publish", "post*"}, 0},
     {{"table", "list"}, 0},
     {{"table", "unpublish", "posts"}, 0},
+    {{"environment", "set", "production"}, 0},
+    {{"environment", "show"}, 0},
+    {{"environment", "adopt", "staging"}, 0},
+    {{"environment", "unset", "staging"}, 0},
+    {{"serve"}, 2}, // its dispatcher needs a direct address
     {{"subscription", "remove", "w"}, 0},
 };
 // They run until they are ended, or start processes: further down.
