@@ -81,7 +81,7 @@ static const struct {
     {{"subscription", "add", "worker", "mail", "--type", "posts.*"}, 0},
     {{"subscription", "add", "kafka", "k", "127.0.0.1:1", "--type", "unsent.*"}, 0},
     {{"subscription", "add", "rabbitmq", "q", "127.0.0.1:1", "--type", "unsent.*"}, 0},
-    {{"subscription", "add", "sqs", "a", "127.0.0.1:1/123456789012", "--type", "unsent.*"}, 0},
+    {{"subscription", "add", "sqs", "sqs", "127.0.0.1:1/123456789012", "--type", "unsent.*"}, 0},
     {{"subscription", "add", "nats", "n", "127.0.0.1:1", "--type", "unsent.*"}, 0},
     {{"subscription", "add", "redis", "r", "127.0.0.1:1", "--type", "unsent.*"}, 0},
     {{"subscription", "list"}, 0},
