@@ -48,6 +48,21 @@ begin
   end if;
 end $$;
 
+-- INTERNAL for everybody. It checks its caller's rights itself.
+-- Like rowbell.seal_place, with what the CLI needs to seal hidden values, and to compare them.
+create or replace function rowbell.seal_place_hidden(subscription text, ticket text default rowbell.caller_ticket())
+returns table (seal_id uuid, kind text, url text, sealed_headers jsonb)
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.seal_place');
+begin
+  return query
+    select s.seal_id, s.kind, rowbell.url_visible(s.settings),
+           (select jsonb_object_agg(h.path[2], h.form) from rowbell.hidden_values(s.settings) h
+             where h.path[1] = 'headers' and h.form ^@ 'sealed:')
+      from rowbell.subscription_find(caller, subscription) as s where s.id is not null;
+end $$;
+
 -- Returns the hidden values in the shape of rowbell.secrets_by_purpose.
 create or replace function rowbell.hidden_by_purpose(settings jsonb, with_plain boolean) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$

@@ -16,23 +16,19 @@ return left(encode(sha256(convert_to(format('%s %s %s', pg_current_xact_id(), ex
 create or replace function rowbell.seal_place(subscription text) returns table (seal_id uuid, kind text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  return query select p.seal_id, p.kind from rowbell.seal_place_as(subscription) p;
+  return query select * from rowbell.seal_place_as(subscription);
 end $$;
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
--- Does the work of rowbell.seal_place. The last two columns are for sealing hidden values (hidden_values.sql).
+-- Does the work of rowbell.seal_place.
 create or replace function rowbell.seal_place_as(
   subscription text, ticket text default rowbell.caller_ticket())
-returns table (seal_id uuid, kind text, url text, sealed_headers jsonb)
+returns table (seal_id uuid, kind text)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   caller constant name := rowbell.caller_of(ticket, 'rowbell.seal_place');
 begin
-  return query
-    select s.seal_id, s.kind, rowbell.url_visible(s.settings),
-           (select jsonb_object_agg(h.path[2], h.form) from rowbell.hidden_values(s.settings) h
-             where h.path[1] = 'headers' and h.form ^@ 'sealed:')
-      from rowbell.subscription_find(caller, subscription) as s where s.id is not null;
+  return query select s.seal_id, s.kind from rowbell.subscription_find(caller, subscription) as s where s.id is not null;
 end $$;
 
 -- The scheme, host and port of a URL. A different spelling counts as a different origin.

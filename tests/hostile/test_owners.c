@@ -65,6 +65,7 @@ static const struct {
     {"select count(*) from rowbell.subscription_secrets('anns')", NULL, "42501"},
     {"select rowbell.subscription_settings('anns')", NULL, "42501"},
     {"select count(*) from rowbell.seal_place('anns')", "0", NULL},
+    {"select count(*) from rowbell.seal_place_hidden('anns')", "0", NULL},
     {"select count(*) from rowbell.subscriptions", NULL, "42501"},
     {"select rowbell.subscription_set_as('webhook', 'anns', '{}', left(rowbell.caller_ticket(), 64) || 'postgres')",
      NULL, "42501"},
