@@ -230,6 +230,7 @@ export const TABLES = {
         ['template', 'webhooks with a template, against the usual body with the same five values', factor('template_rate')],
         ['worker', '`rowbell/worker` with prefetch', cell('rowbell 500', 0, unit(' jobs/s'))],
         ['worker', '`rowbell/worker` without prefetch', cell('rowbell 1', 0, unit(' jobs/s'))],
+        ['worker', 'the drain of 1,000 tenants with `--fair`, against without', (o) => `${ratio(o, 'worker_fair').toFixed(2)}×`],
         ['sse_fanout', 'a gateway with 5,000 streams', cell('one rowbell', 0, unit(' frames/s'))],
         ['sse_fanout', 'p99 latency of those frames', cell('one rowbell', 3, microTime)],
         ['sse_idle', 'memory of an idle stream, without its socket', (o) => `${ratio(o, 'sse_idle_kib').toFixed(1)} KiB`],
