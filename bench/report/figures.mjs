@@ -42,8 +42,6 @@ const cell = (start, nth, show) => (output) => show(after(output, start, nth));
 const factor = (name) => cell(`ratio ${name}`, 0, times);
 /** @type {(name: string) => Cell} */
 const share = (name) => cell(`ratio ${name}`, 0, percent);
-/** @type {(step: string) => Cell} */
-const cpu = (step) => cell(`${step} \\(µs\\)`, 0, unit(' µs'));
 
 /** @type {(nth: number, show: (value: number) => string) => Cell[]} */
 const atEachRate = (nth, show) => ['20', '200', '1,000'].map((rate) => cell(rate, nth, show));
@@ -93,14 +91,11 @@ const PEERS = [
     ['worker', 'jobs in Python: Procrastinate 3.10', 'worker_python_vs_procrastinate'],
     ['kafka', 'a backlog into Kafka: Debezium', 'kafka_vs_debezium'],
     ['kafka', 'commits while events go to Kafka: Debezium', 'kafka_writers_vs_debezium'],
-    ['rabbitmq', 'a classic queue of RabbitMQ: a bare publisher with confirms', 'rabbitmq_classic_vs_bare'],
-    ['rabbitmq', 'a quorum queue of RabbitMQ: a bare publisher with confirms', 'rabbitmq_quorum_vs_bare'],
     ['sse_fanout', 'streams: Centrifugo', 'sse_vs_centrifugo'],
     ['sse_fanout', 'streams with bursts of 8 events: Centrifugo', 'sse_burst_vs_centrifugo'],
     ['sse_fanout', 'streams: nchan', 'sse_vs_nchan'],
     ['sse_fanout', 'streams: better-sse', 'sse_vs_better_sse'],
     ['sse_fanout', 'streams: Pushpin', 'sse_vs_pushpin'],
-    ['sse_fanout', 'streams: a minimal epoll server', 'sse_vs_raw'],
 ];
 
 /** @param {import('./records.mjs').Results} results */
@@ -165,7 +160,6 @@ export const TABLES = {
     ],
     first_write: [
         ['first_write', "a connection's first INSERT", ...ofEachTable(0, time)],
-        ['first_write', 'its first INSERT into each further table', ...ofEachTable(1, time)],
         ['first_write', 'a later INSERT', ...ofEachTable(2, time)],
         ['first_write', 'memory that it keeps for each table', ...ofEachTable(3, unit(' KiB'))],
     ],
@@ -183,19 +177,6 @@ export const TABLES = {
         ['path', 'from commit to webhook, p99', cell('1', 5, time), cell('4', 5, time)],
         ['path', 'from commit to stream, p99', cell('1', 6, time), cell('4', 6, time)],
     ],
-    costs: [
-        ['path', 'PostgreSQL: the write with capture', cpu('PostgreSQL: the write, with capture')],
-        ['path', 'PostgreSQL: fan-out', cpu('PostgreSQL: fan-out')],
-        ['path', 'PostgreSQL: the stream log', cpu('PostgreSQL: stream log')],
-        ['path', 'PostgreSQL: three webhook jobs', cpu('PostgreSQL: webhook jobs')],
-        ['path', 'PostgreSQL: housekeeping', cpu('PostgreSQL: housekeeping')],
-        ['path', 'PostgreSQL: vacuum and other background work', cpu('PostgreSQL: vacuum, background')],
-        ['path', 'the relay', cpu('relay')],
-        ['path', 'the dispatcher', cpu('dispatcher')],
-        ['path', 'the gateway', cpu('gateway')],
-        ['path', 'Redis', cpu('Redis')],
-        ['path', 'WAL', cell('WAL \\(bytes\\)', 0, (bytes) => `${round(bytes / 1000)} kB`)],
-    ],
     latency: [
         ['sse_latency', 'from commit to stream', cell('20', 2, microTime), cell('20', 3, microTime)],
         ['sse_latency', 'from commit to a plain LISTEN client', cell('20', 0, microTime), cell('20', 1, microTime)],
@@ -204,40 +185,29 @@ export const TABLES = {
         ['write_path', 'commit rate that 4 writers keep', share('write_path_4')],
         ['write_path', 'commit rate that 16 writers keep', share('write_path_16')],
         ['write_path', 'commit rate that 4 writers keep with a minimal hand-written outbox', share('write_minimal_4')],
-        ['write_path', 'commit rate that 16 writers keep with a minimal hand-written outbox', share('write_minimal_16')],
         ['write_path', 'time of an INSERT of 100,000 rows', factor('write_bulk_100000')],
-        ['values', 'rate of INSERTs by 4 writers with five included columns, against capture without values', share('values_insert_4')],
         ['values', 'rate of UPDATEs by 4 writers with five included columns, against capture without values', share('values_update_4')],
         ['values', 'rate of a bulk UPDATE with five included columns, against capture without values', share('values_update_bulk')],
     ],
     objects: [
         ['objects', "a writer's CPU time for an update with `net`, against without", (o) => `${ratio(o, 'net_writer').toFixed(2)}×`],
         ['objects', "PostgreSQL's CPU time for an order with one object webhook", cell('order', 1, time)],
-        ['objects', 'the same, against twelve webhooks with values', factor('objects_cpu')],
-        ['objects', "PostgreSQL's CPU time for a lone search document with two joins", cell('document', 1, time)],
-        ['objects', 'the same, against the last release', factor('lone_document')],
         ['objects', 'time to write and deliver a transaction of a million rows', cell('large', 1, unit(' s'))],
-        ['objects', 'the same, against 100,000 rows', factor('transaction_time')],
-        ['objects', "the relay's peak memory, against 100,000 rows", factor('transaction_relay_memory')],
-        ['objects', "the dispatcher's peak memory, against 100,000 rows", factor('transaction_dispatcher_memory')],
     ],
     parts: [
-        ['webhook', 'signed webhooks over http', cell('after 0 ms 1', 0, unit('/s'))],
-        ['https', 'webhooks over https, to one endpoint', cell('kept 1', 0, unit('/s'))],
         ['https', 'webhooks over https, to 1,000 endpoints', cell('kept 1000', 0, unit('/s'))],
         ['https', 'webhooks with a TLS handshake for each', cell('one per delivery 1', 0, unit('/s'))],
         ['https', 'webhooks in batches of 100 against single requests, if the receiver needs 20 ms', factor('webhook_batched')],
-        ['template', 'webhooks with a template, against the usual body with the same five values', factor('template_rate')],
         ['worker', '`rowbell/worker` with prefetch', cell('rowbell 500', 0, unit(' jobs/s'))],
         ['worker', '`rowbell/worker` without prefetch', cell('rowbell 1', 0, unit(' jobs/s'))],
         ['worker', 'the drain of 1,000 tenants with `--fair`, against without', (o) => `${ratio(o, 'worker_fair').toFixed(2)}×`],
         ['sse_fanout', 'a gateway with 5,000 streams', cell('one rowbell', 0, unit(' frames/s'))],
-        ['sse_fanout', 'p99 latency of those frames', cell('one rowbell', 3, microTime)],
         ['sse_idle', 'memory of an idle stream, without its socket', (o) => `${ratio(o, 'sse_idle_kib').toFixed(1)} KiB`],
         ['sse_idle', 'memory of an idle stream in Centrifugo', cell('centrifugo', 0, unit(' KiB'))],
         ['kafka', 'messages into Kafka if all events have one key', cell('one key, Rowbell', 0, unit('/s'))],
-        ['kafka', 'messages into Kafka with the values of five columns, against those without values', factor('kafka_values')],
         ['backfill', 'a backfill of 100,000 rows with values, to a webhook', (o) => `${round(backfillRate(o))} rows/s`],
+        ['timers', "longest delay from a timer's time to its fan-out, in an idle installation", cell('ratio timers_latest_ms', 0, time)],
+        ['timers', 'rate at which 100,000 due timers fire', cell('ratio timers_per_second', 0, unit('/s'))],
     ],
     quiet: [
         ['pace', 'from commit to webhook, median', cellIn('on a quiet day', 'Rowbell', 7, time)],
@@ -258,25 +228,7 @@ export const TABLES = {
     strain: [
         ['slow_neighbours', 'p99 of healthy endpoints while 10 of 100 answer after 15 s', factor('webhook_p99_beside_slow')],
         ['backfill', 'p99 of another webhook during a backfill', factor('backfill_others_p99')],
-        ['timers', 'CPU time of idle relays with a million future timers', factor('timers_idle')],
-        ['timers', "longest delay from a timer's time to its fan-out, in an idle installation", cell('ratio timers_latest_ms', 0, time)],
-        ['timers', 'rate at which 100,000 due timers fire', cell('ratio timers_per_second', 0, unit('/s'))],
-        ['timers', 'p99 of other webhooks while those timers fire', factor('timers_burst_p99')],
-        ['held', 'p99 of streams beside a long transaction', factor('held_stream_p99')],
-        ['held', 'p99 of webhooks beside it', factor('held_webhook_p99')],
-        ['held', 'p99 of ordered webhooks beside it', factor('held_ordered_p99')],
-        ['held', 'p99 of a worker beside it', factor('held_worker_p99')],
-        ['held', 'the slowest delivery if the processes then restart',
-            (o) => time(Math.max(...[2, 5, 8, 11].map((nth) => after(o, 'the same, during a restart', nth))))],
-        ['backlog', 'p99 of other webhooks while 300,000 jobs are paused', factor('pause_healthy_p99')],
-        ['backlog', 'p99 of other webhooks while 300,000 jobs are requeued', factor('requeue_healthy_p99')],
-        ['portal', "p99 of a page of the portal's attempts, with 10 million stored", cell('all attempts', 2, time)],
-        ['portal', 'p99 of that page, against a million stored', factor('portal_page_tenfold')],
-        ['portal', 'p99 of that page while another customer floods the API', factor('portal_flood_p99')],
-        ['portal', 'p99 of that page during a flood of made-up tokens', factor('portal_made_up_p99')],
-        ['soak', 'CPU time for an event after a steady load', factor('soak_cpu')],
-        ['soak', 'size of the tables after it', factor('soak_size')],
-        ['soak', 'p99 latency after it', factor('soak_p99')],
+        ['held', 'p99 of webhooks beside a long transaction', factor('held_webhook_p99')],
     ],
 };
 
