@@ -10,6 +10,9 @@
 // - Another connection (a witness) gets our backend. One address may lead to several poolers, and a witness at another
 //   pooler sees nothing. So several witnesses connect, one after the other.
 // - One of our own batches gets another backend. Every batch tests that first, for as long as the connection lasts.
+//
+// A pooler that passes both keeps our LISTEN, advisory locks and two rowbell.* variables on its backends, but no
+// setting that affects the application. Dispatchers end such a backend if it holds their locks and is idle for 10 s.
 #include "common/db/db_setup.h"
 #include "common/db/db_server.h"
 #include "common/db/db_session.h"

@@ -87,7 +87,8 @@ end $$;
 
 -- INTERNAL for dispatcher.
 -- Concludes a failover, once its relays have reported or after 30 s, and returns it. Nothing was lost only if every
--- relay of that time says so: one may have vanished with the old primary. Otherwise this raises an alert.
+-- relay of that time says so: one may have vanished with the old primary. Otherwise this raises an alert. A relay that
+-- both started and vanished within the lost time has left no heartbeat, so it is not counted.
 create or replace function rowbell.failover_announce() returns table (loss text, since timestamptz)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare

@@ -18,16 +18,11 @@ const archive = build(machine());
 async function followReadme(t, fs, authorities) {
   put(fs + authorities, identity.cert);
   const world = worldIn(t, fs);
-  const commands = readmeBlock('rowbell dev --inbox').match(/^rowbell .*/gm);
-  world.run(commands.slice(0, -1).join('\n'));
-  const dev = world.start(commands.at(-1));
-  await dev.prints(/inbox: .* http:/);
-  world.sql("insert into posts values (1, 'a')");
-  await dev.prints(/signature verified: .*"posts\/1"/);
   const arrival = await payOrder(t, world, `${fs}/home`);
-  await arrival(dev);
-  dev.kill('SIGINT');
-  assert.equal(await dev.ended, 0);
+  const serve = world.start(readmeBlock('rowbell serve'));
+  await arrival(serve);
+  serve.kill('SIGINT');
+  assert.equal(await serve.ended, 0);
 }
 
 test('archive: the README works in a new Debian 13', HANG, t => followReadme(t, debianRoot(archive), DEBIAN));
@@ -126,7 +121,7 @@ test('archive: the command of a worker gets none of its libraries, and no variab
   assert.match(printed, /^OPENSSL_CONF=\/mine$.*libssl\.so\.3 => (\/usr)?\/lib\//ms);
 });
 
-test('archive: the commands of installing.md install it for one user, and for systemd', HANG, () => {
+test('archive: the commands of the README and installing.md install it for one user, and for systemd', HANG, () => {
   const fs = debianRoot(archive);
   const section = readFileSync(`${root}docs/setup/installing.md`, 'utf8').split('\n## ').find(part => part.startsWith('The archive'));
   const [forUser, forSystem] = section.match(/(?<=```sh\n).*?(?=```)/gs);
@@ -135,6 +130,8 @@ test('archive: the commands of installing.md install it for one user, and for sy
   const as = (user, script) => output('env', 'HOME=/home/you', 'PATH=/usr/local/bin:/usr/bin', 'unshare', '--mount-proc', `--root=${fs}`,
     '--wd=/home/you', `--setuid=${user}`, 'bash', '-ec', script);
   assert.match(as(65534, forUser), /^rowbell \d/);
+  const unpack = readmeBlock('tar -xf').replace(/^docker .*/, 'rm -r rowbell; install -D -t .rowbell/archive rowbell-*.tar.gz');
+  assert.match(as(65534, `${unpack}rowbell --version`), /^rowbell \d/);
   // This root has no systemd.
   assert.match(as(0, `${forSystem.replace(/^sudo (system.*)?/gm, '')}\nrowbell --version`), /^rowbell \d/);
   assert.match(as(0, 'cat /usr/local/lib/systemd/system/rowbell-relay@.service'), /=-\/etc\/rowbell\/.*^ExecStart=\/usr\/local\/bin\/rowbell-relay/ms);

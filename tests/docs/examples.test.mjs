@@ -16,6 +16,9 @@ const HANG = { timeout: 600_000 };
 const OTHER_PAGES = {
   'start.md': 'tests/docs/examples.test.mjs',
   'frameworks.md': 'tests/frameworks',
+  'customer-webhooks.md': 'tests/frameworks/paths.test.mjs',
+  'jobs.md': 'tests/frameworks/paths.test.mjs',
+  'live-pages.md': 'tests/frameworks/paths.test.mjs',
   'saas.md': 'tests/examples',
   'docker.md': 'tests/compose/application.test.mjs',
   'backfill.md': 'tests/docs/backfill.test.mjs',
@@ -39,7 +42,7 @@ const OTHER_PAGES = {
 const OTHER_BLOCKS = {
   'rowbell-relay & ': 'tests/docs/commands.test.mjs',
   'pg_restore ': 'tests/docs/operating.test.mjs',
-  'rowbell serve ': 'tests/serve',
+  'rowbell serve': 'tests/serve',
   'tar -xf rowbell-': 'tests/archive',
   'systemctl ': 'tests/package/release',
   'docker compose ': 'tests/compose',

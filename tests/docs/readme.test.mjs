@@ -1,5 +1,6 @@
 // The README's rowbell.yaml sends the webhook that the README shows.
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -16,7 +17,7 @@ const ORDERS = `create table orders (id int primary key, tenant text, status tex
 const IDLE = 'select not exists (select from rowbell.job_states) and not exists (select from rowbell.events where fanned_out_at is null)';
 
 test('README.md: the file sends the webhook that is printed, and no other', { timeout: 300_000 }, async t => {
-  const { sh, sql } = await world(t, ORDERS, [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']], { roles: false });
+  const { sh, sql, env } = await world(t, ORDERS, [], { migrated: false, roles: false });
   const requests = [];
   const receiver = createServer(async (request, response) => {
     requests.push({ headers: request.headers, body: await text(request) });
@@ -32,6 +33,8 @@ test('README.md: the file sends the webhook that is printed, and no other', { ti
   const commands = blocks('README.md', 'sh').find(block => block.includes('rowbell apply'));
   const [secret] = sh(`cd ${folder}\n${commands}\necho $BILLING_SECRET`).match(/whsec_\S+(?=\n$)/);
   sql('update orders set total = total + 1');
+  const serve = spawn('bash', ['-c', `exec ${blocks('README.md', 'sh').at(-1)}`], { env: { ...env, ROWBELL_ALLOW_EGRESS: '127.0.0.1' }, stdio: 'ignore' });
+  t.after(() => serve.kill() && once(serve, 'exit'));
   await until('the paid order is sent', () => requests.length > 0 && sql(IDLE) === 't');
 
   assert.equal(requests.length, 1);

@@ -35,7 +35,7 @@ test('guides use no internal terms', () => {
   assert.deepEqual(found, []);
 });
 
-test('only the notes on upgrading use old spellings of commands', () => {
+test('only the page on upgrading uses old spellings of commands', () => {
   const found = FOR_USERS.filter(page => !page.includes('upgrad')).flatMap(page => OLD_SPELLINGS
     .flatMap(([pattern, regular]) => excerpts(read(page), pattern).map(excerpt => `${page}: ${excerpt} (write: ${regular})`)));
   assert.deepEqual(found, []);

@@ -1,4 +1,4 @@
-// The files of small applications with a table posts, before they use Rowbell.
+// The files of small applications, before they use Rowbell. Those of the recipes have a table posts.
 
 export const django = {
   'manage.py': `import os, sys
@@ -120,4 +120,48 @@ exec java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$ROWBELL_TEST_FLYWAY/*:.
   }
 }
 `,
+};
+
+// What docs/start/customer-webhooks.md assumes.
+export const shop = {
+  'manage.py': django['manage.py'],
+  'settings.py': `${django['settings.py']}
+INSTALLED_APPS = ["django.contrib.auth", "django.contrib.contenttypes", "django.contrib.sessions", "accounts", "shop"]
+MIDDLEWARE = ["django.contrib.sessions.middleware.SessionMiddleware", "django.contrib.auth.middleware.AuthenticationMiddleware"]
+AUTH_USER_MODEL, ROOT_URLCONF, DEBUG, PORTAL_URL = "accounts.User", "urls", True, os.environ.get("PORTAL_URL")
+`,
+  'urls.py': `from django.urls import path
+from django.utils.module_loading import import_string
+urlpatterns = [path("webhooks", lambda request: import_string("shop.views.webhooks")(request))]
+`,
+  'shop/__init__.py': '',
+  'accounts/__init__.py': '',
+  'accounts/models.py': `from django.contrib.auth.models import AbstractUser
+from django.db import models
+class Account(models.Model):
+    pass
+class User(AbstractUser):
+    account = models.ForeignKey(Account, models.CASCADE)
+`,
+};
+
+// What docs/start/live-pages.md assumes. The cookie `user` signs in a member of project 7.
+export const tracker = {
+  ...rails,
+  'config/application.rb': rails['config/application.rb'].replace('rails/test_unit', 'action_controller'),
+  'config.ru': 'require_relative "config/environment"\nrun Rails.application\n',
+  'config/routes.rb': 'Rails.application.routes.draw { resources :issues; get "stream-access", to: "streams#access" }\n',
+  'app/models/application_record.rb': 'class ApplicationRecord < ActiveRecord::Base; self.abstract_class = true; end\n',
+  'app/models/comment.rb': 'class Comment < ApplicationRecord; end\n',
+  'app/controllers/application_controller.rb': `class ApplicationController < ActionController::Base
+  helper_method def current_user = cookies[:user] && Struct.new(:id, :project_ids).new(cookies[:user].to_i, [7])
+end
+`,
+  'app/controllers/issues_controller.rb': `class IssuesController < ApplicationController
+  def show = @issue = Issue.where(project_id: current_user.project_ids).find(params[:id])
+end
+`,
+  'db/tables.sql': `create table issues (id bigserial primary key, project_id bigint, title text);
+create table comments (id bigserial primary key, issue_id bigint references issues on delete cascade, body text);
+insert into issues values (1, 7, 'First'); insert into comments values (1, 1, 'Hello')`,
 };

@@ -5,3 +5,9 @@ test_scripts += {'frameworks-e2e': {
   'needs': ['npm', 'frameworks'],
   'suites': ['named'],
 }}
+
+test_scripts += {'paths-browser': {
+  'sources': files('paths.test.mjs'),
+  'needs': ['npm', 'frameworks', 'browser'],
+  'suites': ['frameworks', 'named'],
+}}

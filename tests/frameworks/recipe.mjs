@@ -1,4 +1,4 @@
-// Follows a recipe of docs/setup/frameworks.md in a small application. A block whose first line is a comment with a path is written to that
+// Follows a guide, or a recipe of docs/setup/frameworks.md, in a small application. A block whose first line is a comment with a path is written to that
 // file, and a shell block is run. Neither is changed.
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
@@ -13,15 +13,21 @@ psql(`${server}/postgres`, `alter role you password '${new URL(server).password}
 
 const [opening, ...sections] = readFileSync(`${root}docs/setup/frameworks.md`, 'utf8').split(/^## /m);
 const blocksOf = text => [...text.matchAll(/^```(\w+)\n(.*?)^```/gms)].map(([, language, code]) =>
-  ({ code, name: language === 'sh' ? 'sh' : /^(?:#|\/\/|--) (\S+)\n/.exec(code)[1] }));
+  ({ code, name: /^(?:#|\/\/|--|<%#) (\S+)(?: %>)?\n/.exec(code)?.[1] ?? language }));
 
 export const titles = sections.filter(section => section.includes('**Set up.**')).map(section => section.split('\n')[0]);
 
+export const recipe = (t, title, files) =>
+  guide(t, sections[titles.indexOf(title)], { ...files, ...Object.fromEntries(blocksOf(opening).map(({ name, code }) => [name, code])) });
+
 // files: the application before it uses Rowbell.
-export function recipe(t, title, files) {
-  const blocks = blocksOf(sections[titles.indexOf(title)]);
+export function guide(t, page, files) {
+  const blocks = blocksOf(page), stops = [];
   const home = mkdtempSync(join(tmpdir(), 'rowbell-recipe-')), directory = join(home, 'app');
-  t.after(() => rmSync(home, { recursive: true }));
+  t.after(async () => {
+    await Promise.all(stops.map(stop => stop()));
+    rmSync(home, { recursive: true });
+  });
   // Debian's Python and Ruby have the frameworks, whatever else is on the PATH.
   mkdirSync(`${home}/bin`);
   symlinkSync('/usr/bin/python3', `${home}/bin/python`);
@@ -57,7 +63,20 @@ export function recipe(t, title, files) {
       assert.equal(status, 0, `${script}\n${output.slice(0, 3000)}\n${output.slice(3000).slice(-3000)}`);
       return output;
     },
-    // The next block of the page, which must be this file or 'sh'.
+    // Runs a script whose last line is a server, at most until the test ends.
+    start(script) {
+      const child = spawn('bash', ['-ec', `exec 2>&1\n${script.trim().replace(/.*$/, 'exec $&')}`], { cwd: directory, env });
+      const ended = once(child, 'exit'), stop = () => child.kill() && ended;
+      let output = '';
+      child.stdout.on('data', bytes => { output += bytes; });
+      stops.push(stop);
+      const prints = async pattern => {
+        await until(`${script} prints ${pattern}`, () => pattern.test(output) || child.stdout.readableEnded);
+        return pattern.exec(output) ?? assert.fail(`${script}\n${output}`);
+      };
+      return { prints, stop };
+    },
+    // The next block of the page, which must be this file, or else in this language.
     take(name) {
       const block = blocks.shift();
       assert.equal(block?.name, name);
@@ -116,6 +135,6 @@ export function recipe(t, title, files) {
       assert.equal(app.sql(`select string_agg(problem, ', ') from rowbell.doctor() where subject like '%posts%'`), '');
     },
   };
-  for (const [name, text] of [...Object.entries(files), ...blocksOf(opening).map(block => [block.name, block.code])]) app.write(name, text);
+  for (const [name, text] of Object.entries(files)) app.write(name, text);
   return app;
 }

@@ -7,15 +7,13 @@ import { bin, output, PROCESSES, root, server, world } from './world.mjs';
 
 const HANG = { timeout: 300_000 };
 
-test('install: the README leads to a verified webhook, and uninstall leaves only the application', HANG, async t => {
+test('install: rowbell dev leads to a verified webhook, and uninstall leaves only the application', HANG, async t => {
   const { sql, run, start } = world(t);
-  const commands = /## Install\n.*?```sh\n(.*?)\n```/s.exec(readFileSync(`${root}README.md`, 'utf8'))[1].split('\n');
-  assert.equal(commands.length, 5);
   run('rowbell check relay', 4, /rowbell migrate/);
   run('rowbell migrate', 1, /--no-roles/);
-  run(commands.slice(2, 4).join('\n'));
+  run('rowbell migrate --no-roles; rowbell publish posts');
   sql(`select rowbell.add_webhook('rowbell-dev-inbox', 'https://left.example/', '{*}', all_scopes => true)`); // from a killed run
-  const dev = start(commands[4]);
+  const dev = start(`rowbell dev --inbox 'posts.*'`);
   const [, inbox] = await dev.prints(/inbox: .* (http:\S+)\n/);
   sql(`insert into posts values (1, 'a')`);
   await dev.prints(/signature verified: .*"subject":"posts\/1"/);

@@ -10,9 +10,9 @@ import { blocks, freePort, psql, until, world } from '../docs/world.mjs';
 
 const ports = { 3000: await freePort(), 8090: await freePort() };
 const withPorts = text => text.replace(/\b(3000|8090)\b/g, port => ports[port]);
-const [FIVE, API, LIST, REMOVE, SERVE, EXPIRE_ALL, ...OTHER_SHELL] = blocks('docs/delivery/portal.md', 'sh').map(withPorts);
-const [WRITE, VIEW, OWN_BODY, GIVE, REVOKE, EXPIRING, ...OTHER_SQL] = blocks('docs/delivery/portal.md', 'sql');
-const [LOGIN] = blocks('docs/setup/installing.md', 'sql').filter(block => block.includes('create role portal '));
+const [FIVE, API, LIST, REMOVE, SERVE, ...OTHER_SHELL] = blocks('docs/delivery/portal.md', 'sh').map(withPorts);
+const [WRITE, VIEW, OWN_BODY, GIVE, REVOKE, ...OTHER_SQL] = blocks('docs/delivery/portal.md', 'sql');
+const [LOGIN] = blocks('docs/setup/production.md', 'sql').filter(block => block.includes('create role portal '));
 
 // Reads the endpoints, or adds one, with the token in a command's output.
 const endpoints = (output, added) => fetch(withPorts('http://127.0.0.1:8090/api/v1/endpoints'),
@@ -69,6 +69,5 @@ test('docs/delivery/portal.md leads from an empty database to a link, and on to 
   await portal.stop();
 
   assert.equal(data[0].expire_after_seconds, 5 * 86400);
-  assert.match(sql(EXPIRING), /#token=/);
-  assert.match(sh(EXPIRE_ALL), /^2 subscriptions changed/);
+  assert.match(sh('rowbell subscription set --all-customers --expire-after 5d'), /^2 subscriptions changed/);
 });

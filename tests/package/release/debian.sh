@@ -15,7 +15,7 @@ machine_remove() { rm -rf --one-file-system "$machine"; }
 at_exit machine_remove
 cp -a "$state/on/$release-server/root/." "$machine"
 rm "$machine/etc/dpkg/dpkg.cfg.d/rowbell" # it excludes man pages
-cp "${2:-$(echo "$state/on/$release"/state/package/rowbell_*.deb)}" README.md docs/setup/installing.md docs/operations/console.md tests/package/release/server.sh "$machine/srv"
+cp "${2:-$(echo "$state/on/$release"/state/package/rowbell_*.deb)}" docs/setup/installing.md docs/operations/console.md tests/package/release/server.sh "$machine/srv"
 cat >"$machine/etc/systemd/system/test.service" <<'END'
 [Unit]
 Requires=multi-user.target

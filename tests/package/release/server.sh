@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs inside the booted root of debian.sh. Follows README.md and docs/installing.md, then upgrades and removes the package.
+# Runs inside the booted root of debian.sh. Follows docs/setup/installing.md, then upgrades and removes the package.
 set -euo pipefail
 trap 'echo "failed: line $LINENO: $BASH_COMMAND"; journalctl -n 12 --no-pager -u "rowbell*"' ERR
 
@@ -19,10 +19,12 @@ pg_createcluster --start --locale C.UTF-8 "$(ls /usr/lib/postgresql)" main -- --
 runuser -u postgres -- psql -q -c "create role app login password 'x'" -c 'create database app owner app'
 psql -q $url -c 'create table posts (id serial primary key)'
 
-echo '== from the second command of the README to a verified webhook'
+echo '== from the installed package to a verified webhook'
 time {
-    eval "$(commands README.md Install | sed -n 2,4p)" >/dev/null
-    bash -c "exec $(commands README.md Install | sed -n 5p)" >dev.log 2>&1 &
+    export DATABASE_URL=$url
+    rowbell migrate --no-roles >/dev/null
+    rowbell publish posts >/dev/null
+    rowbell dev --inbox 'posts.*' >dev.log 2>&1 &
     dev=$!
     wait_for grep -s 'inbox: subscription' dev.log
     psql -q $url -c 'insert into posts default values'

@@ -1,0 +1,166 @@
+// The manual's three paths, each from an application without Rowbell to production. Only ports, hosts and the database are replaced.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { cpSync, readFileSync, symlinkSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { test } from 'node:test';
+import { Webhook } from 'standardwebhooks';
+import { chromiumStart } from '../browser/chromium.mjs';
+import { blocks, freePort, root, until } from '../docs/world.mjs';
+import { shop, tracker } from './applications.mjs';
+import { guide } from './recipe.mjs';
+
+const HANG = { timeout: 600_000 }, PRODUCTION = 'docs/setup/production.md';
+const ports = { 3000: await freePort(), 8080: await freePort(), 8090: await freePort() };
+const withPorts = code => code.replace(/\b(3000|8080|8090)\b/g, port => ports[port]);
+const [PORTAL, STREAM] = blocks(PRODUCTION, 'ini').map(withPorts);
+
+function path(t, page, files) {
+  const app = guide(t, withPorts(readFileSync(`${root}docs/start/${page}.md`, 'utf8')), files);
+  app.database(page.replace('-', '_'));
+  return app;
+}
+
+// Runs the commands for production, with these variables. `beforeServe` gets the installed database.
+async function deploy(app, variables, beforeServe = () => {}) {
+  const script = `set -a\n${variables}\n${blocks(PRODUCTION, 'sh')[0].replace('postgres://you@host/app', app.env.DATABASE_URL)}`;
+  app.sh(script.replace(/^rowbell serve$/m, ''));
+  beforeServe();
+  await app.start(script).prints(/serve_started/);
+}
+
+test('webhooks for customers: Django', HANG, async t => {
+  const app = path(t, 'customer-webhooks', shop);
+  const migrate = () => app.sh(`python manage.py migrate
+    python manage.py shell -c 'from accounts.models import *; [User.objects.create(username=n, account=Account.objects.create()) for n in "ab"]'`);
+  app.follow('shop/models.py', 'rowbell.yaml');
+  app.sh('python manage.py makemigrations accounts shop');
+  migrate();
+  const dev = app.start(`export ROWBELL_LISTEN=127.0.0.1:0\n${app.take('sh')}`), pay = app.take('sh');
+  await dev.prints(/inbox: .* http:/);
+  app.sh(pay);
+  const sent = JSON.parse((await dev.prints(/signature verified: (.*)\n/))[1]), printed = JSON.parse(app.take('json'));
+  assert.deepEqual(sent, { ...printed, id: sent.id, timestamp: sent.timestamp, data: { ...printed.data, version: sent.data.version } });
+  await dev.stop();
+  app.follow('shop/views.py');
+  app.finish();
+
+  app.database('shop_production');
+  migrate();
+  const address = `${app.env.PGHOST}:${app.env.PGPORT}/shop_production`;
+  await deploy(app, `${PORTAL.replace('host/app', address)}ROWBELL_ALLOW_EGRESS=127.0.0.1`, () => app.sql(blocks(PRODUCTION, 'sql')[0]));
+  const secrets = {}, received = new Set();
+  const receiver = createServer(async (request, response) => {
+    const { data } = new Webhook(secrets[request.url]).verify(await text(request), request.headers);
+    received.add(`${request.url} ${data.key} ${data.object.total}`);
+    response.end();
+  }).listen(0, '127.0.0.1');
+  await once(receiver, 'listening');
+  t.after(() => receiver.close().closeAllConnections());
+  app.env.PORTAL_URL = withPorts('http://127.0.0.1:8080/portal');
+  for (const user of 'ab') {
+    const link = app.sh(`python manage.py shell -c 'from accounts.models import User; from django.test import Client
+client = Client(HTTP_HOST="localhost"); client.force_login(User.objects.get(username="${user}")); print(client.get("/webhooks").url)'`);
+    const response = await fetch(new URL('api/v1/endpoints', link), { method: 'POST',
+      headers: { authorization: `Bearer ${link.match(/rbp_\w+/)}`, connection: 'close' },
+      body: JSON.stringify({ url: `http://127.0.0.1:${receiver.address().port}/${user}`, types: ['order.paid'] }) });
+    assert.equal(response.status, 201);
+    secrets[`/${user}`] = (await response.json()).secret;
+  }
+  app.sh(pay);
+
+  // The next deploy renames a column.
+  app.sql('alter table shop_order rename total to amount');
+  app.edit('rowbell.yaml', '[status, total]', '[status, total=amount]');
+  app.sh('rowbell apply --migrate');
+  app.sql(`insert into shop_order (account_id, status, amount) values (2, 'paid', 5)`);
+  await until('all is sent', () => received.size >= 2 && app.sql('select count(*) from rowbell.job_states') === '0');
+  assert.deepEqual([...received].sort(), ['/a 1 69', '/b 2 5']);
+});
+
+test('jobs after a commit: Drizzle', HANG, async t => {
+  const app = path(t, 'jobs', { 'package.json': '{"type": "module"}\n' }), development = { ...app.env };
+  const migrate = () => app.sh('npx drizzle-kit push --dialect postgresql --schema schema.js --url "$DATABASE_URL"');
+  const pay = () => app.sql(`insert into orders (account_id, status, total) values (1, 'paid', 0); update orders set total = 69`);
+  const invoiced = () => until('the order has one invoice', () => app.sql('table invoices') === '1|69');
+  symlinkSync(new URL('node_modules', import.meta.url), `${app.directory}/../node_modules`);
+  cpSync(`${root}client`, `${app.directory}/node_modules/rowbell`, { recursive: true });
+  app.follow('schema.js', 'rowbell.yaml');
+  migrate();
+  await app.start(`export ROWBELL_LISTEN=127.0.0.1:0\n${app.take('sh')}`).prints(/relay_started/);
+  app.follow('handlers.js', 'worker.js');
+  const work = app.take('sh'), worker = app.start(work);
+  pay();
+  await invoiced();
+  app.sql(app.take('sql'));
+  await worker.prints(/remind now@/);
+  assert.match(app.sh('rowbell timer list'), /reminder\.due/);
+
+  app.database('jobs_test');
+  migrate();
+  assert.match(app.follow('handlers.test.js', 'sh'), /^. pass 1$/m);
+
+  Object.assign(app.env, development);
+  app.sh('rowbell subscription set billing --retry 1s');
+  app.sql(`alter table invoices rename to gone; insert into orders (status) values ('paid')`);
+  await until('the job is poisoned', () => app.sql(`select count(*) from rowbell.job_states where state = 'poisoned'`) === '1');
+  app.sql('alter table gone rename to invoices');
+  assert.match(app.follow('sh'), /poisoned/);
+  await until('the job has run', () => app.sql('select count(*) from invoices') === '2');
+  app.finish();
+
+  app.database('jobs_production');
+  migrate();
+  await deploy(app, '');
+  app.start(work);
+  pay();
+  await invoiced();
+});
+
+test('live pages: Rails', HANG, async t => {
+  const app = path(t, 'live-pages', tracker), browser = await chromiumStart();
+  t.after(() => browser.close());
+  const migrate = () => app.sql(app.read('db/tables.sql'));
+  const server = async () => {
+    const rails = app.start(withPorts('bin/rails server -u webrick -b 127.0.0.1 -p 3000'));
+    await rails.prints(/HTTPServer#start/);
+    return rails;
+  };
+  const expectLive = async origin => {
+    const page = await browser.newPage();
+    await page.context().addCookies([{ name: 'user', value: '1', url: origin }]);
+    await Promise.all([page.waitForResponse(response => response.request().resourceType() === 'fetch'), page.goto(`${origin}/issues/1`)]);
+    for (const [change, shown] of [
+      [`update comments set body = 'Edited'`, 'Edited'], [`update issues set title = 'Renamed'`, 'Renamed'], ['delete from issues', 'gone'],
+    ]) {
+      app.sql(change);
+      await page.getByText(shown).waitFor();
+    }
+    await page.close();
+    assert.equal((await fetch(withPorts('http://127.0.0.1:8080/events'), { method: 'HEAD' })).status, 401);
+  };
+  migrate();
+  app.follow('app/models/issue.rb', 'rowbell.yaml', 'app/controllers/streams_controller.rb');
+  const serve = app.start(app.take('sh'));
+  await serve.prints(/serve_started/);
+  app.follow('app/views/issues/show.html.erb', 'public/live.js');
+  cpSync(`${root}client/rowbell.js`, `${app.directory}/public/rowbell.js`);
+  app.finish();
+  const rails = await server();
+  await expectLive(withPorts('http://localhost:3000'));
+  await Promise.all([serve.stop(), rails.stop()]);
+
+  app.database('tracker_production');
+  app.env.RAILS_ENV = 'production';
+  migrate();
+  const proxy = `127.0.0.1:${await freePort()}`;
+  app.write('nginx.conf', `daemon off; master_process off; pid nginx.pid; events {}
+    http { access_log off; ${['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(name => `${name}_temp_path ${name};`).join(' ')}
+      server { listen ${proxy}; ${withPorts(`location / { proxy_pass http://127.0.0.1:3000; } ${blocks(PRODUCTION, 'nginx')[0]}`)} } }`);
+  app.start('/usr/sbin/nginx -p . -c nginx.conf -e stderr');
+  await server();
+  await deploy(app, STREAM.replace('https://app.example', `http://${proxy}`));
+  await until('nginx serves', () => fetch(`http://${proxy}/live.js`, { method: 'HEAD' }).then(({ ok }) => ok, () => false));
+  await expectLive(`http://${proxy}`);
+});
