@@ -219,7 +219,6 @@ export const TABLES = {
         ['kafka', "backlog: PostgreSQL's CPU time for an event", ...connectors('drain', 2, unit(' µs'))],
         ['kafka', "backlog: the connector's peak memory", ...connectors('drain', 4, unit(' MiB'))],
         ...['defaults', 'tuned'].flatMap((settings) => /** @type {Figure[]} */ ([
-            ['kafka', `${settings}: commits per second`, ...connectors('latency', 0, round, `, ${settings}`)],
             ['kafka', `${settings}: median latency`, ...connectors('latency', 1, time, `, ${settings}`)],
             ['kafka', `${settings}: p99 latency`, ...connectors('latency', 2, time, `, ${settings}`)],
         ])),
@@ -229,6 +228,7 @@ export const TABLES = {
         ['slow_neighbours', 'p99 of healthy endpoints while 10 of 100 answer after 15 s', factor('webhook_p99_beside_slow')],
         ['backfill', 'p99 of another webhook during a backfill', factor('backfill_others_p99')],
         ['held', 'p99 of webhooks beside a long transaction', factor('held_webhook_p99')],
+        ['held', 'p99 of ordered webhooks beside it', factor('held_ordered_p99')],
     ],
 };
 
