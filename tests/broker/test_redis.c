@@ -48,25 +48,31 @@ static struct redis_peer *start_with_replica(void) {
     return add_replica(1);
 }
 
+// Without INFO, the test counts only the replicas that answer at once, and a busy machine delays them.
+static bool advises(void *advice) {
+    expect_status(TEST(), 0);
+    return strstr(out, advice) != NULL;
+}
+
 START_TEST(the_test_advises_to_wait_for_replicas_and_counts_them) {
     start_with_replica();
     ADD("--type", "posts.*");
     expect_status(TEST(), 0);
     expect_text(out, "Redis has replicas, so a failover can lose delivered entries: set --wait-replicas 1");
     server_redis("ACL SETUSER default -info -role");
-    expect_status(TEST(), 0);
-    expect_text(out, "Redis has replicas, so");
+    wait_for(advises, (char[]){"Redis has replicas, so"}, HANG_MS, "the advice");
     server_redis("ACL SETUSER default -wait");
     expect_status(TEST(), 0);
     expect_text(out, "neither INFO nor WAIT");
 
+    long long entries = server_redis("XLEN rowbell.posts")->integer;
     SET("--wait-replicas", "2");
     expect_status(TEST(), 1);
     expect_text(out, "Redis refuses WAIT, which --wait-replicas needs: NOPERM");
     server_redis("ACL SETUSER default +wait");
     expect_status(TEST(), 1);
     expect_text(out, "--wait-replicas asks for 2");
-    ck_assert_int_eq(server_redis("XLEN rowbell.posts")->integer, 3);
+    ck_assert_int_eq(server_redis("XLEN rowbell.posts")->integer, entries);
     SET("--wait-replicas", "1");
     expect_status(TEST(), 0);
     ck_assert_ptr_null(strstr(out, "--wait-replicas"));
@@ -82,8 +88,7 @@ START_TEST(the_test_advises_to_wait_for_every_replica) {
     expect_status(TEST(), 0);
     expect_text(out, "a failover can lose delivered entries: set --wait-replicas 2.");
     server_redis("ACL SETUSER default -info");
-    expect_status(TEST(), 0);
-    expect_text(out, "set --wait-replicas 2.");
+    wait_for(advises, (char[]){"set --wait-replicas 2."}, HANG_MS, "the advice");
     SET("--wait-replicas", "2");
     expect_status(TEST(), 0);
     ck_assert_ptr_null(strstr(out, "--wait-replicas"));
