@@ -153,3 +153,12 @@ test('command_errors: the cause of a crash is stored, without its stack trace', 
   const errors = await q.rows(ERRORS);
   assert.deepEqual(errors.filter((error, i) => !crashes[i][1].test(error)), []);
 });
+
+test('doctor: a failed job does not hide that the workers have stopped', HANG, async t => {
+  const q = await queue(t);
+  await q.add(numbers(2));
+  await q.rows(`select rowbell.worker_fail(token, 'broken') from rowbell.worker_fetch('w', 1)`);
+  const findings = () => q.rows(`select problem from rowbell.doctor() where subject ~ ' w$' order by 1`);
+  await q.rows(`update rowbell.events set occurred_at = now() - interval '5 minutes'`);
+  assert.deepEqual(await findings(), ['backlog', 'failing']);
+});
