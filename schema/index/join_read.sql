@@ -65,7 +65,8 @@ begin
   if source.relation is null then
     return format('the joined table %s is not published', source.name);
   elsif cardinality(source.key) = 0 then
-    return format('the joined table %s has no key: publish it with --key', source.name);
+    return format('the joined table %s has no key: add a primary key, or publish it with unique columns as its key',
+                  source.name);
   end if;
   -- One lookup settles the usual case.
   if cardinality(reads) = (select count(*) from pg_attribute a
@@ -77,7 +78,8 @@ begin
     select a.atttypid into type_id from pg_attribute a
      where a.attrelid = source.relation and a.attname = rowbell.column_to_read(source, given) and a.attnum > 0;
     if not found then
-      return format('table %s has no column %I: declare the joins again', source.relation, given);
+      return format('table %s has no column %2$I: correct the join. If the column was renamed, include it as %2$I=NEW',
+                    source.relation, given);
     end if;
     continue when rowbell.type_is_built_in(type_id) and rowbell.type_element(type_id) is null;
     if exists (select from rowbell.join_nodes(settings) n

@@ -124,7 +124,8 @@ begin
       format('table %1$s has no column %2$I: %3$s[COLUMN] names a column of %3$s or a join table, '
              'and %3$s(COLUMN) a column of %4$s', referring.name, missing, goal.name, origin.name)
     when cardinality(key) = 0 then
-      format('table %s has no key that %I could refer to: publish it with --key', referred.name, link[1])
+      format('table %s has no key that %I could refer to: '
+             'add a primary key, or publish it with unique columns as its key', referred.name, link[1])
     when cardinality(key) > 1 then
       format('the key of table %s has several columns (%s), so %I alone cannot refer to it: add a foreign key',
              referred.name, array_to_string(key, ', '), link[1])

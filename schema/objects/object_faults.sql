@@ -28,7 +28,9 @@ begin
       then format('the tables named %s have schema_scope, which object events do not support', publication.name)
     when publication.relation is null
       then format('no table is published as %s: rowbell table list shows the names', publication.name)
-    when publication.key = '{}' then format('table %s has no key: publish it with --key', publication.name)
+    when publication.key = '{}'
+      then format('table %s has no key: add a primary key, or publish it with unique columns as its key',
+                  publication.name)
     when publication.capture <> 'rows'
       then format('the events of table %s name no row: %s', publication.name,
                   rowbell.table_option_advice(publication, 'capture: rows', '--capture rows'))

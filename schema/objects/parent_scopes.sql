@@ -79,7 +79,7 @@ begin
     into scope, doubt
     from (select unnest(departed.scopes) union select present ->> parent_key where present ? parent_key) as tenants (s);
   scope := case when doubt is null then scope end;
-  doubt := 'the tenant is in doubt: ' || doubt;
+  doubt := 'the tenant is in doubt: ' || doubt || '. A requeue cannot help: end this job with rowbell job cancel';
 end $$;
 
 -- Returns what a root's event is for each tenant. A row that gets a parent of another tenant is deleted for one and

@@ -109,6 +109,7 @@ START_TEST(a_tenant_in_doubt_gets_nothing_even_after_pruning) {
     sql_run(conn, requeue);
     shop_settle();
     assert_has(shop_poison(), "the tenant is in doubt");
+    assert_has(shop_poison(), "rowbell job cancel");
     ck_assert_str_eq(shop_events(), "");
     ck_assert_str_eq(shop_stream(), "");
     shop_commit(WITH("update orders set total = 9 where id = 1"));
@@ -131,7 +132,7 @@ END_TEST
 static const struct {
     const char *fault, *reason, *repair;
 } faults[] = {
-    {"alter table customers drop email", "has no column email", "alter table customers add email text"},
+    {"alter table customers drop email", "include it as email=NEW", "alter table customers add email text"},
     {"update customers set email = repeat('x', 300000)", "more than 262144", "update customers set email = ''"},
     {"update customers set email = repeat('x', 2000000)", "a document may have", "update customers set email = ''"},
     {"revoke select on customers from public", "grant select on public.customers to",

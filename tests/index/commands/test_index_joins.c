@@ -296,7 +296,7 @@ START_TEST(a_join_that_cannot_work_is_refused_with_its_remedy) {
         {"create table awards (film int references films, actor int references actors)", "actors.name",
          "write actors[awards] or actors[roles]"},
         {"select", "actors[awards].name", "the joined table awards is not published"},
-        {"select rowbell.publish('awards')", "actors[awards].name", "the joined table awards has no key"},
+        {"select rowbell.publish('awards')", "actors[awards].name", "table awards has no key: add a primary key"},
     };
     create_films();
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
