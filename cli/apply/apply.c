@@ -260,6 +260,7 @@ static bool migrate(const struct cli *cli, struct error *ret_error) {
     struct given_option given[3];
     migration.command = command_find("schema migrate");
     migration.json = false;
+    migration.is_step = true;
     migration.given = given;
     migration.given_count = 0;
     static const char *const passed[] = {"database-url", "no-roles", "allow-newer"};

@@ -49,6 +49,7 @@ struct cli {
     struct given_option *given; // owned; in the order of the command line
     int given_count;
     bool json;
+    bool is_step;           // another command runs this one, so it advises no next step
     PGconn *conn;           // owned; NULL until cli_connect
     bool transaction_sets;  // the open transaction has its own settings, so statements send none
     char *url, *direct_url; // owned; those of the variables, NULL until cli_connect

@@ -255,7 +255,7 @@ static void print_steps(const struct migration_plan *plan, bool json, const char
     }
 }
 
-static void print_summary(const struct migration_plan *plan, bool changes) {
+static void print_summary(const struct cli *cli, const struct migration_plan *plan, bool changes) {
     int steps = 0, tables = 0;
     for (size_t i = 0; i < plan->count; i++) {
         bool runs = migration_plan_runs(plan, &plan->steps[i]);
@@ -265,9 +265,10 @@ static void print_summary(const struct migration_plan *plan, bool changes) {
     if (steps == 0) {
         printf("nothing to do: the schema is at version %d\n", plan->version);
     } else if (changes && plan->database_version == 0) {
-        printf("installed Rowbell: the schema is at version %d\n"
-               "next, capture the changes of a table: rowbell publish TABLE\n",
-               plan->version);
+        printf("installed Rowbell: the schema is at version %d\n", plan->version);
+        if (!cli->is_step) {
+            puts("next, capture the changes of a table: rowbell publish TABLE");
+        }
     } else if (changes && tables > 0) {
         printf("upgraded from version %d with %d migration%s: the schema is at version %d\n", plan->database_version,
                tables, tables == 1 ? "" : "s", plan->version);
@@ -427,7 +428,7 @@ static bool migrate_once(struct cli *cli, struct error *ret_error) {
         print_steps(&plan, cli->json, changes ? "applied" : "pending");
     }
     if (ok && !cli->json) {
-        print_summary(&plan, changes);
+        print_summary(cli, &plan, changes);
         if (!roles && !option_given(cli, "no-roles")) {
             puts("this installation does not use Rowbell's roles; docs/setup/roles.md says how to change that");
         }

@@ -11,6 +11,7 @@ test('fleet: replicas apply together, prune nothing, and leave a newer schema al
   const app = await application(t);
   const replicas = await Promise.all([1, 2, 3, 4].map(() => app.serve('', APPLY)));
   assert.equal(replicas.filter(({ log }) => /installed Rowbell/.test(log)).length, 1);
+  for (const { log } of replicas) assert.doesNotMatch(log, /rowbell publish TABLE/);
   assert.equal(replicas.filter(({ log }) => /nothing to change/.test(log)).length, 3);
   await Promise.all(replicas.map(replica => replica.stop()));
 
