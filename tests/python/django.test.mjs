@@ -6,7 +6,7 @@ import { blocks, psql, root, until } from '../docs/world.mjs';
 import { ATTEMPTS, HANG, poolerStart } from '../worker/queue.mjs';
 import { PYTEST, application } from './application.mjs';
 
-const [migration, jobs, tests, middleware, subclass] = blocks('docs/delivery/django.md', 'python');
+const [migration, jobs, tests, applying, middleware, subclass] = blocks('docs/delivery/django.md', 'python');
 const [testing, migrating, working] = blocks('docs/delivery/django.md', 'sh')[0].split('\n');
 const VERSION = 'select max(version) from rowbell.migrations';
 
@@ -128,4 +128,27 @@ python manage.py sqlmigrate blog 0002 | psql -Xq -v ON_ERROR_STOP=1`);
   assert.match(await q.run(`! (${again})`), /is not the table of the owner.*\n$/);
   assert.match(await q.run('python manage.py squashmigrations --noinput blog 0002; cat blog/migrations/*squashed*'),
     /rowbell\.django\.operations\.InstallSchema\(\s+trust=/);
+});
+
+test('django: tests get rowbell.yaml, and no other database does', HANG, async t => {
+  const q = await project(t, {
+    'rowbell.yaml': 'tables: {posts: {}}\nsubscriptions: {announce: {kind: worker, types: posts.create}}\n',
+    'blog/tests.py': `${tests}${applying}
+from unittest import mock
+from django.db import connection, transaction
+class MoreTest(TestCase):
+    def test_a_retry(self):
+        Post.objects.create()
+        with mock.patch.object(Notice, "save", side_effect=OSError), self.assertRaises(OSError), transaction.atomic():
+            worker.run_jobs()
+        worker.run_jobs()
+        self.assertEqual(Notice.objects.count(), 1)
+    def test_refusals(self):
+        self.assertRaisesRegex(RuntimeError, "setUpModule", apply_file)
+        with mock.patch.dict(connection.settings_dict, NAME="contest"):
+            self.assertRaisesRegex(RuntimeError, "word test", apply_file)`,
+  });
+  const output = await q.run(`rm blog/migrations/0002_rowbell.py; DIRECT_DATABASE_URL=$DATABASE_URL ROWBELL_DATABASE_URL=$DATABASE_URL ${testing} --parallel 2`);
+  assert.match(output, /Ran 3 tests/);
+  assert.match(await q.run(`echo 'tables: {missing: {}}' >rowbell.yaml; ! ${testing}`), /was not applied to .*missing/s);
 });

@@ -67,7 +67,7 @@ function* pythonLines() {
   const folder = `${source}/python/rowbell`;
   if (!existsSync(folder)) return;
   for (const name of literals(read(`${folder}/__init__.py`).split('__all__')[1])) yield `python rowbell.${name}`;
-  for (const module of ['middleware', 'operations'].filter(name => existsSync(`${folder}/django/${name}.py`))) {
+  for (const module of ['middleware', 'operations', 'testing'].filter(name => existsSync(`${folder}/django/${name}.py`))) {
     const text = read(`${folder}/django/${module}.py`), [name] = literals(text.match(/^__all__.*/m)[0]);
     yield `python rowbell.django.${module}.${name}`;
     for (const method of captures(text, /^ {4}def (get_\w+)/gm)) yield `python rowbell.django.${module}.${name}.${method}`;
