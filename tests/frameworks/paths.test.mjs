@@ -44,6 +44,7 @@ test('webhooks for customers: Django', HANG, async t => {
   assert.deepEqual(sent, { ...printed, id: sent.id, timestamp: sent.timestamp, data: { ...printed.data, version: sent.data.version } });
   await dev.stop();
   app.follow('shop/views.py');
+  const leave = app.take('sql');
   app.finish();
 
   app.database('shop_production');
@@ -70,13 +71,28 @@ client = Client(HTTP_HOST="localhost"); client.force_login(User.objects.get(user
   }
   app.sh(pay);
 
-  // The next deploy renames a column.
-  app.sql('alter table shop_order rename total to amount');
-  app.edit('rowbell.yaml', '[status, total]', '[status, total=amount]');
+  // The next deploy renames an included and a joined column.
+  const rename = 'alter table shop_order rename total to amount; alter table shop_line rename sku to code';
+  app.sql(rename);
+  app.edit('rowbell.yaml', /total\](.*?)\[order_id/s, 'total=amount]$1[order_id, sku=code');
   app.sh('rowbell apply --migrate');
   app.sql(`insert into shop_order (account_id, status, amount) values (2, 'paid', 5)`);
   await until('all is sent', () => received.size >= 2 && app.sql('select count(*) from rowbell.job_states') === '0');
   assert.deepEqual([...received].sort(), ['/a 1 69', '/b 2 5']);
+  app.sql(leave);
+  assert.equal(app.sql('select customer from rowbell.subscriptions where customer is not null'), '2');
+
+  // A new database has never seen the old names. It also gets the page's many-to-many.
+  app.database('shop_new');
+  migrate();
+  app.sh(pay);
+  app.sql(`${rename}; create table tags (id int primary key, name text); insert into tags values (1, 'gift');
+    create table order_tags (id int primary key, order_id bigint references shop_order, tag_id int references tags, unique (order_id, tag_id));
+    insert into order_tags values (1, 1, 1)`);
+  app.edit('rowbell.yaml', /^types:(.*?)lines\.sku/ms, '  tags: {}\n  order_tags: {include: [order_id, tag_id]}\n$&, tags.name');
+  app.sh('rowbell apply --migrate --no-roles');
+  assert.deepEqual(JSON.parse(app.sh('rowbell subscription preview --type order.paid --key 1 2>/dev/null')).data.object,
+    { total: 69, lines: [{ sku: 'anvil' }], tags: [{ name: 'gift' }] });
 });
 
 test('jobs after a commit: Drizzle', HANG, async t => {
@@ -106,6 +122,7 @@ test('jobs after a commit: Drizzle', HANG, async t => {
   app.sql(`alter table invoices rename to gone; insert into orders (status) values ('paid')`);
   await until('the job is poisoned', () => app.sql(`select count(*) from rowbell.job_states where state = 'poisoned'`) === '1');
   app.sql('alter table gone rename to invoices');
+  assert.match(app.sh(`rowbell job show billing ${app.sql(`select event_seq from rowbell.job_states where state = 'poisoned'`)}`), /"invoices/);
   assert.match(app.follow('sh'), /poisoned/);
   await until('the job has run', () => app.sql('select count(*) from invoices') === '2');
   app.finish();
@@ -132,7 +149,7 @@ test('live pages: Rails', HANG, async t => {
     await page.context().addCookies([{ name: 'user', value: '1', url: origin }]);
     await Promise.all([page.waitForResponse(response => response.request().resourceType() === 'fetch'), page.goto(`${origin}/issues/1`)]);
     for (const [change, shown] of [
-      [`update comments set body = 'Edited'`, 'Edited'], [`update issues set title = 'Renamed'`, 'Renamed'], ['delete from issues', 'gone'],
+      [`update comments set body = 'Edited'`, 'Edited'], [`update issues set title = 'Renamed'`, 'Renamed'], ['delete from issues', 'not available'],
     ]) {
       app.sql(change);
       await page.getByText(shown).waitFor();
