@@ -113,11 +113,29 @@ begin
   end if;
 end $$;
 
--- Warns about the unchanged tables of a file: of former names of columns, and of missing auxiliary triggers.
-create or replace function rowbell.plan_warn(caller name, manager text, steps rowbell.plan_step[]) returns void
+-- Warns of the joins that name a column by a former name, except in tables that have a step.
+create or replace function rowbell.plan_warn_joins(reader text, settings jsonb, steps rowbell.plan_step[]) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  lacking text;
+  former record;
+begin
+  for former in
+      select distinct p.relation, given, now
+        from rowbell.join_nodes(settings) n cross join rowbell.published_named(n.name) p
+       cross join unnest(n.columns) as given cross join rowbell.column_to_read(p, given) as now
+       where now <> given and given <> all (coalesce(p.include, '{}'))
+         and not exists (select from unnest(steps) s where s.relation = p.relation) loop
+    raise warning 'rowbell.plan: % joins a column by a former name, which a new database would not know: '
+                  'add %=% to the include of table %', reader, former.given, former.now, former.relation;
+  end loop;
+end $$;
+
+-- Warns of what the application's migrations have done to the unchanged entries of a file. The CLI's apply silences the
+-- warnings of its plan, because its steps repeat them. No step repeats these.
+create or replace function rowbell.plan_warn_outdated(caller name, manager text, steps rowbell.plan_step[]) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp set client_min_messages = warning as $$
+declare
+  changing constant text[] := array(select s.object || ' ' || s.name from unnest(steps) s where s.action <> 'none');
 begin
   perform rowbell.publish_warn_former(rowbell.published_of(t.relation))
      from rowbell.published p join rowbell.managed m on m.published_id = p.id
@@ -125,6 +143,27 @@ begin
     where p.renamed <> '{}' and m.file = manager and t.relation is not null
       and (rowbell.is_operator(caller) or rowbell.owns(caller, t.relation))
       and not exists (select from unnest(steps) s where s.relation = t.relation);
+  perform rowbell.plan_warn_joins(r.name, r.settings, steps)
+     from (select 'type ' || t.type, t.owner, o.settings
+             from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id where o.file = manager
+           union all
+           select 'subscription ' || s.name, s.owner, s.settings
+             from rowbell.managed m join rowbell.subscriptions s on s.id = m.subscription_id
+            where m.file = manager and s.kind = 'index') as r (name, owner, settings)
+    where rowbell.may_manage(caller, r.owner) and r.name <> all (changing);
+  perform rowbell.object_warn(caller, f.type, f.owner, f.fault) from rowbell.object_faults() f
+    where (rowbell.object_type_named(f.type)).file = manager and rowbell.may_manage(caller, f.owner)
+      and not exists (select from unnest(steps) s where s.object = 'type' and s.name = f.type)
+    order by f.type;
+end $$;
+
+-- Warns about the unchanged entries of a file, and of missing auxiliary triggers.
+create or replace function rowbell.plan_warn(caller name, manager text, steps rowbell.plan_step[]) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  lacking text;
+begin
+  perform rowbell.plan_warn_outdated(caller, manager, steps);
   for lacking in select s.name from unnest(steps) s where s.action = 'none' and s.locks loop
     raise warning 'rowbell.plan: table % lacks auxiliary triggers, as after an upgrade: '
                   'writes wait while apply creates them', lacking;

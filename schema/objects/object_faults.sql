@@ -154,18 +154,20 @@ begin atomic
    where f.fault is not null;
 end;
 
+-- Warns that a type cannot work. It names only a type that the caller may manage.
+create or replace function rowbell.object_warn(caller name, type text, owner name, fault text) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  raise warning 'rowbell: % makes no events until this is mended: %',
+    case when rowbell.may_manage(caller, owner) then 'type ' || type else 'a type of another role' end, fault;
+end $$;
+
 -- Warns of the types that a change of a table's publication has broken, except the `followers`, whose sources apply
 -- changes next.
 create or replace function rowbell.objects_warn(caller name, table_name text, followers jsonb default '[]')
 returns void
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
-declare
-  broken record;
 begin
-  for broken in select * from rowbell.object_faults(table_name) f
-                 where not followers @> jsonb_build_array(jsonb_build_object('type', f.type)) order by f.type loop
-    raise warning 'rowbell: % makes no events until this is mended: %',
-      case when rowbell.may_manage(caller, broken.owner) then 'type ' || broken.type else 'a type of another role' end,
-      broken.fault;
-  end loop;
+  perform rowbell.object_warn(caller, f.type, f.owner, f.fault) from rowbell.object_faults(table_name) f
+    where not followers @> jsonb_build_array(jsonb_build_object('type', f.type)) order by f.type;
 end $$;

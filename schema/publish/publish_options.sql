@@ -218,7 +218,7 @@ begin
           (select format('Did you mean %s? Give it without quotes.', a.attname) from pg_attribute a
             where a.attrelid = publication.relation and a.attnum > 0 and not a.attisdropped
               and translate(lower(a.attname), '_ ', '') = translate(lower(column_name), '_ "', '') limit 1),
-          'Give each name as the table has it, without quotes.');
+          'Give each name as the table has it now, without quotes. After a rename, write the new name.');
     end if;
   end loop;
   -- PostgreSQL 18 computes a virtual column when it is read, so triggers never see its value. Its value changes only if

@@ -90,6 +90,31 @@ test('a file whose type would not work is refused at the type\'s line, and chang
   assert.deepEqual(await p.plan('--prune'), []);
 });
 
+test('plan and apply warn of what migrations have done to an unchanged file', SLOW, async t => {
+  const p = await shop(t), file = `${FILE}${WORKER}  search: {kind: index, target: postgres, types: orders.*, join: [lines.sku]}\n`;
+  const warns = async (...warnings) => {
+    for (const command of ['plan', 'apply']) {
+      const { out, error } = await p.exits(0, command);
+      assert.match(out, /nothing to change/);
+      for (const warning of warnings) assert.match(error, warning);
+    }
+  };
+  await p.apply(file);
+  p.sql('alter table orders rename total to amount; alter table lines rename sku to code');
+  await p.apply(file);
+  await warns(/table public.orders includes a column by a former name/,
+    /type order.paid joins .* add sku=code to the include of table public.lines/, /subscription search joins .* sku=code/);
+
+  const mended = file.replace('status, total', 'status, total=amount').replace('[order_id]', '[order_id, sku=code]');
+  assert.doesNotMatch((await p.apply(mended)).error + (await p.apply(mended)).error, /former name/);
+  assert.deepEqual(paid(p, 1), WHOLE);
+
+  p.sql('alter table customers drop email');
+  await p.apply(mended);
+  await warns(/type order.paid makes no events until this is mended: .*email/);
+  assert.doesNotMatch((await p.apply('name: other')).error, /type /);
+});
+
 test('type declare changes the keys that it names, and a file does not end its source by accident', SLOW, async t => {
   const p = await shop(t), declare = (status, words) => p.exits(status, 'type', 'declare', ...words.split(' '));
   await p.apply(FILE);
