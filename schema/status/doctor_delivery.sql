@@ -83,9 +83,12 @@ begin atomic
   union all
   select 'poisoned', 'jobs', b.name, c.jobs || ': ' || c.class || coalesce('; failing ' || b.outage, ''),
          rowbell.remedy_of(
-           test => b.test, command => array['job', 'requeue', '--subscription', b.name] || f.flags,
-           shared => array['job', 'requeue', '--subscription', '{names}'] || f.flags,
-           variant => case when c.class = 'egress_denied' then 'egress'
+           test => b.test,
+           command => case when f.may_doubt then array['job', 'list', '--subscription', b.name, '--state', 'poisoned']
+                           else array['job', 'requeue', '--subscription', b.name] || f.flags end,
+           shared => case when not f.may_doubt then array['job', 'requeue', '--subscription', '{names}'] || f.flags end,
+           variant => case when f.may_doubt then 'doubt'
+                           when c.class = 'egress_denied' then 'egress'
                            when c.class = 'http_4xx' and b.last_error is not null and exists (
                              select from (select w.event_seq from rowbell.jobs_waiting w
                                            where w.subscription_id = b.id order by w.event_seq desc limit 10) j
@@ -95,7 +98,9 @@ begin atomic
          c.jobs::bigint, ': ' || c.class, b.of_customer
     from backlog b cross join jsonb_each_text(b.poisoned_by_class - 'condition') c(class, jobs)
    -- Without a class, the command also selects the jobs that their condition poisoned.
-   cross join lateral (select case when c.class <> 'unknown' and c.class ~ '^[a-z0-9_]+$' then array['--class', c.class] else '{--matching}' end) as f (flags);
+   cross join lateral (select case when c.class <> 'unknown' and c.class ~ '^[a-z0-9_]+$' then array['--class', c.class] else '{--matching}' end,
+                              exists (select from rowbell.object_types o where o.subscription_id = b.id and o.settings ? 'scope_node')
+                      ) as f (flags, may_doubt);
 end;
 
 -- Events that are not being fanned out.

@@ -105,6 +105,8 @@ START_TEST(a_tenant_in_doubt_gets_nothing_even_after_pruning) {
     PGconn *conn = running(BY_PARENT);
     shop_commit(doubts[_i].transactions);
     assert_has(shop_poison(), doubts[_i].reason);
+    ck_assert_str_eq(sql_text(conn, "select remedy from rowbell.doctor() where problem = 'poisoned'"),
+                     "rowbell job list --subscription objects.orders --state poisoned");
     sql_run(conn, "select rowbell.prune_events(0)");
     sql_run(conn, requeue);
     shop_settle();
