@@ -192,7 +192,7 @@ static const struct command_option remove_options[] = {
         FLAG("class", "CLASS,...", "only these results", attempt_class_names),                                         \
         FLAG("code", "CODE", "only this error code, as in attempt errors: http_401, certificate_expired")
 #define PAGE_OPTIONS                                                                                                   \
-    FLAG("internal", NULL, "include rowbell.* events and their successful attempts, as any filter but a time does",    \
+    FLAG("internal", NULL, "include rowbell.* events and Rowbell's own successes, as any filter but a time does",      \
          .section = "Output"),                                                                                         \
         FLAG("limit", "N", "maximum number of rows (50)"),                                                             \
         FLAG("after", "CURSOR", "continue where the last page ended"),                                                 \

@@ -34,7 +34,11 @@ found as materialized (
    cross join (select * from examined k order by k.place offset 0) a
     left join lateral (select * from rowbell.events v where v.seq = a.event_seq limit 1) e on true
    where (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, a.error, a.response_head)), f.search) > 0)
-     and (a.class <> 'delivered' or (e.type_id = any (f.hidden_type_ids)) is not true)
+     -- The successes of builders are Rowbell's own too. No other index is ordered, and operators cannot read settings.
+     and (a.class <> 'delivered' or f.hidden_type_ids = '{}'
+          or (e.type_id = any (f.hidden_type_ids)) is not true
+             and (select s.kind = 'index' and s.ordered from rowbell.subscriptions s
+                   where s.id = a.subscription_id) is not true)
      and
 \ir filter_event.sql
    order by a.place limit @most

@@ -92,6 +92,13 @@ test('object delivery', async t => {
     assert.deepEqual(await query(`select data from rowbell.worker_fetch('worker', 10)`), [{ data }]);
   });
 
+  await t.test('object delivery: the successes of the builder are listed only on request', () => {
+    const listed = database.sh('rowbell attempt list');
+    assert.match(listed, /^plain /m);
+    assert.doesNotMatch(listed, /objects\.orders/);
+    for (const words of ['--internal', 'objects.orders']) assert.match(database.sh(`rowbell attempt list ${words}`), /^objects\.orders /m);
+  });
+
   await t.test('object delivery: support sees the body, and no attempt quotes it', async () => {
     for (const name of ['plain', 'cloud', 'strings', 'template']) {
       assert.equal((await query('select body from rowbell.job_body($1, $2)', name, seq))[0].body, await arrival(name));
