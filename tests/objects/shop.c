@@ -84,6 +84,13 @@ const char *shop_stream(void) {
                            "from rowbell.stream_log join new on seq = event_seq");
 }
 
+const char *shop_trace(void) {
+    return sql_text(admin, "select string_agg(e::text, ' ') from ("
+                           "  select seq, subject, op, scope, fanout, fanout_via, array("
+                           "    select a.class from rowbell.attempts a where a.event_seq = seq)"
+                           "    from rowbell.events order by seq desc limit 20) e");
+}
+
 const char *shop_poison(void) {
     return sql_text(admin, "select string_agg(distinct a.error, '; ') from rowbell.jobs_waiting w"
                            "  join rowbell.attempts a using (subscription_id, event_seq) where w.state = 'poisoned'");

@@ -18,3 +18,5 @@ const char *shop_events(void); // such as "paid a 7 update 69 [rope]", with "omi
 const char *shop_stream(void); // of orders with a scope, such as "a 7 update"
 // The errors of all poisoned jobs.
 const char *shop_poison(void);
+// The last events with their fan-out and attempts, for the message of a failure.
+const char *shop_trace(void);

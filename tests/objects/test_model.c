@@ -58,11 +58,12 @@ START_TEST(random_transactions_give_the_committed_objects) {
     for (int i = 0; i < TRANSACTIONS; i++) {
         sql_run(conn, "select write()");
         shop_settle();
-        ck_assert_str_eq(sql_text(conn, differences), "");
+        ck_assert_str_eq(shop_poison(), "");
+        const char *difference = sql_text(conn, differences);
+        ck_assert_msg(!*difference, "transaction %d: %s; the last events: %s", i, difference, shop_trace());
         sql_run(conn, "delete from before; insert into before table after;"
                       "update checked set seq = (select coalesce(max(seq), 0) from objects)");
     }
-    ck_assert_str_eq(shop_poison(), "");
     ck_assert_int_gt(sql_int(conn, "select count(*) from objects"), TRANSACTIONS / 2);
 }
 END_TEST
