@@ -158,10 +158,10 @@ export const tracker = {
 end
 `,
   'app/controllers/issues_controller.rb': `class IssuesController < ApplicationController
-  def show = @issue = Issue.where(project_id: current_user.project_ids).find(params[:id])
+  def show = @issue = Issue.where(project_id: current_user.project_ids).find(params[:id]).increment!(:views)
 end
 `,
-  'db/tables.sql': `create table issues (id bigserial primary key, project_id bigint, title text);
+  'db/tables.sql': `create table issues (id bigserial primary key, project_id bigint, title text, views int default 0);
 create table comments (id bigserial primary key, issue_id bigint references issues on delete cascade, body text);
 insert into issues values (1, 7, 'First'); insert into comments values (1, 1, 'Hello')`,
 };

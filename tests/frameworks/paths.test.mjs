@@ -75,7 +75,7 @@ client = Client(HTTP_HOST="localhost"); client.force_login(User.objects.get(user
   const rename = 'alter table shop_order rename total to amount; alter table shop_line rename sku to code';
   app.sql(rename);
   app.edit('rowbell.yaml', /total\](.*?)\[order_id/s, 'total=amount]$1[order_id, sku=code');
-  app.sh('rowbell apply --migrate');
+  app.sh('rowbell apply --migrate --no-roles');
   app.sql(`insert into shop_order (account_id, status, amount) values (2, 'paid', 5)`);
   await until('all is sent', () => received.size >= 2 && app.sql('select count(*) from rowbell.job_states') === '0');
   assert.deepEqual([...received].sort(), ['/a 1 69', '/b 2 5']);
@@ -111,7 +111,8 @@ test('jobs after a commit: Drizzle', HANG, async t => {
   await invoiced();
   app.sql(app.take('sql'));
   await worker.prints(/remind now@/);
-  assert.match(app.sh('rowbell timer list'), /reminder\.due/);
+  app.sql(readFileSync(`${root}docs/start/jobs.md`, 'utf8').match(/select rowbell.run_timer[^`]*/)[0]);
+  await worker.prints(/remind later@/);
 
   app.database('jobs_test');
   migrate();
@@ -148,6 +149,7 @@ test('live pages: Rails', HANG, async t => {
     const page = await browser.newPage();
     await page.context().addCookies([{ name: 'user', value: '1', url: origin }]);
     await Promise.all([page.waitForResponse(response => response.request().resourceType() === 'fetch'), page.goto(`${origin}/issues/1`)]);
+    assert.equal(app.sql(`select views > 1, (select count(*) from rowbell.events) from issues`), 't|0', 'a view is no change');
     for (const [change, shown] of [
       [`update comments set body = 'Edited'`, 'Edited'], [`update issues set title = 'Renamed'`, 'Renamed'], ['delete from issues', 'not available'],
     ]) {
