@@ -4,12 +4,14 @@
 # transaction mode, to Debian's PostgreSQL with its own settings, as a login that owns the database and is nothing more: once with
 # roles that an administrator made before, once with --no-roles. The application (application.c) logs in as that owner, and as a login
 # that may only read and write. No statement of it may fail, wait for a lock for longer than 1 s, or take longer than 1 s
-# (--any-speed: however long it takes; for a machine under load). Prints what was counted; exit status 1: something was in the way.
+# (--any-speed, for a machine under load: 10 s for a lock, and any time). Prints what was counted; exit status 1: something was in the way.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/../../dev/lib.sh"
 build_directory=$1
 any_speed=${2:-}
 clients=4
+lock_timeout=1s
+[ -z "$any_speed" ] || lock_timeout=10s
 
 run=$(mktemp -d /tmp/rowbell-guest.XXXXXX)
 chmod 755 "$run" # pgbouncer runs as postgres
@@ -59,7 +61,7 @@ fi
 started
 
 pg_psql -c "create role owner login password 'x'" -c "create role writer login password 'x'" \
-    -c "alter role owner set lock_timeout = '1s'" -c "alter role writer set lock_timeout = '1s'"
+    -c "alter role owner set lock_timeout = '$lock_timeout'" -c "alter role writer set lock_timeout = '$lock_timeout'"
 
 step() { printf '  %6d ms  %s\n' $((($(date +%s%N) - began) / 1000000)) "$*"; }
 # must COMMAND...: its output only when it fails.
@@ -175,7 +177,7 @@ story() {
 
     for program in "${programs[@]}"; do ended "$program"; done
     for program in posts comments orders; do tried rowbell unpublish "$program"; done
-    # Autovacuum gives way only after a second, which is this login's lock_timeout.
+    # Autovacuum gives way only after a second, which can be this login's lock_timeout.
     must sql "set lock_timeout = '1min'; drop schema rowbell cascade"
     [ "$(sql "select count(*) from pg_trigger where tgname like '%rowbell%'")" = 0 ] || { say 'a trigger is left' && exit 1; }
     step "removed ($again commands had to be run again)"
