@@ -74,7 +74,7 @@ static bool read_host(const char *text, int length, struct broker_url *url, stru
 }
 
 bool broker_url_parse(const char *text, struct broker_url *ret_url, struct error *ret_error) {
-    *ret_url = (struct broker_url){0};
+    *ret_url = (struct broker_url){.path = ""};
     const char *at = text ? read_scheme(text, ret_url) : NULL;
     if (!at) {
         return refuse_scheme(ret_error);
