@@ -27,6 +27,13 @@ skip() {
     exit 0
 }
 
+# unless_late COMMAND...: for a stage that .ci/release repeats. A machine that comes to it this late would not finish the run in time.
+unless_late() {
+    local minutes=45
+    [ $((EPOCHSECONDS - stages_began)) -lt $((minutes * 60)) ] || skip "it would begin after $minutes minutes; run it by its name"
+    "$@"
+}
+
 # The stages use the newest PostgreSQL that Debian offers, because that is what a new user gets. If an older one is installed, the
 # newest is unpacked beside it, so that no running server is upgraded.
 use_debians_newest_postgresql() {
@@ -232,6 +239,7 @@ stages_run() {
         grep -qF -e "$word" < <(printf '%s\n' "${names[@]}") || die "no stage has '$word' in its name; $0 --list shows them" 2
         for index in "${!names[@]}"; do [[ ${names[index]} != *"$word"* ]] || chosen[index]=$index; done
     done
+    export stages_began=$EPOCHSECONDS
     mkdir -p "$logs"
     exec 5>"$logs.lock"
     flock -n 5 || die "$0 runs already in this checkout" 2
