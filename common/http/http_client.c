@@ -653,6 +653,7 @@ struct http_client *http_client_new(uv_loop_t *loop, const struct http_client_op
                                 .egress = options->egress,
                                 .max_connections = options->max_connections > 0 ? (size_t)options->max_connections
                                                                                 : DEFAULT_MAX_CONNECTIONS,
+                                .idle_ms = options->idle_ms,
                                 .ca_file = options->ca_file,
                                 .ca_only = options->ca_only,
                                 .resolver = client->resolver,

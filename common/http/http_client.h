@@ -21,6 +21,7 @@ struct http_client_options {
     const char *user_agent;             // copied
     const struct egress_policy *egress; // keeps
     long max_connections;               // in use and idle; 0: 1,024. For reuse it must exceed the calls in flight
+    unsigned idle_ms;                   // how long an idle connection is kept; 0: 3,000
     const char *ca_file;                // PEM, trusted besides the system's authorities; may be NULL. Copied
     bool ca_only;                       // trusts only ca_file
     const struct http_proxy *proxy;     // keeps; may be NULL

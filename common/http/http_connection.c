@@ -34,7 +34,7 @@
 
 enum {
     // Node's servers close an idle connection after 5 s, and a request that crosses that close fails.
-    IDLE_MAX_MS = 3000,
+    DEFAULT_IDLE_MS = 3000,
     LIFETIME_MS = 300000, // so that a changed address is followed
     PIN_LIFETIME_S = 300, // longer than any deadline
     SESSION_ORIGINS_MAX = 2048,
@@ -256,13 +256,13 @@ static void connection_close(struct http_connection *connection) {
 static void on_idle_timer(uv_timer_t *timer) {
     struct http_pool *pool = timer->data;
     uint64_t now = clock_ms();
-    while (pool->idle && now >= pool->idle->idle_since_ms + IDLE_MAX_MS) {
+    while (pool->idle && now >= pool->idle->idle_since_ms + pool->options.idle_ms) {
         struct http_connection *connection = pool->idle;
         leave_idle(connection);
         connection_close(connection);
     }
     if (pool->idle) {
-        uv_timer_start(timer, on_idle_timer, pool->idle->idle_since_ms + IDLE_MAX_MS - now, 0);
+        uv_timer_start(timer, on_idle_timer, pool->idle->idle_since_ms + pool->options.idle_ms - now, 0);
     }
 }
 
@@ -278,7 +278,7 @@ void http_connection_release(struct http_connection *connection, bool keep) {
     DL_PREPEND2(connection->origin->idle, connection, prev_idle, next_idle);
     DL_APPEND2(pool->idle, connection, prev_newer, next_newer);
     if (!uv_is_active((uv_handle_t *)&pool->idle_timer)) {
-        uv_timer_start(&pool->idle_timer, on_idle_timer, IDLE_MAX_MS, 0);
+        uv_timer_start(&pool->idle_timer, on_idle_timer, pool->options.idle_ms, 0);
     }
 }
 
@@ -710,7 +710,7 @@ struct http_connection *http_pool_take(struct http_pool *pool, const struct http
     uint64_t now = clock_ms();
     for (struct http_connection *connection; origin && (connection = origin->idle);) {
         leave_idle(connection);
-        if (now < connection->idle_since_ms + IDLE_MAX_MS && now < connection->opened_ms + LIFETIME_MS &&
+        if (now < connection->idle_since_ms + pool->options.idle_ms && now < connection->opened_ms + LIFETIME_MS &&
             is_quiet(connection)) {
             connection->user = user;
             connection->facts.connect_ms = connection->facts.tls_ms = 0;
@@ -737,6 +737,7 @@ uint64_t http_pool_connections_opened(const struct http_pool *pool) {
 struct http_pool *http_pool_new(uv_loop_t *loop, const struct http_pool_options *options) {
     struct http_pool *pool = memory_alloc(sizeof *pool);
     pool->options = *options;
+    pool->options.idle_ms = options->idle_ms > 0 ? options->idle_ms : DEFAULT_IDLE_MS;
     pool->ca_file = memory_copy_text(options->ca_file);
     pool->sessions = (struct tls_sessions){.max_kept = SESSION_ORIGINS_MAX};
     pool->curl = curl_loop_new(loop, on_connected);

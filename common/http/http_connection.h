@@ -15,7 +15,8 @@ struct http_connection;
 struct http_pool_options {
     const struct egress_policy *egress; // keeps
     size_t max_connections;             // including idle ones; only idle ones are closed to make room
-    const char *ca_file;                // as in struct http_client_options, like the next
+    unsigned idle_ms;                   // as in struct http_client_options, like the next two
+    const char *ca_file;
     bool ca_only;
     struct resolver *resolver; // keeps; for the proxy's name
     // opened is never called inside http_pool_connect. ready reports libuv's events on an open connection.

@@ -166,12 +166,11 @@ START_TEST(a_kept_connection_that_was_closed_is_replaced) {
 END_TEST
 
 START_TEST(a_connection_idles_three_seconds) {
-    start_allowing_loopback();
-    struct result result = post_script((struct script){.answer = OK_EMPTY});
-    CHECK_FAILURE(result, HTTP_OK);
-    ck_assert_int_eq(server.open, 1);
+    start_with((const char *[]){"127.0.0.0/8"}, 1, (struct http_client_options){0});
     uv_update_time(&loop);
     uint64_t before = uv_now(&loop);
+    struct result result = post_script((struct script){.answer = OK_EMPTY});
+    CHECK_FAILURE(result, HTTP_OK);
     while (server.open > 0) { // nobody asks for it
         uv_run(&loop, UV_RUN_ONCE);
     }

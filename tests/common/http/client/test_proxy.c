@@ -30,7 +30,7 @@ static void start_proxied(const char *ca_file) {
     dns_server_set(dns, "half.test", DNS_ANSWER, "127.0.0.1 127.0.0.77", 60);
     dns_server_set(dns, "inner.test", DNS_ANSWER, "127.0.0.9", 60);
     ck_assert(resolver_set_servers(dns_server_address(dns), NULL));
-    start_with(allowed, 1, (struct http_client_options){.proxy = &proxy, .ca_file = ca_file});
+    start_with(allowed, 1, (struct http_client_options){.idle_ms = KEEP_IDLE_MS, .proxy = &proxy, .ca_file = ca_file});
 }
 
 static void stop_proxied(void) {

@@ -2,6 +2,8 @@
 #include "common/base/buffer.h"
 #include "common/http/tls_sessions.h"
 #include "tests/common/http/client/world.h"
+#include "tests/support/loop.h"
+#include "tests/support/support.h"
 #include "tests/support/tls_server.h"
 #include <poll.h>
 #include <stdlib.h>
@@ -129,17 +131,15 @@ START_TEST(tls_answers_in_pieces) {
     tls_server_start_answering(&tls, tls_answers[_i].answer, tls_answers[_i].version);
     start(loopback, 1, tls.ca_file);
     for (int i = 0; i < 2; i++) {
-        struct result idle = post_to(url_to("127.0.0.1", "/"));
-        CHECK_FAILURE(idle, HTTP_OK);
         struct result result = post_tls(&tls);
         CHECK_FAILURE(result, tls_answers[_i].failure);
         ck_assert_int_eq(result.outcome.status, 200);
-        while (tls_answers[_i].connections == 2 && tls.ended == i) {
-            uv_run(&loop, UV_RUN_NOWAIT);
+        for (uint64_t end = support_end_ms(0); tls_answers[_i].connections == 2 && tls.ended == i;) {
+            ck_assert_msg(!support_gives_up(end), "the client keeps a connection that it cannot use");
+            loop_turn_for(&loop, 1);
         }
-        ck_assert_int_eq(server.open, 1); // the older one: it did not end for having idled enough
     }
-    ck_assert_uint_eq(http_client_connections_opened(client), 1 + tls_answers[_i].connections);
+    ck_assert_uint_eq(http_client_connections_opened(client), tls_answers[_i].connections);
     stop();
     tls_server_stop(&tls);
 }

@@ -18,7 +18,7 @@ void start_with(const char *const *allowed, size_t count, struct http_client_opt
 }
 
 void start(const char *const *allowed, size_t count, const char *ca_file) {
-    start_with(allowed, count, (struct http_client_options){.ca_file = ca_file});
+    start_with(allowed, count, (struct http_client_options){.idle_ms = KEEP_IDLE_MS, .ca_file = ca_file});
 }
 
 void start_allowing_loopback(void) {

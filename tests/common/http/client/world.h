@@ -13,6 +13,9 @@
     ck_assert_msg((result).outcome.failure == (expected), "failure %d instead of %d: %s", (result).outcome.failure,    \
                   (expected), (result).outcome.error)
 
+// Longer than any test. So a slow machine closes no connection, and one that ends was closed for another reason.
+enum { KEEP_IDLE_MS = 3600000 };
+
 struct result {
     struct http_outcome outcome;
     char retry_after[128]; // copies; "(none)" for NULL
