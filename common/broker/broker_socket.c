@@ -10,6 +10,7 @@
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 bool broker_socket_fail(const struct broker_socket *sock, struct broker_batch *batch, enum attempt_class class,
@@ -91,7 +92,10 @@ static bool push_tls(struct broker_socket *sock, const struct broker_batch *batc
 }
 
 static bool start_tls(struct broker_socket *sock, struct broker_batch *batch, uint64_t until_ms) {
+    uint64_t began_ms = clock_ms();
     bool ok = push_tls(sock, batch);
+    // Parsing the authorities is slow where the CPU is rationed, and is no delay of the broker.
+    until_ms = MIN(until_ms + (clock_ms() - began_ms), batch->deadline_ms);
     BIO_get_ssl(sock->bio, &sock->ssl);
     const char *name = sock->host.name;
     bool is_address = strchr(name, ':') || inet_pton(AF_INET, name, &(struct in_addr){0}) == 1;
