@@ -46,6 +46,19 @@ void turn_until(struct bench *bench, const bool *flag) {
     uv_run(&bench->loop, UV_RUN_NOWAIT);
 }
 
+static void on_set(void *arg, const struct db_reply *reply, const struct error *error) {
+    ck_assert_msg(!error, "%s", error->text);
+    *(bool *)arg = true;
+}
+
+// The loop sends no keepalive while a test prepares its rows, which can take long.
+static void allow_idling(struct bench *bench) {
+    static const struct db_statement no_timeout = {"test_no_idle_timeout", "set idle_session_timeout = 0"};
+    bool is_set = false;
+    db_query(job_store_pg_conn(bench->pg), &no_timeout, 0, NULL, 0, on_set, &is_set);
+    turn_until(bench, &is_set);
+}
+
 struct bench *open_bench(void) {
     struct bench *bench = calloc(1, sizeof *bench);
     bench->url = fixture_database();
@@ -67,6 +80,7 @@ struct bench *open_bench(void) {
                                                                               .on_answer = on_answer});
     bench->store = job_store_pg_port(bench->pg);
     turn_until(bench, &bench->up);
+    allow_idling(bench);
     return bench;
 }
 
@@ -128,7 +142,7 @@ static void on_answer(void *arg, const struct store_answer *answer) {
     struct bench *bench = arg;
     bench->answered = true;
     bench->error = answer->error ? *answer->error : (struct error){0};
-    ck_assert_msg(answer->operation == STORE_ROUND || bench->may_fail || !answer->error, "%s", bench->error.text);
+    ck_assert_msg(bench->may_fail || !answer->error, "%s", bench->error.text);
     keep_round(bench, &answer->round);
     bench->peers = answer->peers;
     bench->shards = answer->shards;
@@ -166,7 +180,6 @@ void run(struct bench *bench, struct job_round round) {
 void claim(struct bench *bench, const char *name, int slots, int64_t token) {
     struct job_claim one = claim_of(bench, name, slots);
     run(bench, (struct job_round){.claims = &one, .claim_count = 1, .token = token});
-    ck_assert_msg(!bench->error.code, "%s", bench->error.text);
 }
 
 struct job_ref ref(struct bench *bench, size_t i, int64_t token) {

@@ -297,6 +297,7 @@ START_TEST(a_round_is_all_or_nothing) {
     struct job_end good = end_of(ref(bench, 0, 31), JOB_DELIVERED, CLASS_DELIVERED);
     const struct job_end *pointers[] = {&good, &bad};
     struct job_claim more = {.subscription_id = id_of(bench, "a"), .slots = 2};
+    bench->may_fail = true;
     run(bench, (struct job_round){.ends = pointers, .end_count = 2, .claims = &more, .claim_count = 1, .token = 32});
     ck_assert_str_eq(bench->error.sqlstate, "23514");
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs where lease_token = 31"), 2);
@@ -353,7 +354,6 @@ START_TEST(a_job_of_a_broker_follows_only_jobs_that_the_lane_knows) {
         one.depth = subject_cases[i / 2].depth;
         sql_run(other, subject_cases[i / 2].before);
         run(bench, (struct job_round){.claims = &one, .claim_count = 1, .token = 20, .known_token = 10});
-        ck_assert_msg(!bench->error.code, "%s", bench->error.text);
         ck_assert_str_eq(states_of_six(bench), one.simple ? subject_cases[i / 2].simple : subject_cases[i / 2].general);
         int left = 0;
         for (size_t row = 0; row < bench->claimed_count; row++) {
