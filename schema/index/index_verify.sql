@@ -247,9 +247,7 @@ declare
 begin
   with held as materialized (
     select d.key, d.digest, null::jsonb as source
-      -- caller_ticket reads a view, and table_open forbids views.
-      from rowbell.verify_digests_of(rowbell.ticket_of(current_user) collate "default", target.id, publication.name,
-                                     keys) as d
+      from rowbell.verify_digests_of(rowbell.caller_ticket(), target.id, publication.name, keys) as d
      where answer is null
     union all
     select keys[d.i], null, (d.entry -> '_source') - added

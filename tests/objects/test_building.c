@@ -333,6 +333,27 @@ START_TEST(a_test_transaction_gets_its_objects_and_keeps_its_settings) {
 }
 END_TEST
 
+// A migration or an ANALYZE can end the plans of a session at any time. A new plan may not read a view while a table is
+// open.
+START_TEST(plans_that_are_lost_while_a_table_is_open_poison_no_job) {
+    PGconn *conn = shop_open(_i);
+    sql_run(conn, "alter function rowbell.table_lock rename to table_lock_itself;"
+                  "create function rowbell.table_lock(publication rowbell.published) returns text language plpgsql as "
+                  "'begin discard plans; return rowbell.table_lock_itself(publication); end';"
+                  "grant execute on function rowbell.table_lock to public");
+    sql_run(conn, "begin;" PAY(1) "update lines set sku = 'nail' where id = 2;"
+                                  "select rowbell.make_jobs(current_database()); commit");
+    ck_assert_str_eq(shop_events(),
+                     "paid a 1 update 5 [rope]; changed a 1 update 5 [rope]; changed a 2 update 5 [nail]");
+    shop_start();
+    sql_run(conn, PAY(3) "update lines set sku = 'nail' where id = 4");
+    shop_settle();
+    ck_assert_str_eq(shop_events(),
+                     "paid a 3 update 5 [rope]; changed a 3 update 5 [rope]; changed a 4 update 5 [nail]");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.attempts where class <> 'delivered'"), 0);
+}
+END_TEST
+
 START_TEST(an_operator_builds_nothing_that_it_may_not_read) {
     PGconn *conn = shop_open(BY_COLUMN), *login = PQconnectdb(fixture_login("rowbell_operator"));
     sql_run(conn, "revoke select on customers from public;" PAY(1));
@@ -411,6 +432,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, migrations_lose_no_event_and_stop_no_writer);
     add_long_test(tcase, operations_watch_subscopes_and_deep_children_are_followed);
     add_long_loop_test(tcase, a_test_transaction_gets_its_objects_and_keeps_its_settings, 0, 2);
+    add_long_loop_test(tcase, plans_that_are_lost_while_a_table_is_open_poison_no_job, 0, 2);
     add_long_test(tcase, an_operator_builds_nothing_that_it_may_not_read);
     add_long_test(tcase, a_mistake_is_refused_with_its_remedy);
 }
