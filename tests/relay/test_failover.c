@@ -1,7 +1,6 @@
 // What a failover tells the operator and does to the figures, and writers beside a synchronous standby (G8).
 #include "tests/support/cluster.h"
 #include "tests/support/fixture.h"
-#include <signal.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -26,17 +25,23 @@ static void migrate(void) {
     ck_assert_msg(program_run("rowbell", WITH("stream", "on", "--database-url", url), &out, &err) == 0, "%s", err);
 }
 
-// servers[0] is the primary of a running Rowbell, and servers[1] its standby. The relay does not poll.
-static PGconn *start(void) {
+// servers[0] is the primary, with Rowbell installed, and servers[1] its standby.
+static PGconn *start_servers(void) {
     for (int i = 0; i < SERVERS; i++) {
         servers[i] = cluster_new();
     }
     cluster_start_primary(servers[0]);
-    const char *url = clusters_url(servers, SERVERS, "read-write");
     migrate();
     PGconn *conn = cluster_connect(servers[0]);
     sql_run(conn, "create table posts (id serial primary key); select rowbell.publish('posts')");
     cluster_start_standby(servers[1], servers[0]);
+    return conn;
+}
+
+// The same with Rowbell running. The relay does not poll.
+static PGconn *start(void) {
+    PGconn *conn = start_servers();
+    const char *url = clusters_url(servers, SERVERS, "read-write");
     daemon_start("rowbell-relay", WITH("--database-url", url, "--poll", "0s", "--sweep", "1h"));
     dispatcher = daemon_start("rowbell-dispatcher", WITH("--database-url", url, "--lanes", "sse"));
     sql_wait(conn, HANG_MS, "select count(*) = 1 from rowbell.processes where listens");
@@ -238,11 +243,9 @@ START_TEST(a_damaged_sequence_is_found_and_replaced) {
     static const char sequences[] =
         "select string_agg(concat_ws(' ', relname, relpersistence, relowner, relacl, seqmin, seqcycle), ',' "
         "order by relname) from pg_class join pg_sequence on seqrelid = oid where relname ~ '^lastval_'";
-    PGconn *conn = start();
+    PGconn *conn = start_servers(); // a dispatcher would make the sequences logged again, in new files
     const char *before = sql_text(conn, sequences), *files[16];
     char sql[200];
-    daemon_signal(dispatcher, SIGKILL);
-    daemon_wait_exit(dispatcher, HANG_MS);
     fixture_need_server(conn, 15);
     for (int i = 0; i < 16; i++) {
         snprintf(sql, sizeof sql, "alter sequence rowbell.lastval_%d set unlogged", i);
