@@ -574,9 +574,10 @@ START_TEST(no_policy_runs_if_bypassrls_is_revoked_after_the_check) {
 }
 END_TEST
 
+// The first query locks the table too, but it may already run code. So the checks alone must leave it locked.
 START_TEST(a_checked_table_cannot_change_before_it_is_read) {
     PGconn *admin = indexed_posts(), *dispatcher = login("rowbell_dispatcher");
-    sql_run(dispatcher, "begin; select rowbell.index_lock(s, p) "
+    sql_run(dispatcher, "begin; select rowbell.table_admit(s.owner, p, rowbell.index_columns(s.settings)) "
                         "from rowbell.subscriptions s, rowbell.published_tables() p where s.kind = 'index'");
     ck_assert_str_eq(sql_error(admin, "begin; lock app.posts nowait"), "55P03");
     PQfinish(dispatcher);
