@@ -300,18 +300,9 @@ static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles
     return ok;
 }
 
-// Readers and writers wait while the triggers are dropped. The statement timeout limits that wait for all tables
-// together. Without such triggers we lock no table of the application, so a slow server may take its time.
 static bool drop_schema(struct cli *cli, struct error *ret_error) {
-    static const char limit[] = "select set_config('statement_timeout', '800ms', true) where exists ("
-                                "select from pg_trigger g join pg_proc f on f.oid = g.tgfoid"
-                                "  join pg_class t on t.oid = g.tgrelid"
-                                " where f.pronamespace = 'rowbell'::regnamespace and t.relnamespace <> f.pronamespace)";
-    if (!cli_script(cli, limit, ret_error)) {
-        return false;
-    }
     if (cli_script(cli, sql_uninstall.sql, ret_error)) {
-        return cli_script(cli, "set local statement_timeout = 0; commit", ret_error);
+        return cli_script(cli, "commit", ret_error);
     }
     if (strcmp(ret_error->sqlstate, "57014") == 0) {
         error_set(ret_error, ERROR_SQL,

@@ -50,13 +50,36 @@ test('install: uninstall keeps objects of the application, and gives way to its 
   assert.equal(sql(`select to_regnamespace('rowbell'), (select count(*) from pg_event_trigger), count(*) from posts`), '|0|2');
 });
 
-test('install: on a slow server, uninstall ends once no table is published', { ...HANG, ...LONG }, async t => {
+// An event trigger of the application, which runs `body` inside the uninstallation's transaction.
+const hook = (event, body) => `create function hook() returns event_trigger language plpgsql as $$ begin ${body}; end $$;
+  create event trigger hook on ${event} execute function hook()`;
+const LOCKED = `select relation from pg_locks where pid = pg_backend_pid() and locktype = 'relation' and mode = 'AccessExclusiveLock'`;
+const POSTS_LOCKED = `'public.posts'::regclass in (${LOCKED})`;
+
+test('install: uninstall ends on a server that needs a second to drop the schema', { ...HANG, ...LONG }, t => {
+  const { sql, run } = world(t, { migrated: true });
+  sql(`select rowbell.publish('posts'); ${hook(`ddl_command_end when tag in ('DROP SCHEMA')`, 'perform pg_sleep(1)')}`);
+  run('rowbell schema uninstall --yes', 0, /was removed/);
+});
+
+test('install: uninstall drops most functions before it locks a table, and has every lock before it drops the rest', { ...HANG, ...LONG }, t => {
+  const { sql, run } = world(t, { migrated: true });
+  const functions = `select count(*) from pg_proc where pronamespace = 'rowbell'::regnamespace`;
+  const unlocked = `select count(*) from pg_class where relnamespace = 'rowbell'::regnamespace and relkind = 'r' and oid not in (${LOCKED})`;
+  const all = Number(sql(`select rowbell.publish('posts'); ${functions}`).trim());
+  sql(`create table seen (tag text, functions bigint, unlocked bigint, posts boolean); grant insert on seen to public;
+       ${hook('ddl_command_start', `insert into public.seen select tg_tag, (${functions}), (${unlocked}), ${POSTS_LOCKED}`)}`);
+  run('rowbell schema uninstall --yes', 0, /was removed/);
+  assert.ok(Number(sql('select max(functions) from seen where posts')) < all / 3);
+  assert.equal(sql(`select unlocked, posts from seen where tag = 'DROP SCHEMA'`), '0|t');
+});
+
+test('install: uninstall does not keep writers waiting while it takes one lock after another', { ...HANG, ...LONG }, async t => {
   const { sql, start } = world(t, { migrated: true });
-  sql(`select rowbell.publish('posts')`);
-  sql(`create function slowly() returns event_trigger language plpgsql as 'begin perform pg_sleep(1); end';
-       create event trigger slowly on ddl_command_end when tag in ('DROP SCHEMA') execute function slowly()`);
+  sql(`select rowbell.publish('posts'); ${hook('ddl_command_end', `perform pg_sleep(0.3) where ${POSTS_LOCKED}`)}`);
   const uninstall = start('rowbell migrate --uninstall --yes');
   await uninstall.prints(/unpublish each table first.*trying again/);
+  assert.equal(sql(`insert into posts values (1, 'a'); select count(*) from rowbell.events`), '1');
   sql(`select rowbell.unpublish('posts')`);
   await uninstall.prints(/was removed/);
 });
