@@ -27,11 +27,13 @@ skip() {
     exit 0
 }
 
-# unless_late COMMAND...: for a stage that .ci/release repeats. A machine that comes to it this late would not finish the run in time.
-unless_late() {
-    local minutes=45
-    [ $((EPOCHSECONDS - stages_began)) -lt $((minutes * 60)) ] || skip "it would begin after $minutes minutes; run it by its name"
-    "$@"
+# if_time_for PERCENT COMMAND...: for a stage that .ci/release repeats, and that takes this share of the time of the stages before it.
+# A share holds on a slow machine as on a fast one.
+if_time_for() {
+    local minutes=64
+    [ $(((EPOCHSECONDS - stages_began) * (100 + $1) / 100)) -lt $((minutes * 60)) ] ||
+        skip "it would end after $minutes minutes; run it by its name"
+    "${@:2}"
 }
 
 # The stages use the newest PostgreSQL that Debian offers, because that is what a new user gets. If an older one is installed, the
@@ -72,9 +74,14 @@ on_new_debian() {
     with_mounts ./dev/on "$1-new" "${@:2}"
 }
 
-# The build of `sanitized`. The analyzers read its commands and generated headers.
+# The build of `sanitized`. The analyzers read its commands and generated headers, so nothing is compiled for them.
 clang_build=build-clang-sanitize-werror
-build_with_clang() { CC=clang build $clang_build "${sanitize_arguments[@]}" -Dwerror=true >/dev/null; }
+analysis_prepare() {
+    local build_targets=(build.ninja)
+    CC=clang build $clang_build "${sanitize_arguments[@]}" -Dwerror=true >/dev/null
+    mapfile -t build_targets < <(ninja -C "$state/$clang_build" -t targets all | sed -n 's/\.h: CUSTOM_COMMAND.*/.h/p')
+    build $clang_build >/dev/null
+}
 
 # tidy STEPS: reads the files that its input names. The path analysis of a function ends after this many steps. Clang's default is 225000.
 tidy() {
@@ -85,7 +92,7 @@ tidy() {
 # check_tidy LISTER STEPS STEPS_IN_TESTS: LISTER is all_sources or new_sources.
 check_tidy() {
     local sources status=0
-    build_with_clang
+    analysis_prepare
     sources=$("$1")
     echo "clang-tidy reads $(wc -w <<<"$sources") of $(all_sources | wc -l) files"
     sed '\|^tests/|d' <<<"$sources" | tidy "$2" || status=1
