@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { TLSSocket } from 'node:tls';
 import { output, root } from '../package/world.mjs';
 import { beforeEnd, identity, listen, newIdentity, payOrder, readmeBlock } from './example.mjs';
-import { build, debianRoot, glibcRoot, newDirectory, PLACE, put, worldIn } from './systems.mjs';
+import { BOOKWORM, build, debianRoot, glibcRoot, newDirectory, PLACE, put, USER, worldIn } from './systems.mjs';
 
 const HANG = { timeout: 600_000 };
 const DEBIAN = '/etc/ssl/certs/ca-certificates.crt', RED_HAT = '/etc/pki/tls/certs/ca-bundle.crt';
@@ -29,6 +29,15 @@ test('archive: the README works in a new Debian 13', HANG, t => followReadme(t, 
 test('archive: the README works with only glibc', HANG, t => followReadme(t, glibcRoot(archive), '/etc/ssl/ca-bundle.pem'));
 test('archive: the README works with only glibc 2.34', { ...HANG, skip: !OLDEST_GLIBC && 'needs micromamba and amd64' },
   t => followReadme(t, glibcRoot(archive, OLDEST_GLIBC), RED_HAT));
+
+test('archive: what root builds belongs to the owner of the checkout, also after a failure', { skip: !BOOKWORM && 'needs Debian 12' }, () => {
+  const checkout = newDirectory();
+  output('env', '-C', root, 'cp', '--parents', 'dev/package', 'dev/lib.sh', 'meson.build', 'packaging/archive/build.sh', checkout);
+  put(`${checkout}/apt.conf`, 'Dir::Etc::sourcelist "/dev/null"; Dir::Etc::sourceparts "/dev/null";\n');
+  output('chown', '-R', `${USER}:${USER}`, checkout);
+  assert.throws(() => output('env', `APT_CONFIG=${checkout}/apt.conf`, `${checkout}/dev/package`, '--archive'), /apt-get failed/);
+  assert.equal(output('find', checkout, '!', '-user', `${USER}`), '');
+});
 
 // ---- TLS
 

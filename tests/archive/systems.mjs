@@ -6,8 +6,9 @@ import { output, root, world } from '../package/world.mjs';
 const GLIBC = ['libc.so.6', 'libm.so.6', 'libresolv.so.2'];
 const LOADERS = { x86_64: 'lib64/ld-linux-x86-64.so.2', aarch64: 'lib/ld-linux-aarch64.so.1' };
 const PROGRAMS = ['rowbell', 'rowbell-relay', 'rowbell-dispatcher', 'rowbell-gateway', 'rowbell-portal'];
-const USER = 54321; // it is in no /etc/passwd
+export const USER = 54321; // it is in no /etc/passwd
 export const PLACE = '/home/my tools';
+export const BOOKWORM = readFileSync('/etc/os-release', 'utf8').includes('bookworm');
 
 // Not in /tmp, which may forbid devices and programs.
 const scratch = mkdtempSync(`${root}.rowbell/systems-`);
@@ -22,7 +23,7 @@ export function put(path, content, options) {
 // Returns the archive's path, and the directory of the glibc against which it was built.
 export function build(cpu) {
   const command = [`${root}dev/package`, '--archive', cpu];
-  const file = readFileSync('/etc/os-release', 'utf8').includes('bookworm') ? output(...command)
+  const file = BOOKWORM ? output(...command)
     : output(`${root}dev/on`, 'bookworm', ...command).replace('/.rowbell/', '/.rowbell/on/bookworm/state/');
   return { file, cpu, glibc: `${dirname(file)}/${/(\w+)\.tar\.gz$/.exec(file)[1]}/sysroot/lib/${cpu}-linux-gnu` };
 }
