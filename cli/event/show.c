@@ -259,6 +259,7 @@ static void print_job(const struct history *history, bool as_json) {
         putchar('\n');
         output_record(history->attempts, row);
     }
+    puts("\nrow values and objects are not shown here: --body prints what is sent");
 }
 
 bool run_job_show(struct cli *cli, struct error *ret_error) {

@@ -80,6 +80,7 @@ START_TEST(attempts_keep_their_error_without_secrets) {
     expect_json("j @> '{\"state\": \"poisoned\", \"subject\": \"o/1\", \"history\": [{\"code\": \"http_401\"}]}'");
     expect_status(RUN("job", "show", "http_401", "1"), 0);
     expect_text(out, "the receiver answered 401");
+    expect_text(out, "--body prints what is sent");
 }
 END_TEST
 
