@@ -74,12 +74,12 @@ on_new_debian() {
     with_mounts ./dev/on "$1-new" "${@:2}"
 }
 
-# The build of `sanitized`. The analyzers read its commands and generated headers, so nothing is compiled for them.
+# The build of `sanitized`. The analyzers read its commands and generated sources, so nothing is compiled for them.
 clang_build=build-clang-sanitize-werror
 analysis_prepare() {
     local build_targets=(build.ninja)
     CC=clang build $clang_build "${sanitize_arguments[@]}" -Dwerror=true >/dev/null
-    mapfile -t build_targets < <(ninja -C "$state/$clang_build" -t targets all | sed -n 's/\.h: CUSTOM_COMMAND.*/.h/p')
+    mapfile -t build_targets < <(ninja -C "$state/$clang_build" -t targets all | sed -n 's/\(\.[ch]\): CUSTOM_COMMAND.*/\1/p')
     build $clang_build >/dev/null
 }
 
