@@ -4,9 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { positive } from '../fleet/installation.mjs';
 import { given, mebibytes } from '../kafka/processes.mjs';
-import { mean, percentile, printRatio, printTable, sum } from '../report/table.mjs';
+import { percentile, printRatio, printTable, sum } from '../report/table.mjs';
 import { DEAD_EVERY } from './application.mjs';
-import { admin, backends, connect, endedSeconds, preciseSeconds } from './server.mjs';
+import { counters, growth, means } from './counters.mjs';
+import { admin, backends, connect, preciseSeconds } from './server.mjs';
 import { Graphile, ManyTables, Paced, Rowbell, Unpublished } from './systems.mjs';
 import { TOOLS, measureTool } from './tools.mjs';
 import { Writers, arrivals } from './traffic.mjs';
@@ -49,10 +50,6 @@ if (values.paces && !sizes.includes(USUAL_ENDPOINTS)) {
     console.error(`error: --paces needs ${USUAL_ENDPOINTS} among --endpoints`);
     process.exit(2);
 }
-
-/** @type {(before: Figures, after: Figures, divisor: number) => Figures} */
-const growth = (before, after, divisor) =>
-    Object.fromEntries(Object.keys(after).map((name) => [name, (after[name] - before[name]) / divisor]));
 
 /** Measures all systems at the same time, and returns a row for each. @param {Rowbell[]} systems which run */
 async function measureIdle(systems) {
@@ -105,22 +102,6 @@ async function inCopy(system, work) {
     return result;
 }
 
-/** Running totals. @param {Unpublished} system */
-async function counters(system) {
-    const sessions = await backends();
-    /** @param {RegExp} name */
-    const us = (name) => 1e6 * sum(sessions.filter((session) => name.test(session.name)).map(preciseSeconds));
-    const [{ wal }] = await admin.sql(`select (pg_current_wal_insert_lsn() - '0/0')::float8 as wal`);
-    return {
-        postgres: us(/^/) + 1e6 * endedSeconds(),
-        writer: us(/^writer/),
-        relay: us(/^rowbell-relay/),
-        dispatcher: us(/^rowbell-dispatcher/),
-        processes: 1e6 * sum(system.processes.map(preciseSeconds)),
-        wal,
-    };
-}
-
 /**
  * Fails unless each delivery is stored with its answer, and the dead endpoints' events are all that is left to do.
  * @type {(system: Unpublished, writers: Writers, session: import('./server.mjs').Session) => Promise<void>}
@@ -155,10 +136,6 @@ const measureLoad = (system, day) => inCopy(system, async (writers, startSeconds
     const [p50, p99] = [0.5, 0.99].map((share) => percentile(latencies, share));
     return { ...used, p50, p99, arrived: latencies.length, startSeconds, memory, sessionMemory };
 });
-
-/** @type {(rows: Figures[]) => Figures} */
-const means = (rows) =>
-    Object.fromEntries(Object.keys(rows[0]).map((name) => [name, mean(rows.map((it) => it[name]))]));
 
 /**
  * Every other round goes backwards, so that a drift of the machine affects all alike.

@@ -3,12 +3,11 @@ import assert from 'node:assert/strict';
 import { fileURLToPath } from 'node:url';
 import { start, stop, until } from '../kafka/processes.mjs';
 import { COLUMNS, COLUMN_LISTS, DEAD_EVERY, columnsOf, conditionSql, ordersSql } from './application.mjs';
+import { copyEndpoints } from './endpoints.mjs';
 import { admin, connect, urlOf } from './server.mjs';
 import { RECEIVER } from './traffic.mjs';
 
 /** @typedef {import('./server.mjs').Session} Session */
-
-const COPY_BATCH = 500;
 
 // Each system has a database, which `prepare` fills. Each run gets a copy of it.
 export class Unpublished {
@@ -86,7 +85,8 @@ export class Rowbell extends Unpublished {
             select rowbell.publish_table('orders', '${JSON.stringify({ scope: 'tenant', include: COLUMNS })}')`);
         for (let tenant = 0; tenant < COLUMN_LISTS; tenant++) await addByPortal(session, tenant);
         await session.sql('reset role');
-        await copyEndpoints(session, this.endpoints);
+        await copyEndpoints(session,
+            { models: COLUMN_LISTS, endpoints: this.endpoints, receiver: RECEIVER, condition: conditionSql('tenant') });
         await session.sql('vacuum analyze rowbell.subscriptions, rowbell.routes, rowbell.subscription_state');
         this.makingSeconds = (performance.now() - beganMs) / 1000;
     }
@@ -177,45 +177,6 @@ async function addByPortal(session, tenant) {
            ($2::jsonb || jsonb_build_object('condition', ${conditionSql(`${tenant}`)}))::text, null)`,
         [token, JSON.stringify(endpoint)]);
     assert.equal(status, 201, `the portal refused an endpoint: ${reason ?? answer}`);
-}
-
-/**
- * Gives each further tenant a copy of the portal's endpoint that has its columns, which is much faster than the portal.
- * The columns come from the catalog and the triggers run, so new columns and triggers need no change here.
- * @type {(session: Session, endpoints: number) => Promise<void>}
- */
-async function copyEndpoints(session, endpoints) {
-    /** @type {Record<string, string>} */
-    const own = {
-        name: `'ep_' || left(md5(tenant::text), 20)`,
-        scope: 'tenant::text',
-        customer: 'tenant::text',
-        condition: `${conditionSql('tenant')}::jsonpath`,
-        settings: `s.settings || jsonb_build_object('url', '${RECEIVER}' || tenant)`,
-        secrets: `array['plain:whsec_' || encode(sha256(tenant::text::bytea), 'base64')]`,
-        seal_id: 'gen_random_uuid()',
-    };
-    const columns = (await session.sql(`
-        select quote_ident(attname) as name from pg_attribute
-         where attrelid = 'rowbell.subscriptions'::regclass and attnum > 0 and not attisdropped
-           and attidentity = '' and attgenerated = ''`)).map(({ name }) => name);
-    // This trigger only checks a condition, which would take most of the time. The portal's eight have passed it.
-    await session.sql('alter table rowbell.subscriptions disable trigger condition_of_subscription');
-    for (let first = COLUMN_LISTS; first < endpoints; first += COPY_BATCH) {
-        await session.sql(`
-            with models as materialized (
-              select * from rowbell.subscriptions
-               where customer = any (array(select generate_series(0, ${COLUMN_LISTS - 1})::text))
-            ), copies as (
-              insert into rowbell.subscriptions (${columns})
-              select ${columns.map((name) => own[name] ?? `s.${name}`)}
-                from generate_series($1::int, $2::int) tenant
-                join models s on s.customer = (tenant % ${COLUMN_LISTS})::text
-              returning id)
-            insert into rowbell.subscription_state (subscription_id) select id from copies`,
-        [first, Math.min(first + COPY_BATCH, endpoints) - 1]);
-    }
-    await session.sql('alter table rowbell.subscriptions enable trigger condition_of_subscription');
 }
 
 export class Graphile extends Unpublished {
