@@ -74,6 +74,7 @@ begin
                      (40, 'condition_alone', 'runs_supersede'),
                      (45, 'values_of_jobs', 'claim_values'),
                      (61, 'values_of_jobs', 'cause_time'), (61, 'doctor', 'cause_time'),
+                     (61, 'condition_put_aside', 'pass_few'), (61, 'hold_jobs', 'claim_few'),
                      (44, 'hold_jobs', 'answers_keep_all'), (44, 'hold_jobs', 'answers_share'),
                      (44, 'hold_jobs', 'overrun_counts'), (44, 'hold_jobs', 'subscriptions_written'),
                      (44, 'subscription_backlog', 'backlog_rows'), (44, 'doctor', 'subscriptions_with_finding'),

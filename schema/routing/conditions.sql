@@ -289,13 +289,7 @@ declare
   most   constant int := 2000;   -- judged in one call
   ids    constant int[] := array(
     select w.id
-      from (select r.subscription_id as id from rowbell.routes r where r.type_id = event.type_id and r.scope is null
-            union all   -- as in relay/sql/match.sql
-            select r.subscription_id from rowbell.routes r
-             where r.type_id = event.type_id and r.scope = split_part(event.scope, chr(31), 1)
-            union all
-            select r.subscription_id from rowbell.routes r
-             where r.type_id = event.type_id and r.scope is not null and event.scope = '*'
+      from (select r.subscription_id as id from rowbell.routes_matching(event.type_id, event.scope) r
              order by 1 offset 0) w   -- sorts first, so that the limit spares lookups
      where case when w.id > after_id then (select s.condition is not null and not s.condition_aside
                                                   and rowbell.condition_key(s.id, s.condition) <> all (known)

@@ -1,6 +1,24 @@
 -- Which subscriptions want a type. Kept by triggers, so that the relay matches a batch by an index however many
 -- subscriptions there are.
 
+-- HELPER for relay.
+-- Returns the subscriptions that get events of this type and scope. A subscription matches the first part of a scope of
+-- several columns. The planner inlines it, and each `order by` keeps it from the primary key
+-- (docs/internals/decisions/0006-plans.md).
+create or replace function rowbell.routes_matching(event_type int, event_scope text) returns table (subscription_id int)
+language sql stable
+begin atomic
+  (select r.subscription_id from rowbell.routes r where r.type_id = event_type and r.scope is null order by r.scope)
+  union all   -- with OR, the scan would read the routes of all tenants
+  (select r.subscription_id from rowbell.routes r
+    where r.type_id = event_type
+      and r.scope between split_part(event_scope, chr(31), 1) and split_part(event_scope, chr(31), 1)
+    order by r.scope)
+  union all
+  select r.subscription_id from rowbell.routes r
+   where r.type_id = event_type and r.scope is not null and event_scope = '*';
+end;
+
 -- INTERNAL for operator.
 -- Warns about the first five patterns that match no known type, and suggests similar patterns. It is not an error, because the type may
 -- be published or declared later. kind is that of the subscription, or NULL for an operator's search; only that suggests private types.

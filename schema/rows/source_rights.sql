@@ -57,8 +57,12 @@ return coalesce((
 create or replace function rowbell.source_denied(reader name, read_for name, catalog int, source jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  today constant record := rowbell.source_find(catalog, source);
+  today record;
 begin
+  if catalog = rowbell.catalog_id() and rowbell.table_is_granted(reader, (source ->> 'relation')::oid) then
+    return null;   -- the usual answer, for which no column is looked up
+  end if;
+  today := rowbell.source_find(catalog, source);
   if today.relation is null then
     return case when not rowbell.acts_as(reader, read_for)
                 then format('table %I.%I was dropped, so role %I must be a member of role %s',

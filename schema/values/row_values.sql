@@ -73,12 +73,10 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   relation oid;
 begin
-  select g.tgrelid into relation
-    from rowbell.published p
-    join pg_trigger g on g.tgrelid = p.relation_oid and g.tgname = '~rowbell_truncate'
-    join pg_proc f on f.oid = g.tgfoid
-   where p.id = published_id and f.proname = 'capture_' || published_id || '_truncate'
-     and f.pronamespace = 'rowbell'::regnamespace;
+  select g.tgrelid into relation from pg_trigger g
+   where g.tgrelid = (select p.relation_oid from rowbell.published p where p.id = published_id)
+     and g.tgname = '~rowbell_truncate'
+     and g.tgfoid = to_regproc(concat('rowbell.capture_', published_id, '_truncate'));
   if not found then
     select t.relation into relation from rowbell.published_tables() t where t.id = published_id;
   end if;

@@ -186,6 +186,12 @@ begin
                                    coalesce(attempts, '{}')) v;
 end $$;
 
+-- Returns the stored size of an event's values, from these three columns of event_values. It does not read them.
+create or replace function rowbell.values_size(old_values jsonb[], new_values jsonb[], unchanged text[]) returns int
+language sql stable
+return coalesce(pg_column_size(old_values), 0)
+       + coalesce(pg_column_size(new_values), 0) * case when rowbell.values_have_repeats(unchanged) then 2 else 1 end;
+
 -- INTERNAL for dispatcher.
 -- Returns the stored size of each event's values as {"seq": bytes}, for the budget of a claim.
 create or replace function rowbell.values_sizes(seqs bigint[]) returns jsonb
@@ -193,8 +199,7 @@ language plpgsql stable security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 begin
   return (select jsonb_object_agg(seq::text, (
-                   select coalesce(max(coalesce(pg_column_size(v.old), 0) + coalesce(pg_column_size(v.new), 0)
-                                       * case when rowbell.values_have_repeats(v.unchanged) then 2 else 1 end), 0)
+                   select coalesce(max(rowbell.values_size(v.old, v.new, v.unchanged)), 0)
                      from rowbell.event_values v where v.event_seq = seq))
             from unnest(seqs) as seq);
 end $$;
