@@ -38,7 +38,7 @@ begin
       ('subscriptions',      'access exclusive',    56,   1),   -- also ends the calls of functions that are removed
       ('answers',            'access exclusive',    54,   1),
       ('attempts_stored',    'access exclusive',    45,   1),
-      ('managed',            'access exclusive',    61,   1),
+      ('managed',            'access exclusive',    62,   1),
       ('heartbeats',         'access exclusive',    61,   1),
       ('join_steps',         'access exclusive',    39,   1),
       ('history',            'access exclusive',    40,   1),

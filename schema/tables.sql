@@ -470,6 +470,7 @@ create table rowbell.managed (
   fingerprints    jsonb,                                -- Of the secrets that were applied last, and of its former names.
   origin          jsonb,                                -- The role that has stored the sources, and a digest of the URL at that time.
   applied_entry   jsonb,                                -- A table's entry, with its key, as the whole file was last applied.
+  derived         jsonb not null default '{}',          -- The part of a table's include and net that apply has derived from the types.
   check (num_nonnulls(published_id, subscription_id) = 1)
 );
 alter table rowbell.managed replica identity full;
@@ -982,8 +983,9 @@ create type rowbell.plan_step as (
   owner       text,                                     -- A subscription's new owner.
   seals       boolean,                                  -- Whether the entry comes from a CLI that seals its secrets.
   timer       uuid,                                     -- A schedule to cancel: it is removed, or gets another owner or scope.
-  broken      text                                      -- Why the database no longer suits an unchanged entry. The CLI may skip such a
+  broken      text,                                     -- Why the database no longer suits an unchanged entry. The CLI may skip such a
                                                         -- step.
+  derived     jsonb                                     -- The part of a table's options that comes from the types, as in managed.
 );
 
 -- A piece of the template of a body: some JSON text, and the placeholder after it.

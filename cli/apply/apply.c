@@ -173,6 +173,10 @@ static json_object *part_make(const struct applying *applying, json_object *step
             json_object_object_add(options, key, json_object_get(value));
         }
         json_object_object_del(options, "exclude");
+        json_object *derived = json_object_object_get(step, "derived");
+        if (derived) { // only the whole file tells what its types need
+            json_object_object_add(options, "derived", json_object_get(derived));
+        }
         if (strcmp(text_at(step, "object"), "subscription") == 0) { // only the whole file tells what is a rename
             const char *stored_name = text_at(step, *text_at(step, "stored_name") ? "stored_name" : "name");
             json_object_object_add(options, "renamed_from", json_object_new_string(stored_name));
@@ -220,8 +224,7 @@ static bool locks_last(json_object *step) {
 
 static bool apply_options(struct applying *applying, json_object *step, struct error *ret_error) {
     applying->holds_table = true;
-    return cli_query(applying->cli, &sql_apply_options, DB_VALUES(text_at(step, "relation"), text_at(step, "options")),
-                     NULL, ret_error) ||
+    return cli_query(applying->cli, &sql_apply_options, DB_VALUES(json_object_to_json_string(step)), NULL, ret_error) ||
            locate(applying, step, ret_error);
 }
 
@@ -349,11 +352,42 @@ static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
     return ok;
 }
 
+// Names what else is wrong with a file whose types have wrong keys, if the database can tell.
+static bool tell_more_faults(struct cli *cli, void *arg, struct error *ret_error) {
+    (void)ret_error;
+    struct applying *applying = arg;
+    struct error last = {0};
+    json_object *steps = NULL;
+    if (cli_read_urls(cli, &last) && cli_connect(cli, CONNECT_FOR_APPLY, &last) &&
+        ask(cli, &sql_plan, applying->file.document, option_given(cli, "prune"), "error", &steps, &last) &&
+        !check_steps(applying, steps, &last)) {
+        fprintf(stderr, "rowbell: %s\n", last.text);
+    }
+    json_object_put(steps);
+    return true;
+}
+
+static bool read_file(struct applying *applying, struct error *ret_error) {
+    const char *path = option_value(applying->cli, "file");
+    struct file *file = &applying->file;
+    if (file_read(file, path ? path : "rowbell.yaml", ret_error)) {
+        return true;
+    }
+    for (size_t i = 0; file->faults && i < json_object_array_length(file->faults); i++) {
+        fprintf(stderr, "rowbell: %s\n", json_object_get_string(json_object_array_get_idx(file->faults, i)));
+    }
+    if (file->is_read) {
+        json_object_object_del(file->document, "subscriptions"); // their secrets are not sealed
+        databases_run(applying->cli, &(struct database_work){.run = tell_more_faults, .arg = applying},
+                      &(struct error){0});
+    }
+    return false;
+}
+
 static bool run(struct cli *cli, bool applies, struct error *ret_error) {
     struct applying applying = {.cli = cli, .applies = applies, .shown = json_object_new_array()};
-    const char *path = option_value(cli, "file");
     bool ok =
-        file_read(&applying.file, path ? path : "rowbell.yaml", ret_error) &&
+        read_file(&applying, ret_error) &&
         sealing_init(&applying.sealing, json_object_object_get(applying.file.document, "subscriptions"), ret_error) &&
         databases_run(cli, &(struct database_work){.run = with_database, .arg = &applying, .changes = applies},
                       ret_error);

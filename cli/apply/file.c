@@ -109,6 +109,7 @@ static bool read_section(struct reading *reading, const char *section, json_obje
             json_object *options = json_object_new_object();
             json_object_object_add(entries, buffer_cstr(&name), options);
             json_object_object_add(lines, buffer_cstr(&name), json_object_new_int(reading->line));
+            reading->entry = typed;
             ok = read_entry(reading, section, node, options);
         }
         if (!ok) {
@@ -181,7 +182,16 @@ static bool read_key(struct reading *reading, const struct file_key *key, bool n
     return true;
 }
 
+// Adds the present error to the file's faults.
+static void note_fault(struct reading *reading) {
+    expansion_hide(reading->expansion, reading->error->text, sizeof reading->error->text);
+    error_wrap(reading->error, "%s:%d", reading->path, reading->line);
+    json_object_array_add(reading->faults, json_object_new_string(reading->error->text));
+}
+
+// A wrong key of a type is noted and left out, so that one run reports all faults of the types.
 static bool read_keys(struct reading *reading, const char *place, json_object *map, json_object *json) {
+    enum { FAULTS_MOST = 100 };
     struct file_keys keys;
     file_keys_init(&keys, place);
     json_object_object_foreach(map, typed, node) {
@@ -191,16 +201,27 @@ static bool read_keys(struct reading *reading, const char *place, json_object *m
         reading->keeps_references = strcmp(keys.keys[0].name, "kind") == 0;
         // As in a compose file, x-NAME is a place for anchors. Editors read $schema.
         bool is_ignored = *place == '\0' && (strncasecmp(typed, "x-", 2) == 0 || strcmp(typed, "$schema") == 0);
-        if (!is_ignored &&
-            !(key ? read_key(reading, key, negated, node, json) : unknown_key(reading, &keys, place, typed))) {
+        if (is_ignored ||
+            (key ? read_key(reading, key, negated, node, json) : unknown_key(reading, &keys, place, typed))) {
+            continue;
+        }
+        if (strcmp(place, "types") != 0 || json_object_array_length(reading->faults) >= FAULTS_MOST) {
             return false;
+        }
+        error_wrap(reading->error, "%.100s", reading->entry);
+        note_fault(reading);
+        if (key) {
+            json_object_object_del(json, key->rule.key);
         }
     }
     return true;
 }
 
 bool file_parse(struct file *file, const char *path, const char *bytes, size_t length, struct error *ret_error) {
-    *file = (struct file){.path = path, .document = json_object_new_object(), .lines = json_object_new_object()};
+    *file = (struct file){.path = path,
+                          .document = json_object_new_object(),
+                          .lines = json_object_new_object(),
+                          .faults = json_object_new_array()};
     struct error problem = {0};
     json_object *tree = yaml_tree_read(bytes, length, &problem);
     if (!tree) {
@@ -209,17 +230,24 @@ bool file_parse(struct file *file, const char *path, const char *bytes, size_t l
     struct reading reading = {.path = path,
                               .expansion = &file->expansion,
                               .lines = file->lines,
+                              .faults = file->faults,
                               .line = yaml_tree_line(tree),
                               .error = &problem};
-    bool ok = json_object_is_type(tree, json_type_object)
-                  ? read_keys(&reading, "", tree, file->document)
-                  : error_set(&problem, ERROR_USAGE, "expected the keys tables, types, subscriptions and schedules");
+    file->is_read =
+        json_object_is_type(tree, json_type_object)
+            ? read_keys(&reading, "", tree, file->document)
+            : error_set(&problem, ERROR_USAGE, "expected the keys tables, types, subscriptions and schedules");
     json_object_put(tree);
-    if (!ok) {
-        expansion_hide(&file->expansion, problem.text, sizeof problem.text);
-        error_set(ret_error, ERROR_USAGE, "%s:%d: %s", path, reading.line, problem.text);
+    if (!file->is_read) {
+        note_fault(&reading);
     }
-    return ok;
+    size_t count = json_object_array_length(file->faults);
+    if (count > 0) {
+        error_set(ret_error, ERROR_USAGE, "%s",
+                  json_object_get_string(json_object_array_get_idx(file->faults, count - 1)));
+        json_object_array_del_idx(file->faults, count - 1, 1);
+    }
+    return count == 0;
 }
 
 bool file_read(struct file *file, const char *path, struct error *ret_error) {
@@ -248,5 +276,6 @@ bool file_read(struct file *file, const char *path, struct error *ret_error) {
 void file_close(struct file *file) {
     json_object_put(file->document);
     json_object_put(file->lines);
+    json_object_put(file->faults);
     buffer_free(&file->expansion.names);
 }

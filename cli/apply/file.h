@@ -8,6 +8,8 @@ struct file {
     json_object *document; // owned
     json_object *lines;    // owned; for each section, the line of each name
     struct expansion expansion;
+    json_object *faults; // owned; after a failure, the texts of the errors before the returned one
+    bool is_read;        // to its end: after a failure, `document` lacks only the wrong keys of types
 };
 
 // The path "-" is standard input. An error starts with "PATH:LINE: ". Close the file also after a failure.

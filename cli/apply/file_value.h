@@ -13,6 +13,8 @@ struct reading {
     bool keeps_references;       // the key belongs to a subscription
     bool used_file;              // the value came from another file
     struct error *error;
+    const char *entry;   // borrows the name of the entry that is being read
+    json_object *faults; // borrows those of the file
 };
 
 // Adds the value to `json`, in the form that the SQL functions take.

@@ -117,6 +117,19 @@ static bool unset_source_key(void *arg, const char *flag) {
     return option_check_choice("unset", flag, flags, changes->error);
 }
 
+static bool read_source_json(const struct cli *cli, const struct option_rule *rule, struct source_changes *changes) {
+    if (!option_given(cli, rule->flag)) {
+        return true;
+    }
+    struct buffer text = {0};
+    json_object *value = read_json_flag(cli, rule->flag, &text, changes->error)
+                             ? result_json_parse_exactly(text.bytes, changes->error)
+                             : NULL;
+    buffer_free(&text);
+    json_object_object_add(changes->json, rule->key, value);
+    return value || error_set(changes->error, ERROR_USAGE, "--%s takes a JSON object (%s)", rule->flag, rule->help);
+}
+
 static bool read_source_flags(const struct cli *cli, struct source_changes *changes) {
     static const struct option_rule rules[] = {
 #define SOURCE_OPTION(name, value, ...) {.key = #name, .type = VALUE_##value, OPTION_FLAG(__VA_ARGS__)},
@@ -124,7 +137,8 @@ static bool read_source_flags(const struct cli *cli, struct source_changes *chan
         {0},
     };
     for (const struct option_rule *rule = rules; rule->key; rule++) {
-        if (!option_values_of_flag(cli, rule->flag, rule, changes->json, changes->error)) {
+        if (rule->type == VALUE_JSON ? !read_source_json(cli, rule, changes)
+                                     : !option_values_of_flag(cli, rule->flag, rule, changes->json, changes->error)) {
             return false;
         }
     }

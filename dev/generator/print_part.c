@@ -307,7 +307,7 @@ static void publish_options_sql(struct buffer *text, const void *rows) {
 }
 
 static void source_options_sql(struct buffer *text, const void *rows) {
-    const char *const TEXT = "string", *const LIST = "array";
+    const char *const TEXT = "string", *const LIST = "array", *const JSON = "object";
 #define SOURCE_OPTION(key, type, ...) buffer_format(text, "%s  '%s', '%s'", text->length > 0 ? ",\n" : "", #key, type);
 #include "common/rules/source_options.def"
     buffer_char(text, '\n');

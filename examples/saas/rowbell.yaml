@@ -16,7 +16,7 @@ types:
     description: A task was finished
     webhook: true
     from: tasks
-    condition: $.new.done == true && !($.old.done == true)
+    becomes: {done: true}
     columns: [title]
   task.due:
     description: It is time to remind of a task

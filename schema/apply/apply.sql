@@ -21,14 +21,18 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   caller constant name := rowbell.caller_of(ticket, 'rowbell.apply');
   stored rowbell.subscriptions;
+  before jsonb;
 begin
   if step.object = 'table' then
     if not rowbell.is_operator(caller) and not rowbell.owns(caller, step.relation) then
       raise exception 'rowbell.apply: must be owner of table %', step.relation::regclass
         using errcode = 'insufficient_privilege';
     end if;
-    insert into rowbell.managed (file, published_id) values (step.file, (rowbell.published_of(step.relation)).id)
-      on conflict (published_id) do update set file = excluded.file;
+    before := rowbell.published_derived(rowbell.published_of(step.relation));
+    insert into rowbell.managed (file, published_id, derived)
+      values (step.file, (rowbell.published_of(step.relation)).id, coalesce(step.derived, before))
+      on conflict (published_id) do update set file = excluded.file, derived = excluded.derived;
+    perform rowbell.structure_note() where step.derived <> before and not rowbell.is_rehearsal();
   elsif step.object = 'type' then
     update rowbell.object_types o set file = step.file from rowbell.event_types t
      where t.id = o.type_id and t.type = step.name and rowbell.may_manage(caller, t.owner);

@@ -27,7 +27,8 @@ declare
 begin
   result := jsonb_build_object(
     'name', wanted,
-    'tables', (select coalesce(jsonb_object_agg(p.relation::text, rowbell.published_options(p)), '{}')
+    'tables', (select coalesce(jsonb_object_agg(p.relation::text,
+                                                rowbell.published_options(rowbell.published_written(p))), '{}')
                  from rowbell.published_tables() p
                 where p.relation is not null and (rowbell.is_operator(caller) or rowbell.owns(caller, p.relation))
                   and not exists (select from rowbell.managed m where m.published_id = p.id and m.file <> wanted)),

@@ -10,7 +10,7 @@ declare
   hint text;
 begin
   return case step.object
-    when 'table' then rowbell.plan_table(step, options - 'exclude', document, prune, adopt)
+    when 'table' then rowbell.plan_table(step, options - '{exclude,derived}'::text[], document, prune, adopt)
     when 'type' then rowbell.plan_type(step, options, adopt)
     when 'schedule' then rowbell.plan_schedule(step, options, document, adopt)
     else rowbell.plan_subscription(step, options, prune is true, adopt) end;
@@ -28,6 +28,7 @@ returns setof rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   section constant jsonb := document -> 'tables';
+  readers constant rowbell.subscriptions[] := rowbell.plan_readers(document, schemas);
   chosen  record;
   step    rowbell.plan_step;
 begin
@@ -43,6 +44,8 @@ begin
     step.problem := case when chosen.differs
       then format('%s and %s give it different options: exclude it from one', chosen.entry, chosen.other)
       else chosen.problem end;
+    step.derived := coalesce(section -> chosen.entry -> 'derived', case when step.problem is null then
+      rowbell.plan_derived(chosen.relation, section -> chosen.entry, readers, document, prune) end);
     return next case when step.problem is not null then step
                      else rowbell.plan_one(step, section -> chosen.entry, document, prune, adopt) end;
   end loop;
@@ -155,14 +158,17 @@ begin
 end $$;
 
 -- INTERNAL for record, publish, subscribe, index, operator.
--- Returns such a plan unchanged if no step has a problem. Otherwise it raises an error that names the first five.
+-- Returns such a plan unchanged if no step has a problem. Otherwise it raises an error that names those of the types,
+-- and the first five others.
 create or replace function rowbell.plan_checked(steps jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   problems constant text[] := array(
-    select format('%s %s: %s', s.object, s.name, reason)
-      from jsonb_populate_recordset(null::rowbell.plan_step, steps) s, coalesce(s.problem, s.broken) as reason
-     where reason is not null limit 5);
+    select format('%s %s: %s', p.object, p.name, p.reason)
+      from (select s.object, s.name, reason, count(*) filter (where s.object <> 'type') over (rows unbounded preceding)
+              from jsonb_populate_recordset(null::rowbell.plan_step, steps) s, coalesce(s.problem, s.broken) as reason
+             where reason is not null) as p (object, name, reason, nth)
+     where p.object = 'type' or p.nth <= 5);
 begin
   if problems <> '{}' then
     raise exception 'rowbell: %', array_to_string(problems, '; ') using errcode = 'invalid_parameter_value';

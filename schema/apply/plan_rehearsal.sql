@@ -67,7 +67,7 @@ declare
   hint     text;
   violated text;
 begin
-  if step.broken is not null then
+  if coalesce(step.broken, step.problem) is not null then
     return step;
   elsif step.action = 'none' and step.object = 'type' then   -- its tables must still suit its stored joins
     perform rowbell.object_type_check(step.caller, rowbell.object_type_named(step.name));
@@ -188,13 +188,16 @@ declare
   tried   rowbell.plan_step[] := '{}'::rowbell.plan_step[];
   step    rowbell.plan_step;
   reason  text;
+  done    int := 0;
+  is_refused boolean := exists (select from unnest(steps) s where s.problem is not null and s.broken is null);
 begin
   perform rowbell.plan_warn(caller, coalesce(document ->> 'name', 'default'), steps);
-  if exists (select from unnest(steps) s where s.problem is not null and s.broken is null) then
+  if exists (select from unnest(steps) s where s.problem is not null and s.broken is null and s.object = 'table') then
     return to_jsonb(steps);
   end if;
   perform rowbell.plan_tell_frameworks(document, schemas);
-  if not exists (select from unnest(steps) s where s.action not in ('keep', 'none')) then
+  if not exists (select from unnest(steps) s where s.action not in ('keep', 'none')
+                                                   or s.problem is not null and s.object = 'type') then
     return to_jsonb(steps);
   elsif current_setting('transaction_read_only')::boolean then
     reason := 'the transaction is read-only';
@@ -204,7 +207,16 @@ begin
       foreach step in array steps loop
         reason := case when clock_timestamp() > give_up then 'there are too many' end;
         exit when reason is not null;
-        tried := tried || rowbell.rehearse_step(step);
+        if not is_refused or step.object in ('table', 'type') then   -- the others could fail only as a consequence
+          step := rowbell.rehearse_step(step);
+        end if;
+        if step.object = 'type' and step.problem is not null then
+          tried := tried || array(select rowbell.plan_type_faults(step, document -> 'types' -> step.entry));
+          is_refused := is_refused or step.action is not distinct from 'add';
+        else
+          tried := tried || step;
+        end if;
+        done := done + 1;
       end loop;
       raise exception 'the rehearsal is over';
     exception
@@ -215,9 +227,9 @@ begin
   end if;
   if reason is not null then
     raise warning 'rowbell.plan: % of % steps were not tried out, because %: apply may find more errors and warnings',
-      cardinality(steps) - cardinality(tried), cardinality(steps), reason;
+      cardinality(steps) - done, cardinality(steps), reason;
   end if;
-  return to_jsonb(rowbell.plan_with_broken(tried, document) || steps[cardinality(tried) + 1:]);
+  return to_jsonb(rowbell.plan_with_broken(tried, document) || steps[done + 1:]);
 end $$;
 
 -- PUBLIC for record, publish, subscribe, index, operator.

@@ -171,7 +171,8 @@ begin
   return step;
 end $$;
 
--- Returns the step for a table. `given` has the table's options from the document.
+-- Returns the step for a table. `given` has the table's options from the document, and `step.derived` those that
+-- its types add.
 create or replace function rowbell.plan_table(
   step rowbell.plan_step, given jsonb, document jsonb, prune boolean, adopt boolean)
 returns rowbell.plan_step
@@ -181,7 +182,9 @@ declare
   was      constant rowbell.published := rowbell.published_of(step.relation);
   is_owner constant boolean := rowbell.owns(step.caller, step.relation);
   manager  constant text := (select m.file from rowbell.managed m where m.published_id = was.id);
+  derived  constant jsonb := rowbell.published_derived(was);
   wanted   rowbell.published;
+  written  rowbell.published;
 begin
   perform rowbell.plan_refuse(format('role %I must own it', step.caller))
     where not is_owner and not rowbell.is_operator(step.caller);
@@ -196,11 +199,20 @@ begin
   -- publish keeps limits on access that are left out, but a file says everything.
   step.options := '{"scope": "*", "subscope": [], "schema_scope": false}'
                   || jsonb_build_object('webhook', rowbell.webhook_default()) || jsonb_strip_nulls(given);
+  perform rowbell.plan_check_keys(step.derived, '{"include": "array", "net": "boolean"}') where step.derived <> '{}';
+  step.options := step.options || step.derived || jsonb_strip_nulls(jsonb_build_object(
+    'include', rowbell.call_texts(given, 'include') || rowbell.call_texts(step.derived, 'include')));
   wanted := rowbell.publish_wanted(class, step.options);
   wanted.id := was.id;
+  written := rowbell.published_written(wanted, step.derived);
   -- Unchanged options can name a column that a migration has taken away.
   perform rowbell.publish_check_columns(wanted) where was.renamed <> '{}';
   select * into step.changes, step.locks from rowbell.plan_table_changes(was, wanted);
+  if step.derived <> derived then
+    step.changes := step.changes || ('derived from the types: ' || coalesce(nullif(concat_ws(
+      ', ', 'include ' || (step.derived ->> 'include'), case when step.derived ? 'net' then 'net' end), ''),
+      'nothing'));
+  end if;
   if was.id is not null and step.changes = '{}' then
     return rowbell.plan_table_unchanged(step, was, manager);
   end if;
@@ -212,8 +224,8 @@ begin
   perform rowbell.publish_check_name(step.caller, was, wanted) where is_owner and prune is not true;
   perform rowbell.plan_refuse(format('it is published with %s, and the file gives %s. Declare these options, or apply '
                                      'with adopt', rowbell.published_options(was), wider))
-     from unnest(rowbell.plan_table_wider(was, wanted)) wider where manager is null and not adopt;
+     from unnest(rowbell.plan_table_wider(was, written)) wider where manager is null and not adopt;
   step.action := case when was.id is null then 'add' else 'change' end;
   step.unique_name := case when wanted.tenant is null then wanted.name end;
-  return rowbell.plan_table_effects(rowbell.plan_table_leaves(step, was, wanted, document), was, wanted);
+  return rowbell.plan_table_effects(rowbell.plan_table_leaves(step, was, wanted, document), was, written);
 end $$;

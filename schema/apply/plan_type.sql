@@ -17,7 +17,8 @@ return array(select e.effect from (values
   ('wider access: its events may carry more columns', after ? 'from' and (
      not before @> jsonb_strip_nulls(jsonb_build_object('from', after -> 'from', 'join', after -> 'join'))
      or before ? 'columns' and (before -> 'columns' @> (after -> 'columns')) is not true)),
-  ('wider access: no condition limits its events', after ? 'from' and before ? 'condition' and not after ? 'condition'),
+  ('wider access: no condition limits its events',
+   after ? 'from' and before ?| '{condition,becomes}' and not after ?| '{condition,becomes}'),
   ('the application can no longer record its events', after ? 'from' and not before ? 'from'),
   ('its events are no longer built; the type stays declared', before ? 'from' and not after ? 'from')
 ) as e (effect, applies) where e.applies);
@@ -32,7 +33,7 @@ declare
   options jsonb;
 begin
   perform rowbell.plan_check_keys(given, own || rowbell.source_option_types());
-  source := given - array(select jsonb_object_keys(own));
+  source := rowbell.entry_source(given);
   options := '{"description": "", "webhook": false}' || (given - array(select jsonb_object_keys(source)));
   perform rowbell.declare_type_check(type, options ->> 'description');
   perform rowbell.type_schema_check(options -> 'schema', options -> 'example');
@@ -98,7 +99,8 @@ declare
   fields   constant jsonb := stored.settings -> 'fields';
   included jsonb;
 begin
-  select to_jsonb(rowbell.object_default_fields(rowbell.publish_wanted(c, t.options))) into included
+  select to_jsonb(rowbell.object_default_fields(
+           rowbell.published_written(rowbell.publish_wanted(c, t.options), t.derived))) into included
     from unnest(tables) t join pg_class c on c.oid = t.relation
    where t.unique_name = source ->> 'from' and not source ? 'columns';
   if not (included @> fields and fields @> included) then

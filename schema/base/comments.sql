@@ -52,6 +52,7 @@ begin
       ('plan_step', 'owner', 'A subscription''s new owner.'),
       ('plan_step', 'seals', 'Whether the entry comes from a CLI that seals its secrets.'),
       ('plan_step', 'broken', 'Why the database no longer suits an unchanged entry. The CLI may skip such a step.'),
+      ('plan_step', 'derived', 'The part of a table''s options that comes from the types, as in managed.'),
       ('plan_step', 'timer', 'A schedule to cancel: it is removed, or gets another owner or scope.'),
 
       ('template_part', null, 'A piece of the template of a body: some JSON text, and the placeholder after it.'),
@@ -67,6 +68,7 @@ begin
       ('managed', 'subscription_id', 'The subscription.'),
       ('managed', 'sources', 'The options that come from a variable or a file, as they were written.'),
       ('managed', 'fingerprints', 'Of the secrets that were applied last, and of its former names.'),
+      ('managed', 'derived', 'The part of a table''s include and net that apply has derived from the types.'),
       ('managed', 'applied_entry', 'A table''s entry, with its key, as the whole file was last applied.'),
       ('managed', 'origin', 'The role that has stored the sources, and a digest of the URL at that time.'),
 

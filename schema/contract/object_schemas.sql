@@ -60,8 +60,8 @@ declare
   context constant jsonb := rowbell.context_members(target);
   address constant jsonb := jsonb_build_object(
     'key', '{"type": "string", "examples": ["rowbell-test"]}'::jsonb,
-    'op', jsonb_build_object('type', 'string',
-                             'enum', coalesce(stored.source -> 'operations', '["create", "update", "delete"]')),
+    'op', jsonb_build_object('type', 'string', 'enum', array(
+      select op from unnest('{create,update,delete}'::text[]) as op where rowbell.object_takes(stored, op))),
     'version', rowbell.version_schema());
   columns jsonb;
   whole   jsonb;

@@ -9,8 +9,26 @@ return case when case when length(path) > 1000 then true else not exists (select
                         'studios.countries.name or dubbed=languages(dub_id).name. '
                         'Put a name with other characters in double quotes', left(path, 200)) end;
 
+-- Returns the publication of this name. `planned` has those that a plan is about to store, which come first.
+create or replace function rowbell.published_planned(table_name text, planned rowbell.published[])
+returns rowbell.published
+language sql stable
+return coalesce((select p from unnest(planned) p where p.name = table_name limit 1),
+                rowbell.published_named(table_name));
+
+-- Returns what a plan adds to the error that no table has this name. Otherwise NULL.
+create or replace function rowbell.unpublished_advice(table_name text) returns text
+language sql stable
+return case when rowbell.is_rehearsal() then coalesce(
+  (select format(': that table has the name %s', min(p.name)) from rowbell.published p
+    where table_name in (p.relation_name, p.relation_schema || '.' || p.relation_name) and p.name <> table_name
+   having count(*) > 0),
+  ': correct the name, or list the table under `tables`') end;
+
 -- Builds the tree for some paths. Raises an error for a step that names no table, or not exactly one way to it.
-create or replace function rowbell.join_tree(called text, root rowbell.published, paths text[]) returns jsonb
+create or replace function rowbell.join_tree(
+  called text, root rowbell.published, paths text[], planned rowbell.published[])
+returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   most_nodes constant int := 20;
@@ -36,18 +54,18 @@ begin
         end if;
         exit;
       end if;
-      select * into goal from rowbell.published_tables() o
-       where o.name = step.name and o.tenant is null and o.relation is not null;
+      goal := rowbell.published_planned(step.name, planned);
       select count(*) as count, min(w.nodes::text)::jsonb as nodes, string_agg(distinct w.choice, ' or ') as choices
         into ways
-        from rowbell.join_ways(origin, goal, step.outward, step.inward) w where step.type is null;
+        from rowbell.join_ways(origin, goal, step.outward, step.inward, planned) w where step.type is null;
       nodes := ways.nodes;
       if nodes is null and coalesce(step.outward, step.inward) is not null then
         select jsonb_build_array(c.node), c.problem into nodes, problem
           from rowbell.join_by_column(origin, goal, step.outward, step.inward, step.type_column, step.type) c;
       end if;
       perform rowbell.refuse('rowbell.' || called, 'join ' || path || ': ' || case
-        when goal.id is null then format('no table is published as %s', step.name)
+        when goal.relation is null then
+          concat('no table is published as ', step.name, rowbell.unpublished_advice(step.name))
         when problem is not null then problem
         when nodes is null then
           format('no foreign key or join table connects %1$s and %2$s: write %2$s[COLUMN] if a column of %2$s refers '
@@ -123,7 +141,7 @@ begin
         using errcode = 'invalid_parameter_value',
               hint = 'Name only the table whose rows are the documents, as in films.*.';
     end if;
-    tree := rowbell.join_tree(called, roots[1], rowbell.call_texts(target.settings, 'join'));
+    tree := rowbell.join_tree(called, roots[1], rowbell.call_texts(target.settings, 'join'), '{}');
     -- A tree of 0.4.0 lacks `child`, which no index reads. It is kept, because another tree would cause a rebuild.
     if was.settings -> 'joined' = (select jsonb_agg(n - 'child') from jsonb_array_elements(tree) as n) then
       tree := was.settings -> 'joined';

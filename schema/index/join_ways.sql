@@ -58,10 +58,11 @@ end;
 
 -- Returns the ways from one table to another: the foreign keys between them, or else the join tables.
 --   outward, inward  what the path's step has chosen (see join_path)
+--   planned          as in published_planned
 --   nodes            the way's nodes for the tree, still without id, parent, field and columns
 --   choice           how a path names the way
 create or replace function rowbell.join_ways(
-  origin rowbell.published, goal rowbell.published, outward text, inward text)
+  origin rowbell.published, goal rowbell.published, outward text, inward text, planned rowbell.published[])
 returns table (nodes jsonb, choice text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
@@ -89,7 +90,8 @@ begin
    cross join rowbell.join_links(a.other) b
     join pg_class c on c.oid = a.other
    -- With `offset 0`, the name is looked up once, not at each use.
-   cross join lateral (select coalesce((rowbell.published_of(a.other)).name, c.relname) as name offset 0) t
+   cross join lateral (select coalesce((select p.name from unnest(planned) p where p.relation = a.other),
+                                       (rowbell.published_of(a.other)).name, c.relname) as name offset 0) t
    where not a.outward and b.outward and b.other = goal.relation and b.ours <> a.theirs
      and a.other not in (origin.relation, goal.relation)
      and t.name = coalesce(inward, t.name);

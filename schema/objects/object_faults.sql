@@ -18,8 +18,9 @@ declare
   lacks    constant text[] := array(
     select unnest(columns) except select unnest(rowbell.included_names(publication)) order by 1);
   -- Net changes need the values of at least one column.
-  included constant text[] := case when lacks <> '{}' then rowbell.published_include(publication, false) || lacks
-                                   when publication.include is null then publication.key::text[] end;
+  included constant text[] := case
+    when lacks <> '{}' then rowbell.published_include(rowbell.published_written(publication), false) || lacks
+    when publication.include is null then publication.key::text[] end;
   is_net   constant boolean := rowbell.published_is_net(publication);
 begin
   return case
@@ -27,7 +28,8 @@ begin
                                                    where p.name = publication.name and p.tenant is not null)
       then format('the tables named %s have schema_scope, which object events do not support', publication.name)
     when publication.relation is null
-      then format('no table is published as %s: rowbell table list shows the names', publication.name)
+      then concat('no table is published as ', publication.name,
+                  coalesce(rowbell.unpublished_advice(publication.name), ': rowbell table list shows the names'))
     when publication.key = '{}'
       then format('table %s has no key: add a primary key, or publish it with unique columns as its key',
                   publication.name)
@@ -38,6 +40,9 @@ begin
     when included is not null or not is_net
       then format('table %s %s: %s', publication.name,
                   case when is_net then 'does not include ' || array_to_string(lacks, ', ')
+                       when rowbell.published_has_consumers(publication)
+                         then 'has no net changes. With them, the subscriptions of its row events get one event for '
+                              'each row and transaction. If that suits them'
                        else 'has no net changes' end,
                   rowbell.table_option_advice(
                     publication,
@@ -46,15 +51,6 @@ begin
                     concat_ws(' ', '--include ' || array_to_string(included, ','),
                               case when not is_net then '--net' end))) end;
 end $$;
-
--- Returns the columns of the root whose captured values a type needs.
-create or replace function rowbell.object_captured_columns(reader rowbell.subscriptions, root rowbell.published)
-returns text[]
-language sql stable
-return array(select jsonb_array_elements_text((reader).settings -> 'fields')
-             union select r.name from rowbell.condition_reads((reader).condition) r where r.name is not null
-             union select c from rowbell.join_nodes((reader).settings) n cross join unnest(n.ours) as c
-                    where n.id = ((reader).settings -> 'scope_node')::int and c <> all ((root).key));
 
 -- Returns why a role may not read all that a type reads, or NULL if it may.
 create or replace function rowbell.object_denied(role name, reader rowbell.subscriptions) returns text
@@ -126,21 +122,47 @@ return (select format('table %s has no column %I, which is its key, scope or sof
           from unnest(rowbell.published_address(rowbell.published_to_read(publication))) as c
          where array_position(rowbell.table_columns((publication).relation), c::name) is null limit 1);
 
--- Returns why a type cannot work, whatever the rights, or NULL if it can.
-create or replace function rowbell.object_fault(declared rowbell.object_types) returns text
+-- Returns the reasons why a type cannot work, whatever the rights.
+create or replace function rowbell.object_fault_list(declared rowbell.object_types) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   reader constant rowbell.subscriptions := rowbell.object_reader(declared);
   root   constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
+  needed constant text[] := rowbell.object_captured_columns(reader, root);
 begin
-  return coalesce(
-    rowbell.object_table_fault(root, rowbell.object_captured_columns(reader, root)),
+  if root.relation is null then
+    return array[rowbell.object_table_fault(root, '{}')];
+  end if;
+  return array_remove(array(select rowbell.object_table_fault(root, array[c]) from unnest(needed) as c
+                             where rowbell.included_column(root, c) is null order by c) || array[
+    rowbell.object_table_fault(root, needed),
     rowbell.object_parent_fault(declared),
     rowbell.join_unusable(root, reader.settings,
                           array(select m from rowbell.managed m where m.published_id is not null)),
     (select min(coalesce(rowbell.object_address_fault(j.source), rowbell.table_computes(j.source, j.reads)))
        from rowbell.join_sources(root, reader.settings) j),
-    rowbell.object_privacy_fault(declared));
+    rowbell.object_privacy_fault(declared)], null);
+end $$;
+
+-- Returns the first of these reasons, or NULL if the type can work.
+create or replace function rowbell.object_fault(declared rowbell.object_types) returns text
+language sql stable
+return (rowbell.object_fault_list(declared))[1];
+
+-- Returns the reasons to refuse a source. A stored `becomes` may keep a value that a migration has taken away, because
+-- its other values still work.
+create or replace function rowbell.object_source_faults(wanted rowbell.object_types) returns setof text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select format('a change has no member %s: write the root''s columns as $.new.NAME or $.old.NAME', m[1])
+      from regexp_matches(wanted.source ->> 'condition', '(?:^|[ (])[$][.]"([^"]*)"', 'g') as m
+     where m[1] <> all ('{table,key,op,version,old,new,changed,omitted,context,traceparent}'::text[]);
+  return query select unnest(rowbell.object_fault_list(wanted));
+  return query
+    select rowbell.becomes_faults(wanted.source -> 'becomes', rowbell.published_named(wanted.source ->> 'from'))
+     where not exists (select from rowbell.object_types o
+                        where o.type_id = wanted.type_id and o.source = wanted.source);
 end $$;
 
 -- Returns why dispatchers with a login of their own refuse to read a type's tables, or NULL if they do not.

@@ -2,6 +2,7 @@
 --   fields       the root's columns, by the names of its option include
 --   children     the nodes whose changes are changes of the root: each table on the way refers to the one before it
 --   scope_node   the node of the parent that has the scope. It is always 2, and is no part of a document.
+--   becomes      the whole condition of a source with that key
 --   whole_scope  true: a row's scope is read with its subscope
 
 -- HELPER for dispatcher, operator.
@@ -15,7 +16,7 @@ begin
   reader.id := declared.subscription_id;
   reader.kind := 'index';
   reader.types := array[(declared.source ->> 'from') || '.*'];
-  reader.condition := (declared.source ->> 'condition')::jsonpath;
+  reader.condition := coalesce(declared.settings ->> 'becomes', declared.source ->> 'condition')::jsonpath;
   -- The table may have given a field to another column since.
   reader.settings := declared.settings || jsonb_build_object('include', declared.settings -> 'fields', 'columns', array(
     select coalesce((select p.sources[array_position(p.include::text[], field)]::text from rowbell.published p
@@ -28,13 +29,13 @@ end $$;
 -- True if a type has events for this operation of its root.
 create or replace function rowbell.object_takes(declared rowbell.object_types, op text) returns boolean
 language sql immutable
-return coalesce((declared).source -> 'operations' ? op, true);
+return coalesce((declared).source -> 'operations' ? op, true) and not (op = 'delete' and (declared).source ? 'becomes');
 
 -- HELPER for dispatcher, operator.
 -- True if a change of a child alone makes an event of this type.
 create or replace function rowbell.object_follows_children(declared rowbell.object_types) returns boolean
 language sql immutable
-return not (declared).source ? 'condition' and rowbell.object_takes(declared, 'update');
+return not (declared).source ?| '{condition,becomes}' and rowbell.object_takes(declared, 'update');
 
 -- HELPER for dispatcher, operator.
 -- Makes a change from the members that are known.

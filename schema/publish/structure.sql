@@ -18,10 +18,14 @@ begin atomic
 end;
 
 -- Returns the sources of object types, with those of a loaded dump that wait until their tables are published again.
+-- A dump does not say which columns were derived, so a type whose root has such columns names its own.
 create or replace function rowbell.structure_sources() returns table (type text, source jsonb)
 language sql stable
 begin atomic
-  select t.type, o.source from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id
+  select t.type, case when rowbell.published_derived(p) ? 'include'
+                      then jsonb_build_object('columns', o.settings -> 'fields') || o.source else o.source end
+    from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id
+    left join rowbell.published p on p.name = o.source ->> 'from' and p.tenant is null
   union all
   select d.type, d.source from rowbell.dumped_sources d;
 end;

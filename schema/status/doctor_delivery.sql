@@ -160,9 +160,11 @@ begin atomic
          rowbell.remedy_of(command => array['job', 'list', '--state', 'poisoned'])
     from rowbell.object_faults() f
   union all
-  select 'object type misses updates', 'type', r.name, f.detail, rowbell.remedy_of(command => array['type', 'show', r.name])
+  select case f.problem when 'column is not watched' then 'object type misses updates'
+                        else 'object type cannot match' end,
+         'type', r.name, f.detail, rowbell.remedy_of(command => array['type', 'show', r.name])
     from rowbell.object_types o cross join rowbell.object_reader(o) r cross join rowbell.object_type_flaws(null, o) f
-   where f.problem = 'column is not watched'
+   where f.problem in ('column is not watched', 'condition cannot match')
   union all
   select 'index mapping', 'subscription', s.name, format('table %s: %s', w.name, w.warning), rowbell.remedy_of(command => array['index', 'rebuild', s.name])
     from rowbell.index_walks w join rowbell.subscriptions s on s.id = w.subscription_id join rowbell.published p on p.name = w.name

@@ -41,7 +41,8 @@ begin
     when remedy.deletes is not null then 'take the table out'
     when remedy.options is not null then format('give table %s %s', remedy.relation, remedy.options)
     when exists (select from rowbell.published_columns(publication) c where c.was is distinct from c.now) then
-      format('give table %s its present columns, as in %s', remedy.relation, rowbell.published_options(publication))
+      format('give table %s its present columns, as in %s', remedy.relation,
+             rowbell.published_options(rowbell.published_written(publication)))
   end;
 end $$;
 

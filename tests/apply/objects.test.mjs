@@ -7,7 +7,20 @@ import { HANG, project, summary } from './project.mjs';
 
 const SLOW = { ...HANG, ...LONG };
 const GUIDE = 'docs/events/objects.md';
-const [SHOP] = blocks(GUIDE, 'sql'), [FILE, BY_PARENT] = blocks(GUIDE, 'yaml');
+const [SHOP] = blocks(GUIDE, 'sql'), [SHORT, BY_PARENT] = blocks(GUIDE, 'yaml');
+// The guide's file with all options written out, as 0.5.0 needed it.
+const FILE = `tables:
+  orders: {scope: tenant, include: [status, total, customer_id], net: true}
+  lines: {include: [order_id]}
+  customers: {}
+types:
+  order.paid:
+    webhook: true
+    from: orders
+    condition: $.new.status == "paid" && !($.old.status == "paid")
+    columns: [total]
+    join: [lines.sku, customers.email]
+`;
 const WORKER = 'subscriptions:\n  mail: {kind: worker, types: order.paid}\n';
 const BUILDERS = 'select count(*) from rowbell.subscriptions s where rowbell.is_builder(s)';
 const shop = t => project(t, SHOP, { roles: false });
@@ -35,7 +48,7 @@ async function converge(p, text, ...words) {
 
 test('the guide\'s file makes the event that it prints, is exported, and is pruned', HANG, async t => {
   const p = await shop(t);
-  assert.deepEqual(await converge(p, FILE + WORKER), ['add table public.customers', 'add table public.lines',
+  assert.deepEqual(await converge(p, SHORT + WORKER), ['add table public.customers', 'add table public.lines',
     'add table public.orders', 'add type order.paid', 'add subscription mail']);
   const events = eventsOf(p, blocks(GUIDE, 'sh')[0].match(/begin;.*commit;/s)[0]);
   assert.deepEqual(events, [{ ...JSON.parse(blocks(GUIDE, 'json')[0]), version: events[0]?.version }]);
@@ -46,7 +59,7 @@ test('the guide\'s file makes the event that it prints, is exported, and is prun
   assert.deepEqual(await p.plan('--prune'), []);
 
   const without = `tables:\n  orders: {scope: tenant}\n${WORKER}`;
-  p.write(FILE.split('types:')[0] + WORKER);
+  p.write(SHORT.split('types:')[0] + WORKER);
   assert.deepEqual(summary(await p.plan()), ['keep type order.paid']);
   assert.deepEqual((await converge(p, without, '--prune')).slice(0, 2), ['remove type order.paid', 'change table public.orders']);
   assert.equal(p.sql(BUILDERS), '0');
@@ -78,7 +91,7 @@ test('a file whose type would not work is refused at the type\'s line, and chang
   const p = await shop(t);
   await p.apply(FILE);
   for (const [text, wrong, problem] of [
-    [', net: true', '', 'net'], ['total, customer_id', 'customer_id', 'total'], ['  customers: {}', '', 'customers'],
+    ['net: true', 'net: false', 'net'], ['[total]', '[sum]', 'sum'], ['  customers: {}', '', 'customers'],
     ['lines.sku', 'lines.skew', 'skew'], ['from: orders', '', 'from'], ['columns: [total]', 'operations: [insert]', 'create'],
     ['columns: [total]', 'example: {}', 'come from its columns'],
   ]) {

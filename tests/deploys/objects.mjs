@@ -1,7 +1,8 @@
-// The checks of a story whose orders have `net`, and are the root of the object type order.changed.
+// The checks of a story whose orders have `net`, and are the root of the object types order.changed and payment.made.
 import assert from 'node:assert/strict';
 
 export const OBJECT_TYPE = 'order.changed';
+export const PAID_TYPE = 'payment.made';
 export const UNCOMMITTED = 'draft'; // a status that each transaction overwrites
 
 // Places an order for the tenant `a` as an ORM does, in several writes. Then another transaction changes only a line.
@@ -24,6 +25,10 @@ export async function checkObjects(site, { id, tenant, customer, status, total, 
     update orders set ${tenant} = 'a' where ${id} = ${key};
     update orders set ${status} = 'paid', ${total} = 69 where ${id} = ${key}`, 'create', ['anvil', 'rope']);
   await commit(`delete from lines where order_id = ${key} and sku = 'anvil'`, 'update', ['rope']);
+  const payments = new Map(site.requests
+    .filter(({ path, body }) => path === '/objects' && body.type === PAID_TYPE && body.data.key === String(key))
+    .map(({ body }) => [body.id, body.data.object]));
+  assert.deepEqual([...payments.values()], [{ id: key }]);
 
   const received = [...site.requests, ...await site.messages()];
   assert.deepEqual(received.filter(message => JSON.stringify(message).includes(UNCOMMITTED)), []);

@@ -1,7 +1,7 @@
 // A release of the application: its columns, its rowbell.yaml, and the migrations that lead to the next release.
 // Receivers know each column by its first name, and `columns` gives its present one.
 import { YEARLY } from '../support/calendar.mjs';
-import { OBJECT_TYPE } from './objects.mjs';
+import { OBJECT_TYPE, PAID_TYPE } from './objects.mjs';
 
 const PARTITIONS = `partition by range (id);
   create table orders_low partition of orders for values from (0) to (100);
@@ -62,10 +62,11 @@ export function fileOf({ columns, name: published, hook, formerHook, keepsNames,
   };
   if (hasObjects) {
     file.tables.orders.net = true;
-    file.tables.orders.include.push(entry('customer'));
-    file.tables.lines = { include: ['order_id'] };
+    if (keepsNames) file.tables.orders.include.push(entry('customer'));
+    file.tables.lines = keepsNames ? { include: ['order_id'] } : {}; // apply derives the link
+    file.types[PAID_TYPE] = { webhook: true, from: published, becomes: { status: 'paid' }, columns: ['id'] };
     file.types[OBJECT_TYPE] = { webhook: true, from: published, columns: ['status', 'total'], join: ['customers.name', 'lines[order_id].sku'] };
-    file.subscriptions.objects = { ...webhook('/objects'), types: [OBJECT_TYPE], include: undefined, backfill: undefined };
+    file.subscriptions.objects = { ...webhook('/objects'), types: [OBJECT_TYPE, PAID_TYPE], include: undefined, backfill: undefined };
   }
   return file;
 }

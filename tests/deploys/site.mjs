@@ -12,7 +12,6 @@ import { json, text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { server, world } from '../docs/world.mjs';
-import { OBJECT_TYPE } from './objects.mjs';
 import { Page } from './page.mjs';
 import { LEGACY_PATH } from './release.mjs';
 
@@ -97,7 +96,7 @@ export async function openSite(t) {
     async clear() {
       await deploy('rollback');
       await page.close();
-      await admin(`select rowbell.set_type_source('${OBJECT_TYPE}', null) from rowbell.object_types`);
+      await admin('select rowbell.set_type_source(t.type, null) from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id');
       await admin(`select rowbell.remove_subscription(name) from rowbell.subscriptions where kind <> 'sse'`);
       await admin('select rowbell.unpublish(relation) from rowbell.published_tables(); drop table if exists orders, customers, lines');
       await admin('select rowbell.cancel_timer(id) from rowbell.timers');

@@ -59,7 +59,7 @@ test('broken types: a renamed table or scope is skipped, but no entry that the f
   await p.refuses(file(), /table lines: there is no such table/);
   assert.equal((await p.exits(0, 'apply', '--skip-broken')).error.match(/skipped/g)?.length, 3);
   for (const wrong of [{ tables: { ...tables, orders: { ...tables.orders, webhook: false } } },
-    { tables: { ...tables, typo: {} } }, { tables: { ...tables, shops: { scope: 'tenant' } } },
+    { tables: { ...tables, typo: {} } }, { tables: { ...tables, shops: { scope: 'tenant', net: false } } },
     { types: { ...types, paid: { ...types.paid, webhook: true } } }, { types: { ...types, other: types.paid } }]) {
     await p.refuses(file(wrong), /rowbell.yaml:\d+: \w+ \S+: (?!skipped)/, '--skip-broken');
   }

@@ -1,0 +1,150 @@
+-- Derives the options include and net of a document's tables from what its object types need (object_needs.sql).
+--
+-- A table's step has the result as `derived`, and rowbell.managed keeps it, so that exports and types without `columns`
+-- can leave it out. The CLI applies each table as a document of its own, without the types. So it passes the result on,
+-- as the key `derived` of the entry.
+
+-- Returns the publication that a table's entry asks for, or NULL if the entry is wrong, which its step reports.
+create or replace function rowbell.plan_written(relation oid, given jsonb) returns rowbell.published
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select w from pg_class c cross join rowbell.publish_wanted(c, given) w where c.oid = plan_written.relation);
+exception when data_exception then
+  return null;
+end $$;
+
+-- Returns the reader that a type will have, with only the columns that its source names. `planned` has the tables of
+-- the document. Returns NULL if the source is wrong, which the type's step reports.
+create or replace function rowbell.plan_reader(type text, source jsonb, planned rowbell.published[])
+returns rowbell.subscriptions
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  declared rowbell.object_types := rowbell.object_type_named(type);
+begin
+  source := rowbell.type_source_checked(source);
+  if declared.source is distinct from source then   -- otherwise it keeps its joins, whatever the foreign keys are now
+    declared.source := source;
+    declared.settings :=
+      rowbell.object_settings(source, rowbell.published_planned(source ->> 'from', planned), planned);
+  end if;
+  declared.settings := declared.settings || jsonb_build_object('fields', coalesce(source -> 'columns', '[]'));
+  return rowbell.object_reader(declared);
+exception when data_exception then
+  return null;
+end $$;
+
+-- Returns the readers of a document's object types. Of a wrong source it takes the right parts, so that no fault is
+-- reported which only follows from another.
+create or replace function rowbell.plan_readers(document jsonb, schemas name[]) returns rowbell.subscriptions[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  planned rowbell.published[];
+  entry   record;
+  reader  rowbell.subscriptions;
+  readers rowbell.subscriptions[] := '{}'::rowbell.subscriptions[];
+begin
+  for entry in select e.key as type, rowbell.entry_source(e.value) as source from jsonb_each(document -> 'types') e
+                where document ? 'tables' and e.value -> 'from' is not null loop
+    planned := coalesce(planned, array(
+      select distinct on (c.relation) rowbell.plan_written(c.relation, document -> 'tables' -> c.entry)
+        from rowbell.plan_tables_chosen(document -> 'tables', schemas) c
+       where c.problem is null and not document -> 'tables' -> c.entry @> '{"schema_scope": true}'
+       order by c.relation, c.by_name desc));
+    reader := rowbell.plan_reader(entry.type, entry.source, planned);
+    readers := readers || case when reader.settings is not null then array[reader] else array(
+      select rowbell.plan_reader(entry.type, p.part, planned) from rowbell.source_parts(entry.source) p) end;
+  end loop;
+  return readers;
+end $$;
+
+-- True if changes of a type's tables still wait for a relay or for its builder.
+create or replace function rowbell.object_type_has_waiting(declared rowbell.object_types) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  types constant int[] := array(
+    select r.type_id from rowbell.routes r where r.subscription_id = declared.subscription_id);
+begin
+  return exists (select from rowbell.job_states j
+                  where j.subscription_id = declared.subscription_id and j.state <> 'cancelled')
+      or exists (select from rowbell.events e
+                  where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+                    and e.type_id = any (types))
+      or exists (select from rowbell.events_set_aside a
+                  where (select e.type_id from rowbell.events e where e.seq = a.event_seq) = any (types));
+end $$;
+
+-- Returns what others than the document's types still need of a table, as object_needs does: the types that the
+-- document leaves alone, those that have changes left to build, and subscriptions.
+create or replace function rowbell.plan_lasting_needs(was rowbell.published, document jsonb, prune boolean)
+returns table (need text, name text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select n.*
+      from rowbell.object_types o cross join rowbell.object_reader(o) r cross join rowbell.object_needs(r, was) n
+     where case when document #> array['types', r.name, 'from'] = o.source -> 'from' then false
+                when document -> 'types' ? r.name or prune and o.file = document ->> 'name'
+                  then rowbell.object_type_has_waiting(o)
+                else true end
+    union
+    select 'net', null where rowbell.published_has_consumers(was)
+    union
+    select n.*
+      from unnest(rowbell.published_subscribers(was)) as subscriber join rowbell.subscriptions s on s.id = subscriber
+     cross join lateral (
+       select 'value', unnest(rowbell.call_texts(s.settings, 'include') || s.condition_columns)
+       union all
+       select 'link', unnest(j.theirs) from rowbell.join_nodes(s.settings) j where j.name = was.name) n;
+end $$;
+
+-- Returns the name that a table must add to its include for a need, or NULL if it need not or cannot.
+create or replace function rowbell.need_lacked(written rowbell.published, need text, name text) returns text
+language sql stable
+return (select lacked
+          from cast(case need when 'value' then name else rowbell.column_to_read(written, name) end as text) as lacked
+         where rowbell.included_column(written, lacked) is not null and lacked <> all (rowbell.included_names(written))
+           and (need = 'value' or lacked <> all (
+                  rowbell.columns_to_read(written, (written).key || rowbell.published_sources(written)))));
+
+-- Returns the options to derive for a table with the entry `given`. `readers` is the result of plan_readers.
+create or replace function rowbell.plan_derived(
+  relation oid, given jsonb, readers rowbell.subscriptions[], document jsonb, prune boolean)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  was     constant rowbell.published := rowbell.published_of(relation);
+  before  constant jsonb := rowbell.published_derived(was);
+  written rowbell.published;
+  columns text[];
+  links   text[];
+  net     boolean;
+begin
+  if cardinality(readers) = 0 and before = '{}' then
+    return before;
+  end if;
+  written := rowbell.plan_written(relation, given);
+  if (written.key <> '{}' and written.capture = 'rows' and written.tenant is null) is not true then
+    return '{}'::jsonb;
+  end if;
+  select array_agg(c) filter (where c is not null and n.need <> 'root link'),
+         array_agg(c) filter (where c is not null and n.need = 'root link'), bool_or(n.need = 'net')
+    into columns, links, net
+    from (select o.*, false from unnest(readers) r cross join rowbell.object_needs(r, written) o
+          union
+          select l.*, true from rowbell.plan_lasting_needs(was, document, prune) l where before <> '{}')
+      as n (need, name, only_keeps)
+   cross join rowbell.need_lacked(written, n.need, n.name) as c
+   where not n.only_keeps or before -> 'include' ? c or n.need = 'net' and (before ? 'net' or written.net);
+  if net and given ->> 'net' is distinct from 'false' and columns is null and written.include is null then
+    columns := coalesce(links, written.key[:1]::text[]);   -- net changes need the values of one column
+  end if;
+  -- If net cannot be derived, the type's step asks for it.
+  net := net and given ->> 'net' is null and (was.net or not rowbell.published_has_consumers(was));
+  -- An entry that has all that its types must have gets no links, so that a file of 0.5.0 stays as it is.
+  if columns is null and net is not true then
+    return '{}'::jsonb;
+  end if;
+  return jsonb_strip_nulls(jsonb_build_object(
+    'include', (select array_agg(distinct c collate "C" order by c collate "C") from unnest(columns || links) as c),
+    'net', nullif(net, false)));
+end $$;

@@ -1,0 +1,65 @@
+-- What an object type needs its tables to capture, and which of a table's options apply has derived from that
+-- (apply/plan_derived.sql).
+
+-- Returns the columns of the root whose captured values a type needs.
+create or replace function rowbell.object_captured_columns(reader rowbell.subscriptions, root rowbell.published)
+returns text[]
+language sql stable
+return array(select jsonb_array_elements_text((reader).settings -> 'fields')
+             union select r.name from rowbell.condition_reads((reader).condition) r where r.name is not null
+             union select c from rowbell.join_nodes((reader).settings) n cross join unnest(n.ours) as c
+                    where n.id = ((reader).settings -> 'scope_node')::int and c <> all ((root).key));
+
+-- Returns all that the reader of a type needs of one table. `need` is one of:
+--   net        net changes; `name` is NULL
+--   value      a column's value under this name
+--   link       a column by which a joined row is found. The key will do, and so will any name in include.
+--   root link  the same for a column by which the root refers to a row. Without it, a join follows the present link.
+create or replace function rowbell.object_needs(reader rowbell.subscriptions, publication rowbell.published)
+returns table (need text, name text)
+language plpgsql stable rows 5 set search_path = pg_catalog, pg_temp as $$
+begin
+  if rowbell.join_root(reader.settings) = publication.name then
+    return query
+      select 'net', null
+      union select 'value', unnest(rowbell.object_captured_columns(reader, publication))
+      union select 'root link', unnest(n.ours) from rowbell.join_nodes(reader.settings) n where n.parent = 1;
+  end if;
+  return query
+    select 'link', unnest(n.theirs) from rowbell.join_nodes(reader.settings) n where n.name = publication.name
+    union
+    select 'net', null from rowbell.join_nodes(reader.settings) n
+     where n.name = publication.name and n.id = (reader.settings -> 'scope_node')::int;
+end $$;
+
+-- Returns the options that apply has derived for a table, such as {"include": ["status"], "net": true}.
+create or replace function rowbell.published_derived(publication rowbell.published) returns jsonb
+language sql stable
+return coalesce((select m.derived from rowbell.managed m where m.published_id = (publication).id), '{}');
+
+-- Returns a publication without its derived options: as its entry has written it.
+create or replace function rowbell.published_written(publication rowbell.published, derived jsonb default null)
+returns rowbell.published
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  derived := coalesce(derived, rowbell.published_derived(publication));
+  publication.net := publication.net and not derived ? 'net';
+  if derived ? 'include' then
+    select array_agg(c.name order by c.place),
+           nullif(array_agg(c.source order by c.place), array_agg(c.name order by c.place))
+      into publication.include, publication.sources
+      from unnest(publication.include, rowbell.published_sources(publication))
+           with ordinality as c (name, source, place)
+     where not derived -> 'include' ? c.name;
+  end if;
+  return publication;
+end $$;
+
+-- True if a webhook, broker or worker gets the row events of a table, which the option net changes.
+create or replace function rowbell.published_has_consumers(publication rowbell.published) returns boolean
+language sql stable
+return exists (
+  select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
+   where t.published_id = (publication).id and (r.scope is null or (publication).scope is not null)
+     and t.type in ((publication).name || '.create', (publication).name || '.update', (publication).name || '.delete')
+     and (select s.kind not in ('index', 'sse') from rowbell.subscriptions s where s.id = r.subscription_id));
