@@ -61,6 +61,7 @@ table_migrations = [
   '0060_trusted_roles.sql',
   '0061_broken_entries.sql',
   '0062_derived_options.sql',
+  '0063_builders.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

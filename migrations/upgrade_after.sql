@@ -93,7 +93,8 @@ begin
                      (52, 'follow_failover', 'follow_database'), (55, 'condition_put_aside', 'net_fold'),
                      (53, 'hold_jobs', 'stream_open'), (53, 'heartbeat', 'stream_start'),
                      (54, 'index_read_rows', 'object_links'), (54, 'index_read_rows', 'object_changes'),
-                     (54, 'index_read_rows', 'objects_store'),
+                     (54, 'index_read_rows', 'objects_store'), (63, 'index_read_rows', 'object_plans'),
+                     (63, 'index_write', 'build_announce'),
                      (56, 'condition_put_aside', 'turns_give_all'), (56, 'hold_jobs', 'turns_give_all'),
                      (56, 'prune_orphans', 'turns_tend'), (59, 'hold_jobs', 'keys_missing'),
                      (57, 'hold_jobs', 'environment_join'), (57, 'hold_jobs', 'environment_check'),
@@ -108,8 +109,8 @@ begin
     execute format('grant execute on function rowbell.%I to %s', needed.added, needed.grantee);
     if needed.added = 'tests_claim' then
       execute format('grant select, delete on rowbell.endpoint_tests to %s', needed.grantee);
-    elsif needed.added = 'objects_store' then
-      execute format('grant select on rowbell.object_types to %s', needed.grantee);
+    elsif needed.added = 'object_plans' then
+      execute format('grant select on rowbell.object_types, rowbell.ended_types to %s', needed.grantee);
     end if;
   end loop;
 end $$;

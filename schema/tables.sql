@@ -842,13 +842,14 @@ create table rowbell.dumped_sources (
 
 -- What builders have made of each transaction, so that nothing is made twice.
 create table rowbell.objects_made (
-  xact            xid8 not null,                        -- The application's transaction.
+  xact            xid8 not null,                        -- The application's transaction, or 0 for all in `seen`.
   subscription_id int not null,                         -- The builder.
   type_id         int not null,                         -- The object type; 0 for an entry of the stream or an alert.
   change          text not null,                        -- What it was made for: see rowbell.object_change_name.
   event_seq       bigint not null,                      -- The event whose job has made it. The row is pruned with that event.
   mark            bigint not null,                      -- The newest seq then. For a poisoned job, the first part of its documents'
                                                         -- version.
+  seen            pg_snapshot,                          -- A snapshot from before the root was read.
   primary key (xact, subscription_id, type_id, change)
 );
 create index objects_made_event on rowbell.objects_made (event_seq);
@@ -920,6 +921,21 @@ alter table rowbell.sealing_deferred replica identity full;
 -- The roles whose code may run with the rights of a dispatcher (rowbell.trust_role).
 create table rowbell.trusted_roles (
   role name primary key                                 -- Its name. Its members are trusted too.
+);
+
+-- Former sources of object types, until their last changes are built.
+create table rowbell.ended_types (
+  type_id         int not null,                         -- As in object_types.
+  subscription_id int not null,                         -- As in object_types.
+  source          jsonb not null,                       -- As in object_types.
+  settings        jsonb not null,                       -- As in object_types.
+  after_seq       bigint not null,                      -- As in object_types.
+  until_seq       bigint not null,                      -- Changes above this seq make no event of it.
+  doubts_until    timestamptz,                          -- As in object_types.
+  ended_by        xid8 not null default pg_current_xact_id(),
+                                                        -- The transaction that has ended it.
+  writers_below   xid8,                                 -- Only transactions below this one can have a change of it. NULL: unknown yet.
+  primary key (subscription_id, type_id, after_seq)
 );
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
@@ -1008,5 +1024,19 @@ create type rowbell.object_change as (
   is_wanted boolean,                                    -- The type needs an event of it. Otherwise it is only for the stream.
   object    jsonb,                                      -- The fields that are known so far.
   problem   text,                                       -- Why its event cannot be made.
-  type_id   int                                         -- The object type.
+  plan      int,                                        -- The place of its type's plan.
+  links     jsonb,                                      -- The captured values of the root's columns that joins follow.
+  is_cut    boolean                                     -- The object has lost members because of its size.
+);
+
+-- What a builder knows of a type and its tables.
+create type rowbell.object_plan as (
+  place         int,                                    -- Its place among the plans of the builder, from 1.
+  declared      rowbell.object_types,                   -- The type, from rowbell.built_types.
+  reader        rowbell.subscriptions,                  -- The subscription as which it reads rows and values.
+  root          rowbell.published,                      -- The table whose rows are the objects.
+  members       text[],                                 -- The members of a whole object.
+  sources       jsonb,                                  -- The columns whose rights its documents have.
+  fault         text,                                   -- Why its changes cannot be found.
+  privacy_fault text                                    -- Why its events must not be stored.
 );

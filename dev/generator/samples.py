@@ -104,6 +104,7 @@ CALLS = (
     "join_list_sql('r.{name} as l{place}', '{a,b}')",
     "json_object_sql(array['$$id$$, r.id', '$$likes$$, r.likes'])",
     "join_match_sql('{owner_id,owner_type}', 'parent', '{id}', 'Post')",
+    """join_links_given_sql(posts, '{id}', '["id"]')""",
     "join_object_sql(feed.settings, array[posts, users], 1)",
     "join_parents_sql(feed.settings, array[posts, users], 2, '{[7]}', true)",
     "key_values_sql(users, '$1')",

@@ -25,6 +25,7 @@ struct index_queue {
     int uses;                         // versions of the subscription, and running batches
     struct index_io *io;              // borrows; NULL after the sink has closed
     struct index_item *rows, *tables; // waiting for a batch and for a walk, in order of arrival
+    struct index_pull *pull;          // owned; waiting for the session
     bool batch_is_reading;            // its statement is in flight
     bool write_locked;
     bool walk_wrote_last; // the write lock goes to the walk and to batches in turns

@@ -7,6 +7,7 @@ sink_sources += files(
   'index_mapping.c',
   'index_meilisearch.c',
   'index_outcome.c',
+  'index_pull.c',
   'index_queue.c',
   'index_target.c',
   'index_turns.c',
@@ -15,6 +16,8 @@ sink_sources += files(
   'sink_index.c',
 )
 sink_statements += files(
+  'sql/index_build_announce.sql',
+  'sql/index_build_next.sql',
   'sql/index_build_objects.sql',
   'sql/index_mapping_save.sql',
   'sql/index_outrun.sql',

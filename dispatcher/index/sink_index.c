@@ -10,6 +10,7 @@
 #include "common/base/closing.h"
 #include "common/base/memory.h"
 #include "dispatcher/index/index_batch.h"
+#include "dispatcher/index/index_pull.h"
 #include "dispatcher/index/index_walk.h"
 #include "dispatcher/sink/sinks.h"
 #include <stdlib.h>
@@ -31,6 +32,8 @@ struct index_sink {
 
 static void queue_advance(struct index_queue *queue) {
     bool lacks_slot = queue->io->state == INDEX_RUNNING && db_conn_lacks_slot(queue->io->conn);
+    struct index_pull *pull = queue->pull;
+    queue->pull = NULL;
     if (queue->io->state != INDEX_RUNNING || lacks_slot) {
         struct attempt_outcome outcome = {.verdict = VERDICT_RETRY,
                                           .class = CLASS_LOST,
@@ -38,6 +41,11 @@ static void queue_advance(struct index_queue *queue) {
                                           .after_ms = lacks_slot ? NO_SLOT_MS : 0};
         index_queue_finish_all(queue, &queue->rows, &outcome);
         index_queue_finish_all(queue, &queue->tables, &outcome);
+        if (pull) {
+            index_pull_finish(pull, (struct pull_result){.has_more = true, .after_ms = outcome.after_ms});
+        }
+    } else if (pull) {
+        index_pull_start(pull);
     }
     if (!queue->walk_wrote_last) {
         index_walk_advance(queue);
@@ -79,7 +87,7 @@ static bool index_prepare(void *arg, struct subscription *subscription, struct e
     if (!target) {
         return false;
     }
-    subscription->is_builder = target->builds_objects;
+    subscription->is_pulled = target->builds_objects;
     struct index_queue *queue;
     HASH_FIND_INT(sink->queues, &subscription->id, queue);
     if (!queue) {
@@ -112,6 +120,15 @@ static void index_forget(void *arg, struct subscription *subscription) {
 static void index_send(void *arg, const struct delivery *delivery, sink_done *done, void *done_arg) {
     const struct index_target *target = delivery->subscription->sink_state;
     index_queue_add(target->queue, delivery, done, done_arg);
+}
+
+static void index_pull(void *arg, const struct subscription *subscription, int most, int64_t lowest, sink_pulled *done,
+                       void *done_arg) {
+    const struct index_target *target = subscription->sink_state;
+    struct index_queue *queue = target->queue;
+    queue->pull = memory_alloc(sizeof *queue->pull);
+    *queue->pull = (struct index_pull){subscription->owner, most, lowest, done, done_arg, queue};
+    queue->io->queues_changed = true;
 }
 
 static void index_drain(void *arg) {
@@ -194,6 +211,7 @@ bool sink_index_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink_o
                               .prepare = index_prepare,
                               .forget = index_forget,
                               .send = index_send,
+                              .pull = index_pull,
                               .drain = index_drain,
                               .close = index_close};
     return true;

@@ -164,7 +164,7 @@ void attempt_accept(struct lane *lane, const struct claimed_job *claimed) {
     job->lane = lane;
     job->queue = queue;
     job_lease(job, lane->round.began_ms, queue->claim.lease_ms);
-    bool waits = job->link.ahead > 0 && !queue->version->subscription.is_builder;
+    bool waits = job->link.ahead > 0 && !queue->version->subscription.is_pulled;
     job_move(&lane->jobs, job, waits ? JOB_BEHIND : JOB_CLAIMED, lane->now_ms);
     queue_subject_grew(queue, chain_slots(&job->link));
 }
@@ -243,7 +243,7 @@ static enum job_stage judge(struct lane *lane, struct job *job, const struct att
     job->end.ended_ms = lane->now_ms;
     deferral_decide(lane, job);
     if (job->end.subject) {
-        job->end.is_overtaken = job->end.fate == JOB_POISONED && job->version->subscription.is_builder;
+        job->end.is_overtaken = job->end.fate == JOB_POISONED && job->version->subscription.is_pulled;
         job->end.unblocks = queue_subject_shrank(job->queue, job->link.chain ? chain_slots(&job->link) - 1 : 0);
     }
     return JOB_ENDED;
@@ -251,7 +251,7 @@ static enum job_stage judge(struct lane *lane, struct job *job, const struct att
 
 static void end_job(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
     enum job_stage stage = judge(lane, job, outcome);
-    struct job *later = job->version->subscription.is_builder ? NULL : job_of_link(job->link.later);
+    struct job *later = job->version->subscription.is_pulled ? NULL : job_of_link(job->link.later);
     if (stage != JOB_ENDED || job->end.fate != JOB_DELIVERED) {
         give_back_from(lane, later);
     } else if (later && later->stage == JOB_BEHIND) {

@@ -38,6 +38,9 @@ static struct shard_view view_shards(const struct lane *lane, uint64_t held) {
     for (size_t i = 0; i < lane->round.claim_count; i++) {
         view.pinned |= shard_bit(shard_of(lane->round.claims[i].subscription_id));
     }
+    QUEUE_FOREACH_AWAKE (&lane->queues, queue) {
+        view.pinned |= queue->pull.lane ? shard_bit(shard_of(queue->id)) : 0;
+    }
     view.busy = view.pinned;
     for (int stage = 0; stage < JOB_FREED; stage++) {
         for (const struct job *job = lane->jobs.first[stage]; job; job = job->next) {

@@ -30,6 +30,13 @@ struct hold_progress {
     int64_t after_seq;
 };
 
+// The pull in flight (pull.c). All zero if there is none.
+struct pull {
+    struct lane *lane;
+    struct subscription_version *version;
+    uint64_t began_ms;
+};
+
 enum queue_activity { QUEUE_ASLEEP, QUEUE_DOZING, QUEUE_AWAKE };
 
 struct queue {
@@ -77,6 +84,7 @@ struct queue {
     int found;              // jobs that it brought
     int accepted;           // of those, jobs that took a slot; only they count towards the rate
     int64_t highest_found, lowest_left;
+    struct pull pull;
 
     struct hold_progress hold_ready, hold_retries;
     bool may_have_held;

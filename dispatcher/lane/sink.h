@@ -23,7 +23,7 @@ struct subscription {
     char *seal_id;    // sealed secrets open for it alone
     char *source;     // the id of the installation
     void *sink_state; // the sink's, made by prepare
-    bool is_builder;  // set by prepare: see "A builder's jobs" in README.md
+    bool is_pulled;   // set by prepare: see "Pulled jobs" in README.md
 };
 
 // One claimed job. Strings are views, valid until done is called.
@@ -79,6 +79,17 @@ struct attempt_outcome {
 // Called exactly once for each send, in a later loop turn.
 typedef void sink_done(void *arg, const struct attempt_outcome *outcome);
 
+struct pull_result {
+    int done;          // jobs that were delivered and ended
+    bool has_more;     // some were postponed
+    bool needs_claim;  // some have failed, or are not new
+    uint64_t after_ms; // the queue waits for this long
+    int64_t entries;   // as in struct scan_cost
+};
+
+// Called exactly once for each pull, in a later loop turn.
+typedef void sink_pulled(void *arg, const struct pull_result *result);
+
 struct sink {
     unsigned deadline_ms; // the longest that one attempt may take; leases must be longer
     // Many jobs share one request, so the lane does not judge the receiver by them. The sink asks for pauses itself.
@@ -100,6 +111,9 @@ struct sink {
     // and its outcome is that of all. May be NULL.
     size_t (*measure)(void *arg, const struct delivery *delivery);
     void (*send)(void *arg, const struct delivery *delivery, sink_done *done, void *done_arg);
+    // Takes, does and ends up to `most` jobs of a subscription that is_pulled. `lowest` is that of an ordered claim.
+    void (*pull)(void *arg, const struct subscription *subscription, int most, int64_t lowest, sink_pulled *done,
+                 void *done_arg);
     // The process is stopping: long work may be ended as unsent. May be NULL.
     void (*drain)(void *arg);
     void (*close)(void *arg, void (*on_closed)(void *closed_arg), void *closed_arg); // sends in flight: CLASS_LOST

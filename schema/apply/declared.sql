@@ -51,8 +51,8 @@ begin
                                                              from jsonb_object_keys(s.settings -> 'headers') h))
                        else '{}' end)), '{}')
         from rowbell.subscriptions s left join rowbell.managed m on m.subscription_id = s.id
-       where s.kind <> 'sse' and rowbell.may_manage(caller, s.owner) and coalesce(m.file, wanted) = wanted
-         and s.name <> :DEV_INBOX and not rowbell.is_builder(s) and not rowbell.subscription_is_customers(caller, s)));
+       where not rowbell.is_internal(s) and rowbell.may_manage(caller, s.owner) and coalesce(m.file, wanted) = wanted
+         and s.name <> :DEV_INBOX and not rowbell.subscription_is_customers(caller, s)));
   perform rowbell.export_warn(caller, result);
   return result;
 end $$;

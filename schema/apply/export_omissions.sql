@@ -39,7 +39,7 @@ begin
               then 'the secrets of subscriptions' end,
          (select 'the values of headers' from jsonb_object_keys(entries #> array[s.name, 'headers']) as header
            where entries #> array[s.name, 'references', 'headers', 'headers', header] is null limit 1)] end) as omission
-     where s.kind <> 'sse' and not rowbell.is_builder(s) and rowbell.may_manage(caller, s.owner)
+     where not rowbell.is_internal(s) and rowbell.may_manage(caller, s.owner)
        and omission is not null;
 end $$;
 

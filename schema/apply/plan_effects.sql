@@ -108,8 +108,8 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   silenced constant int := (
     select count(*) from rowbell.subscriptions s
-     where was.id is not null and s.id = any (rowbell.published_subscribers(was)) and s.kind <> 'sse'
-       and not rowbell.is_builder(s) and (step.options -> 'followers' ? s.name) is not true
+     where was.id is not null and s.id = any (rowbell.published_subscribers(was))
+       and not rowbell.is_internal(s) and (step.options -> 'followers' ? s.name) is not true
        and s.id not in (select j.id from rowbell.join_indexes(wanted.name) j)
        and not exists (select from unnest(s.types) t, unnest('{.create,.update,.delete}'::text[]) op
                         where rowbell.type_matches(t, wanted.name || op)
@@ -124,7 +124,7 @@ begin
       || array(select format('rebuilds the index %s', s.name)
                  from (select * from rowbell.published_indexes(was)
                        union all select * from rowbell.join_indexes(was.name)) s
-                where was.id is not null and rowbell.may_manage(step.caller, s.owner) and not rowbell.is_builder(s)
+                where was.id is not null and rowbell.may_manage(step.caller, s.owner) and not rowbell.is_internal(s)
                   and rowbell.publish_needs_walk(was, wanted));
   end if;
   step.denied := case when not rowbell.owns(step.caller, step.relation)

@@ -89,7 +89,7 @@ begin
     perform rowbell.plan_refuse(
       format('it exists, and so does %s: remove one, or leave renamed_from out', renamed_from));
   end if;
-  if stored.kind = 'sse' or rowbell.is_builder(stored)
+  if rowbell.is_internal(stored)
      or stored.id is not null and not rowbell.may_manage(caller, stored.owner) then
     perform rowbell.plan_refuse('the name is taken: choose another');
   elsif stored.customer is not null then

@@ -20,7 +20,7 @@ return array(select e.effect from (values
   ('wider access: no condition limits its events',
    after ? 'from' and before ?| '{condition,becomes}' and not after ?| '{condition,becomes}'),
   ('the application can no longer record its events', after ? 'from' and not before ? 'from'),
-  ('its events are no longer built; the type stays declared', before ? 'from' and not after ? 'from')
+  ('only earlier changes still make its events; the type stays declared', before ? 'from' and not after ? 'from')
 ) as e (effect, applies) where e.applies);
 
 -- Returns an entry as the options of its step, or raises an error if its form is wrong.

@@ -22,11 +22,15 @@ end;
 
 -- INTERNAL for dispatcher.
 -- Notifies dispatchers and workers. Polling does not replace all of these hints: a failing receiver would not be tried
--- at once. So a commit that cannot notify leaves the hint to a relay.
+-- at once. So a commit that cannot notify leaves the hint to a relay. A builder holds its hints, and sends them itself.
 create or replace function rowbell.jobs_hint(payload text) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  held constant text := current_setting('rowbell.held_hints', true);
 begin
-  if rowbell.commit_waits() then
+  if held <> '' then
+    perform set_config('rowbell.held_hints', array_append(held::text[], payload)::text, true);
+  elsif rowbell.commit_waits() then
     insert into rowbell.hints (payload) values (jobs_hint.payload);
   else
     perform rowbell.notify(:CHANNEL_JOBS, payload);

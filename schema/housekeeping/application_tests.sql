@@ -84,7 +84,7 @@ create or replace function rowbell.test_builder_jobs(committed boolean) returns 
 language sql
 begin atomic
   select j.subscription_id, j.event_seq from rowbell.jobs j
-   where j.subscription_id = any (array(select o.subscription_id from rowbell.object_types o))
+   where j.subscription_id = any (array(select o.subscription_id from rowbell.built_types() o))
      and (committed
           or (select e.xact from rowbell.events e where e.seq = j.event_seq) = pg_current_xact_id_if_assigned())
      for update skip locked;
@@ -110,7 +110,7 @@ begin
   with ended as (
     delete from rowbell.jobs j
      where j.subscription_id = builder and j.event_seq = any (built)
-       and builder in (select o.subscription_id from rowbell.object_types o)
+       and builder in (select o.subscription_id from rowbell.built_types() o)
     returning j.event_seq)
   insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class)
     select builder, e.event_seq, 'poisoned', 'rejected' from ended e where e.event_seq = any (failed);
@@ -148,7 +148,7 @@ begin
   -- A later change of a child must not yield to the object events so far.
   delete from rowbell.steps s
    where s.xact = own and not exists (
-           select from rowbell.jobs_waiting w join rowbell.object_types o using (subscription_id)
+           select from rowbell.jobs_waiting w join rowbell.built_types() o using (subscription_id)
             where w.event_seq = s.seq);
   -- This call counts as a commit, so a bulk write before it casts no doubt on later net changes (rowbell.net_values).
   update rowbell.steps s set watched = false

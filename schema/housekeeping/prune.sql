@@ -198,10 +198,12 @@ end;
 
 -- INTERNAL for dispatcher.
 -- Deletes at most `most` ready and `most` waiting jobs of removed subscriptions, and returns their number. A removal
--- leaves running jobs and most of a large backlog, and a relay with an older snapshot can create more.
+-- leaves running jobs and most of a large backlog, and a relay with an older snapshot can create more. It first
+-- removes the builders that are no longer needed.
 create or replace function rowbell.prune_orphans(most int default 1000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
+  select rowbell.ended_types_prune();
   -- Dispatchers read a removal within a second, and compare all subscriptions in a new session.
   with forgotten as (
     delete from rowbell.subscription_writes w where w.removed_at < now() - interval '1 day' returning w.subscription_id)

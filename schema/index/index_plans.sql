@@ -1,37 +1,44 @@
--- Keeps the plans of the queries that read documents, as prepared statements of a dispatcher's session. For a few rows,
--- planning costs several times as much as reading.
---
--- Only the plan is kept. Each read still opens its tables, checks the rights, and writes its query from the catalog.
--- A statement is used only if it has exactly that text, and PostgreSQL plans it again when a table or the role changes.
+-- Gives the readers of documents their statement, which a dispatcher keeps (rows/kept_statements.sql).
 
 -- HELPER for dispatcher, operator.
--- Returns the statement that runs a query whose parameters are these keys and this scope: an EXECUTE, or else the query
--- itself. A large batch is always planned for the tables as they are now.
-create or replace function rowbell.index_statement(rows_sql text, keys text[], scope text) returns text
+-- Opens the tables of some documents. Returns the query `around` index_documents_sql, which stands there as %s, or
+-- else the name under which it is kept. A kept query locks its indexes only when it runs, so the caller sets
+-- lock_timeout as table_open does. A large batch is always planned for the tables as they are now.
+create or replace function rowbell.index_open(
+  target rowbell.subscriptions, publication rowbell.published, checked oid[], around text, batch int,
+  out query text, out kept text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  most_keys       constant int := 50;
-  most_statements constant int := 32;   -- bounds the session's memory
-  prefix          constant text := 'rowbell_documents_';
-  wanted          constant text := prefix || to_hex(hashtextextended(rows_sql, 0));
-  definition      constant text := format('prepare %I (text[], text) as %s', wanted, rows_sql);
-  session         record;
+  most_keys constant int := 50;
+  begun     text;
+  source    text;
 begin
-  if rowbell.index_turn_length() is null or cardinality(keys) > most_keys then   -- only dispatchers have turns
-    return rows_sql;
-  end if;
-  -- A dispatcher prepares its own statement unless it is behind a pooler, where nothing may stay in the session.
-  select bool_or(s.statement = current_query() and not s.from_sql) as is_own,
-         bool_or(s.statement = definition) filter (where s.name = wanted) as is_same,
-         array_agg(s.name order by s.prepare_time) filter (where starts_with(s.name, prefix)) as kept
-    into session from pg_prepared_statements s;
-  if session.is_own is not true or not session.is_same then
-    return rows_sql;
-  elsif session.is_same is null then
-    if cardinality(session.kept) >= most_statements then
-      execute format('deallocate %I', session.kept[1]);
+  if rowbell.index_turn_length() is not null and batch <= most_keys then   -- only dispatchers have turns
+    kept := rowbell.kept_name(row(target.owner, target.types, target.settings, publication, checked)::text || around);
+    if rowbell.kept_holds(kept) then
+      return;
     end if;
-    execute definition;
+    begun := rowbell.keep_begin(kept, publication.name || array(
+      select n.name from rowbell.join_nodes(target.settings) n
+       where rowbell.join_root(target.settings) = publication.name), target.owner, null);
   end if;
-  return format('execute %I (%L, %L)', wanted, keys, scope);
+  source := rowbell.index_lock(target, publication);
+  query := format(around, rowbell.index_documents_sql(target, publication, source, checked));
+  kept := case when rowbell.keep_query(kept, begun, '(text[], text, jsonb)', query) then kept end;
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Returns the statement that runs a result of index_open. The same values must be its parameters.
+create or replace function rowbell.index_statement(query text, kept text, keys text[], scope text, links jsonb)
+returns text
+language sql stable
+return case when kept is null then query else format('execute %I (%L, %L, %L)', kept, keys, scope, links) end;
+
+-- HELPER for dispatcher, operator.
+-- Raises the error of table_open for such a statement, if it has met a lock.
+create or replace function rowbell.index_refuse_locked(publication rowbell.published) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  raise exception 'an index of table % or of its joins is locked by another transaction', publication.relation
+    using errcode = 'object_in_use';
 end $$;

@@ -24,6 +24,12 @@ end $$;
 -- INTERNAL for dispatcher, operator.
 create or replace function rowbell.index_document_max_bytes() returns int language sql immutable return 1048576;
 
+-- HELPER for dispatcher, operator.
+-- True if the problem of a row is its size, by index_rows_sql or join_fits.
+create or replace function rowbell.document_is_too_large(problem text) returns boolean
+language sql stable
+return problem like format('%%the row has %% than a document may have (%s)', rowbell.index_document_max_bytes());
+
 -- INTERNAL for dispatcher, operator.
 -- Builds the query for the current state of some rows. $1 text[] keys, $2 text the subscription's scope (NULL: all).
 -- Rows: position of the key, key, scope, document, problem. document is NULL if the row is deleted, outside the scope, or too large (a
@@ -92,23 +98,24 @@ return case when state = '42501' and message like 'permission denied for %' then
 -- Reads the current state of some rows of one table. After an error it goes on with one row, then two, four and so on.
 -- A row that fails alone is returned with a problem. Errors that no single row causes are raised.
 -- postponed: the turn is over, or the row has a document beyond the byte limit. The first key is never postponed.
--- checked: see join_lock.
-create or replace function rowbell.index_read_rows(s rowbell.subscriptions, p rowbell.published, keys text[], checked oid[] default null)
+-- checked: see join_lock. links: see join_links_given_sql.
+create or replace function rowbell.index_read_rows(
+  s rowbell.subscriptions, p rowbell.published, keys text[], checked oid[] default null, links jsonb default null)
 returns table (key text, scope text, document text, problem text, postponed boolean)
-language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
+language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan
+set lock_timeout = '1ms' as $$
 #variable_conflict use_column
 declare
   most_bytes constant int := 16777216;   -- bounds a dispatcher's memory: after these, a read returns no more documents
-  source constant text := rowbell.index_lock(s, p);
   -- The sort computes all rows before it returns one. Rows returned before an error would stay in the result.
   -- Its first key is always 0, but depends on the documents, so no planner can leave the sort out.
-  query  constant text := format(
+  opened constant record := rowbell.index_open(s, p, checked, format(
     'select a.key, r.scope, case when r.before < %1$s then r.document end, r.problem, '
     '       r.i is null or r.before >= %1$s and r.document is not null '
     'from (select d.*, coalesce(sum(octet_length(d.document)) over (order by d.i rows between unbounded preceding and 1 preceding), 0) as before '
-    'from (select r.i, r.key, r.scope, r.document::text, r.problem from (%2$s) as r offset 0) as d) as r '
+    'from (select r.i, r.key, r.scope, r.document::text, r.problem from (%%s) as r offset 0) as d) as r '
     'right join unnest($1) with ordinality as a (key, i) on a.i = r.i order by least(r.before, 0), a.i',
-    most_bytes, rowbell.index_documents_sql(s, p, source, checked));
+    most_bytes), cardinality(keys));
   first  int := 1;
   last   int;
   width  int := cardinality(keys);
@@ -116,10 +123,13 @@ begin
   while first <= cardinality(keys) and (first = 1 or not rowbell.index_turn_is_over()) loop
     last := least(first + width - 1, cardinality(keys));
     begin
-      return query execute rowbell.index_statement(query, keys[first:last], s.scope) using keys[first:last], s.scope;
+      return query execute rowbell.index_statement(opened.query, opened.kept, keys[first:last], s.scope, links)
+        using keys[first:last], s.scope, links;
       first := last + 1;
       width := 2 * width;
-    exception when others then
+    exception when lock_not_available then
+      perform rowbell.index_refuse_locked(p);
+    when others then
       if rowbell.error_spares_no_row(sqlstate) then
         raise;
       elsif first = last then

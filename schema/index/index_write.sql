@@ -31,18 +31,22 @@ end $$;
 
 -- HELPER for dispatcher.
 -- Returns the rows of index_rows_sql for some keys, each with its words. These are found row by row, so that their time
--- counts for the turn. `source` is the result of index_lock.
+-- counts for the turn.
 create or replace function rowbell.index_read_words(
-  target rowbell.subscriptions, publication rowbell.published, source text, keys text[])
+  target rowbell.subscriptions, publication rowbell.published, keys text[])
 returns table (i bigint, key text, scope text, document jsonb, problem text, content tsvector)
-language plpgsql rows 10 set search_path = pg_catalog, pg_temp as $$
+language plpgsql rows 10 set search_path = pg_catalog, pg_temp set lock_timeout = '1ms' as $$
 declare
-  query constant text := format(
-    'select r.*, rowbell.search_vector(%L, r.document, %L) from (%s offset 0) as r',
-    rowbell.index_language(target.settings), rowbell.index_fields(target.settings),
-    rowbell.index_documents_sql(target, publication, source, null));
+  words  constant text := format('rowbell.search_vector(%L, r.document, %L)',
+                                 rowbell.index_language(target.settings), rowbell.index_fields(target.settings));
+  opened constant record := rowbell.index_open(
+    target, publication, null, 'select r.*, ' || replace(words, '%', '%%') || ' from (%s offset 0) as r',
+    cardinality(keys));
 begin
-  return query execute rowbell.index_statement(query, keys, target.scope) using keys, target.scope;
+  return query execute rowbell.index_statement(opened.query, opened.kept, keys, target.scope, null)
+    using keys, target.scope;
+exception when lock_not_available then
+  perform rowbell.index_refuse_locked(publication);
 end $$;
 
 -- HELPER for dispatcher.
@@ -77,14 +81,12 @@ create or replace function rowbell.index_write_keys(s rowbell.subscriptions, p r
 returns table (key text, problem text)
 language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 #variable_conflict use_column
-declare
-  source constant text := rowbell.index_lock(s, p);
 begin
   perform rowbell.index_hold_table(s, p.name);
   perform pg_advisory_xact_lock(l.id)
     from (select distinct hashtextextended(p.name || '/' || k, s.id) as id from unnest(keys) as k order by 1) as l;
   return query
-  with present as materialized (select * from rowbell.index_read_words(s, p, source, keys)),
+  with present as materialized (select * from rowbell.index_read_words(s, p, keys)),
   gone as (
     delete from rowbell.search d where d.ctid = any (array(
       select (select o.ctid from rowbell.search o where o.subscription_id = s.id and o.name = p.name and o.key = f.key)
@@ -149,7 +151,7 @@ begin
   select * into s from rowbell.subscriptions o where o.id = subscription;
   if not found then
     return;   -- it was removed, with its jobs and documents
-  elsif rowbell.is_builder(s) then
+  elsif rowbell.kind_of(s) = 'objects' then
     raise exception 'this dispatcher does not know object events: upgrade it' using errcode = 'feature_not_supported';
   elsif s.settings ? 'unindexed' then
     for g in select * from rowbell.join_follow(s, seqs) loop

@@ -168,6 +168,17 @@ begin
                 case when cardinality(linked) < cardinality(columns) then format(', %L', type) end);
 end $$;
 
+-- HELPER for dispatcher, operator.
+-- Writes a row's link to a node as l1, l2 and so on. The `given` columns come from the JSON object $3.
+create or replace function rowbell.join_links_given_sql(root rowbell.published, columns text[], given jsonb) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return string_agg(format(case when given ? c.name then '($3::jsonb ->> %1$L)::%2$s' else '"rowbell$r".%3$I' end,
+                           c.name, format_type(rowbell.type_base(a.atttypid), -1), a.attname) || ' as l' || c.place, ', ')
+    from unnest(columns) with ordinality as c (name, place)
+    join pg_attribute a on a.attrelid = root.relation and a.attname = rowbell.column_to_read(root, c.name);
+end $$;
+
 -- INTERNAL for dispatcher, operator.
 -- Returns the SQL expression for the object of a node's row, which has the alias "rowbell$r". A child's subquery uses
 -- the same alias and so hides the parent's row. Therefore it first copies the parent's link to "rowbell$p". A table
@@ -184,14 +195,19 @@ declare
 begin
   select m.members, m.bytes into members, bytes
     from rowbell.row_members(sources[node], rowbell.index_columns(settings -> 'joined' -> (node - 1))) m;
+  if node = 1 and settings ? 'links' then   -- see objects/object_types.sql
+    members := members || format('%L, %s', 'rowbell_links', rowbell.json_object_sql(
+      (rowbell.row_members(sources[1], rowbell.call_texts(settings, 'links'))).members));
+  end if;
   for child in select * from rowbell.join_nodes(settings) n where n.parent = node loop
-    continue when child.id = (settings -> 'scope_node')::int;
+    continue when child.id = (settings -> 'scope_node')::int or node = 1 and child.field <> settings ->> 'only';
     source := sources[child.id];
     -- `offset 0` keeps the child's subquery a lookup by the link of one parent.
     rows := format(
       '(select %s) as "rowbell$p" cross join lateral ('
       'select %s, %s from %s as "rowbell$r" where %s and %s and %s %s) as o (value, %s)',
-      rowbell.join_list_sql('"rowbell$r".{name} as l{place}', rowbell.columns_to_read(sources[node], child.ours)),
+      rowbell.join_links_given_sql(sources[node], child.ours, case
+        when node = 1 and settings -> 'links_given' = 'true' then settings -> 'links' end),
       rowbell.join_object_sql(settings, sources, child.id),
       rowbell.row_key_columns_sql(source), source.relation,
       rowbell.join_match_sql(rowbell.columns_to_read(source, child.theirs), '"rowbell$p"', child.ours, child.type),

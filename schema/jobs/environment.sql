@@ -154,7 +154,7 @@ begin
   -- Disabled ones are paused too, or `subscription mend` would try them.
   insert into rowbell.copied_subscriptions (subscription_id, was_active)
     select s.id, s.state = 'active' from rowbell.subscriptions s
-     where s.kind <> 'sse' and not rowbell.is_builder(s)
+     where not rowbell.is_internal(s)
        and not (s.kind = 'index' and s.settings @> '{"target": "postgres"}')
     on conflict do nothing;
   update rowbell.subscriptions s set state = 'paused'

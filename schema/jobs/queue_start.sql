@@ -18,6 +18,13 @@ create or replace function rowbell.vacuum_is_behind() returns boolean
 language sql stable
 return pg_stat_get_dead_tuples('rowbell.jobs'::regclass) > 50000;
 
+-- HELPER for dispatcher.
+-- Returns a running count of the entries that claims have read of their indexes. Only ordered ones read events_claim.
+create or replace function rowbell.queue_entries_read() returns bigint
+language sql
+return pg_stat_get_xact_tuples_returned(to_regclass('rowbell.jobs_pkey'))
+       + pg_stat_get_xact_tuples_returned(to_regclass('rowbell.events_claim'));
+
 -- INTERNAL for dispatcher.
 -- Returns the seq at which a subscription's claims start. That is order_top, unless work may have appeared below it: a
 -- writer has ended, or a parked seq has moved on. The function is STABLE, so it decides in the snapshot in which its

@@ -19,7 +19,8 @@ language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 declare
   fields  constant text[] := rowbell.call_texts(declared.settings, 'fields');
   deleted constant jsonb :=
-    '{"key": "1", "op": "delete"}' || rowbell.object_document(declared.settings, jsonb_object(fields, fields), '');
+    '{"key": "1", "op": "delete"}'
+    || rowbell.object_document(rowbell.object_members(declared.settings), jsonb_object(fields, fields), '');
 begin
   if not rowbell.object_takes(declared, 'delete') or rowbell.condition_rejects_deletes(target.condition) then
     return null;

@@ -16,15 +16,16 @@ end $$;
 --   link  NULL if the event lacks it
 --   key   of the root or the parent; NULL if it must be searched
 create or replace function rowbell.object_links(
-  type_id int, seqs bigint[], with_children boolean, ticket text default rowbell.caller_ticket())
+  plan rowbell.object_plan, seqs bigint[], with_children boolean, ticket text default rowbell.caller_ticket())
 returns table (seq bigint, node int, link jsonb, key text)
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  declared constant rowbell.object_types := rowbell.object_type_for(rowbell.caller_of(ticket), type_id);
-  root     constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
+  declared constant rowbell.object_types := plan.declared;
+  root     constant rowbell.published := plan.root;
   child    record;
 begin
+  perform rowbell.object_plan_check(rowbell.caller_of(ticket), plan);
   for child in
       select n.id, n.theirs, n.type, n.parent = 1 and rowbell.link_is_key(root, n.ours) as has_key,
              t.published_id, (select p from rowbell.published p where p.id = t.published_id) as source
@@ -32,7 +33,7 @@ begin
         from rowbell.join_nodes(declared.settings) n join rowbell.event_types t on t.type = n.name || '.update'
        where with_children and declared.settings -> 'children' @> to_jsonb(n.id) loop
     return query
-      select min(e.seq), child.id, l.link,
+      select max(e.seq), child.id, l.link,
              case when child.has_key then rowbell.link_key(rowbell.link_of_type(l.link, child.type)) end
         from rowbell.object_causes(declared, child.published_id, seqs) e
        cross join rowbell.join_event_links(e, child.source, child.theirs) as l (link)
@@ -67,133 +68,171 @@ create or replace function rowbell.object_change_name(change rowbell.object_chan
 language sql stable
 return case when (change).of_child then 'child ' || (change).key else concat((change).op, ' ', (change).seq) end;
 
--- Decides by a type's condition whether it wants each of these changes of its root. If one side of an update belongs to
--- another tenant, the condition does not see it.
-create or replace function rowbell.object_verdicts(reader rowbell.subscriptions, changes rowbell.object_change[])
-returns setof rowbell.object_change
+-- Decides by a type's condition whether it wants a change of its root. If one side of an update belongs to another
+-- tenant, the condition does not see it. `data` is the event's usual data, or NULL.
+create or replace function rowbell.object_judged(reader rowbell.subscriptions, change rowbell.object_change, data jsonb)
+returns rowbell.object_change
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  seqs    constant bigint[] := array(select distinct c.seq from unnest(changes) c where c.is_wanted);
-  inputs  jsonb;
-  input   jsonb;
-  change  rowbell.object_change;
+  missing text;
+  denied  text;
   verdict jsonb;
 begin
-  reader.settings := reader.settings || '{"context": true}';
-  select coalesce(array_agg(r.name), '{}'), coalesce(array_agg(r.side), '{}')
-    into reader.condition_columns, reader.condition_sides from rowbell.condition_reads(reader.condition) r;
-  select jsonb_object_agg(i.seq, to_jsonb(i)) into inputs
-    from rowbell.condition_inputs(array[reader], rowbell.id_for_each(reader.id, seqs), seqs) i;
-  foreach change in array changes loop
-    if change.is_wanted and change.problem is null then
-      input := inputs -> change.seq::text;
-      verdict := rowbell.condition_alone(
-        (nullif(input -> 'data', 'null') || jsonb_build_object('op', change.op))
-          - case change.op when 'create' then '{old,changed}' when 'delete' then '{new,changed}' else '{}'::text[] end,
-        reader.condition);
-      change.is_wanted := verdict is null or verdict not in ('false', 'null');
-      change.problem := case
-        when verdict in ('true', 'false', 'null') then null
-        when input ->> 'missing' is not null
-          then format('the event lacks the value of %s, which the condition needs: %s', input ->> 'missing',
-                      rowbell.value_missing_cause(change.seq, input ->> 'missing'))
-        else coalesce(input ->> 'denied', 'the condition is neither true nor false') end;
-    end if;
-    return next change;
-  end loop;
+  if data is null then
+    select i.data, i.missing, i.denied into data, missing, denied
+      from rowbell.condition_inputs(array[reader], array[reader.id], array[change.seq]) i;
+  end if;
+  verdict := rowbell.condition_alone(
+    (data || jsonb_build_object('op', change.op))
+      - case change.op when 'create' then '{old,changed}' when 'delete' then '{new,changed}' else '{}'::text[] end,
+    reader.condition);
+  change.is_wanted := verdict is null or verdict not in ('false', 'null');
+  if change.is_wanted and verdict is distinct from 'true' then
+    change.problem := case
+      when missing is not null then format('the event lacks the value of %s, which the condition needs: %s', missing,
+                                           rowbell.value_missing_cause(change.seq, missing))
+      else coalesce(denied, 'the condition is neither true nor false') end;
+  end if;
+  return change;
 end $$;
 
--- Gives each wanted change of a root its captured columns.
-create or replace function rowbell.object_values(
-  reader rowbell.subscriptions, root rowbell.published, changes rowbell.object_change[])
-returns setof rowbell.object_change
+-- Gives a change of a root its captured columns. `data` is as above.
+create or replace function rowbell.object_valued(plan rowbell.object_plan, change rowbell.object_change, data jsonb)
+returns rowbell.object_change
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  fields   constant text[] := rowbell.call_texts(reader.settings, 'fields');
-  seqs     constant bigint[] := array(select distinct c.seq from unnest(changes) c where c.is_wanted);
-  captured jsonb;
-  change   rowbell.object_change;
+  fields constant text[] := plan.members[:jsonb_array_length((plan.declared).settings -> 'fields')];
+  named  text;
 begin
-  if seqs <> '{}' then
-    select jsonb_object_agg(v.seq, coalesce(v.data, jsonb_build_object('denied', v.denied))) into captured
-      from rowbell.values_delivered(reader, seqs) v;
+  if data is null then
+    select v.data, case when v.data is null then v.denied end into data, change.problem
+      from rowbell.values_delivered(plan.reader, array[change.seq]) v;
   end if;
-  foreach change in array changes loop
-    if change.is_wanted and change.problem is null then
-      change.object := coalesce(
-        captured #> array[change.seq::text, case change.op when 'delete' then 'old' else 'new' end], '{}');
-      -- A document has the rights of today's columns, so it takes no value from another column of the same name.
-      if change.seq <= root.reused_seq then
-        change.object := change.object - array(
-          select f.name from rowbell.event_values v cross join rowbell.values_find(v, fields) f
-           where v.event_seq = change.seq and v.subscription_id = 0 and f.source is distinct from f.meant);
-      end if;
-      change.problem := coalesce(
-        captured #>> array[change.seq::text, 'denied'],
-        case when not change.object ?& fields then rowbell.object_table_fault(root, fields) end);
-    end if;
-    return next change;
+  change.object := coalesce(data -> case change.op when 'delete' then 'old' else 'new' end, '{}');
+  foreach named in array array_remove((plan.reader).condition_columns, null) loop
+    change.object := case when named = any (fields) then change.object else change.object - named end;
   end loop;
+  -- A document has the rights of today's columns, so it takes no value from another column of the same name.
+  if change.seq <= (plan.root).reused_seq then
+    change.object := change.object - array(
+      select f.name from rowbell.event_values v cross join rowbell.values_find(v, fields) f
+       where v.event_seq = change.seq and v.subscription_id = 0 and f.source is distinct from f.meant);
+  end if;
+  if change.problem is null and not change.object ?& fields then
+    change.problem := rowbell.object_table_fault(plan.root, fields);
+  end if;
+  return change;
+end $$;
+
+-- Returns the values that a root's captured links have after an event, by column. NULL if the event lacks one.
+create or replace function rowbell.object_captured_links(plan rowbell.object_plan, event rowbell.events) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  columns constant text[] := array(
+    select c from rowbell.join_nodes((plan.declared).settings) n cross join unnest(n.ours) as c
+     where n.parent = 1 and (plan.reader).settings -> 'links' ? c);
+begin
+  event.op := 'create';   -- which has only the new side
+  return (select jsonb_object(columns, array(select jsonb_array_elements_text(link)))
+            from rowbell.join_event_links(event, plan.root, columns) as link where link is not null);
+end $$;
+
+-- Returns what the root's own events among some jobs are for a type, in their order. Once the values fill `room` bytes,
+-- the next job gets the problem `later`.
+create or replace function rowbell.object_own_changes(plan rowbell.object_plan, seqs bigint[], room int, parents jsonb)
+returns rowbell.object_change[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  declared constant rowbell.object_types := plan.declared;
+  reader   rowbell.subscriptions := plan.reader;
+  cause    record;
+  data     jsonb;
+  sides    rowbell.object_change[];
+  change   rowbell.object_change;
+  changes  rowbell.object_change[] := '{}'::rowbell.object_change[];
+begin
+  reader.settings := reader.settings || '{"context": true}';
+  for cause in
+      select e as event, e.seq, e.key,
+             (select true from rowbell.net_group(e.xact, e.subject, e.scope) s where s.seq = e.seq) as is_net,
+             array(select m.change from rowbell.objects_made m
+                    where m.event_seq = e.seq and (m.type_id = declared.type_id) is true) as made
+        from rowbell.object_causes(declared, (plan.root).id, seqs) e where e.key is not null order by e.seq loop
+    if room <= 0 then
+      return changes || rowbell.object_change_of(plan.place, cause.seq, problem => 'later');
+    elsif declared.settings ? 'scope_node' then
+      sides := array(select rowbell.object_change_of(plan.place, cause.seq, cause.key, t.op, t.scope, problem => t.doubt)
+                       from rowbell.parent_changes(declared, plan.root, cause.event, parents) t);
+    else
+      sides := array[rowbell.object_change_of(plan.place, cause.seq, cause.key, (cause.event).op, (cause.event).scope)];
+    end if;
+    foreach change in array sides loop
+      change.is_wanted := (change.problem is not null or rowbell.object_takes(declared, change.op))
+                          and rowbell.object_change_name(change) <> all (cause.made);
+      if cause.is_net is null then
+        change.problem := format('table %s had no net changes then, so its values may never have been committed',
+                                 (plan.root).name);
+      elsif change.is_wanted and change.problem is null then
+        data := null; -- PLAIN
+        change := case when reader.condition is null then change else rowbell.object_judged(reader, change, data) end;
+      end if;
+      if change.is_wanted and change.problem is null then
+        change := rowbell.object_valued(plan, change, data);
+        change.links := case when reader.settings ? 'links' and change.op <> 'delete' and change.problem is null
+                             then rowbell.object_captured_links(plan, cause.event) end;
+        room := room - pg_column_size(change.object);
+      end if;
+      changes := array_append(changes, change);
+    end loop;
+  end loop;
+  return changes;
+end $$;
+
+-- True if a child's change needs no event: its root was read for one after its commit, or another job of its
+-- transaction is poisoned for it.
+create or replace function rowbell.child_is_covered(
+  declared rowbell.object_types, child rowbell.object_change, seqs bigint[])
+returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  writer constant xid8 := (select e.xact from rowbell.events e where e.seq = child.seq);
+begin
+  return exists (
+    select from (values ('0', ''), (writer, ''), (writer, 'poison ')) as k (xact, prefix) cross join lateral (
+      select * from rowbell.objects_made o
+       where o.xact = k.xact and o.subscription_id = declared.subscription_id and o.type_id = declared.type_id
+         and o.change = k.prefix || rowbell.object_change_name(child) offset 0) m
+     where m.mark >= child.seq and (m.xact = writer or pg_visible_in_snapshot(writer, m.seen))
+       and (k.prefix = '' or m.event_seq <> all (seqs)));
 end $$;
 
 -- INTERNAL for dispatcher, operator.
--- Returns the changes of roots that some jobs stand for.
+-- Returns the changes of roots that some jobs stand for, in their order. The changes of a root's children become one,
+-- which belongs to the last of their jobs.
 --   children  the roots of changed children, with only seq and key
 --   parents   the present scope of each parent, for parent_scope
 create or replace function rowbell.object_changes(
-  type_id int, seqs bigint[], children rowbell.object_change[], parents jsonb,
+  plan rowbell.object_plan, seqs bigint[], room int, children rowbell.object_change[], parents jsonb,
   ticket text default rowbell.caller_ticket())
 returns rowbell.object_change[]
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  declared constant rowbell.object_types := rowbell.object_type_for(rowbell.caller_of(ticket), type_id);
-  reader   constant rowbell.subscriptions := rowbell.object_reader(declared);
-  root     constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
-  fault    constant text := case when root.relation is null then rowbell.object_table_fault(root, '{}')
-                                 when declared.settings ? 'scope_node' then rowbell.object_parent_fault(declared) end;
-  changes  rowbell.object_change[];
+  changes rowbell.object_change[];
 begin
-  if fault is not null then
-    raise exception '%', fault using errcode = 'object_not_in_prerequisite_state';
+  perform rowbell.object_plan_check(rowbell.caller_of(ticket), plan);
+  if plan.fault is not null then
+    raise exception '%', plan.fault using errcode = 'object_not_in_prerequisite_state';
   end if;
-  changes := array(
-    select rowbell.object_change_of(
-             declared.type_id, e.seq, e.key, t.op, t.scope,
-             is_wanted => t.doubt is not null or rowbell.object_takes(declared, t.op),
-             problem => case
-               when (select true from rowbell.net_group(e.xact, e.subject, e.scope) s where s.seq = e.seq) then t.doubt
-               else format('table %s had no net changes then, so its values may never have been committed', root.name)
-             end)
-      from rowbell.object_causes(declared, root.id, seqs) e
-     cross join lateral (
-       select e.op, e.scope, null where not declared.settings ? 'scope_node'
-       union all
-       select * from rowbell.parent_changes(declared, root, e, parents) where declared.settings ? 'scope_node'
-     ) as t (op, scope, doubt)
-     where e.key is not null);
-  if reader.condition is not null and changes <> '{}' then
-    changes := array(select rowbell.object_verdicts(reader, changes));
+  changes := rowbell.object_own_changes(plan, seqs, room, parents);
+  if children is null then
+    return changes;
   end if;
-  changes := array(select rowbell.object_values(reader, root, changes));
-  if children <> '{}' then
-    changes := changes || array(
-      select rowbell.object_change_of(declared.type_id, c.seq, c.key, of_child => true,
-                                      is_wanted => rowbell.object_follows_children(declared))
-        from (select min(k.seq), k.key, (select e.xact from rowbell.events e where e.seq = k.seq)
-                from unnest(children) k group by 2, 3) as c (seq, key, xact)
-       where not rowbell.root_has_event(root.name || '/' || c.key, c.seq));
-  end if;
-  -- Nothing is read again that was built, or that has poisoned another job of the transaction.
-  return array(
-    select case when m.event_seq is null then c
-                else rowbell.object_change_of(c.type_id, c.seq, c.key, c.op, c.scope, c.of_child, false) end
-      from unnest(changes) c
-      left join lateral (
-        select k.event_seq from (values (''), ('poison ')) as kind (prefix) cross join lateral (
-          select * from rowbell.objects_made o
-           where o.xact = (select e.xact from rowbell.events e where e.seq = c.seq)
-             and o.subscription_id = declared.subscription_id and o.type_id = declared.type_id
-             and o.change = kind.prefix || rowbell.object_change_name(c) offset 0) k
-         where c.is_wanted and k.mark >= c.seq and (kind.prefix = '' or k.event_seq <> all (seqs)) limit 1) m on true);
+  changes := changes || array(
+    select rowbell.object_change_of(plan.place, max(c.seq), c.key, of_child => true, is_wanted => c.is_due)
+      from (select k.seq, k.key, rowbell.object_follows_children(plan.declared)
+                                 and not rowbell.child_is_covered(plan.declared, k, seqs) as is_due
+              from unnest(children) k where not rowbell.root_has_event((plan.root).name || '/' || k.key, k.seq)) c
+     group by c.key, c.is_due);
+  return array(select c from unnest(changes) c order by c.seq);
 end $$;

@@ -1,35 +1,55 @@
--- Writes what a builder has found: object events, entries for the stream, and alerts. Its jobs end in a later
--- transaction and can be repeated, so each of these is noted in rowbell.objects_made, and is written only once.
+-- Writes what a builder has found: object events, entries for the stream, and alerts. A job can be repeated, so each
+-- of these is noted in rowbell.objects_made, and is written only once.
 
 -- Notes what a job has made for a type, or for the builder itself (0). Returns false if its transaction has that
 -- already. A note that is older than the job's event does not count: after a restore, transactions' ids come again.
+-- A note with the snapshot of a read belongs to no transaction, and replaces that of another job. But the open
+-- transactions of an application's tests must not wait for each other, so they keep their own.
 create or replace function rowbell.object_note(
-  builder int, type_id int, seq bigint, change text, mark bigint default null)
+  builder int, type_id int, seq bigint, change text, mark bigint default null, seen pg_snapshot default null)
 returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  insert into rowbell.objects_made as m (xact, subscription_id, type_id, change, event_seq, mark)
-    select e.xact, builder, object_note.type_id, object_note.change, e.seq,
-           coalesce(object_note.mark, greatest(e.seq, pg_sequence_last_value('rowbell.events_seq_seq')))
+  insert into rowbell.objects_made as m (xact, subscription_id, type_id, change, event_seq, mark, seen)
+    select case when object_note.seen is null or e.xact = pg_current_xact_id() then e.xact else '0' end,
+           builder, object_note.type_id, object_note.change, e.seq,
+           coalesce(object_note.mark, greatest(e.seq, pg_sequence_last_value('rowbell.events_seq_seq'))),
+           object_note.seen
       from rowbell.events e where e.seq = object_note.seq and builder = any (e.fanout)
-    on conflict on constraint objects_made_pkey do update set event_seq = excluded.event_seq, mark = excluded.mark
-      where m.mark < excluded.event_seq;
+    on conflict on constraint objects_made_pkey do update
+      set event_seq = excluded.event_seq, mark = excluded.mark, seen = excluded.seen
+      where m.mark < excluded.event_seq or m.xact = '0' and m.event_seq <> excluded.event_seq;
   return found;
 end $$;
 
--- HELPER for dispatcher, operator.
--- Returns the document for an object. `omitted` names the fields of its type that it lacks.
-create or replace function rowbell.object_document(settings jsonb, object jsonb, version text) returns jsonb
+-- HELPER for operator.
+-- Returns the document for an object. `omitted` names the members that it lacks.
+create or replace function rowbell.object_document(members text[], object jsonb, version text) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return jsonb_build_object('version', version, 'object', object) || (
-    select jsonb_strip_nulls(jsonb_build_object('omitted', jsonb_agg(f.field)))
-      from (select jsonb_array_elements_text(settings -> 'fields')
-            union all
-            select n.field from rowbell.join_nodes(settings) n where n.parent = 1 and n.field <> 'rowbell_scope'
-           ) as f (field)
-     where not object ? f.field);
+  if object ?& members then
+    return jsonb_build_object('version', version, 'object', object);
+  end if;
+  return jsonb_build_object('version', version, 'object', object,
+                            'omitted', array(select m from unnest(members) as m where not object ? m));
 end $$;
+
+-- HELPER for operator.
+-- Returns the most bytes that the text of an object may have.
+create or replace function rowbell.object_most_bytes() returns int
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select least(i.event_bytes, rowbell.index_document_max_bytes()) from rowbell.installation i);
+end $$;
+
+-- HELPER for operator.
+-- Returns an object without as many of its largest members as it must lose to have at most so many bytes.
+create or replace function rowbell.object_cut(object jsonb, most int) returns jsonb
+language sql stable
+return object - array(
+  select s.key from (select m.key, sum(bytes) over (order by bytes, m.key) as total
+                       from jsonb_each(object) m, octet_length(jsonb_build_object(m.key, m.value)::text) as bytes) s
+   where s.total > most);
 
 -- True if a child's change may be of another tenant than its root has now, who must not get the writer's context.
 create or replace function rowbell.child_may_be_foreign(declared rowbell.object_types, change rowbell.object_change)
@@ -46,34 +66,46 @@ begin
      where p.name = declared.source ->> 'from' and p.scope is not null);
 end $$;
 
--- Records the event of a change, unless its transaction has one. The changes of a root are stored in order, so the
--- event's own seq is its version. But a job that was poisoned has been overtaken, and has a reserved version.
-create or replace function rowbell.object_record(
-  declared rowbell.object_types, built rowbell.object_change, sources jsonb)
-returns void
+-- Records the event of a change and returns it, unless its job has one. The changes of a root are stored in order, so
+-- the event's own seq is its version. But a job that was poisoned has been overtaken, and has a reserved version.
+create or replace function rowbell.object_record(plan rowbell.object_plan, built rowbell.object_change, seen pg_snapshot)
+returns rowbell.events
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  caused   constant jsonb := (select to_jsonb(e.occurred_at) from rowbell.events e where e.seq = built.seq);
-  recorded bigint;
+  declared constant rowbell.object_types := plan.declared;
+  cause    record;
+  recorded rowbell.events;
 begin
   -- The note also gives the transaction its id, which it needs before it takes a seq.
-  if not rowbell.object_note(declared.subscription_id, declared.type_id, built.seq,
-                             rowbell.object_change_name(built)) then
-    return;
+  if not rowbell.object_note(declared.subscription_id, declared.type_id, built.seq, rowbell.object_change_name(built),
+                             seen => case when built.of_child then seen end) then
+    return null;
+  end if;
+  select e.occurred_at, v.context, v.traceparent,
+         (select min(k.mark) from rowbell.objects_made k
+           where k.event_seq = built.seq and not built.of_child
+             and (k.subscription_id = declared.subscription_id and k.change ^@ 'poison ') is true) as reserved
+    into cause from rowbell.events e left join rowbell.event_values v on v.event_seq = e.seq and v.subscription_id = 0
+   where e.seq = built.seq;
+  if built.of_child and coalesce(cause.context, cause.traceparent) is not null
+     and rowbell.child_may_be_foreign(declared, built) then
+    cause.context := null;
+    cause.traceparent := null;
   end if;
   insert into rowbell.events (type_id, scope, subject, data)
     values (declared.type_id, built.scope, concat(declared.source ->> 'from', '/', built.key),
             jsonb_build_object('key', built.key, 'op', built.op))
-    returning seq into recorded;
+    returning * into recorded;
   insert into rowbell.event_values (event_seq, new, context, traceparent)
-    select recorded, array[rowbell.object_document(declared.settings, built.object, rowbell.row_version(
-             coalesce(m.mark, recorded), (built.op <> 'delete')::int, 0)), sources, caused], v.context, v.traceparent
-      from (select min(k.mark) as mark from rowbell.objects_made k
-             where k.event_seq = built.seq and not built.of_child
-               and (k.subscription_id = declared.subscription_id and k.change ^@ 'poison ') is true) m
-      left join rowbell.event_values v on v.event_seq = built.seq and v.subscription_id = 0
-       and case when built.of_child and coalesce(v.context, v.traceparent) is not null
-                then not rowbell.child_may_be_foreign(declared, built) else true end;
+    values (recorded.seq,
+            array[rowbell.object_document(plan.members, built.object, rowbell.row_version(
+                    coalesce(cause.reserved, recorded.seq), (built.op <> 'delete')::int, 0)),
+                  plan.sources, to_jsonb(cause.occurred_at)],
+            cause.context, cause.traceparent);
+  if built.is_cut then   -- for doctor
+    perform rowbell.object_note(declared.subscription_id, declared.type_id, built.seq, 'cut', recorded.seq, seen);
+  end if;
+  return recorded;
 end $$;
 
 -- Gives the stream one change of a root, unless it is off or has that change already.
@@ -112,8 +144,8 @@ begin
         left join rowbell.rewrites w on w.event_seq = e.seq
        where e.key is null order by e.seq loop
     if event.name <> root.name or declared.settings ? 'scope_node' then
-      perform rowbell.object_stream(declared, rowbell.object_change_of(declared.type_id, event.seq, scope => scope,
-                                                                       of_child => true));
+      perform rowbell.object_stream(declared,
+                                    rowbell.object_change_of(null, event.seq, scope => scope, of_child => true));
     end if;
     continue when event.columns is not null
                or event.name <> root.name and not rowbell.object_follows_children(declared);
@@ -127,56 +159,67 @@ end $$;
 
 -- INTERNAL for dispatcher, operator.
 -- Stores the changes of a batch in their order, and follows its collection events. A wanted change becomes an event,
--- and any other goes to the stream. Returns the problems of the jobs to poison. `readers` has the settings with which
--- each type was read, by its id. The tables must still be locked.
+-- and any other goes to the stream. Returns the problems of the jobs to poison. The tables must still be locked.
+--   seen      a snapshot from before they were read
+--   fans_out  make the jobs of a few usual events here, which saves the way through a relay
 create or replace function rowbell.objects_store(
-  readers jsonb, changes rowbell.object_change[], collections bigint[], ticket text default rowbell.caller_ticket())
+  plans rowbell.object_plan[], changes rowbell.object_change[], collections bigint[], seen pg_snapshot,
+  fans_out boolean, ticket text default rowbell.caller_ticket())
 returns table (job bigint, problem text)
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  caller   constant name := rowbell.caller_of(ticket);
-  most     constant int := (select i.event_bytes from rowbell.installation i);
-  ids      constant int[] := array(select jsonb_object_keys(readers)::int);
-  types    rowbell.object_types[];   -- these three are in the order of `ids`
-  sources  jsonb[];
-  faults   text[];
-  nth      int;
-  declared rowbell.object_types;
-  change   rowbell.object_change;
+  caller constant name := rowbell.caller_of(ticket);
+  most   constant int := rowbell.object_most_bytes();
+  plan   rowbell.object_plan;
+  change rowbell.object_change;
+  event  rowbell.events;
+  events rowbell.events[];
 begin
-  for place in 1 .. cardinality(ids) loop
-    declared := rowbell.object_type_for(caller, ids[place]);
-    if (rowbell.object_reader(declared)).settings <> readers -> ids[place]::text then
-      raise exception 'a type was changed meanwhile' using errcode = 'object_in_use';
+  foreach plan in array plans loop
+    perform rowbell.object_plan_check(caller, plan);
+    if collections <> '{}' then
+      perform rowbell.object_follow_collections(plan.declared, collections);
     end if;
-    types[place] := declared;
-    perform rowbell.object_follow_collections(declared, collections) where collections <> '{}';
   end loop;
 
-  for change in select c.* from unnest(changes) c order by c.seq, c.op = 'create', c.type_id loop
-    nth := array_position(ids, change.type_id);
-    declared := types[nth];
+  for change in select c.* from unnest(changes) c order by c.seq, c.op = 'create', c.plan loop
+    plan := plans[change.plan];
+    problem := coalesce(change.problem, plan.privacy_fault);
     if not change.is_wanted then
-      perform rowbell.object_stream(declared, change);
-      continue;
-    elsif change.problem is null and sources[nth] is null then
-      sources[nth] := rowbell.type_sources(declared);
-      faults[nth] := rowbell.object_privacy_fault(declared);
-    end if;
-    problem := coalesce(change.problem, faults[nth], case when octet_length(change.object::text) > most then format(
-      'the document of %s/%s has %s bytes, more than %s: join less, or raise rowbell.installation.event_bytes',
-      declared.source ->> 'from', change.key, octet_length(change.object::text), most) end);
-    if problem is null then
-      perform rowbell.object_record(declared, change, sources[nth]);
-    else
-      perform rowbell.object_note(declared.subscription_id, declared.type_id, change.seq,
+      perform rowbell.object_stream(plan.declared, change);
+    elsif problem is not null then
+      perform rowbell.object_note((plan.reader).id, (plan.declared).type_id, change.seq,
                                   'poison ' || rowbell.object_change_name(change), nextval('rowbell.events_seq_seq'));
-      return query select change.seq, format('type %s: %s', t.type, rowbell.object_problem(problem))
-                     from rowbell.event_types t where t.id = declared.type_id;
+      return query values (change.seq, format('type %s: %s', (plan.reader).name, rowbell.object_problem(problem)));
+    else
+      if octet_length(change.object::text) > most then
+        change.object := rowbell.object_cut(change.object, most);
+        change.is_cut := true;
+      end if;
+      event := rowbell.object_record(plan, change, seen);
+      continue when event.seq is null;
+      events := array_append(events, event);
     end if;
   end loop;
-  if sources is not null and rowbell.relays_sleep() then
+  if fans_out and events is not null then
+    perform rowbell.jobs_hint('');   -- see build_announce
+  elsif events is not null and rowbell.relays_sleep() then
     perform rowbell.wake_relay() from rowbell.installation i where i.wake = 'notify';
   end if;
 end $$;
+
+-- Returns the newest event of each type that has lost members for its size, if that was within a day.
+create or replace function rowbell.objects_cut() returns table (type text, seq bigint, subject text, omitted text[])
+language sql stable
+begin atomic
+  select (select t.type from rowbell.event_types t where t.id = o.type_id), e.seq, e.subject,
+         (select rowbell.call_texts(v.new[1], 'omitted') from rowbell.event_values v
+           where v.event_seq = e.seq and v.subscription_id = 0)
+    from rowbell.object_types o cross join lateral (
+      select * from rowbell.events x
+       where x.seq = (select m.mark from rowbell.objects_made m
+                       where (m.xact, m.subscription_id, m.type_id, m.change)
+                           = ('0', o.subscription_id, o.type_id, 'cut')) offset 0) e
+   where e.occurred_at > now() - interval '1 day';
+end;

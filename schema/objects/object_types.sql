@@ -4,6 +4,28 @@
 --   scope_node   the node of the parent that has the scope. It is always 2, and is no part of a document.
 --   becomes      the whole condition of a source with that key
 --   whole_scope  true: a row's scope is read with its subscope
+--   until_seq    the last change of a type that has ended
+-- The reader of a plan may have these too:
+--   links        the root's captured columns that joins follow. A document has their present values in rowbell_links.
+--   only         the one member to read
+--   links_given  true: the query's third parameter has the values of `links`
+
+-- HELPER for dispatcher, operator.
+-- Returns the types that builders work for, with those that have ended (ended_types.sql). The planner inlines it.
+create or replace function rowbell.built_types() returns setof rowbell.object_types
+language sql stable
+begin atomic
+  select * from rowbell.object_types
+  union all
+  select d.type_id, d.subscription_id, d.source, d.settings || jsonb_build_object('until_seq', d.until_seq),
+         d.after_seq, d.doubts_until, null from rowbell.ended_types d;
+end;
+
+-- HELPER for dispatcher, operator.
+-- True if a change lies between the beginning and the end of a type.
+create or replace function rowbell.object_spans(declared rowbell.object_types, seq bigint) returns boolean
+language sql immutable
+return seq > (declared).after_seq and (seq > ((declared).settings -> 'until_seq')::bigint) is not true;
 
 -- HELPER for dispatcher, operator.
 -- Returns the subscription as which a type reads rows and values. It is never stored.
@@ -40,17 +62,18 @@ return not (declared).source ?| '{condition,becomes}' and rowbell.object_takes(d
 -- HELPER for dispatcher, operator.
 -- Makes a change from the members that are known.
 create or replace function rowbell.object_change_of(
-  type_id int, seq bigint, key text default null, op text default 'update', scope text default null,
+  plan int, seq bigint, key text default null, op text default 'update', scope text default null,
   of_child boolean default false, is_wanted boolean default true, problem text default null)
 returns rowbell.object_change
 language sql immutable
-return row(seq, key, op, scope, of_child, is_wanted, null, problem, type_id)::rowbell.object_change;
+return row(seq, key, op, scope, of_child, is_wanted, null, problem, plan, null, null)::rowbell.object_change;
 
 -- Returns the object type of this name, or NULL.
 create or replace function rowbell.object_type_named(type_name text) returns rowbell.object_types
 language sql stable
 return (select o from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id where t.type = type_name);
 
+-- HELPER for dispatcher, operator.
 -- Returns the names of all tables that a type reads.
 create or replace function rowbell.object_tables(declared rowbell.object_types) returns text[]
 language sql immutable
@@ -73,33 +96,25 @@ language sql stable
 begin atomic
   -- `offset 0` keeps this one lookup for each job (docs/internals/decisions/0006-plans.md).
   select e.* from unnest(seqs) as job cross join lateral (select * from rowbell.events x where x.seq = job offset 0) e
-   where e.seq > (declared).after_seq and (declared).subscription_id = any (e.fanout)
+   where rowbell.object_spans(declared, e.seq) and (declared).subscription_id = any (e.fanout)
      and (select t.published_id from rowbell.event_types t where t.id = e.type_id) = object_causes.published_id;
 end;
 
--- Returns the object type with this id. Raises an error unless the caller may build its events: a dispatcher, or a role
--- that could read the same rows and record an event of them.
-create or replace function rowbell.object_type_for(caller name, type_id int) returns rowbell.object_types
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  declared constant rowbell.object_types :=
-    (select o from rowbell.object_types o where o.type_id = object_type_for.type_id);
-  reader   rowbell.subscriptions;
-  denied   text;
-begin
-  if declared.type_id is null then
-    raise exception 'the type has lost its source meanwhile' using errcode = 'object_in_use';
-  elsif has_function_privilege(caller, 'rowbell.index_write'::regproc::oid, 'execute') then
-    return declared;
-  end if;
-  reader := rowbell.object_reader(declared);
-  if not rowbell.acts_as(caller, reader.owner) then
-    denied := coalesce(rowbell.object_denied(caller, reader), case
-      when not has_function_privilege(caller, 'rowbell.record'::regproc::oid, 'execute')
-        then format('role %I may not record events: grant rowbell_record to %1$I', caller) end);
-  end if;
-  if denied is not null then
-    raise exception '%', denied using errcode = 'insufficient_privilege';
-  end if;
-  return declared;
-end $$;
+-- Returns the members of a whole object: the root's fields, and then the joins.
+create or replace function rowbell.object_members(settings jsonb) returns text[]
+language sql immutable
+return array(select jsonb_array_elements_text(settings -> 'fields')
+             union all
+             select n.field from rowbell.join_nodes(settings) n where n.parent = 1 and n.field <> 'rowbell_scope');
+
+-- Returns the columns of the root that its joins follow, except those of its address, which no update changes.
+create or replace function rowbell.object_root_links(declared rowbell.object_types, root rowbell.published)
+returns table (field text, name text, is_captured boolean)
+language sql stable
+begin atomic
+  select n.field, c, exists (select from unnest((root).include) as f where rowbell.included_column(root, f) = present)
+    from rowbell.join_nodes((declared).settings) n
+   cross join unnest(n.ours) as c cross join rowbell.column_to_read(root, c) as present
+   where n.parent = 1 and n.field <> 'rowbell_scope'
+     and present <> all (rowbell.columns_to_read(root, rowbell.published_address(root)));
+end;

@@ -107,16 +107,25 @@ begin
   end if;
 end $$;
 
+-- Notes that the moves of a table's rows are not all known up to this time.
+create or replace function rowbell.parents_doubt(parent text, until timestamptz) returns void
+language sql
+begin atomic
+  update rowbell.object_types o set doubts_until = greatest(o.doubts_until, until)
+   where o.settings ? 'scope_node' and o.settings #>> '{joined,1,name}' = parent;
+  update rowbell.ended_types o set doubts_until = greatest(o.doubts_until, until)
+   where o.settings ? 'scope_node' and o.settings #>> '{joined,1,name}' = parent;
+end;
+
 -- Notes up to when the deletes of parents are lost with these events, which are about to be pruned.
 create or replace function rowbell.parents_note_pruning(events tid[]) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  if events <> '{}' and exists (select from rowbell.object_types o where o.settings ? 'scope_node') then
-    update rowbell.object_types o set doubts_until = greatest(o.doubts_until, lost.until)
+  if events <> '{}' and exists (select from rowbell.built_types() o where o.settings ? 'scope_node') then
+    perform rowbell.parents_doubt(p.name, lost.until)
       from (select (select t.published_id from rowbell.event_types t where t.id = e.type_id), max(e.fanned_out_at)
               from rowbell.events e where e.ctid = any (events) and (e.op = 'delete' or e.key is null)
              group by 1) as lost (published_id, until)
-      join rowbell.published p on p.id = lost.published_id
-     where o.settings ? 'scope_node' and o.settings #>> '{joined,1,name}' = p.name;
+      join rowbell.published p on p.id = lost.published_id;
   end if;
 end $$;

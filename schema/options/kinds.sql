@@ -68,17 +68,23 @@ return case what
 end;
 
 -- HELPER for dispatcher, operator.
--- True for the internal index that builds the object events of a table (objects/README.md).
-create or replace function rowbell.is_builder(subscription rowbell.subscriptions) returns boolean
+-- Returns what a subscription is. The column `kind` names its lane and is what users see, so a builder of object events
+-- (objects/README.md) is stored as an index. Here it is `objects`.
+create or replace function rowbell.kind_of(subscription rowbell.subscriptions) returns text
 language sql immutable
-return (subscription).settings ? 'objects';
+return case when (subscription).settings ? 'objects' then 'objects' else (subscription).kind end;
+
+-- True for a subscription that Rowbell keeps for itself. No file, export or move has it.
+create or replace function rowbell.is_internal(subscription rowbell.subscriptions) returns boolean
+language sql immutable
+return rowbell.kind_of(subscription) in ('sse', 'objects');
 
 -- HELPER for dispatcher, operator.
 -- Raises an error if a subscription is a builder, which follows its types alone.
 create or replace function rowbell.refuse_builder(called text, subscription rowbell.subscriptions) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  if rowbell.is_builder(subscription) then
+  if rowbell.kind_of(subscription) = 'objects' then
     raise exception '%: % builds object events, and is no ordinary index', called, subscription.name
       using errcode = 'feature_not_supported',
             hint = 'Change or remove the sources of its types instead: see docs/reference/objects.md.';

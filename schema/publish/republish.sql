@@ -101,7 +101,7 @@ begin
                    nullif(count(*) filter (where not rowbell.may_manage(caller, s.owner)), 0) || ' of other owners')
     into silenced from rowbell.subscriptions s
    where s.id in (select unnest(subscribers) except select unnest(rowbell.published_subscribers(publication)))
-     and not rowbell.is_builder(s)   -- objects_warn names its types
+     and not rowbell.is_internal(s)   -- objects_warn names its types
      and (arguments -> 'followers' ? s.name) is not true;   -- apply names those whose types it changes next
   if silenced <> '' then
     raise warning 'rowbell.publish: these subscriptions get no more events of table %: %',

@@ -96,7 +96,7 @@ begin
   return query select unnest(n.columns) from rowbell.join_nodes(target.settings) n where n.name = publication.name;
   if 'update' <> all (rowbell.subscribed_ops(target, publication)) then
     return;
-  elsif target.kind <> 'index' or rowbell.is_builder(target) then
+  elsif rowbell.kind_of(target) <> 'index' then
     return query select rowbell.included_column(publication, r.name)::text
                    from rowbell.condition_reads(target.condition) r
                   where r.name = any (rowbell.included_names(publication))

@@ -109,7 +109,7 @@ begin
     return null;
   end if;
   insert into rowbell.routes (type_id, subscription_id, scope, joined)
-    select t.id, new.id, new.scope, rowbell.is_builder(new)
+    select t.id, new.id, new.scope, rowbell.kind_of(new) = 'objects'
       from unnest(new.types) p join rowbell.event_types t on rowbell.type_matches(p, t.type)
      where rowbell.route_allowed(new, t)
     union select unnest(retired), new.id, new.scope, false;
@@ -128,7 +128,7 @@ begin
   is_streamed := new.published_id is not null and rowbell.stream_has_routes();
   delete from rowbell.routes r where r.type_id = new.id;
   insert into rowbell.routes (type_id, subscription_id, scope, joined)
-    select new.id, s.id, s.scope, rowbell.is_builder(s) from rowbell.subscriptions s
+    select new.id, s.id, s.scope, rowbell.kind_of(s) = 'objects' from rowbell.subscriptions s
      where exists (select from unnest(s.types) p where rowbell.type_matches(p, new.type)) and rowbell.route_allowed(s, new)
        and (s.kind <> 'sse' or is_streamed);
   perform rowbell.join_routes(s) from rowbell.subscriptions s where new.published_id <> 0 and s.kind = 'index' and s.settings ? 'joined';

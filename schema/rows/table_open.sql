@@ -109,6 +109,21 @@ begin
 end $$;
 
 -- HELPER for dispatcher, operator.
+-- Makes the settings under which tables are read, for the rest of the transaction.
+create or replace function rowbell.table_settings() returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform set_config('row_security', 'off', true), set_config('constraint_exclusion', 'off', true),
+          -- Makes the server refuse a view or foreign table that replaces the table (since 14.13, 15.8, 16.4).
+          case when current_setting('restrict_nonsystem_relation_kind', true) is not null
+               then set_config('restrict_nonsystem_relation_kind', 'view, foreign-table', true) end,
+          -- Keys and values must have the text that capture gives them.
+          set_config('datestyle', 'ISO, YMD', true), set_config('timezone', 'UTC', true),
+          set_config('intervalstyle', 'iso_8601', true), set_config('bytea_output', 'hex', true),
+          set_config('extra_float_digits', '1', true), set_config('lc_monetary', 'C', true);
+end $$;
+
+-- HELPER for dispatcher, operator.
 -- Locks a table, checks that these columns (NULL: all) may be read for the role `reader`, and returns the table's name
 -- for a FROM clause. The settings last as long as the lock, so no reader can forget one. Call it in a statement of its
 -- own: the next one reads the types of the columns, and needs a snapshot from after the lock.
@@ -119,20 +134,7 @@ declare
   table_sql text;
   fault     text;
 begin
-  set local row_security = off;
-  set local constraint_exclusion = off;
-  -- Makes the server refuse a view or foreign table that replaces the table (since 14.13, 15.8, 16.4).
-  if current_setting('restrict_nonsystem_relation_kind', true) is not null then
-    perform set_config('restrict_nonsystem_relation_kind', 'view, foreign-table', true);
-  end if;
-  -- Keys and values must have the text that capture gives them.
-  set local datestyle = 'ISO, YMD';
-  set local timezone = 'UTC';
-  set local intervalstyle = 'iso_8601';
-  set local bytea_output = 'hex';
-  set local extra_float_digits = 1;
-  set local lc_monetary = 'C';
-
+  perform rowbell.table_settings();
   table_sql := rowbell.table_lock(publication);
   perform from pg_class c where c.oid = publication.relation and c.relkind = 'r' and not c.relhassubclass;
   if not found then

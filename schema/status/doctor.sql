@@ -79,6 +79,7 @@ begin atomic
     ('object type cannot work', '', 'warning', false, false, 'Change the table or the type. Then requeue the poisoned jobs of its builder.'),
     ('object type misses updates', '', 'notice', false, false, 'Add the column to the table''s option watch, unless that is what you want.'),
     ('object type cannot match', '', 'warning', false, false, 'Correct the type''s becomes or condition.'),
+    ('object is too large', '', 'warning', false, false, 'Join fewer columns, or raise rowbell.installation.event_bytes.'),
     ('index mapping', '', 'warning', false, false, 'If the index must be made again, first pause the subscription, delete the index in the engine, and resume.'),
     ('timers cannot fire', '', 'warning', false, false, 'Fix the cause, or cancel them. They are tried again within an hour: see docs/events/timers.md.'),
     ('set by two roles', '', 'warning', false, false, 'Cancel one of each, or give it another name if both are meant: see docs/events/timers.md, "Several logins".'),

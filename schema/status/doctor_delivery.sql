@@ -99,7 +99,7 @@ begin atomic
     from backlog b cross join jsonb_each_text(b.poisoned_by_class - 'condition') c(class, jobs)
    -- Without a class, the command also selects the jobs that their condition poisoned.
    cross join lateral (select case when c.class <> 'unknown' and c.class ~ '^[a-z0-9_]+$' then array['--class', c.class] else '{--matching}' end,
-                              exists (select from rowbell.object_types o where o.subscription_id = b.id and o.settings ? 'scope_node')
+                              exists (select from rowbell.built_types() o where o.subscription_id = b.id and o.settings ? 'scope_node')
                       ) as f (flags, may_doubt);
 end;
 
@@ -165,6 +165,12 @@ begin atomic
          'type', r.name, f.detail, rowbell.remedy_of(command => array['type', 'show', r.name])
     from rowbell.object_types o cross join rowbell.object_reader(o) r cross join rowbell.object_type_flaws(null, o) f
    where f.problem in ('column is not watched', 'condition cannot match')
+  union all
+  select 'object is too large', 'type', c.type,
+         format('the event of %s lacks %s, because an object may have only %s bytes', c.subject,
+                array_to_string(c.omitted, ', '), rowbell.object_most_bytes()),
+         rowbell.remedy_of(command => array['event', 'show', c.seq::text])
+    from rowbell.objects_cut() c
   union all
   select 'index mapping', 'subscription', s.name, format('table %s: %s', w.name, w.warning), rowbell.remedy_of(command => array['index', 'rebuild', s.name])
     from rowbell.index_walks w join rowbell.subscriptions s on s.id = w.subscription_id join rowbell.published p on p.name = w.name

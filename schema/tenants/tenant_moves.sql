@@ -45,7 +45,7 @@ declare
   departure rowbell.tenant_departures;
   is_quiet  boolean;
   -- A change that a builder has yet to read may become an object event of the scope, even if it has no scope itself.
-  builders     constant int[] := array(select o.subscription_id from rowbell.object_types o);
+  builders     constant int[] := array(select o.subscription_id from rowbell.built_types() o);
   source_types constant int[] := array(select r.type_id from rowbell.routes r where r.subscription_id = any (builders));
 begin
   select * into strict earlier from rowbell.tenant_departures d where d.scope = stored for update;

@@ -29,7 +29,7 @@ begin
       'timers', (select coalesce(sum(t.count), 0) from timers t where t.zone is null),
       'schedules', (select coalesce(sum(t.count), 0) from timers t where t.zone is not null),
       'unscoped', array(select s.name from rowbell.subscriptions s
-                         where s.scope is null and s.kind <> 'sse' and not rowbell.is_builder(s)),
+                         where s.scope is null and not rowbell.is_internal(s)),
       'divided', array(select distinct s.customer from rowbell.subscriptions s
                         where (s.customer, s.owner) in (select o.customer, o.owner from own o) and s.scope <> stored),
       'links', (select count(*) from rowbell.portal_links l where l.scope = stored and l.expires_at > now())));

@@ -22,7 +22,7 @@ types:
     join: [lines.sku, customers.email]
 `;
 const WORKER = 'subscriptions:\n  mail: {kind: worker, types: order.paid}\n';
-const BUILDERS = 'select count(*) from rowbell.subscriptions s where rowbell.is_builder(s)';
+const BUILDERS = 'select count(*) from rowbell.subscriptions s where s.settings ? $$objects$$';
 const shop = t => project(t, SHOP, { roles: false });
 const sourceOf = async (p, type) => JSON.parse((await p.exits(0, 'type', 'show', type, '--json')).out).source;
 

@@ -33,7 +33,7 @@ const STREAMED = `select not exists (select from rowbell.events where fanned_out
     and not exists (select from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id where s.kind = 'sse') as streamed`;
 const GIVE_UP = `select rowbell.cancel_jobs(name, array(select event_seq from rowbell.jobs_waiting where state = 'poisoned'))
   from unnest('{paid,shaped}'::text[]) as name`;
-const REQUEUE_OBJECTS = 'select rowbell.requeue_jobs(s.name) from rowbell.subscriptions s where rowbell.is_builder(s)';
+const REQUEUE_OBJECTS = 'select rowbell.requeue_jobs(s.name) from rowbell.subscriptions s where s.settings ? $$objects$$';
 
 export class Story {
   trace = [];

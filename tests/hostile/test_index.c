@@ -60,7 +60,7 @@ static const char *const add_posts =
 #define READ_IN_A_TURN                                                                                                 \
     "select coalesce(r.state, r.document) from rowbell.index_read_batch(rowbell.index_turn_begin(" INDEX ", 60000), "  \
     "array(select max(seq) from rowbell.events where key is not null)) r"
-#define KEPT_PLANS "select count(*) from pg_prepared_statements where from_sql"
+#define KEPT_PLANS "select count(*) from pg_prepared_statements where from_sql and statement ~ 'asked'"
 
 static void expect_read(PGconn *dispatcher, const char *expected) {
     PGresult *result = PQexecPrepared(dispatcher, "read", 0, NULL, NULL, NULL, 0);
@@ -82,22 +82,26 @@ START_TEST(a_kept_plan_follows_migrations_and_rights) {
     expect_read(dispatcher, "{\"n\": 1, \"id\": 1}");
     sql_run(admin, "alter table posts alter n type boolean using true");
     expect_read(dispatcher, "{\"n\": true, \"id\": 1}");
+    expect_read(dispatcher, "{\"n\": true, \"id\": 1}");
     ck_assert_int_eq(sql_int(dispatcher, KEPT_PLANS " and generic_plans = 2"), 1);
     sql_run(admin, "revoke select on posts from rowbell_dispatcher");
     expect_read(dispatcher, "42501");
     sql_run(admin, "grant select on posts to rowbell_dispatcher");
 
-    sql_run(dispatcher, "do $$ begin execute (select format('deallocate %1$I; prepare %1$I as select', name) "
-                        "from pg_prepared_statements where from_sql); end $$");
+    sql_run(dispatcher, "do $$ begin execute (select string_agg('deallocate ' || name, ';') "
+                        "from pg_prepared_statements where from_sql and name ~ '_now'); end $$");
     expect_read(dispatcher, "{\"n\": true, \"id\": 1}");
 
-    for (int i = 0; i < 40; i++) {
-        char sql[100];
-        snprintf(sql, sizeof sql, "alter table posts add a%d int default 1, add b%d int default 1", i, i);
+    for (int i = 0; i < 80; i++) {
+        char sql[200];
+        snprintf(sql, sizeof sql,
+                 "alter table posts add a%d int default 1; update rowbell.subscriptions "
+                 "set settings = settings || '{\"nth\": %d}' where name = 'i'",
+                 i, i);
         sql_run(admin, sql);
         PQclear(PQexecPrepared(dispatcher, "read", 0, NULL, NULL, NULL, 0));
     }
-    ck_assert_int_eq(sql_int(dispatcher, KEPT_PLANS), 32);
+    ck_assert_int_eq(sql_int(dispatcher, KEPT_PLANS), 64);
     ck_assert_int_eq(sql_int(dispatcher, "select count(*) from jsonb_each((" READ_IN_A_TURN ")::jsonb)"), 82);
 }
 END_TEST

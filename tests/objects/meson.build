@@ -6,6 +6,11 @@ test_programs += {'objects-e2e': {
   'shares': 2,
 }}
 
+test_programs += {'objects_waiting-e2e': {
+  'sources': files('test_waiting.c', 'shop.c'),
+  'suites': ['objects'],
+}}
+
 test_programs += {'objects_model-e2e': {
   'sql_only': true,
   'sources': files('test_model.c', 'shop.c'),

@@ -95,3 +95,8 @@ const char *shop_poison(void) {
     return sql_text(admin, "select string_agg(distinct a.error, '; ') from rowbell.jobs_waiting w"
                            "  join rowbell.attempts a using (subscription_id, event_seq) where w.state = 'poisoned'");
 }
+
+void shop_await_no_builder(void) {
+    sql_wait(admin, HANG_MS,
+             "select rowbell.prune_orphans() >= 0 and count(*) = 0 from rowbell.subscriptions where kind = 'index'");
+}

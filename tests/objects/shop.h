@@ -3,6 +3,7 @@
 // Order N belongs to shop N of the tenant a, for N up to 30, and has the total 5 and the line N. Shop 99 is of b.
 #pragma once
 #include "tests/support/fixture.h"
+#include <string.h>
 
 enum shop_tenants { BY_COLUMN, BY_PARENT };
 
@@ -20,3 +21,12 @@ const char *shop_stream(void); // of orders with a scope, such as "a 7 update"
 const char *shop_poison(void);
 // The last events with their fan-out and attempts, for the message of a failure.
 const char *shop_trace(void);
+// Runs the chore that removes builders, until none is left.
+void shop_await_no_builder(void);
+
+#define PAY(id) "update orders set status = 'paid' where id = " #id ";"
+#define assert_has(text, part)                                                                                         \
+    do {                                                                                                               \
+        const char *whole = (text);                                                                                    \
+        ck_assert_msg(strstr(whole, part), "no \"%s\" in \"%s\"", part, whole);                                        \
+    } while (0)

@@ -1,13 +1,5 @@
 // Which object events a transaction makes, for which tenant, and what a live page learns of it.
 #include "tests/objects/shop.h"
-#include <string.h>
-
-#define PAY(id) "update orders set status = 'paid' where id = " #id ";"
-#define assert_has(text, part)                                                                                         \
-    do {                                                                                                               \
-        const char *whole = (text);                                                                                    \
-        ck_assert_msg(strstr(whole, part), "no \"%s\" in \"%s\"", part, whole);                                        \
-    } while (0)
 
 static const char requeue[] = "select rowbell.retry_job('objects.orders', event_seq) from rowbell.jobs_waiting";
 
@@ -135,8 +127,6 @@ static const struct {
     const char *fault, *reason, *repair;
 } faults[] = {
     {"alter table customers drop email", "include it as email=NEW", "alter table customers add email text"},
-    {"update customers set email = repeat('x', 300000)", "more than 262144", "update customers set email = ''"},
-    {"update customers set email = repeat('x', 2000000)", "a document may have", "update customers set email = ''"},
     {"revoke select on customers from public", "grant select on public.customers to",
      "grant select on customers to public"},
     {"select rowbell.set_published('customers', '{\"webhook\": false}')", "table customers is private",
@@ -239,9 +229,8 @@ static const struct {
      "select declare('changed', '{\"from\": \"sales\"}')", "changed a 1 update 5 [rope]"},
     {"select rowbell.set_published('lines', '{\"name\": \"items\"}')", "update lines set sku = 'nail' where id = 1",
      "select declare('changed', '{\"join\": [\"lines=items.sku\"]}')", "changed a 1 update 5 [nail]"},
-    {"update rowbell.installation set event_bytes = 2000",
-     "insert into lines select i, 1, 'n' from generate_series(1000, 1699) i",
-     "update rowbell.installation set event_bytes = default", "changed a 1 update 5 701"},
+    {"revoke select on customers from public", "insert into lines select i, 1, 'n' from generate_series(1000, 1699) i",
+     "grant select on customers to public", "changed a 1 update 5 701"},
 };
 
 START_TEST(a_change_waits_for_a_repair_in_one_poisoned_job) {
@@ -284,8 +273,9 @@ START_TEST(migrations_lose_no_event_and_stop_no_writer) {
     daemon_wait_log(dispatcher, "index_table_busy", HANG_MS);
     sql_run(conn, "update lines set code = 'nail' where id = 2");
     sql_run(migration, "alter table orders add coupon text; commit");
-    sql_wait(conn, HANG_MS, "select count(*) = 2 from objects");
-    ck_assert_str_eq(shop_events(), "changed a 1 update 5 [rope]; changed a 2 update 5 [nail]");
+    sql_wait(conn, HANG_MS, "select count(*) = 3 from objects");
+    ck_assert_str_eq(shop_events(),
+                     "paid a 1 update 5 [rope]; changed a 1 update 5 [rope]; changed a 2 update 5 [nail]");
 }
 END_TEST
 
@@ -357,10 +347,10 @@ END_TEST
 START_TEST(an_operator_builds_nothing_that_it_may_not_read) {
     PGconn *conn = shop_open(BY_COLUMN), *login = PQconnectdb(fixture_login("rowbell_operator"));
     sql_run(conn, "revoke select on customers from public;" PAY(1));
-    ck_assert_str_eq(
-        sql_error(login, "select rowbell.object_changes(type_id, array(select seq from rowbell.events), null, null) "
-                         "from rowbell.object_types"),
-        "42501");
+    ck_assert_str_eq(sql_error(login,
+                               "select rowbell.object_changes(p, array(select seq from rowbell.events), 1, null, null) "
+                               "from rowbell.object_types, unnest(rowbell.object_plans(subscription_id)) p"),
+                     "42501");
     assert_has(PQerrorMessage(login), "grant select on public.customers");
     ck_assert_str_eq(sql_error(login, "select rowbell.object_preview('paid', '1')"), "42501");
     ck_assert_str_eq(sql_error(login, "select rowbell.set_type_source('paid', '{\"from\": \"orders\"}')"), "42501");
@@ -411,7 +401,7 @@ START_TEST(a_mistake_is_refused_with_its_remedy) {
         sql_text(conn, "select string_agg(problem, ', ') from rowbell.doctor() where subject ~ 'objects|paid'"), "");
     sql_run(conn, "select rowbell.set_type_source('paid', null), rowbell.set_type_source('changed', null),"
                   "  rowbell.record('paid', 'orders/1')");
-    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.subscriptions where kind = 'index'"), 0);
+    shop_await_no_builder();
 }
 END_TEST
 

@@ -1,9 +1,6 @@
 -- Runs before and after a claim or an append, to measure it (common/queue/queue_scan.h).
--- Only ordered claims read events_claim.
 -- Parameters: none. Rows: 1: a running count of the index entries that were read, the highest seq assigned so far,
 -- and the most entries that jobs_pkey can hold. Locks: none.
-select pg_stat_get_xact_tuples_returned(to_regclass('rowbell.jobs_pkey'))
-         + pg_stat_get_xact_tuples_returned(to_regclass('rowbell.events_claim')),
-       s.last_value,
+select rowbell.queue_entries_read(), s.last_value,
        pg_relation_size(to_regclass('rowbell.jobs_pkey')) / 20   -- an entry has at least 20 bytes
   from rowbell.events_seq_seq s;

@@ -1,0 +1,46 @@
+#include "dispatcher/index/index_pull.h"
+#include "common/base/log.h"
+#include "common/db/db_row.h"
+#include "dispatcher/sql.h"
+#include <stdlib.h>
+
+enum { COLUMN_BUILT, COLUMN_HAS_MORE, COLUMN_NEEDS_CLAIM, COLUMN_BUSY, COLUMN_ENTRIES, COLUMN_HINTS };
+
+void index_pull_finish(struct index_pull *pull, struct pull_result result) {
+    pull->done(pull->done_arg, &result);
+    free(pull);
+}
+
+// Polls find the work of a hint that is lost.
+static void on_announced(void *arg, const struct db_reply *reply, const struct error *error) {
+    if (error) {
+        log_debug("build_failed", LOG_TEXT("error", error->text));
+    }
+}
+
+static void on_built(void *arg, const struct db_reply *reply, const struct error *error) {
+    struct index_pull *pull = arg;
+    if (error) { // if it lasts, the claimed jobs get it as their attempts
+        log_debug("build_failed", LOG_INT("subscription_id", pull->queue->subscription_id),
+                  LOG_TEXT("error", error->text));
+        index_pull_finish(pull, (struct pull_result){.needs_claim = true});
+        return;
+    }
+    const PGresult *row = reply->results[0];
+    const char *busy = db_text(row, 0, COLUMN_BUSY), *hints = db_text(row, 0, COLUMN_HINTS);
+    if (hints && pull->queue->io->state != INDEX_CLOSING) {
+        db_query(pull->queue->io->conn, &sql_index_build_announce, DB_VALUES(hints), INDEX_DEADLINE_MS, on_announced,
+                 NULL);
+    }
+    index_pull_finish(pull, (struct pull_result){.done = db_int(row, 0, COLUMN_BUILT),
+                                                 .has_more = db_bool(row, 0, COLUMN_HAS_MORE),
+                                                 .needs_claim = db_bool(row, 0, COLUMN_NEEDS_CLAIM),
+                                                 .after_ms = busy ? index_queue_note_busy(pull->queue, busy) : 0,
+                                                 .entries = db_int64(row, 0, COLUMN_ENTRIES)});
+}
+
+void index_pull_start(struct index_pull *pull) {
+    index_turns_query(&pull->queue->io->turns, pull->owner, &sql_index_build_next,
+                      DB_VALUES(DB_INT(pull->queue->subscription_id), DB_INT(pull->most), DB_INT(pull->lowest)),
+                      on_built, pull);
+}

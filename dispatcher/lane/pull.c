@@ -1,0 +1,66 @@
+// A pull replaces a simple claim: the sink takes, does and ends a queue's next jobs in one transaction of its own.
+// What it leaves, or fails at, goes to the general claims, so each failure has a lease and an attempt.
+//
+// A pull holds one slot, and pins its shard.
+#include "common/base/metrics.h"
+#include "dispatcher/lane/lane_state.h"
+#include "dispatcher/metrics.h"
+#include <sys/param.h>
+
+enum {
+    PACE_FACTOR = 3, // small batches take at most the time divided by this
+    PACE_BURST = 5,  // the time of so many paces is saved up
+};
+
+size_t pull_begin_all(struct lane *lane, struct job_claim *claims, size_t count) {
+    const struct sink *sink = lane->options.sink;
+    size_t left = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct queue *queue = queue_find(&lane->queues, claims[i].subscription_id);
+        if (!claims[i].simple || !queue->version->subscription.is_pulled) {
+            claims[left++] = claims[i];
+            continue;
+        }
+        queue->pull = (struct pull){lane, queue_take_slot(queue, 0, lane->now_ms), lane->now_ms};
+        lane->pulls++;
+        sink->pull(sink->arg, &queue->version->subscription, claims[i].slots, claims[i].lowest, lane->options.on_pulled,
+                   queue);
+    }
+    return left;
+}
+
+// Most of the cost of a batch is fixed, so changes gather once small batches exceed their budget.
+static void pace(const struct lane *lane, struct queue *queue, uint64_t took_ms) {
+    uint64_t most_ms = lane->options.pull_pace_ms, credit_ms = MIN(PACE_BURST * most_ms, lane->now_ms);
+    queue_rest(queue, MAX(queue->rest_until_ms, lane->now_ms - credit_ms) + MIN(PACE_FACTOR * took_ms, most_ms));
+}
+
+static void count_successes(struct lane *lane, int jobs, uint64_t took_ms) {
+    metric_add(METRIC_ATTEMPTS, lane->options.name, attempt_class_name(CLASS_DELIVERED), jobs);
+    metric_add(METRIC_OWN_ATTEMPTS, lane->options.name, attempt_class_name(CLASS_DELIVERED), jobs);
+    for (int i = 0; i < jobs; i++) {
+        metric_observe(METRIC_ATTEMPT_SECONDS, lane->options.name, (double)took_ms / 1000);
+    }
+    lane->last_claim_ms = lane->last_end_ms = lane->now_ms;
+}
+
+void pull_end(struct lane *lane, struct queue *queue, const struct pull_result *result) {
+    struct pull pull = queue->pull;
+    uint64_t took_ms = lane->now_ms - pull.began_ms;
+    queue->pull = (struct pull){0};
+    lane->pulls--;
+    queue->found = result->done;
+    if (result->done > 0) {
+        count_successes(lane, result->done, took_ms);
+    }
+    if (result->needs_claim) {
+        queue_claim_left(queue, 0);
+    } else if (result->has_more) {
+        queue_wake(queue, INT64_MAX);
+    } else if (result->done > 0 && result->done < queue->claim.slots) {
+        pace(lane, queue, took_ms);
+    }
+    queue_pause(queue, lane->now_ms + result->after_ms);
+    queue_claim_answered(queue, &(struct scan_cost){.entries = result->entries}, pull.began_ms, lane->now_ms);
+    queue_return_slot(queue, pull.version, 0, pull.began_ms, lane->now_ms); // this frees a removed queue
+}

@@ -1,0 +1,112 @@
+-- A dispatcher takes, builds and ends the jobs of a builder in one transaction, so they need no lease. A job that
+-- fails, or is not new, stays in the queue. The lane then claims it, and so records its attempts and its poison.
+
+-- HELPER for dispatcher.
+-- Locks and returns the next jobs of a builder, by the order of jobs/queue_rules.sql. Returns none if some need a claim.
+-- Raises 55P03 if another dispatcher has them. `lowest` is as in job_claim_ordered.sql.
+create or replace function rowbell.builder_take(
+  builder int, most int, lowest bigint, out seqs bigint[], out needs_claim boolean)
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  select array_agg(j.event_seq), bool_or(j.needs_claim) into seqs, needs_claim
+    from (select coalesce((select rowbell.order_start(h) from rowbell.subscription_state h
+                            where h.subscription_id = builder), 0) as mark,
+                 coalesce((select true from rowbell.jobs_waiting w
+                            where w.subscription_id = builder and w.subject is not null order by w.subject limit 1),
+                          (select true from rowbell.events_set_aside a
+                            where a.subject is not null order by a.subject limit 1), false) as has_waiting
+            from rowbell.subscriptions s where s.id = builder and s.state = 'active' offset 0) q
+    left join lateral rowbell.first_pending(q.mark) p on true
+   cross join lateral (
+     select k.event_seq, k.lease_until is not null or k.attempts | k.uncounted | k.lost > 0
+                         or q.has_waiting and rowbell.builder_job_is_behind(builder, k.event_seq) as needs_claim
+       from rowbell.jobs k
+      where k.subscription_id = builder
+        and k.event_seq between q.mark * least(lowest, 1) and coalesce(p.event_seq - 1, 9223372036854775807)
+      order by k.event_seq limit most for update nowait) j;
+  seqs := case when not needs_claim then seqs end;
+end $$;
+
+-- HELPER for dispatcher.
+-- True if an earlier job or event of a job's subject waits. It is STABLE, so it has the snapshot of its caller.
+create or replace function rowbell.builder_job_is_behind(builder int, job bigint) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select least((select w.event_seq from rowbell.subject_first_waiting(builder, e.subject) w),
+                       (select a.event_seq from rowbell.subject_first_failed(e.subject) a)) < job
+            from rowbell.events e where e.seq = job) is true;
+end $$;
+
+-- HELPER for dispatcher.
+-- Ends jobs that were built, as job_finish_delivered.sql does with claimed ones.
+create or replace function rowbell.builder_finish(builder int, seqs bigint[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  took_ms constant real := date_part('epoch', clock_timestamp() - statement_timestamp()) * 1000;
+begin
+  delete from rowbell.jobs j where j.subscription_id = builder and j.event_seq = any (seqs);
+  insert into rowbell.attempts_stored
+    (subscription_id, event_seq, attempt, started_at, class, total_ms, batch_offsets, batch_total_ms)
+    select builder, b.block + case when b.many then 0 else b.offsets[1] end, 1, statement_timestamp(), 'delivered',
+           case when not b.many then took_ms end, case when b.many then b.offsets end, case when b.many then b.ms end
+      from (select job - job % :ATTEMPT_BLOCK as block, count(*) > 1 as many,
+                   array_agg((job % :ATTEMPT_BLOCK)::smallint) as offsets, array_agg(took_ms) as ms
+              from unnest(seqs) as job
+             group by 1, case when not (select i.batch_attempts from rowbell.installation i) then job end) b;
+  perform from rowbell.subscription_state h
+    where h.subscription_id = builder
+      and (coalesce(h.failing_since, h.refused_since) is null and h.last_success_at >= now() - interval '1 s') is not true
+      for no key update skip locked;
+  if found then
+    update rowbell.subscription_state h set last_success_at = now(), failing_since = null, refused_since = null
+     where h.subscription_id = builder;
+  end if;
+end $$;
+
+-- HELPER for dispatcher.
+-- Does up to `most` jobs of a builder.
+--   has_more  some were postponed
+--   busy      why they must wait for a lock or a relay
+--   entries   the entries of indexes that finding them has read, by queue_entries_read
+--   hints     for build_announce; NULL if there are none
+create or replace function rowbell.build_next(
+  builder int, most int, lowest bigint,
+  out built int, out has_more boolean, out needs_claim boolean, out busy text, out entries bigint, out hints text[])
+language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
+declare
+  before constant bigint := rowbell.queue_entries_read();
+  taken  constant record := rowbell.builder_take(builder, most, lowest);
+  done   bigint[] := coalesce(taken.seqs, '{}');
+  job    record;
+begin
+  entries := rowbell.queue_entries_read() - before;
+  needs_claim := taken.needs_claim is true;
+  has_more := false;
+  if done <> '{}' then
+    perform set_config('rowbell.held_hints', '{}', true);
+    for job in select * from rowbell.build_batch(builder, taken.seqs, fans_out => true) loop
+      done := array_remove(done, job.seq);
+      has_more := has_more or job.state <> '55000';
+      needs_claim := needs_claim or job.state = '55000';
+      busy := case when job.state = '55006' then job.problem end;
+    end loop;
+    hints := nullif(current_setting('rowbell.held_hints'), '{}');
+  end if;
+  built := cardinality(done);
+  if built > 0 then
+    perform rowbell.builder_finish(builder, done);
+  end if;
+end $$;
+
+-- INTERNAL for dispatcher.
+-- Sends the hints of a build that has committed. NOTIFY has one lock for the server, which the build's own commit would
+-- hold while it waits for the disk (G8). The empty hint is for a relay.
+create or replace function rowbell.build_announce(hints text[]) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  perform set_config('synchronous_commit', 'off', true);
+  perform rowbell.jobs_hint(hint) from unnest(hints) as hint where hint <> '';
+  if '' = any (hints) and rowbell.relays_sleep() then
+    perform rowbell.wake_relay() from rowbell.installation i where i.wake = 'notify';
+  end if;
+end $$;

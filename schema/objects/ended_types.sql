@@ -1,0 +1,92 @@
+-- A type ends as it begins, at a seq. Its definition moves to rowbell.ended_types, and stays there with its builder
+-- until the changes up to that seq are built.
+
+-- Gives the tables of ended types the names that they have now, since nobody can edit these types any more.
+create or replace function rowbell.ended_types_follow_names() returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  update rowbell.ended_types d
+     set settings = jsonb_set(d.settings, '{joined}', x.nodes),
+         source = jsonb_set(d.source, '{from}', x.nodes #> '{0,name}')
+    from rowbell.ended_types o cross join lateral (
+      select jsonb_agg(n.node || jsonb_strip_nulls(jsonb_build_object('name', p.name)) order by n.place) as nodes
+        from jsonb_array_elements(o.settings -> 'joined') with ordinality as n (node, place)
+        left join rowbell.event_types t on t.type = (n.node ->> 'name') || '.update'
+        left join rowbell.published p on p.id = t.published_id) x
+   where o.ctid = d.ctid and x.nodes <> d.settings -> 'joined';
+end $$;
+
+-- Keeps the definition that a type has had until now.
+create or replace function rowbell.object_type_end(was rowbell.object_types) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  -- An earlier definition with the same beginning has had no change.
+  delete from rowbell.ended_types d
+   where (d.subscription_id, d.type_id, d.after_seq) = (was.subscription_id, was.type_id, was.after_seq);
+  insert into rowbell.ended_types (type_id, subscription_id, source, settings, after_seq, until_seq, doubts_until)
+    select was.type_id, was.subscription_id, was.source, was.settings, was.after_seq,
+           coalesce(pg_sequence_last_value('rowbell.events_seq_seq'), 0), was.doubts_until
+     where was.type_id is not null;
+  perform rowbell.ended_types_follow_names();
+end $$;
+
+-- Returns the seq after which a new type of a builder begins. Types that this transaction has just ended may be its
+-- former names, so it begins where they end, and no change of another transaction falls in between or gets both.
+create or replace function rowbell.object_type_begin(builder int) returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  ended constant bigint := (select min(d.until_seq) from rowbell.ended_types d
+                             where d.subscription_id = builder and d.ended_by = pg_current_xact_id());
+begin
+  if ended is null or exists (select from rowbell.events e
+                               where e.seq > ended and e.xact = pg_current_xact_id() and e.key is not null) then
+    return coalesce(pg_sequence_last_value('rowbell.events_seq_seq'), 0);
+  end if;
+  update rowbell.ended_types d set until_seq = ended
+   where d.subscription_id = builder and d.ended_by = pg_current_xact_id();
+  return ended;
+end $$;
+
+-- True while a change of an ended type waits for a relay or its builder, or one of its events waits for a relay.
+create or replace function rowbell.ended_type_has_work(ended rowbell.ended_types) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  routed constant int[] := array(
+    select r.type_id from rowbell.routes r where r.subscription_id = ended.subscription_id);
+begin
+  return exists (select from rowbell.jobs j where j.subscription_id = ended.subscription_id
+                    and j.event_seq between ended.after_seq + 1 and ended.until_seq)
+      or exists (select from rowbell.jobs_waiting j where j.subscription_id = ended.subscription_id
+                    and j.event_seq between ended.after_seq + 1 and ended.until_seq and j.state <> 'cancelled')
+      or exists (select from rowbell.events_set_aside a
+                  where a.event_seq between ended.after_seq + 1 and ended.until_seq
+                    and (select e.type_id from rowbell.events e where e.seq = a.event_seq) = any (routed))
+      or exists (select from rowbell.events e
+                  where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+                    and e.seq >= (select rowbell.events_start())
+                    and (e.seq <= ended.until_seq and e.type_id = any (routed)
+                         or e.type_id = ended.type_id and rowbell.may_have_document(e)));
+end $$;
+
+-- Removes the ended types whose changes are all built, and the builders that have no other. The first call that sees
+-- a type notes which writers may still commit a change of it.
+create or replace function rowbell.ended_types_prune() returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  ended rowbell.ended_types;
+begin
+  if not exists (select from rowbell.ended_types) then
+    return;
+  elsif not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0) then
+    return;
+  end if;
+  for ended in delete from rowbell.ended_types d
+                where rowbell.writers_ended(d.writers_below) and not rowbell.ended_type_has_work(d) returning * loop
+    perform rowbell.builder_follow_types(ended.subscription_id);
+    perform rowbell.routes_drop_kept(array[ended.type_id])
+      where not exists (select from rowbell.ended_types d where d.type_id = ended.type_id);
+  end loop;
+  -- After a restore to another server, the stored transaction may lie in the future.
+  update rowbell.ended_types d set writers_below = pg_current_xact_id()
+   where (d.writers_below <= pg_current_xact_id()) is not true;
+end $$;

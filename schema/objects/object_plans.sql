@@ -1,0 +1,89 @@
+-- A plan has what a builder must know of a type and its tables. Dispatchers keep the plans of each builder.
+
+-- INTERNAL for dispatcher, operator.
+-- Returns the plans of a builder's types. They are made from the catalog, and have no value of a row.
+create or replace function rowbell.object_plans(builder int, only_type int default null) returns rowbell.object_plan[]
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  declared rowbell.object_types;
+  reader   rowbell.subscriptions;
+  root     rowbell.published;
+  plans    rowbell.object_plan[] := '{}'::rowbell.object_plan[];
+begin
+  for declared in select * from rowbell.built_types() o
+                   where o.subscription_id = builder and o.type_id = coalesce(only_type, o.type_id)
+                   order by o.type_id, o.after_seq, o.settings -> 'until_seq' loop
+    root := rowbell.published_named(declared.source ->> 'from');
+    reader := rowbell.object_reader(declared);
+    reader.settings := reader.settings || (
+      select jsonb_strip_nulls(jsonb_build_object('links', jsonb_agg(distinct l.name)))
+        from rowbell.object_root_links(declared, root) l where l.is_captured);
+    select coalesce(array_agg(r.name), '{}'), coalesce(array_agg(r.side), '{}')
+      into reader.condition_columns, reader.condition_sides from rowbell.condition_reads(reader.condition) r;
+    plans := plans || row(
+      cardinality(plans) + 1, declared, reader, root, rowbell.object_members(declared.settings),
+      rowbell.type_sources(declared),
+      case when root.relation is null then rowbell.object_table_fault(root, '{}')
+           else rowbell.object_parent_fault(declared) end,
+      rowbell.object_privacy_fault(declared))::rowbell.object_plan;
+  end loop;
+  return plans;
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- The same, from the session if nothing has changed.
+create or replace function rowbell.builder_plans(builder int) returns rowbell.object_plan[]
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  kept  constant text := case when rowbell.index_turn_length() is not null then rowbell.kept_name(builder::text) end;
+  plans rowbell.object_plan[];
+  names text[];
+  begun text;
+begin
+  if rowbell.kept_holds(kept) then
+    execute format('execute %I', kept) into plans;
+    return plans;
+  end if;
+  names := array(select unnest(rowbell.object_tables(o)) from rowbell.built_types() o
+                  where o.subscription_id = builder);
+  begun := rowbell.keep_begin(kept, names, null, format(
+    'array(select (o.xmin, (select t.xmin from rowbell.event_types t where t.id = o.type_id)) '
+    'from (select xmin, type_id from rowbell.object_types where subscription_id = %1$s union all '
+    'select xmin, type_id from rowbell.ended_types where subscription_id = %1$s) o)', builder));
+  plans := rowbell.object_plans(builder);
+  perform rowbell.keep_query(kept, begun, '', format('select %L::rowbell.object_plan[]', plans))
+    where begun is not null and names @> array(select unnest(rowbell.object_tables(p.declared)) from unnest(plans) p);
+  return plans;
+end $$;
+
+-- Raises an error unless a plan is right, and the caller may build its events. That is a dispatcher, or a role that
+-- could read the same rows and record an event of them. A dispatcher may store any document, so its plan must only be
+-- right about what is read, and for whom.
+create or replace function rowbell.object_plan_check(caller name, plan rowbell.object_plan) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  declared constant rowbell.object_types := plan.declared;
+  reader   constant rowbell.subscriptions := plan.reader;
+  denied   text;
+begin
+  if has_function_privilege(caller, 'rowbell.index_write'::regproc::oid, 'execute') then
+    perform from rowbell.built_types() o
+      where o.subscription_id = reader.id and o.type_id = declared.type_id and o = declared
+        and reader.settings -> 'include' = o.settings -> 'fields' and (plan.root).name = o.source ->> 'from'
+        and reader.owner = (select t.owner from rowbell.event_types t where t.id = declared.type_id);
+  else
+    plan.place := null;
+    perform from unnest(rowbell.object_plans(declared.subscription_id, declared.type_id)) p
+      where jsonb_populate_record(p, '{"place": null}')::text = plan::text;
+    if found and not rowbell.acts_as(caller, reader.owner) then
+      denied := coalesce(rowbell.object_denied(caller, reader), case
+        when not has_function_privilege(caller, 'rowbell.record'::regproc::oid, 'execute')
+          then format('role %I may not record events: grant rowbell_record to %1$I', caller) end);
+    end if;
+  end if;
+  if not found then
+    raise exception 'a type was changed meanwhile' using errcode = 'object_in_use';
+  elsif denied is not null then
+    raise exception '%', denied using errcode = 'insufficient_privilege';
+  end if;
+end $$;
