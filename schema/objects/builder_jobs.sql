@@ -8,7 +8,8 @@ create or replace function rowbell.builder_take(
   builder int, most int, lowest bigint, out seqs bigint[], out needs_claim boolean)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  select array_agg(j.event_seq), bool_or(j.needs_claim) into seqs, needs_claim
+  select case when p.seq is null then t.seqs else t.seqs[:width_bucket(p.seq, t.seqs)] end, t.needs_claim
+    into seqs, needs_claim
     from (select coalesce((select rowbell.order_start(h) from rowbell.subscription_state h
                             where h.subscription_id = builder), 0) as mark,
                  coalesce((select true from rowbell.jobs_waiting w
@@ -16,14 +17,17 @@ begin
                           (select true from rowbell.events_set_aside a
                             where a.subject is not null order by a.subject limit 1), false) as has_waiting
             from rowbell.subscriptions s where s.id = builder and s.state = 'active' offset 0) q
-    left join lateral rowbell.first_pending(q.mark) p on true
    cross join lateral (
-     select k.event_seq, k.lease_until is not null or k.attempts | k.uncounted | k.lost > 0
-                         or q.has_waiting and rowbell.builder_job_is_behind(builder, k.event_seq) as needs_claim
-       from rowbell.jobs k
-      where k.subscription_id = builder
-        and k.event_seq between q.mark * least(lowest, 1) and coalesce(p.event_seq - 1, 9223372036854775807)
-      order by k.event_seq limit most for update nowait) j;
+     select array_agg(j.event_seq) as seqs, max(j.event_seq) as last,
+            bool_or(j.lease_until is not null or j.attempts | j.uncounted | j.lost > 0
+                    or q.has_waiting and rowbell.builder_job_is_behind(builder, j.event_seq)) as needs_claim
+       from (select * from rowbell.jobs k where k.subscription_id = builder and k.event_seq >= q.mark * least(lowest, 1)
+              order by k.event_seq limit most for update nowait) j) t
+    -- As in job_claim_ordered_simple.sql, the search for an event that waits for a relay ends at the last job.
+    left join lateral (
+      select e.seq from rowbell.events e
+       where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null and e.seq between q.mark and t.last
+       order by e.seq limit 1) p on true;
   seqs := case when not needs_claim then seqs end;
 end $$;
 

@@ -69,7 +69,7 @@ language sql stable
 return case when (change).of_child then 'child ' || (change).key else concat((change).op, ' ', (change).seq) end;
 
 -- Decides by a type's condition whether it wants a change of its root. If one side of an update belongs to another
--- tenant, the condition does not see it. `data` is the event's usual data, or NULL.
+-- tenant, the condition does not see it. `data` is the result of plain_data.
 create or replace function rowbell.object_judged(reader rowbell.subscriptions, change rowbell.object_change, data jsonb)
 returns rowbell.object_change
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -153,7 +153,8 @@ declare
 begin
   reader.settings := reader.settings || '{"context": true}';
   for cause in
-      select e as event, e.seq, e.key,
+      select e as event, e.seq, e.key, (select t.type from rowbell.event_types t where t.id = e.type_id),
+             (select v from rowbell.event_values v where v.event_seq = e.seq and v.subscription_id = 0) as stored,
              (select true from rowbell.net_group(e.xact, e.subject, e.scope) s where s.seq = e.seq) as is_net,
              array(select m.change from rowbell.objects_made m
                     where m.event_seq = e.seq and (m.type_id = declared.type_id) is true) as made
@@ -173,7 +174,8 @@ begin
         change.problem := format('table %s had no net changes then, so its values may never have been committed',
                                  (plan.root).name);
       elsif change.is_wanted and change.problem is null then
-        data := null; -- PLAIN
+        data := rowbell.plain_data(reader, cause.event, cause.type, cause.stored,
+                                   array_remove(reader.condition_columns, null));
         change := case when reader.condition is null then change else rowbell.object_judged(reader, change, data) end;
       end if;
       if change.is_wanted and change.problem is null then

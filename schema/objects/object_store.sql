@@ -170,6 +170,7 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
   caller constant name := rowbell.caller_of(ticket);
+  few    constant int := 8;   -- for more events, a relay's pass is cheaper
   most   constant int := rowbell.object_most_bytes();
   plan   rowbell.object_plan;
   change rowbell.object_change;
@@ -203,7 +204,9 @@ begin
     end if;
   end loop;
   if fans_out and events is not null then
-    perform rowbell.jobs_hint('');   -- see build_announce
+    if cardinality(events) > few or (rowbell.fan_out_few(events, judges => false)).fanned < cardinality(events) then
+      perform rowbell.jobs_hint('');   -- see build_announce
+    end if;
   elsif events is not null and rowbell.relays_sleep() then
     perform rowbell.wake_relay() from rowbell.installation i where i.wake = 'notify';
   end if;

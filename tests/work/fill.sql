@@ -93,3 +93,5 @@ update rowbell.events e set type_id = t.id, subject = left(t.type, -7) || '/' ||
  where e.seq = any (seqs(4)) and t.type = case when e.seq <= unit(4) + 10 then 'orders.update' else 'lines.update' end;
 insert into rowbell.steps select xact, subject, scope, seq, op, true from rowbell.events where seq between unit(4) and unit(5);
 insert into rowbell.objects_made select '1', builder(), type_id, 'update ' || i, i, i from rowbell.object_types, units(6, 6) i;
+insert into rowbell.jobs select builder(), unnest(seqs(4));
+update rowbell.subscription_state set order_mark = unit(4), order_top = unit(4) where subscription_id = builder();
