@@ -108,6 +108,8 @@ begin
     when node.many or rowbell.columns_to_read(parent, node.theirs) <> rowbell.columns_to_read(parent, parent.key)
       then format('the scope must come from a parent: table %s does not refer to the key of %s',
                   declared.source ->> 'from', parent.name)
+    when rowbell.included_column(parent, node.columns[1]) is null
+      then rowbell.join_unreadable(node.id, parent, node.columns, declared.settings)
     when rowbell.column_to_read(parent, parent.scope) is distinct from rowbell.column_to_read(parent, node.columns[1])
       then format('%I is not the scope of table %s: %s', node.columns[1], parent.name,
                   rowbell.table_option_advice(parent, 'scope: ' || node.columns[1], '--scope ' || node.columns[1]))

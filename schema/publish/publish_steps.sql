@@ -68,9 +68,18 @@ end $$;
 create or replace function rowbell.publish_warn_former(publication rowbell.published) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  present constant text[] := rowbell.published_include(publication, as_given => false);
+  written constant rowbell.published := rowbell.published_written(publication);
+  present constant text[] := rowbell.published_include(written, as_given => false);
+  derived constant text[] := array(
+    select unnest(rowbell.published_include(publication, as_given => false))
+    except select unnest(rowbell.published_include(publication, as_given => true) || present) order by 1);
 begin
-  if rowbell.published_include(publication, as_given => true) <> present then
+  if derived <> '{}' then
+    raise warning 'rowbell.publish: a type reads a column of table % by a former name, which a new database would not '
+                  'know: write the new name in the types, or add % to its include, so that objects keep their names',
+      publication.relation, array_to_string(derived, ',');
+  end if;
+  if rowbell.published_include(written, as_given => true) <> present then
     raise warning 'rowbell.publish: table % includes a column by a former name, which a new database would not know: '
                   'include %, and subscribers keep their names', publication.relation, array_to_string(present, ',');
   end if;

@@ -120,6 +120,7 @@ test('derived columns follow a rename, and a dropped one breaks only its type', 
   const p = await shop(t), text = file({ 'order.paid': PAID, 'order.sent': { from: 'orders', columns: ['day'], operations: ['delete'] } });
   await converge(p, text);
   p.sql('alter table orders rename status to state; alter table lines rename order_id to sale_id');
+  assert.match((await p.apply(text)).error, /write the new name in the types, or add status=state to its include/);
   await converge(p, text);
   p.sql('alter table orders drop day');
   await p.refuses(text, /type order.sent: columns: .* no column day/);
@@ -172,7 +173,7 @@ test('becomes refuses a value that its column cannot have', HANG, async t => {
   await converge(p, becoming('mood: glad, total: 1.5, step: 2, grade: a, Kind: "it\'s (a)", day: 2030-02-28, other: A'));
   for (const wrong of ['mood=glad', '{"mood": "\\', '[1]']) await p.exits(2, 'type', 'declare', 'order.paid', '--becomes', wrong);
   p.sql("alter type mood rename value 'glad' to 'happy'");
-  assert.match((await p.run('doctor')).out, /object type cannot match: order.paid .*glad/);
+  assert.match((await p.run('doctor')).out, /object type cannot match: type order.paid .*glad/);
 });
 
 test('one run reports each fault of the types once, and none that follows from another', HANG, async t => {
