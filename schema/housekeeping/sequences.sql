@@ -4,8 +4,9 @@
 -- The sequences whose next value is already in use. An event's seq can outlive the event in attempts and in the stream log, whose
 -- newest entry is never pruned.
 create or replace function rowbell.sequences_behind() returns table (sequence regclass, next bigint, highest bigint)
-language sql volatile
-begin atomic
+language plpgsql volatile set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+begin
+  return query
   select v.sequence, v.next, v.highest
     from (select 'rowbell.events_seq_seq'::regclass, q.last_value + q.is_called::int,
                  greatest((select e.seq from rowbell.events e order by e.seq desc limit 1),
@@ -26,7 +27,7 @@ begin atomic
           select 'rowbell.stream_keys_id_seq', q.last_value + q.is_called::int, (select max(k.id) from rowbell.stream_keys k) from rowbell.stream_keys_id_seq q)
       as v(sequence, next, highest)
    where v.next <= v.highest;
-end;
+end $$;
 
 -- PUBLIC for everybody.
 -- Raises each sequence of Rowbell above the values that its table holds.

@@ -1,14 +1,16 @@
 -- The backlog as status, doctor and the gauges report it. These functions read at most `most` rows of each state, however large the
 -- tables are. Counts are exact until a state has that many rows, and lower bounds from then on. While vacuum is behind, they
 -- begin at the stored starts, or the housekeeper could not raise those for seconds.
+-- Those that the housekeeper calls every 5 s are in PL/pgSQL, because it keeps their plans.
 
 -- INTERNAL for dispatcher, operator.
 -- One row. oldest_due_seconds: the age of the first pending event, or NULL.
 create or replace function rowbell.event_backlog(most int)
 returns table (pending bigint, retrying bigint, poisoned bigint, oldest_due_seconds float8)
-language sql stable security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set jit = off
-begin atomic
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+begin
+  return query
   select p.events, a.retrying, a.poisoned, extract(epoch from now() - p.oldest)::float8
     from (select count(*) as events, min(few.occurred_at) as oldest
             from (select e.occurred_at from rowbell.events e
@@ -17,7 +19,7 @@ begin atomic
                    order by e.seq limit most) few) p,
          (select count(few.retry_at) as retrying, count(*) - count(few.retry_at) as poisoned
             from (select s.retry_at from rowbell.events_set_aside s order by s.event_seq limit most) few) a;
-end;
+end $$;
 
 -- The subscriptions that may have jobs, at one index probe for each table in which they have some. While vacuum is
 -- behind, those probes would read all finished jobs, so every subscription is returned.
@@ -47,9 +49,10 @@ end;
 create or replace function rowbell.job_counts(most int)
 returns table (subscription_id int, state text, class text, jobs bigint, first_untried bigint, first_run_at timestamptz,
                first_seq bigint, last_seq bigint)
-language sql stable set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set jit = off
-begin atomic
+language plpgsql stable set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+begin
+  return query
   with by_state as materialized (
     select f.subscription_id, f.state, f.class, count(*) as jobs, min(f.untried) as first_untried, min(f.run_at) as first_run_at,
            min(f.event_seq) as first_seq, max(f.event_seq) as last_seq
@@ -86,17 +89,17 @@ begin atomic
        (select j.subscription_id, 'ready' as state, null as class, case when j.attempts = 0 then j.event_seq end as untried,
                null::timestamptz as run_at, j.event_seq
           from rowbell.jobs j where j.subscription_id = s.id and j.event_seq >= (select rowbell.queue_start(s.id))
-         order by j.event_seq limit (select jobs from share))
+         order by j.event_seq limit (select p.jobs from share p))
        union all
        -- A range instead of =, so that jobs_waiting_event cannot supply the order.
        (select w.subscription_id, w.state, w.last_class, null, w.run_at, w.event_seq
           from rowbell.jobs_waiting w where w.subscription_id between s.id and s.id and not s.expires
-         order by w.subscription_id, w.event_seq limit (select jobs from share))
+         order by w.subscription_id, w.event_seq limit (select p.jobs from share p))
        union all
        -- Expired jobs fill the front of a queue.
        (select w.subscription_id, w.state, w.last_class, null, w.run_at, w.event_seq
           from rowbell.jobs_waiting w where w.subscription_id between s.id and s.id and s.expires
-         order by w.subscription_id desc, w.event_seq desc limit (select jobs from share))) f
+         order by w.subscription_id desc, w.event_seq desc limit (select p.jobs from share p))) f
      where exists (select from by_state b group by b.state having sum(b.jobs) >= most)
      group by 1, 2, 3
   )
@@ -104,7 +107,7 @@ begin atomic
          min(c.first_seq), max(c.last_seq)
     from (select * from by_state union all select * from by_subscription) c
    group by 1, 2, 3;
-end;
+end $$;
 
 -- INTERNAL for dispatcher, operator.
 -- One row for each subscription, or without `with_idle` for those that totals need: the subscriptions that have jobs or
@@ -122,9 +125,10 @@ create or replace function rowbell.backlog_rows(most int, with_idle boolean)
 returns table (id int, name text, kind text, health text, ready bigint, waiting bigint, held bigint, poisoned bigint,
                poisoned_by_class jsonb, oldest_due_seconds bigint, failing_since timestamptz, next_try_at timestamptz, last_error text,
                first_seq bigint, last_seq_by_class jsonb)
-language sql stable security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set jit = off
-begin atomic
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+begin
+  return query
   with recursive kinds (kind, id) as (
     select '', null::int
     union all
@@ -187,7 +191,7 @@ begin atomic
   -- The others are healthy and have no jobs, so there is nothing to look up.
   select s.id, s.name, s.kind, 'ok', 0, 0, 0, 0, null, null, null, null, null, null, null
     from rowbell.subscriptions s where with_idle and s.id not in (select c.subscription_id from counts c);
-end;
+end $$;
 
 -- INTERNAL for dispatcher, operator.
 -- The backlog of every subscription. backlog_rows explains the columns.

@@ -34,9 +34,10 @@ returns table (id int, name text, kind text, health text, ready bigint, waiting 
                poisoned_by_class jsonb, oldest_due_seconds bigint, failing_since timestamptz, next_try_at timestamptz,
                last_error text, of_customer boolean, stuck_since timestamptz, oldest_at timestamptz,
                beyond_retention interval)
-language sql stable security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set jit = off
-begin atomic
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+begin
+  return query
   with backlog as materialized (
     select b.*, s.*, (select e.occurred_at from rowbell.events e where e.seq = b.first_seq limit 1) as oldest_at,
            (b.last_seq_by_class ->> 'condition')::bigint as condition_seq
@@ -67,7 +68,7 @@ begin atomic
               then now() - b.oldest_due_seconds * interval '1 second' end,
          b.oldest_at, case when not b.expires and b.oldest_at < r.since then r.since - b.oldest_at end
     from backlog b cross join retention r;
-end;
+end $$;
 
 -- INTERNAL for dispatcher.
 -- Decides whether many customers fail together. `stuck_since` maps ids to that column of rowbell.trouble_rows. A
@@ -81,22 +82,26 @@ end;
 -- that are always broken, and still holds when an outage lasts for days.
 create or replace function rowbell.customers_outage(stuck_since jsonb)
 returns table (customers bigint, stuck bigint, delivering bigint, is_outage boolean)
-language sql stable security definer set search_path = pg_catalog, pg_temp set jit = off
-begin atomic
-  with endpoints as (
-    select s.customer, h.last_success_at, h.failing_since, (stuck_since ->> s.id::text)::timestamptz as since,
-           max(h.last_success_at) over () as last_delivery_at
-      from rowbell.subscriptions s
-      left join lateral (select * from rowbell.subscription_state k where k.subscription_id = s.id limit 1) h on true
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp set jit = off
+set enable_nestloop = off set enable_seqscan = on set plan_cache_mode = force_generic_plan as $$
+declare
+  lately constant timestamptz := now() - interval '10 minutes';
+begin
+  return query
+  -- All endpoints are read, so a merge or a hash costs less than a probe for each, whatever the statistics say.
+  with endpoints as materialized (
+    select s.customer, h.last_success_at, h.failing_since, (stuck_since ->> s.id::text)::timestamptz as since
+      from rowbell.subscriptions s left join rowbell.subscription_state h on h.subscription_id = s.id
      where s.customer is not null),
-  judged as (
-    select e.*, e.since > e.last_delivery_at - interval '1 hour' and e.last_success_at is not null
+  judged as not materialized (
+    select e.*, e.since is not null and e.last_success_at is not null
+                and e.since > (select max(k.last_success_at) - interval '1 hour' from endpoints k)
                 and (e.failing_since is not null or e.last_success_at < now() - interval '1 minute') as has_stopped
       from endpoints e),
   stop (at) as (select percentile_disc(0.5) within group (order by j.since) from judged j where j.has_stopped),
   by_customer as (
     select bool_or(j.since is not null) as has_stuck, bool_or(j.has_stopped) as has_stopped,
-           bool_or(j.since is null and j.last_success_at > now() - interval '10 minutes') is true as delivers,
+           bool_or(j.since is null and j.last_success_at > lately) is true as delivers,
            bool_or(j.since is null and j.last_success_at > (select s.at from stop s)) as went_on
       from judged j group by j.customer collate "C")
   select t.customers, t.stuck, t.delivering,
@@ -106,4 +111,4 @@ begin atomic
                  count(*) filter (where c.has_stuck and not c.delivers) as stuck,
                  count(*) filter (where c.has_stopped and not c.delivers) as stopped
             from by_customer c) t;
-end;
+end $$;

@@ -29,8 +29,9 @@ end $$;
 -- INTERNAL for dispatcher.
 -- The five sessions of this database with the oldest transaction or snapshot. since: open at least since then; NULL if unknown.
 create or replace function rowbell.old_snapshots() returns table (pid int, holder name, application text, since timestamptz)
-language sql stable security definer set search_path = pg_catalog, pg_temp
-begin atomic
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
   with writers as materialized (
     select a.backend_xid as xid from pg_stat_activity a union all select p.transaction from pg_prepared_xacts p
   )
@@ -45,7 +46,7 @@ begin atomic
              and a.pid not in (select v.pid from pg_stat_progress_vacuum v)
            order by age(h.horizon) desc
            limit 5) o;
-end;
+end $$;
 
 -- INTERNAL for dispatcher.
 -- The replication slots of this server that have no consumer, and the WAL that each keeps on the disk.
