@@ -78,7 +78,7 @@ def main(tree: Path, sysroot: Path, packages: Path) -> None:
     (documents / "VERSIONS").write_text(
         f"# {tree.name} contains these packages of Debian 12. The libraries in lib/rowbell are unchanged, and you may replace them.\n"
         f"# licenses/ has their licences, and a copy of {COMMON_LICENCES}, to which those refer.\n"
-        "# The columns are the package, its version, and its source for `apt-get source` or https://snapshot.debian.org.\n"
+        "# The columns are the package, its version, and its source for `apt-get source` or Debian's snapshot archive.\n"
         + "".join(f"{name:20} {version:36} {source}\n" for name, version, source in sorted(rows)))
 
 
