@@ -22,6 +22,7 @@ test_scripts += {'guides-e2e': {
     'brokers.test.mjs',
     'cleanup.test.mjs',
     'commands.test.mjs',
+    'dev_psql.test.mjs',
     'dev_test.test.mjs',
     'endpoints.test.mjs',
     'operating.test.mjs',
