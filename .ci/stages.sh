@@ -218,7 +218,7 @@ stages_report() {
         [ "$status" -eq 0 ] || [ "$bad" -gt 0 ] || bad=1
         passed=$((passed + good)) failed=$((failed + bad)) skipped=$((skipped + left)) all_cpu=$((all_cpu + cpu))
         printf '%5d s %5d s  %-26s %d passed, %d failed, %d skipped\n' "$seconds" "$cpu" "${names[index]}" "$good" "$bad" "$left"
-        while IFS= read -r line; do skips+=("${names[index]}: $line"); done < <(grep -a '^skipped [0-9]* (' "$log")
+        while IFS= read -r line; do skips+=("${names[index]}: $line"); done < <(grep -a -e '^skipped [0-9]* (' -e '^left out: ' "$log")
         if [ "$bad" -gt 0 ]; then
             failures+=("FAILED: ${names[index]} (${log#"$root"/})")
             mapfile -t -O ${#failures[@]} failures < <(grep -aE '^failed( [0-9]+ of [0-9]+ times)?: ' "$log")

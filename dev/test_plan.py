@@ -1,7 +1,7 @@
 """Chooses among the rows of tests/meson.build, for dev/test and dev/mutate. The build directory only needs to be configured.
 
-Prints a line for each test to run (`test NAME`), each of their needs (`need NAME`), each program that only --long
-would run (`long NAME`), and each that `--without slow` leaves out (`slow NAME`). With --list, it prints the names of the tests in them."""
+Prints a line for each test to run (`test NAME`), each of their needs (`need NAME`), how many tests are in the programs that only --long
+would run (`long N`), and in those that `--without slow` leaves out (`slow N`). With --list, it prints the names of the tests to run."""
 import argparse
 import functools
 import json
@@ -62,6 +62,14 @@ def is_short(test: Test, suites: set[str]) -> bool:
     return "long" not in test.suites and ("repeated" not in test.suites or bool(test.suites & suites & {"owner_login", "no_roles"}))
 
 
+def count_cases(tests: list[Test], running: list[Test], wanted: str) -> int:
+    """The tests in the programs that do not run. Shares and logins repeat a program's sources, which count once."""
+    programs = {test.sources or test.name: test for test in tests}
+    for test in running:
+        programs.pop(test.sources or test.name, None)
+    return sum(len(test.cases(wanted)) or 1 for test in programs.values())
+
+
 def refuse(problem: str) -> None:
     print(f"error: {problem}", file=sys.stderr)
     sys.exit(2)
@@ -94,9 +102,8 @@ def main() -> None:
     else:
         lines = [f"test {test.name}" for test in running]
         lines += sorted(f"need {need}" for test in running for need in test.needs)
-        lines += [f"long {test.program}" for test in chosen if test not in running]
-        lines += [f"slow {test.program}" for test in choose(tests, set(flags.suite), set(flags.without) - {"slow"}, flags.filter)
-                  if test not in chosen]
+        with_long, with_slow = (choose(tests, set(flags.suite), set(flags.without) - {suite}, flags.filter) for suite in ("long", "slow"))
+        lines += [f"long {count_cases(with_long, running, flags.filter)}", f"slow {count_cases(with_slow, chosen, flags.filter)}"]
     for line in dict.fromkeys(lines):
         print(line)
 

@@ -94,10 +94,14 @@ for tap in sorted(glob.glob(os.path.join(run, "node-*.tap"))):  # of dev/cluster
     passed += good
     failed += bad
 
-left_out = os.path.join(run, "skipped.txt")
+# Long and slow tests could run here, so they are not skips. Some are in programs that ran, and dev/test has counted the others.
+long, slow = (sum(skips.pop(why, {}).values()) for why in ("needs --long", "slow, see .ci/release"))
+left_out = os.path.join(run, "left_out.txt")
 if os.path.exists(left_out):
     with open(left_out, encoding="utf-8") as log:
-        note_skips("", log.read())
+        more_long, more_slow = map(int, log.read().split())
+    long += more_long
+    slow += more_slow
 
 # What our programs logged in the tests that failed: the others removed theirs.
 logs = os.path.join(run, "logs")
@@ -116,13 +120,17 @@ for path in glob.glob(os.path.join(run, "times", "*.xml")):
 for seconds, test in sorted(times, reverse=True)[:durations]:
     print(f"{seconds:8.2f} s  {test}")
 
+if long:
+    print(f"left out: --long has at least {long} more tests")
+if slow:
+    print(f"left out: at least {slow} slow tests, see .ci/release")
 for why, names in sorted(skips.items()):
     print(f"skipped {names.total()} ({why}): {min(names)}" + (f" and {len(names) - 1} more" if len(names) > 1 else ""))
 skipped = sum(names.total() for names in skips.values())
 for (name, case), failures in often.most_common():
     count = f" {failures} of {runs[name]} times" if runs[name] > 1 else ""
     print(f"failed{count}: {name} {case} {reasons.get((name, case), '')}".rstrip())
-if passed + failed + skipped == 0:
+if passed + failed + skipped + long + slow == 0:
     print("no test was selected")
 print(f"{passed} passed, {failed} failed, {skipped} skipped")
-sys.exit(1 if failed or passed + skipped == 0 else 0)
+sys.exit(1 if failed or passed + skipped + long + slow == 0 else 0)

@@ -37,6 +37,22 @@ test('dev/test: a test that needs a newer server is named and counted as skipped
   }
 });
 
+test('dev/test: long tests are counted apart from those that cannot run', t => {
+  const run = mkdtempSync(`${tmpdir()}/rowbell-summary-`);
+  t.after(() => rmSync(run, { recursive: true }));
+  mkdirSync(`${run}/logs`);
+  const plan = (...words) => spawnSync('python3', ['-B', `${root}dev/test_plan.py`, process.env.ROWBELL_TEST_BIN, '--suite=warm', ...words],
+    { encoding: 'utf8' }).stdout.trim().split('\n');
+  assert.deepEqual(plan(), [`long ${plan('--long', '--list').length}`, 'slow 0']);
+  writeFileSync(`${run}/left_out.txt`, '5 2\n');
+  writeFileSync(`${run}/node-1.tap`, 'ok 1 - a # SKIP needs --long\n# pass 0\n');
+  writeFileSync(`${run}/log.json`, JSON.stringify({ name: 'p', command: ['test'], result: 'OK',
+    stdout: 'SKIP case b: needs --long\nSKIP test c: needs root\n100%: Checks: 2, Failures: 0, Errors: 0\n' }));
+  const { stdout } = spawnSync('python3', [`${root}dev/test_summary.py`, run, `${run}/log.json`], { encoding: 'utf8' });
+  assert.deepEqual(stdout.trim().split('\n'), ['left out: --long has at least 7 more tests', 'left out: at least 2 slow tests, see .ci/release',
+    'skipped 1 (needs root): p c', '1 passed, 0 failed, 1 skipped']);
+});
+
 test('dev/test: its last lines name each failure, also one in a fixture', t => {
   const run = mkdtempSync(`${tmpdir()}/rowbell-summary-`);
   t.after(() => rmSync(run, { recursive: true }));
