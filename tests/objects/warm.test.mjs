@@ -156,6 +156,8 @@ test('warm rights', async t => {
   const givenAway = (object, error) => refuses(shop, `alter ${object} owner to stranger`, `alter ${object} owner to shop`, error);
   const untrusted = /^objects.orders: .*the owner of table public.\w+ is not trusted.*trust_role\('shop'\)/;
   await runWarm(t, shop, {
+    // This comes first, because a session may keep less after a failure.
+    'the function of an index has a new owner': givenAway('function folded', /the owner of function public.folded\(text\) is not trusted/),
     'the owner of the type loses its group': loses('readers', 'typer', /^objects.orders: .*role typer may not read/),
     'the dispatcher loses its group': loses('readers', 'dispatcher', /^objects.orders: .*grant select on public.\w+ to dispatcher/),
     'SELECT is revoked': refuses(shop, 'revoke select on lines from readers', 'grant select on lines to readers',
@@ -166,7 +168,6 @@ test('warm rights', async t => {
       'alter table lines disable row level security', /^objects.orders: .*row level security restricts .* public.lines/),
     'the owner of the tables leaves rowbell_trusted': loses('rowbell_trusted', 'shop', untrusted),
     'a table has a new owner': givenAway('table lines', /the owner of table public.lines is not trusted/),
-    'the function of an index has a new owner': givenAway('function folded', /the owner of function public.folded\(text\) is not trusted/),
     'a new index has the function of a stranger': refuses(shop,
       `create function odd(int) returns int language sql immutable return $1 % 2; alter function odd owner to stranger;
        create index on lines (odd(id))`, 'drop function odd cascade', /the owner of function public.odd\(integer\) is not trusted/),
