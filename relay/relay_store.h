@@ -23,6 +23,8 @@ struct relay_pass {
     struct low_water_claim claim;
     struct low_water_sample sample; // xid 0: no sample was taken
     bool deferred;                  // it left claimed events for the next pass on purpose
+    bool was_short;                 // it took the short way, which is cheap enough for each commit
+    double commit_ms;               // if so: the time from the capture of its newest event until it began
 };
 
 // The result of an examination. An empty key means that no condition was slow.
@@ -53,7 +55,7 @@ enum relay_suspects {
 
 struct relay_store {
     void *arg;
-    // Claims a batch and fans it out. It may defer events, but of two passes in a row, one folds or fans out some.
+    // Claims a batch and fans it out. It may defer events, but of three passes in a row, one folds or fans out some.
     // probe_first: an event is unlikely, so check with a cheaper statement first.
     void (*pass)(void *arg, const struct low_water_plan *plan, bool probe_first,
                  const struct relay_conditions *conditions);

@@ -1,4 +1,4 @@
--- A part of pass.sql and pass_simple.sql: locks the next batch of events.
+-- A part of each pass: locks the next batch of events.
   select e.ctid as row_id, e.seq, e.type_id, e.scope, rowbell.net_is_flagged(e.fanout_via) as is_net,
          case when e.key is null and e.op is not null then rowbell.ddl_cause(e.seq) end is not null as is_ddl
     from rowbell.events e

@@ -237,51 +237,43 @@ START_TEST(killed_at_random_claims_again_and_never_twice) { // G3: claim, jobs a
 }
 END_TEST
 
-// A subscription with a condition, so that passes have to look at events; the one that finds this out has been made.
-static void look_at_events(PGconn *conn) {
-    sql_run(conn, "select rowbell.add_webhook('picky', 'https://example.com/', '{posts.*}', null, "
-                  "'{\"condition\": \"$.key != \\\"0\\\"\"}'); insert into posts values (0, 'x', null)");
-    sql_wait(conn, 10000, ALL_FANNED);
-}
-
-START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) { // G3: mark first, in both kinds of pass
+// G3, in each kind of pass. Another session only touches the event, or fans it out as a relay would.
+START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) {
+    enum { SHORT, SIMPLE, CONDITIONS, KINDS };
+    int kind = _i % KINDS;
+    bool taken = _i >= KINDS;
     PGconn *conn = fresh();
     PGconn *other = fixture_connect();
-    bool conditions = _i == 1;
-    // A policy that waits when the claim reads row 2: after its snapshot, before its lock. It applies to who is no
-    // owner, so the relay runs with the least rights that its group has. It is there already: it would not start.
-    const char *url = fixture_login("rowbell_relay");
-    struct daemon *daemon =
-        daemon_start("rowbell-relay", (const char *const[]){"--poll", "20ms", "--database-url", url, NULL});
+    struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){"--poll", "20ms", "--database-url",
+                                                                                fixture_login("rowbell_relay"), NULL});
     daemon_wait_log(daemon, "relay_started", 10000);
-    // A relay refuses policies, so its first pass allows them for its session.
-    sql_run(conn, "create function allow() returns trigger language plpgsql as $$ begin "
-                  "perform set_config('row_security', 'on', false); return null; end $$;"
-                  "create trigger allow after update on rowbell.events for each row execute function allow()");
-    if (conditions) {
-        look_at_events(conn);
-    } else {
-        sql_run(conn, "insert into posts values (0, 'x', null)");
+    if (kind == CONDITIONS) {
+        sql_run(conn, "select rowbell.add_webhook('picky', 'https://example.com/', '{posts.*}', null, "
+                      "'{\"condition\": \"$.key != \\\"0\\\"\"}')");
+    }
+    if (kind != SHORT) { // after a large batch, the relay expects another
+        sql_run(conn, "insert into posts select i, 'x', null from generate_series(100, 199) i");
         sql_wait(conn, 10000, ALL_FANNED);
     }
+    // The claim calls this function when it reads the first event: after its snapshot, before its locks.
     sql_run(other, "select pg_advisory_lock(4242)");
-    sql_run(
-        conn,
-        "create function gate(k text) returns boolean language plpgsql as $$ begin if k = '2' then "
-        "perform pg_advisory_lock_shared(4242); perform pg_advisory_unlock_shared(4242); end if; return true; end $$;"
-        "alter table rowbell.events enable row level security, force row level security;"
-        "create policy gate on rowbell.events using (gate(key)) with check (true)");
+    sql_run(fixture_admin(), "create or replace function rowbell.net_is_flagged(fanout_via bigint[]) returns boolean "
+                             "language plpgsql as $$ begin perform pg_advisory_xact_lock_shared(4242); return false; "
+                             "end $$; delete from rowbell.jobs");
     sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 3) i");
     sql_wait(fixture_admin(), 10000,
-             "select count(*) from pg_stat_activity where application_name = 'rowbell-relay' and wait_event_type = "
-             "'Lock' and datname = current_database()");
-    sql_run(other,
-            "update rowbell.events set last_error = 'touched' where key = '2'"); // committed before the claim goes on
+             "select count(*) from pg_stat_activity where application_name = 'rowbell-relay' and wait_event = "
+             "'advisory' and datname = current_database()");
+    sql_run(other, taken ? "update rowbell.events set fanned_out_at = now(), fanout = '{}' where key = '2'"
+                         : "update rowbell.events set last_error = 'touched' where key = '2'");
     sql_run(other, "select pg_advisory_unlock(4242)");
     sql_wait(conn, 10000, ALL_FANNED);
-    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), conditions ? 1 + 3 * 2 : 1 + 3);
-    // Two passes: the second one took the row that the first had to leave.
-    ck_assert_int_eq(sql_int(conn, "select count(distinct fanned_out_at) from rowbell.events where key <> '0'"), 2);
+    int jobs = (taken ? 2 : 3) * (kind == CONDITIONS ? 2 : 1);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), jobs);
+    // A statement for a batch leaves the touched row to a second pass. The short pass reads it again.
+    ck_assert_int_eq(
+        sql_int(conn, "select count(distinct fanned_out_at) from rowbell.events where key in ('1', '2', '3')"),
+        kind == SHORT && !taken ? 1 : 2);
     ck_assert_int_eq(sql_int(conn, "select sum(fanout_attempts) from rowbell.events"), 0);
 }
 END_TEST
@@ -720,7 +712,8 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, a_lost_notify_is_healed_by_the_sweep);
     add_long_test(tcase, two_phase_commit_works_under_wake_poll);
     add_long_test(tcase, behind_a_transaction_pooler_it_polls_says_so_and_leaves_no_lock);
-    tcase_add_loop_test(tcase, a_row_changed_between_snapshot_and_lock_is_fanned_out_once, 0, 2);
+    tcase_add_loop_test(tcase, a_row_changed_between_snapshot_and_lock_is_fanned_out_once, 0, 3);
+    add_long_loop_test(tcase, a_row_changed_between_snapshot_and_lock_is_fanned_out_once, 3, 6);
     add_long_loop_test(tcase, a_locked_event_holds_back_no_other, 0, 3);
     add_backlog_tests(suite);
 }

@@ -38,6 +38,8 @@ create view cases (statement, work, reads, arguments) as values
   ('relay_pass', 1000, 1000, $$above_dead(), false, '{}', '{}'$$),
   ('relay_pass_simple', 900, 1000, 'above_dead()'),
   ('relay_pass_simple', 1, 200, 'span(unit(1), unit(1) + 100)'),   -- a step of a sweep
+  ('relay_pass_few', 900, 4500, 'above_dead(), 200'),   -- it reads the routes for each event
+  ('relay_pass_few', 1, 200, 'span(unit(1), unit(1) + 100), 24'),
   ('relay_pending', 1, 201000, 'above_dead()'),
   ('relay_probe', 1, 0, $$'probe'$$),
   ('relay_raise_sequences', 0, 2000, ''),
@@ -54,6 +56,8 @@ create view cases (statement, work, reads, arguments) as values
 
   ('dispatcher_held_survey', 2, 50 + dead(), ''),
   ('dispatcher_job_claim', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], '{0}', 4, 1000000, '{}', 1000$$),
+  ('dispatcher_job_claim_few', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], '{0}', 4, 1000000, '{}'$$),
+  ('dispatcher_job_claim_few', 0, 200, $$'{2}', '{20}', '{1000}', '{0}', array[unit(1) + 100], '{0}', 4, 1000000, '{}'$$),
   ('dispatcher_job_claim_ordered', 40, 1500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], '{0}', 4, 1000000, '{}', 1000, 4, '{0}'$$),
   ('dispatcher_job_claim_ordered', 40, 3500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], '{0}', 4, 1000000, '{}', 1000, 4, '{200}'$$),
   ('dispatcher_job_claim_ordered_simple', 40, 500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], '{0}', 4, 1000000, '{}', 2$$),

@@ -6,6 +6,7 @@ static void add_tests(Suite *suite) {
     order_mark_tests(suite);
     locks_tests(suite);
     pass_tests(suite);
+    short_way_tests(suite);
 }
 
 int main(void) {

@@ -9,6 +9,7 @@ test_programs += {'work-integration': {
     'test_locks.c',
     'test_order_mark.c',
     'test_pass.c',
+    'test_short_ways.c',
     'test_statements.c',
   ),
   'links': [relay_dependency, dispatcher_dependency, gateway],

@@ -18,3 +18,4 @@ void functions_tests(Suite *suite);
 void order_mark_tests(Suite *suite);
 void locks_tests(Suite *suite);
 void pass_tests(Suite *suite);
+void short_way_tests(Suite *suite);

@@ -149,6 +149,23 @@ START_TEST(a_simple_claim_leaves_special_jobs) {
 }
 END_TEST
 
+START_TEST(a_claim_of_few_jobs_leaves_large_data_and_waits_for_no_lock) {
+    struct bench *bench = open_bench();
+    bench->no_events = true;
+    queue(bench, "a", 3);
+    sql_run(bench->conn, "update rowbell.events set data = to_jsonb(repeat('x', 600000))"); // small when compressed
+    sql_run(fixture_connect(), "begin; update rowbell.jobs set attempts = 0 where event_seq" LAST_JOB);
+    struct job_claim one = claim_of(bench, "a", 9);
+    one.simple = true;
+    run(bench, (struct job_round){.claims = &one, .claim_count = 1, .token = 18});
+    ck_assert_str_eq(claimed_of(bench), "1 of a, 0 of b, 1 left");
+    close_bench(bench);
+}
+END_TEST
+
+// For job_claim.sql, job_claim_simple.sql and job_claim_few.sql. The store takes the last only for few slots.
+static const int slots_by_statement[] = {9, 999, 9};
+
 START_TEST(values_need_the_present_version_and_count_as_bytes) {
     struct bench *bench = open_bench();
     bench->no_events = true;
@@ -158,7 +175,7 @@ START_TEST(values_need_the_present_version_and_count_as_bytes) {
             "insert into rowbell.event_values (event_seq, subscription_id, new)"
             " select max(event_seq), 0, array(select to_jsonb(md5(n::text)) from generate_series(1, 99999) n)"
             " from rowbell.jobs");
-    struct job_claim claims[] = {claim_of(bench, "a", 9), claim_of(bench, "b", 9)};
+    struct job_claim claims[] = {claim_of(bench, "a", slots_by_statement[_i]), claim_of(bench, "b", 9)};
     claims[0].simple = claims[1].simple = _i;
     claims[0].takes_values = true;
     claims[0].version = sql_int(bench->conn, "select xmin from rowbell.subscriptions where name = 'a'") - 1;
@@ -180,7 +197,7 @@ START_TEST(documents_need_the_present_version_and_count_as_bytes) {
             "insert into rowbell.event_values (event_seq, new)"
             " select max(event_seq), array[(select jsonb_agg(md5(n::text)) from generate_series(1, 99999) n)]"
             " from rowbell.jobs");
-    struct job_claim one = claim_of(bench, "a", 9);
+    struct job_claim one = claim_of(bench, "a", slots_by_statement[_i]);
     one.simple = _i;
     one.version = sql_int(bench->conn, "select xmin from rowbell.subscriptions where name = 'a'") - 1;
     run(bench, (struct job_round){.claims = &one, .claim_count = 1, .token = 18});
@@ -633,8 +650,9 @@ static void add_tests(Suite *suite) {
     add_long_loop_test(rounds, a_job_that_was_claimed_meanwhile_is_not_claimed, 0, 2);
     add_long_loop_test(rounds, a_simple_claim_leaves_special_jobs, 0, sizeof special_jobs / sizeof *special_jobs);
     add_long_test(rounds, a_claim_is_bounded_by_bytes_and_always_brings_one);
-    add_long_loop_test(rounds, values_need_the_present_version_and_count_as_bytes, 0, 2);
-    add_long_loop_test(rounds, documents_need_the_present_version_and_count_as_bytes, 0, 2);
+    add_long_test(rounds, a_claim_of_few_jobs_leaves_large_data_and_waits_for_no_lock);
+    add_long_loop_test(rounds, values_need_the_present_version_and_count_as_bytes, 0, 3);
+    add_long_loop_test(rounds, documents_need_the_present_version_and_count_as_bytes, 0, 3);
     tcase_add_test(rounds, an_end_counts_only_with_its_lease);
     add_long_loop_test(rounds, the_newest_end_of_a_round_decides_the_health, 0, 4);
     add_long_loop_test(rounds, each_end_logs_its_own_attempt, 0, 2);

@@ -80,6 +80,8 @@ static void commit(struct node *node) {
         }
     }
     operation->pass.claim.unfinished = operation->pass.events < operation->claimed_count;
+    operation->pass.was_short = !operation->pass.claim.unfinished && sim_chance(0.9);
+    operation->pass.commit_ms = (double)sim_between(0, 5); // so that the relay sometimes has a budget
     outbox_end(operation->xid, !operation->error);
     set_alarm(&node->session, sim_between(0, 2) + node->answer_delay_ms, node->loses_answer ? lose_session : answer);
     node->commit_delay_ms = node->answer_delay_ms = 0;

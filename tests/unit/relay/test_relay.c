@@ -699,6 +699,64 @@ START_TEST(a_steady_flow_is_gathered_but_a_full_batch_is_not) {
 }
 END_TEST
 
+struct flow {
+    unsigned every_ms, pass_ms;
+    double commit_ms;
+    bool was_short;
+    int notifies_least, notifies_most; // of 100 commits
+};
+
+// Writers commit until the relay gathers, or 100 times. Returns how many have sent a NOTIFY.
+static int notifies_of(const struct flow *flow) {
+    int notifies = 0;
+    for (; notifies < 100 && !fake.awake; notifies++) {
+        ends(WAIT);
+        fake.now_ms += flow->every_ms - flow->pass_ms;
+        relay_on_wake(&relay);
+        ends(PASS);
+        fake.now_ms += flow->pass_ms;
+        relay_on_pass(&relay,
+                      &(struct relay_pass){.events = 1, .was_short = flow->was_short, .commit_ms = flow->commit_ms},
+                      NULL);
+    }
+    return notifies;
+}
+
+static void start_asleep(void) {
+    start(false);
+    lingers();
+    falls_asleep();
+    relay.options.pace_ms = 50;
+    relay.list_due_at_ms = UINT64_MAX;
+}
+
+START_TEST(events_are_gathered_only_above_the_budget) {
+    static const struct flow lone = {.every_ms = 500, .commit_ms = 1, .was_short = true};
+    static const struct flow flows[] = {
+        {50, 1, 1, true, 100, 100}, // a quiet day
+        {12, 1, 1, true, 100, 100}, // just within the budget
+        {5, 0, 0, true, 20, 50},    // too many passes
+        {20, 9, 1, true, 4, 20},    // passes take too long
+        {12, 1, 3.5, true, 4, 50},  // NOTIFY's lock would be held too often (G8)
+        {50, 1, 5, true, 1, 5},     // commits have become slow (G8)
+        {50, 1, 1, false, 1, 1},    // each pass is expensive
+    };
+    for (const struct flow *flow = flows; flow < flows + sizeof flows / sizeof *flows; flow++) {
+        start_asleep();
+        ck_assert_int_eq(notifies_of(&lone), 100);
+        int notifies = notifies_of(flow);
+        ck_assert_msg(notifies >= flow->notifies_least && notifies <= flow->notifies_most, "flow %td: %d", flow - flows,
+                      notifies);
+    }
+}
+END_TEST
+
+START_TEST(a_new_relay_has_no_budget_until_it_has_seen_quick_commits) { // G8
+    start_asleep();
+    ck_assert_int_eq(notifies_of(&(struct flow){.every_ms = 50, .commit_ms = 1, .was_short = true}), 2);
+}
+END_TEST
+
 START_TEST(in_reserve_it_polls_also_without_a_poll_and_helps_with_full_batches) {
     start(false);
     relay.options.poll_ms = 0;
@@ -735,6 +793,8 @@ static void add_tests(Suite *suite) {
         backs_off_2_s_doubling_to_1_min_with_jitter,
         a_fresh_sleep_is_light,
         a_steady_flow_is_gathered_but_a_full_batch_is_not,
+        events_are_gathered_only_above_the_budget,
+        a_new_relay_has_no_budget_until_it_has_seen_quick_commits,
         in_reserve_it_polls_also_without_a_poll_and_helps_with_full_batches,
         due_retries_are_looked_for_once_a_second,
         a_busy_database_does_not_keep_retries_waiting,
