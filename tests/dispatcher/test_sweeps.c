@@ -25,12 +25,21 @@ static const struct {
 // Records how many index entries each claim has read.
 static const char spy[] =
     "create table claims (n serial, entries bigint);"
-    "create function spy() returns trigger language plpgsql as $$ begin"
+    "create function spy() returns trigger language plpgsql security definer as $$ begin"
     "  if current_setting('application_name') = '%s' then"
     "    insert into public.claims (entries) values (pg_stat_get_xact_tuples_returned('rowbell.%s'::regclass));"
     "    perform pg_stat_force_next_flush();"
     "  end if; return null; end $$;"
     "create trigger spy after update or delete on rowbell.%s execute function spy()";
+
+// The short ways run no UPDATE if they find nothing. This gives them one, so that the spy sees each of their claims.
+static const char spy_on_short_ways[] =
+    "do $do$ begin"
+    "  execute replace(pg_get_functiondef('rowbell.pass_few'::regproc), 'return;',"
+    "                  'update rowbell.events set key = null where false; return;');"
+    "  execute replace(pg_get_functiondef('rowbell.claim_few'::regproc), 'end $function$',"
+    "                  'update rowbell.jobs set lost = 0 where false; end $function$');"
+    "end $do$";
 
 static void add(PGconn *conn, int which, const char *seqs) {
     char sql[400];
@@ -54,6 +63,7 @@ START_TEST(no_claim_reads_all_finished_rows) { // G2, G4, G5
     char sql[800];
     snprintf(sql, sizeof sql, spy, queues[_i].application, queues[_i].index, queues[_i].table);
     sql_run(conn, sql);
+    sql_run(conn, spy_on_short_ways);
 
     // The first claims know nothing about the finished rows.
     daemon_start(queues[_i].program,
@@ -84,6 +94,7 @@ START_TEST(a_new_process_begins_at_the_stored_start) {
     char sql[800];
     snprintf(sql, sizeof sql, spy, queues[_i].application, queues[_i].index, queues[_i].table);
     sql_run(conn, sql);
+    sql_run(conn, spy_on_short_ways);
 
     add(conn, _i, _i == 0 ? "abs(200001)" : "abs(200000)");
     daemon_start(queues[_i].program,
@@ -97,13 +108,14 @@ END_TEST
 START_TEST(work_is_found_after_a_first_claim_that_timed_out) { // G4, G5
     PGconn *conn = fresh(), *holder = fixture_connect();
     queue(conn, _i == 1 ? webhook(conn, "w", receiver_start(), "") : 1, 3);
-    sql_run(conn,
-            "create sequence claims; create function stall() returns trigger language plpgsql as $$ begin"
-            "  if current_setting('application_name') ~ 'dispatcher(-main)?$' and nextval('public.claims') = 1 then"
-            "    perform pg_advisory_xact_lock(1);"
-            "  end if; return null; end $$;"
-            "create trigger stall after update or insert on rowbell.stream_log execute function stall();"
-            "create trigger stall after update on rowbell.jobs execute function stall()");
+    sql_run(
+        conn,
+        "create sequence claims; create function stall() returns trigger language plpgsql security definer as $$ begin"
+        "  if current_setting('application_name') ~ 'dispatcher(-main)?$' and nextval('public.claims') = 1 then"
+        "    perform pg_advisory_xact_lock(1);"
+        "  end if; return null; end $$;"
+        "create trigger stall after update or insert on rowbell.stream_log execute function stall();"
+        "create trigger stall after update on rowbell.jobs execute function stall()");
     sql_run(holder, "select pg_advisory_lock(1)");
     struct daemon *daemon = start(_i == 1 ? webhook_only : sse_only);
     daemon_wait_log(daemon, _i == 1 ? "round_failed" : "append_failed", HANG_MS);

@@ -604,7 +604,7 @@ START_TEST(the_awake_lock_is_released_after_a_reconnect_while_awake) {
     PGconn *blocker = fixture_connect();
     struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1h", NULL});
     daemon_wait_log(daemon, "listen_working", HANG_MS);
-    sql_run(blocker, "begin; lock rowbell.jobs"); // no pass ends, so the relay stays awake after each reconnect
+    sql_run(blocker, "begin; lock rowbell.events in exclusive mode"); // no pass ends, so the relay stays awake
 #define PASSES "from pg_stat_activity where datname = current_database() and application_name = 'rowbell-relay'"
     for (int i = 0; i < 2; i++) {
         sql_run(conn, "select pg_terminate_backend(pid, 10000) " PASSES);

@@ -34,6 +34,9 @@ START_TEST(a_claim_takes_what_is_free_in_order) {
 }
 END_TEST
 
+// For job_claim.sql, job_claim_simple.sql and job_claim_few.sql. The store takes the last only for few slots.
+static const int slots_by_statement[] = {9, 999, 9};
+
 // Who has lost its shards, and does not know yet, comes second: what it finds free it may not take any more.
 START_TEST(a_job_that_was_claimed_meanwhile_is_not_claimed) {
     struct bench *bench = open_bench();
@@ -46,8 +49,8 @@ START_TEST(a_job_that_was_claimed_meanwhile_is_not_claimed) {
     sql_run(owner,
             "begin; update rowbell.jobs set lease_until = now() + interval '30 s', lease_token = 61, attempts = 1 "
             "where event_seq = (select max(event_seq) from rowbell.jobs)");
-    struct job_claim one = claim_of(bench, "a", 3);
-    one.simple = _i == 1;
+    struct job_claim one = claim_of(bench, "a", slots_by_statement[_i]);
+    one.simple = _i;
     bench->answered = false;
     bench->store.request(
         bench->store.arg,
@@ -60,7 +63,7 @@ START_TEST(a_job_that_was_claimed_meanwhile_is_not_claimed) {
     }
     sql_run(owner, "commit");
     turn_until(bench, &bench->answered);
-    ck_assert_str_eq(claimed_of(bench), one.simple ? "2 of a, 0 of b, 1 left" : "2 of a, 0 of b, 0 left");
+    ck_assert_str_eq(claimed_of(bench), _i == 1 ? "2 of a, 0 of b, 1 left" : "2 of a, 0 of b, 0 left");
     ck_assert_str_eq(sql_text(bench->conn, "select string_agg(lease_token || ' ' || attempts, ', ' order by event_seq) "
                                            "from rowbell.jobs"),
                      "62 1, 62 1, 61 1");
@@ -162,9 +165,6 @@ START_TEST(a_claim_of_few_jobs_leaves_large_data_and_waits_for_no_lock) {
     close_bench(bench);
 }
 END_TEST
-
-// For job_claim.sql, job_claim_simple.sql and job_claim_few.sql. The store takes the last only for few slots.
-static const int slots_by_statement[] = {9, 999, 9};
 
 START_TEST(values_need_the_present_version_and_count_as_bytes) {
     struct bench *bench = open_bench();
@@ -647,7 +647,7 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *rounds = suite_case(suite, "rounds", 60);
     tcase_add_test(rounds, a_claim_takes_what_is_free_in_order);
-    add_long_loop_test(rounds, a_job_that_was_claimed_meanwhile_is_not_claimed, 0, 2);
+    add_long_loop_test(rounds, a_job_that_was_claimed_meanwhile_is_not_claimed, 0, 3);
     add_long_loop_test(rounds, a_simple_claim_leaves_special_jobs, 0, sizeof special_jobs / sizeof *special_jobs);
     add_long_test(rounds, a_claim_is_bounded_by_bytes_and_always_brings_one);
     add_long_test(rounds, a_claim_of_few_jobs_leaves_large_data_and_waits_for_no_lock);
