@@ -57,21 +57,14 @@ begin
   return readers;
 end $$;
 
--- True if changes of a type's tables still wait for a relay or for its builder.
-create or replace function rowbell.object_type_has_waiting(declared rowbell.object_types) returns boolean
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  types constant int[] := array(
-    select r.type_id from rowbell.routes r where r.subscription_id = declared.subscription_id);
-begin
-  return exists (select from rowbell.job_states j
-                  where j.subscription_id = declared.subscription_id and j.state <> 'cancelled')
-      or exists (select from rowbell.events e
-                  where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
-                    and e.type_id = any (types))
-      or exists (select from rowbell.events_set_aside a
-                  where (select e.type_id from rowbell.events e where e.seq = a.event_seq) = any (types));
-end $$;
+-- True if a type that ends, or has ended, still needs a table's options. A change that commits during the deploy has
+-- its own values, but its tenant would be in doubt if its parent lost net. So a parent keeps that to the end.
+create or replace function rowbell.ending_type_needs(declared rowbell.object_types, table_name text) returns boolean
+language sql stable
+return (declared).settings ? 'scope_node' and (declared).settings #>> '{joined,1,name}' = table_name
+    or rowbell.ended_type_has_work(jsonb_populate_record(
+         null::rowbell.ended_types, to_jsonb(declared) || jsonb_build_object('until_seq', coalesce(
+           ((declared).settings -> 'until_seq')::bigint, (select q.last_value from rowbell.events_seq_seq q)))));
 
 -- Returns what others than the document's types still need of a table, as object_needs does: the types that the
 -- document leaves alone, those that have changes left to build, and subscriptions.
@@ -81,10 +74,11 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
     select n.*
-      from rowbell.object_types o cross join rowbell.object_reader(o) r cross join rowbell.object_needs(r, was) n
-     where case when document #> array['types', r.name, 'from'] = o.source -> 'from' then false
+      from rowbell.built_types() o cross join rowbell.object_reader(o) r cross join rowbell.object_needs(r, was) n
+     where case when o.settings ? 'until_seq' then rowbell.ending_type_needs(o, was.name)
+                when document #> array['types', r.name, 'from'] = o.source -> 'from' then false
                 when document -> 'types' ? r.name or prune and o.file = document ->> 'name'
-                  then rowbell.object_type_has_waiting(o)
+                  then rowbell.ending_type_needs(o, was.name)
                 else true end
     union
     select 'net', null where rowbell.published_has_consumers(was)

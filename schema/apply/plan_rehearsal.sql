@@ -157,6 +157,10 @@ begin
     where (rowbell.object_type_named(f.type)).file = manager and rowbell.may_manage(caller, f.owner)
       and not exists (select from unnest(steps) s where s.object = 'type' and s.name = f.type)
     order by f.type;
+  perform rowbell.object_times_warn(o) from rowbell.object_types o cross join rowbell.object_reader(o) r
+    where o.file = manager and rowbell.may_manage(caller, r.owner)
+      and not exists (select from unnest(steps) s where s.object = 'type' and s.name = r.name)
+    order by r.name;
 end $$;
 
 -- Warns about the unchanged entries of a file, and of missing auxiliary triggers.

@@ -97,6 +97,7 @@ declare
   source   constant jsonb := step.options -> 'source';
   stored   constant rowbell.object_types := rowbell.object_type_named(step.name);
   fields   constant jsonb := stored.settings -> 'fields';
+  zoneless constant text := case source ->> 'timestamps' when 'utc' then rowbell.object_times_without_zone(stored) end;
   included jsonb;
 begin
   select to_jsonb(rowbell.object_default_fields(
@@ -108,6 +109,9 @@ begin
     step.changes := array[format('columns: %s -> %s', fields, included)];
     step.effects := rowbell.plan_type_effects(source || jsonb_build_object('columns', fields),
                                               source || jsonb_build_object('columns', included));
+  elsif zoneless is not null then   -- a migration has given these columns the type timestamp
+    step.action := 'change';
+    step.changes := array['timestamps: utc also for ' || zoneless];
   elsif rowbell.object_tables(stored)
         && array(select unnest(array[(rowbell.published_of(t.relation)).name, t.unique_name])
                    from unnest(tables) t) then

@@ -30,6 +30,7 @@ return jsonb_strip_nulls(jsonb_build_object(
   'enum', rowbell.type_labels((type).oid),
   'examples', case when (type).typnamespace <> 'pg_catalog'::regnamespace then null
                    when (type).typname = 'interval' and settings ->> 'shapes' = 'postgres' then '["01:00:00"]'
+                   when (type).typname = 'timestamp' and settings ? 'utc' then '["2000-01-01T12:00:00+00:00"]'
                    else '{"uuid": ["00000000-0000-0000-0000-000000000000"], "date": ["2000-01-01"],
                           "time": ["12:00:00"], "timetz": ["12:00:00+00"], "timestamp": ["2000-01-01T12:00:00"],
                           "timestamptz": ["2000-01-01T12:00:00+00:00"], "interval": ["PT1H"], "money": ["$0.00"],

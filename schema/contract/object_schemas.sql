@@ -55,13 +55,13 @@ create or replace function rowbell.object_contract(
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   stored  constant rowbell.object_types := rowbell.object_type_named(type);
-  options constant jsonb := jsonb_build_object('numbers', target.settings -> 'numbers');
+  options constant jsonb :=
+    jsonb_strip_nulls(jsonb_build_object('numbers', target.settings -> 'numbers', 'utc', stored.settings -> 'utc'));
   joined  constant record := rowbell.joined_members(stored.settings, 1, options);
   context constant jsonb := rowbell.context_members(target);
   address constant jsonb := jsonb_build_object(
     'key', '{"type": "string", "examples": ["rowbell-test"]}'::jsonb,
-    'op', jsonb_build_object('type', 'string', 'enum', array(
-      select op from unnest('{create,update,delete}'::text[]) as op where rowbell.object_takes(stored, op))),
+    'op', jsonb_build_object('type', 'string', 'enum', rowbell.object_operations(stored)),
     'version', rowbell.version_schema());
   columns jsonb;
   whole   jsonb;

@@ -103,7 +103,7 @@ declare
   declared constant rowbell.object_types := (
     select o from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id
      where t.type = object_preview.type);
-  ops      constant text[] := coalesce(rowbell.call_texts(declared.source, 'operations'), '{create,update,delete}');
+  ops      constant text[] := rowbell.object_operations(declared);
   plan     rowbell.object_plan;
   reader   rowbell.subscriptions;
   change   rowbell.object_change;
@@ -126,6 +126,7 @@ begin
   for change in select * from unnest(rowbell.object_read(plan, array[
                   rowbell.object_change_of(plan.place, 0, key, of_child => true)], 0)) loop
     perform rowbell.refuse('rowbell', change.problem);
+    change.object := rowbell.object_zoned(declared, change.object);
     return query values (change.scope, jsonb_build_object('key', key, 'op', op) || rowbell.object_document(
       plan.members, rowbell.object_cut(change.object, rowbell.object_most_bytes()), '0000000000000000-0000-0000000000'));
   end loop;

@@ -194,6 +194,7 @@ begin
                                   'poison ' || rowbell.object_change_name(change), nextval('rowbell.events_seq_seq'));
       return query values (change.seq, format('type %s: %s', (plan.reader).name, rowbell.object_problem(problem)));
     else
+      change.object := rowbell.object_zoned(plan.declared, change.object);
       if octet_length(change.object::text) > most then
         change.object := rowbell.object_cut(change.object, most);
         change.is_cut := true;

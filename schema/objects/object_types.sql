@@ -3,6 +3,7 @@
 --   children     the nodes whose changes are changes of the root: each table on the way refers to the one before it
 --   scope_node   the node of the parent that has the scope. It is always 2, and is no part of a document.
 --   becomes      the whole condition of a source with that key
+--   utc          the members that get a time zone (object_times.sql)
 --   whole_scope  true: a row's scope is read with its subscope
 --   until_seq    the last change of a type that has ended
 -- The reader of a plan may have these too:
@@ -52,6 +53,12 @@ end $$;
 create or replace function rowbell.object_takes(declared rowbell.object_types, op text) returns boolean
 language sql immutable
 return coalesce((declared).source -> 'operations' ? op, true) and not (op = 'delete' and (declared).source ? 'becomes');
+
+-- HELPER for operator.
+-- Returns these operations.
+create or replace function rowbell.object_operations(declared rowbell.object_types) returns text[]
+language sql immutable
+return array(select op from unnest('{create,update,delete}'::text[]) as op where rowbell.object_takes(declared, op));
 
 -- HELPER for dispatcher, operator.
 -- True if a change of a child alone makes an event of this type.

@@ -1,4 +1,4 @@
-// What apply derives from a file's types, the key `becomes`, and the report of all faults.
+// What apply derives from a file's types, the keys `becomes` and `timestamps`, and the report of all faults.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HANG, project, summary } from './project.mjs';
@@ -111,9 +111,27 @@ test('what was derived stays for a type that is not pruned, for waiting changes,
   assert.deepEqual(summary(await p.plan('--prune')), ['remove type order.paid']);
   p.sh('rowbell-relay --once');
   assert.deepEqual(summary(await p.plan('--prune')), ['remove type order.paid']);
+  await converge(p, file({}, TABLES, search));
+  assert.equal(captured(p), 'lines{order_id}, orders{status,total} net');
   assert.deepEqual(jobsOf(p, 'select').map(job => job.data.object), [{ total: 5, lines: [] }]);
   await converge(p, file({}, TABLES, search));
   assert.equal(captured(p), 'lines{order_id}, orders');
+});
+
+test('a parent keeps its net for a change that commits while its type is removed', HANG, async t => {
+  const p = await shop(t), tables = { orders: {}, shops: { scope: 'account' } };
+  await converge(p, file({ 'order.saved': { from: 'orders', scope: 'shops.account', columns: ['total'] } }, tables));
+  await converge(p, file({}, tables));
+  assert.equal(captured(p), 'orders, shops{id} net');
+});
+
+test('a change that commits between the plan and the removal of its derived columns is still built', HANG, async t => {
+  const p = await shop(t);
+  await converge(p, file({ 'order.paid': PAID }));
+  p.sql("insert into orders (id, status, total) values (1, 'paid', 5); insert into lines values (1, 1, 'rope')");
+  p.sql(`select rowbell.apply('${file({}, { orders: { scope: 'tenant', derived: {} }, lines: { derived: {} } })}', prune => true)`);
+  assert.equal(captured(p), 'lines, orders');
+  assert.deepEqual(jobsOf(p, 'select').map(job => job.data.object), [{ total: 5, lines: [{ sku: 'rope' }] }]);
 });
 
 test('derived columns follow a rename, and a dropped one breaks only its type', HANG, async t => {
@@ -194,4 +212,33 @@ subscriptions: {mail: {kind: worker, types: [order.paid]}}`;
     assert.equal(error.trim().split('\n').length, faults.length + more.length, error);
   }
   assert.equal(captured(p), '');
+});
+
+test('timestamps: utc gives a zone to the times of the root and of its joins, and apply warns without the key', HANG, async t => {
+  const p = await shop(t), PLAIN = '2030-05-06T07:00:00.5', ZONED = `${PLAIN}+00:00`;
+  p.sql(`create domain moment as timestamp(3);
+    alter table orders add due timestamp default '${PLAIN}', add seen timestamptz default '${ZONED}', add note text default '${PLAIN}';
+    alter table lines add tries timestamp[] default '{${PLAIN},null,infinity}'; alter table tags add made moment default '${PLAIN}'`);
+  const sending = (/** @type {string | undefined} */ timestamps) => file(
+    { 'order.saved': { from: 'orders', columns: ['due', 'seen', 'note'], join: ['lines.tries', 'labels=tags.made'], timestamps } }, { '*': {} });
+  const object = (/** @type {string} */ time) =>
+    ({ due: time, seen: ZONED, note: PLAIN, lines: [{ tries: [time, null, 'infinity'] }], labels: [{ made: time }] });
+  const sent = (/** @type {string} */ statements) => jobsOf(p, statements).map(job => job.data.object);
+  for (const run of ['new', 'unchanged']) {
+    assert.match((await p.apply(sending(undefined))).error, /sends due, labels.made, lines.tries without a time zone/, run);
+  }
+  await p.refuses(sending('Europe/Paris'), /utc or local/);
+  assert.doesNotMatch((await p.apply(sending('local'))).error, /zone/);
+  assert.deepEqual(sent(`insert into orders values (1); insert into lines values (1, 1); insert into tags values (1);
+    insert into order_tags values (1, 1, 1)`), [object(PLAIN)]);
+
+  assert.doesNotMatch((await p.apply(sending('UTC'))).error, /zone/);
+  assert.deepEqual([...sent('update orders set total = 1'), ...sent("update lines set sku = 'rope'")], [object(ZONED), object(ZONED)]);
+  assert.deepEqual(JSON.parse(p.sh('rowbell subscription preview --type order.saved --key 1')).data.object, object(ZONED));
+  const { example } = JSON.parse(p.sh('rowbell type show order.saved --json'));
+  assert.deepEqual([example.object.due, example.object.labels[0].made], [example.object.seen, example.object.seen]);
+
+  p.sql('alter table orders alter note drop default, alter note type timestamp using note::timestamp');
+  await converge(p, sending('utc'));
+  assert.deepEqual(sent('delete from order_tags; delete from orders'), [{ due: ZONED, seen: ZONED, note: ZONED }]);
 });
