@@ -24,7 +24,7 @@ export function accountOrders(ledger, channels) {
     });
     // Those without a context come last, and take the latest transaction that is left.
     received.sort((one, other) => Number(!one.data.context) - Number(!other.data.context));
-    const arrived = new Set();
+    const arrived = new Set(), covered = new Set();
     for (const { tenant, type, data } of received) {
         const causes = (allowed.get(data.key) ?? []).filter((event) => event.type === type &&
             (data.context ? event.transaction === data.context.transaction && event.tenant === tenant : event.mayLackContext));
@@ -35,9 +35,13 @@ export function accountOrders(ledger, channels) {
         else if (fitting.length === 0) count('never_committed', text);
         else if (!event) count('repeated', text);
         arrived.add(event);
+        // One event stands for all changes of only lines whose state, or a later one, it has.
+        for (const other of event?.mayLackContext ? allowed.get(data.key) : []) {
+            if (other.mayLackContext && other.fits(data, tenant)) covered.add(other);
+        }
     }
     for (const [key, events] of allowed) {
-        for (const { type, transaction, tenant } of events.filter((event) => event.isDue && !arrived.has(event))) {
+        for (const { type, transaction, tenant } of events.filter((event) => event.isDue && !arrived.has(event) && !covered.has(event))) {
             count('lost', `${type} of order ${key} in transaction ${transaction} for ${tenant}`);
         }
     }

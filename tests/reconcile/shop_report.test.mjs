@@ -26,14 +26,14 @@ const RIGHT = {
 };
 
 // changes: what differs from RIGHT, with null for an event that does not come. faults: those of the last line.
-function expectFaults(changes, faults) {
+function expectFaults(changes, faults, ledger = LEDGER) {
     const channels = new Map(['a', 'b'].map((tenant) => [tenant, new Channel(tenant, true)]));
     for (const id of Object.keys({ ...RIGHT, ...changes }).filter((each) => changes[each] !== null)) {
         const { tenant, transaction, type, ...data } = { ...RIGHT[id], ...changes[id] };
         channels.get(tenant).receive(id, null, JSON.stringify({ type, data: { key: '7', context: transaction && { transaction }, ...data } }), 0);
     }
     const empty = account({ changes: new Map(), domain: new Set() }, new Channel('webhook', true), []);
-    const report = withOrders(empty, accountOrders(LEDGER, channels));
+    const report = withOrders(empty, accountOrders(ledger, channels));
     assert.equal(lastLine(report).replace(/\w+ 0 ?/g, '').trim(), faults);
     assert.equal(exitCode(report), faults ? 1 : 0);
 }
@@ -71,4 +71,11 @@ test('a total or lines that the tenant never had were never committed', () => {
 test('a second event for a type, order and transaction is repeated', () => {
     expectFaults({ more: RIGHT.paid }, 'repeated 1');
     expectFaults({ more: { ...RIGHT.extended, transaction: null } }, 'repeated 1');
+});
+
+test('changes of lines may share an event only if it has them all', () => {
+    const again = { transaction: 'again', key: '7', state: { tenant: 'a', ...PAID, skus: ['rope'] } };
+    const ledger = [...LEDGER.slice(0, 2), again, LEDGER[2]];
+    expectFaults({ extended: { object: order(PAID, 'rope') } }, '', ledger);
+    expectFaults({}, 'lost 1', ledger);
 });
