@@ -53,7 +53,7 @@ begin
   select pg_current_snapshot() as seen, exists (select from rowbell.streams t where t.state <> 'off') as streams,
          array(select e.seq from rowbell.events e where e.seq = any (seqs) and e.key is null) as collections
     into start;
-  plans := rowbell.builder_plans(builder);
+  plans := rowbell.builder_plans(builder, null);
   foreach plan in array plans loop
     foreach change in array
         coalesce(rowbell.object_build(plan, due, start.streams, most_bytes / cardinality(plans)), '{}') loop
@@ -70,9 +70,7 @@ begin
   end if;
   if changes <> '{}' or start.collections <> '{}' then
     -- The plans name the columns whose rights the documents get, but were made before the tables were locked.
-    if rowbell.builder_plans(builder)::text <> plans::text then
-      raise exception 'a type or its table was changed meanwhile' using errcode = 'object_in_use';
-    end if;
+    plans := rowbell.builder_plans(builder, known => plans);
     return query
       select s.job, '55000', string_agg(distinct s.problem, '; ')
         from rowbell.objects_store(plans, changes, start.collections, start.seen, fans_out) s group by s.job;

@@ -31,17 +31,20 @@ begin
 end $$;
 
 -- HELPER for dispatcher, operator.
--- The same, from the session if nothing has changed.
-create or replace function rowbell.builder_plans(builder int) returns rowbell.object_plan[]
+-- The same, from the session if nothing has changed. With the result of the call before as `known`, it raises 55006 if
+-- they differ.
+create or replace function rowbell.builder_plans(builder int, known rowbell.object_plan[]) returns rowbell.object_plan[]
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   kept  constant text := case when rowbell.index_turn_length() is not null then rowbell.kept_name(builder::text) end;
-  plans rowbell.object_plan[];
+  plans rowbell.object_plan[] := known;
   names text[];
   begun text;
 begin
   if rowbell.kept_holds(kept) then
-    execute format('execute %I', kept) into plans;
+    if known is null then
+      execute format('execute %I', kept) into plans;
+    end if;
     return plans;
   end if;
   names := array(select unnest(rowbell.object_tables(o)) from rowbell.built_types() o
@@ -51,6 +54,9 @@ begin
     'from (select xmin, type_id from rowbell.object_types where subscription_id = %1$s union all '
     'select xmin, type_id from rowbell.ended_types where subscription_id = %1$s) o)', builder));
   plans := rowbell.object_plans(builder);
+  if known::text <> plans::text then
+    raise exception 'a type or its table was changed meanwhile' using errcode = 'object_in_use';
+  end if;
   perform rowbell.keep_query(kept, begun, '', format('select %L::rowbell.object_plan[]', plans))
     where begun is not null and names @> array(select unnest(rowbell.object_tables(p.declared)) from unnest(plans) p);
   return plans;
