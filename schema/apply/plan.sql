@@ -88,7 +88,8 @@ begin
        order by 1, 2, 3 loop
     step := rowbell.plan_one(rowbell.plan_step_new(caller, manager, item.object, item.name, item.relation),
                              item.options || '{"remove": true}', document, prune, adopt);
-    return next case when prune then step else rowbell.plan_kept(step, document) end;
+    return next case when not prune then rowbell.plan_kept(step, document)
+                     when item.object = 'table' then rowbell.plan_table_pruned(step, document, steps) else step end;
   end loop;
 end $$;
 

@@ -66,6 +66,27 @@ return (declared).settings ? 'scope_node' and (declared).settings #>> '{joined,1
          null::rowbell.ended_types, to_jsonb(declared) || jsonb_build_object('until_seq', coalesce(
            ((declared).settings -> 'until_seq')::bigint, (select q.last_value from rowbell.events_seq_seq q)))));
 
+-- Returns the step that prunes a table. It keeps the table instead while an ending type has changes to build from it,
+-- unless another of the `steps` wants its name.
+create or replace function rowbell.plan_table_pruned(step rowbell.plan_step, document jsonb, steps rowbell.plan_step[])
+returns rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  table_name constant text := (rowbell.published_of(step.relation)).name;
+begin
+  if not exists (select from unnest(steps) s where s.unique_name = table_name) and exists (
+       select from rowbell.built_types() o cross join rowbell.object_reader(o) r
+        where table_name = any (rowbell.object_tables(o))
+          and case when o.settings ? 'until_seq'
+                        or o.file = document ->> 'name'
+                           and document #> array['types', r.name, 'from'] is distinct from o.source -> 'from'
+                   then rowbell.ending_type_needs(o, null) end) then
+    step := rowbell.plan_kept(step, document);
+    step.effects := array['an object type still has changes to build from it: a later prune removes it'];
+  end if;
+  return step;
+end $$;
+
 -- Returns what others than the document's types still need of a table, as object_needs does: the types that the
 -- document leaves alone, those that have changes left to build, and subscriptions.
 create or replace function rowbell.plan_lasting_needs(was rowbell.published, document jsonb, prune boolean)

@@ -22,6 +22,8 @@ begin
       into scopes, keys from rowbell.index_read_rows(reader, source, keys) r;
   end loop;
   return scopes;
+exception when insufficient_privilege then   -- the caller would name the root
+  raise exception 'for a scope, %', rowbell.index_problem(sqlstate, sqlerrm, source) using errcode = sqlstate;
 end $$;
 
 -- HELPER for dispatcher, operator.

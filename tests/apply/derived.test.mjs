@@ -118,6 +118,17 @@ test('what was derived stays for a type that is not pruned, for waiting changes,
   assert.equal(captured(p), 'lines{order_id}, orders');
 });
 
+test('tables that are pruned with their type stay for its waiting changes', HANG, async t => {
+  const p = await shop(t);
+  await converge(p, file({ 'order.paid': PAID }, TABLES));
+  p.sql("insert into orders (id, status, total) values (1, 'paid', 5)");
+  await p.apply(file({}, {}), '--prune');
+  assert.deepEqual(summary(await p.plan('--prune')).sort(), ['keep table public.lines', 'keep table public.orders']);
+  assert.deepEqual(jobsOf(p, 'select').map(job => job.data.object), [{ total: 5, lines: [] }]);
+  await converge(p, file({}, {}));
+  assert.equal(captured(p), '');
+});
+
 test('a parent keeps its net for a change that commits while its type is removed', HANG, async t => {
   const p = await shop(t), tables = { orders: {}, shops: { scope: 'account' } };
   await converge(p, file({ 'order.saved': { from: 'orders', scope: 'shops.account', columns: ['total'] } }, tables));

@@ -296,7 +296,7 @@ test('warm parent scopes', async t => {
       await gets({ b: [updated(key, { lines: [] })] });
     },
     'SELECT on the parent is revoked': refuses(shop, 'revoke select on stores from readers', 'grant select on stores to readers',
-      /^objects.orders: .*table (public.)?stores: grant select/),
+      /^objects.orders: .*table (public.)?stores: grant select on public.stores to/),
     'the parent has a new owner': refuses(shop, 'alter table stores owner to stranger', 'alter table stores owner to shop',
       /the owner of table public.stores is not trusted/),
     async 'the parent moves before the build, so no tenant gets the order'() {
