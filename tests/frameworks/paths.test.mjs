@@ -74,7 +74,8 @@ client = Client(HTTP_HOST="localhost"); client.force_login(User.objects.get(user
   // The next deploy renames an included and a joined column.
   const rename = 'alter table shop_order rename total to amount; alter table shop_line rename sku to code';
   app.sql(rename);
-  app.edit('rowbell.yaml', /total\](.*?)\[order_id/s, 'total=amount]$1[order_id, sku=code');
+  app.edit('rowbell.yaml', /name: orders(.*?)name: lines/s,
+    'include: [total=amount]\n    name: orders$1include: [sku=code]\n    name: lines');
   app.sh('rowbell apply --migrate --no-roles');
   app.sql(`insert into shop_order (account_id, status, amount) values (2, 'paid', 5)`);
   await until('all is sent', () => received.size >= 2 && app.sql('select count(*) from rowbell.job_states') === '0');
@@ -89,7 +90,7 @@ client = Client(HTTP_HOST="localhost"); client.force_login(User.objects.get(user
   app.sql(`${rename}; create table tags (id int primary key, name text); insert into tags values (1, 'gift');
     create table order_tags (id int primary key, order_id bigint references shop_order, tag_id int references tags, unique (order_id, tag_id));
     insert into order_tags values (1, 1, 1)`);
-  app.edit('rowbell.yaml', /^types:(.*?)lines\.sku/ms, '  tags: {}\n  order_tags: {include: [order_id, tag_id]}\n$&, tags.name');
+  app.edit('rowbell.yaml', /^types:(.*?)lines\.sku/ms, '  tags: {}\n  order_tags: {}\n$&, tags.name');
   app.sh('rowbell apply --migrate --no-roles');
   assert.deepEqual(JSON.parse(app.sh('rowbell subscription preview --type order.paid --key 1 2>/dev/null')).data.object,
     { total: 69, lines: [{ sku: 'anvil' }], tags: [{ name: 'gift' }] });
