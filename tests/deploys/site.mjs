@@ -97,6 +97,8 @@ export async function openSite(t) {
       await deploy('rollback');
       await page.close();
       await admin('select rowbell.set_type_source(t.type, null) from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id');
+      await admin(`with ended as (delete from rowbell.ended_types returning subscription_id) -- without waiting for the housekeeper
+                   delete from rowbell.subscriptions where id in (table ended)`);
       await admin(`select rowbell.remove_subscription(name) from rowbell.subscriptions where kind <> 'sse'`);
       await admin('select rowbell.unpublish(relation) from rowbell.published_tables(); drop table if exists orders, customers, lines');
       await admin('select rowbell.cancel_timer(id) from rowbell.timers');
