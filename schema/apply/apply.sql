@@ -6,8 +6,8 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   stored constant rowbell.subscriptions := rowbell.subscription_require(caller, name);
 begin
-  perform rowbell.plan_refuse(case stored.kind when 'sse' then 'the stream' else 'a builder' end || ' is not part of a file')
-    where rowbell.is_internal(stored);
+  perform rowbell.plan_refuse(case stored.kind when 'sse' then 'the stream' else 'a builder' end
+                              || ' is not part of a file') where rowbell.is_internal(stored);
   return stored;
 end $$;
 

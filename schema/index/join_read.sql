@@ -170,11 +170,13 @@ end $$;
 
 -- HELPER for dispatcher, operator.
 -- Writes a row's link to a node as l1, l2 and so on. The `given` columns come from the JSON object $3.
-create or replace function rowbell.join_links_given_sql(root rowbell.published, columns text[], given jsonb) returns text
+create or replace function rowbell.join_links_given_sql(root rowbell.published, columns text[], given jsonb)
+returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return string_agg(format(case when given ? c.name then '($3::jsonb ->> %1$L)::%2$s' else '"rowbell$r".%3$I' end,
-                           c.name, format_type(rowbell.type_base(a.atttypid), -1), a.attname) || ' as l' || c.place, ', ')
+                           c.name, format_type(rowbell.type_base(a.atttypid), -1), a.attname)
+                    || ' as l' || c.place, ', ')
     from unnest(columns) with ordinality as c (name, place)
     join pg_attribute a on a.attrelid = root.relation and a.attname = rowbell.column_to_read(root, c.name);
 end $$;

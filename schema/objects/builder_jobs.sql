@@ -2,8 +2,8 @@
 -- fails, or is not new, stays in the queue. The lane then claims it, and so records its attempts and its poison.
 
 -- HELPER for dispatcher.
--- Locks and returns the next jobs of a builder, by the order of jobs/queue_rules.sql. Returns none if some need a claim.
--- Raises 55P03 if another dispatcher has them. `lowest` is as in job_claim_ordered.sql.
+-- Locks and returns the next jobs of a builder, by the order of jobs/queue_rules.sql. Returns none if some need a
+-- claim. Raises 55P03 if another dispatcher has them. `lowest` is as in job_claim_ordered.sql.
 create or replace function rowbell.builder_take(
   builder int, most int, lowest bigint, out seqs bigint[], out needs_claim boolean)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -26,7 +26,8 @@ begin
     -- As in job_claim_ordered_simple.sql, the search for an event that waits for a relay ends at the last job.
     left join lateral (
       select e.seq from rowbell.events e
-       where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null and e.seq between q.mark and t.last
+       where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+         and e.seq between q.mark and t.last
        order by e.seq limit 1) p on true;
   seqs := case when not needs_claim then seqs end;
 end $$;
@@ -59,7 +60,8 @@ begin
              group by 1, case when not (select i.batch_attempts from rowbell.installation i) then job end) b;
   perform from rowbell.subscription_state h
     where h.subscription_id = builder
-      and (coalesce(h.failing_since, h.refused_since) is null and h.last_success_at >= now() - interval '1 s') is not true
+      and (coalesce(h.failing_since, h.refused_since) is null
+           and h.last_success_at >= now() - interval '1 s') is not true
       for no key update skip locked;
   if found then
     update rowbell.subscription_state h set last_success_at = now(), failing_since = null, refused_since = null
@@ -94,7 +96,7 @@ begin
       needs_claim := needs_claim or job.state = '55000';
       busy := case when job.state = '55006' then job.problem end;
     end loop;
-    hints := nullif(current_setting('rowbell.held_hints'), '{}');
+    hints := nullif(current_setting('rowbell.held_hints'), '{}')::text[];
   end if;
   built := cardinality(done);
   if built > 0 then

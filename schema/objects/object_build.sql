@@ -126,6 +126,7 @@ begin
     perform rowbell.refuse('rowbell', change.problem);
     change.object := rowbell.object_zoned(declared, change.object);
     return query values (change.scope, jsonb_build_object('key', key, 'op', op) || rowbell.object_document(
-      plan.members, rowbell.object_cut(change.object, rowbell.object_most_bytes()), '0000000000000000-0000-0000000000'));
+      plan.members, rowbell.object_cut(change.object, rowbell.object_most_bytes()),
+      '0000000000000000-0000-0000000000'));
   end loop;
 end $$;

@@ -162,8 +162,9 @@ begin
     if room <= 0 then
       return changes || rowbell.object_change_of(plan.place, cause.seq, problem => 'later');
     elsif declared.settings ? 'scope_node' then
-      sides := array(select rowbell.object_change_of(plan.place, cause.seq, cause.key, t.op, t.scope, problem => t.doubt)
-                       from rowbell.parent_changes(declared, plan.root, cause.event, parents) t);
+      sides := array(
+        select rowbell.object_change_of(plan.place, cause.seq, cause.key, t.op, t.scope, problem => t.doubt)
+          from rowbell.parent_changes(declared, plan.root, cause.event, parents) t);
     else
       sides := array[rowbell.object_change_of(plan.place, cause.seq, cause.key, (cause.event).op, (cause.event).scope)];
     end if;

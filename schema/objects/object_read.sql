@@ -81,7 +81,7 @@ begin
       'only', member, 'links_given', links is not null,
       'columns', case when reader.settings -> 'columns' ? member then array[member] else '{}' end);
   end if;
-  select r.scope, r.document, r.problem into scope, object, problem
+  select r.scope, r.document::jsonb, r.problem into scope, object, problem
     from rowbell.index_read_rows(reader, plan.root, array[root_key], null, links) r;
 end $$;
 

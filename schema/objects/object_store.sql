@@ -68,7 +68,8 @@ end $$;
 
 -- Records the event of a change and returns it, unless its job has one. The changes of a root are stored in order, so
 -- the event's own seq is its version. But a job that was poisoned has been overtaken, and has a reserved version.
-create or replace function rowbell.object_record(plan rowbell.object_plan, built rowbell.object_change, seen pg_snapshot)
+create or replace function rowbell.object_record(
+  plan rowbell.object_plan, built rowbell.object_change, seen pg_snapshot)
 returns rowbell.events
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare

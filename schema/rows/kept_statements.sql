@@ -13,7 +13,7 @@
 create or replace function rowbell.plan_nonce(relation regclass) returns uuid
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
-  return gen_random_uuid();
+  return case when relation is not null then gen_random_uuid() end;
 end $$;
 
 -- HELPER for dispatcher, operator.
