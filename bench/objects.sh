@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# What net changes and object events cost. [--only PART,...] of writer, orders, document, transaction; [--rounds N] (3).
+# What net changes and object events cost. [--only PART,...] of writer, orders, compute, document, transaction;
+# [--rounds N] (3).
 #   writer       a writer's CPU time for an update with `net`, against without; [--updates N] in a round (5000)
 #   orders       PostgreSQL's CPU time at 50 orders a second, each with nine writes and three lines: one object webhook,
 #                against twelve webhooks with values; [--seconds N] for each run (8)
+#   compute      the same at 20 orders a second: an object whose lines are computed, against one that joins them
 #   document     the CPU time for a lone joined document of an index, against another build; [--documents N] in a
 #                round (20); [--beside release|PROGRAM] the last release, or the build of this cli/rowbell (release)
 #   transaction  the time until one transaction of [--rows N] (1000000) is delivered, against a tenth of it, and the
@@ -10,7 +12,7 @@
 set -euo pipefail
 # shellcheck source=bench/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-rounds=3 updates=5000 seconds=8 documents=20 rows=1000000 beside=release parts=(writer orders document transaction)
+rounds=3 updates=5000 seconds=8 documents=20 rows=1000000 beside=release parts=(writer orders compute document transaction)
 while [ $# -gt 0 ]; do
     case $1 in
     --rounds | --updates | --seconds | --documents | --rows)
@@ -64,6 +66,13 @@ shop_with_objects() {
            'from', 'orders', 'columns', array['total'], 'join', array['lines.sku', 'customers.email'],
            'condition', '\$.new.status == \"paid\" && !(\$.old.status == \"paid\")'))" >/dev/null
     webhook paid --type order.paid
+}
+
+shop_with_compute() {
+    shop_with_objects
+    cli table set orders --include id,status,total,customer_id
+    cli type declare order.paid --join customers.email --compute \
+        "{\"lines\": \"select jsonb_agg(jsonb_build_object('sku', sku) order by id) from lines where order_id = new.id\"}"
 }
 
 # Adds a relay and a dispatcher to the array `processes`.
@@ -161,32 +170,42 @@ order_script() {
     printf 'update orders set total = total + %s where id = :id;\n' {1..7}
     printf '%s\n' "update orders set status = 'paid' where id = :id;" 'commit;'
 }
-# place_orders N
+# place_orders N RATE
 place_orders() {
-    pgbench -n -M prepared -f "$run/order.sql" --rate 50 -t "$1" "$database_url" >"$run/pgbench.log" 2>&1 ||
+    pgbench -n -M prepared -f "$run/order.sql" --rate "$2" -t "$1" "$database_url" >"$run/pgbench.log" 2>&1 ||
         die "pgbench failed: $(cat "$run/pgbench.log")"
     drain
 }
 
-part_orders() {
+# compare_shops BASE MEASURED RATE: the first two are the KIND of a function shop_with_KIND.
+compare_shops() {
     local kind before
-    local -A ms webhooks=([rows]=12 [objects]=1)
+    local -A ms webhooks=([rows]=12 [objects]=1 [compute]=1)
     order_script >"$run/order.sql"
-    heading orders rows_ms objects_ms
+    heading orders "$1_ms" "$2_ms"
     for ((round = 0; round < rounds; round++)); do
-        for kind in rows objects; do
+        for kind in "$1" "$2"; do
             "shop_with_$kind"
             processes_start
-            place_orders 75 # the sessions start, and make their plans
+            place_orders 75 "$3" # the sessions start, and make their plans
             before=$(server_ms)
-            place_orders $((50 * seconds))
-            ms[$kind]=$(divide $(($(server_ms) - before)) $((50 * seconds)))
+            place_orders $(($3 * seconds)) "$3"
+            ms[$kind]=$(divide $(($(server_ms) - before)) $(($3 * seconds)))
             processes_stop
             expect_webhooks "${webhooks[$kind]}"
         done
-        compare order "${ms[rows]}" "${ms[objects]}"
+        compare order "${ms[$1]}" "${ms[$2]}"
     done
+}
+
+part_orders() {
+    compare_shops rows objects 50
     conclude objects_cpu
+}
+
+part_compute() {
+    compare_shops objects compute 20
+    conclude compute_cpu
 }
 
 # indexed_shop NAME

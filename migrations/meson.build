@@ -62,6 +62,7 @@ table_migrations = [
   '0061_broken_entries.sql',
   '0062_derived_options.sql',
   '0063_builders.sql',
+  '0064_compute.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

@@ -1026,7 +1026,9 @@ create type rowbell.object_change as (
   problem   text,                                       -- Why its event cannot be made.
   plan      int,                                        -- The place of its type's plan.
   links     jsonb,                                      -- The captured values of the root's columns that joins follow.
-  is_cut    boolean                                     -- The object has lost members because of its size.
+  is_cut    boolean,                                    -- The object has lost members because of its size.
+  new       jsonb,                                      -- The root's columns that computed members read, after the change.
+  old       jsonb                                       -- The same before the change. NULL for a create.
 );
 
 -- What a builder knows of a type and its tables.
@@ -1038,5 +1040,14 @@ create type rowbell.object_plan as (
   members       text[],                                 -- The members of a whole object.
   sources       jsonb,                                  -- The columns whose rights its documents have.
   fault         text,                                   -- Why its changes cannot be found.
-  privacy_fault text                                    -- Why its events must not be stored.
+  privacy_fault text,                                   -- Why its events must not be stored.
+  compute_fault text                                    -- Why its members must not be computed.
+);
+
+-- The argument of the function that computes the members of a type.
+create type rowbell.compute_input as (
+  members text[],                                       -- The members to compute.
+  new     jsonb,                                        -- As in object_change.
+  old     jsonb,                                        -- As in object_change.
+  scope   text                                          -- The tenant whose rows it may read; empty for none.
 );

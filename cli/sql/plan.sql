@@ -8,4 +8,4 @@
 -- One row: a JSON array of steps. Locks: if there are changes, advisory lock LOCK_APPLY and the rows that would change.
 with path as materialized (
   select set_config('search_path', @search_path, true), set_config('client_min_messages', @messages, true))
-select rowbell.plan_as(@document::pg_catalog.jsonb, @prune::boolean, @adopt::boolean) from path;
+select rowbell.plan_examined(rowbell.plan_as(@document::pg_catalog.jsonb, @prune::boolean, @adopt::boolean)) from path;

@@ -17,6 +17,10 @@ names (name) as (
   select f.proname from pg_proc f where f.pronamespace = 'rowbell'::regnamespace
   union
   select c.relname from pg_class c where c.relnamespace = 'rowbell'::regnamespace),
+-- The functions of computed members, which CASCADE drops with the type of their argument.
+computing (oid) as (
+  select f.oid from pg_proc f
+   where f.proname ^@ 'rowbell_compute_' and f.proargtypes[0] = to_regtype('rowbell.compute_input')),
 -- The settings that put our schema on the search_path of a function, or of sessions (function 0).
 paths (function) as (
   select c.function
@@ -29,19 +33,21 @@ paths (function) as (
 bodies as materialized (
   select f.oid, lower(translate(f.prosrc, '"', '') collate "C") as body
     from pg_proc f join pg_language l on l.oid = f.prolang
-   where l.lanname not in ('c', 'internal') and f.pronamespace <> all ('{rowbell,pg_catalog}'::regnamespace[])),
+   where l.lanname not in ('c', 'internal') and f.pronamespace <> all ('{rowbell,pg_catalog}'::regnamespace[])
+     and f.oid not in (table computing)),
 mentions (function, name) as (
   select b.oid, m[1] from bodies b, regexp_matches(b.body, '\mrowbell\s*\.\s*(\w+)', 'g') m
   union all
   select b.oid, m[1] from bodies b, regexp_matches(b.body, '(?<!\.)\m(\w+)\s*\(', 'g') m
    where b.oid in (table paths) or 0 in (table paths) or b.body ~ 'search_path[^;]*\mrowbell\M')
-select case when g.oid is not null or e.oid is not null then 'drop' else 'blocked by' end as action,
+select case when coalesce(g.oid, e.oid, c.oid) is not null then 'drop' else 'blocked by' end as action,
        coalesce('capture triggers on ' || g.tgrelid::regclass,
                 pg_describe_object(o.classid, o.objid, o.objsubid)) as object
   from outside o
   left join pg_trigger g
     on o.classid = 'pg_trigger'::regclass and g.oid = o.objid and g.tgfoid::regproc::text like 'rowbell.capture\_%'
   left join pg_event_trigger e on o.classid = 'pg_event_trigger'::regclass and e.oid = o.objid
+  left join computing c on o.classid = 'pg_proc'::regclass and c.oid = o.objid
 union
 select 'drop', format('schema rowbell (waiting events: %s, undelivered jobs: %s)',
                       (select count(*) from rowbell.events where fanned_out_at is null),

@@ -96,6 +96,8 @@ CALLS = (
     "capture_values_sql(stock, 'r')",
     "column_bytes_sql('text'::regtype, 'r.name')",
     "column_json_sql('text'::regtype, 'r.name')",
+    "compute_query_sql(rowbell.compute_parse('select count(*) from public.tags where name = new.status', 'public'), "
+    "orders, false)",
     "index_documents_sql(feed, posts, 'public.posts', null)",
     "join_scope_sql(jsonb_build_object('whole_scope', true), "
     "jsonb_populate_record(posts, jsonb_build_object('subscope', array['id'])), null)",

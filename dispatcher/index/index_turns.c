@@ -1,6 +1,7 @@
 #include "dispatcher/index/index_turns.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "dispatcher/sql.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 enum {
     SHARED_TURN_MS = 200,
     LONE_TURN_MS = 4000, // well within the deadline
+    COMPUTE_MS = 5000,   // a statement_timeout; unlike the deadline, SQL can handle it
     VALUES_MAX = 5,
 };
 
@@ -24,6 +26,7 @@ struct index_turn {
     struct index_turns *turns;
     struct index_owner *owner;
     const struct db_statement *statement;
+    bool computes;
     int value_count;
     char *values[VALUES_MAX]; // owned
     uint64_t began_ms;
@@ -50,7 +53,8 @@ static void on_reply(void *arg, const struct db_reply *reply, const struct error
     struct index_turn *turn = arg;
     struct index_turns *turns = turn->turns;
     turn->owner->used_ms += MAX(clock_ms() - turn->began_ms, 1);
-    turn->done(turn->arg, reply, error);
+    turn->done(turn->arg, reply ? &(struct db_reply){.results = &reply->results[reply->count - 1], .count = 1} : NULL,
+               error);
     for (int i = 0; i < turn->value_count; i++) {
         free(turn->values[i]);
     }
@@ -64,9 +68,14 @@ static void begin(struct index_turns *turns, struct index_turn *turn) {
     turns->running = turn;
     turns->level_ms = turn->owner->used_ms;
     turn->began_ms = clock_ms();
-    turn->values[turn->value_count++] = memory_copy_text(DB_INT(turns->shared ? SHARED_TURN_MS : LONE_TURN_MS));
-    db_query(turns->conn, turn->statement, turn->value_count, (const char *const *)turn->values, turns->deadline_ms,
-             on_reply, turn);
+    turn->values[turn->value_count++] =
+        memory_copy_text(DB_INT(turns->shared || turn->computes ? SHARED_TURN_MS : LONE_TURN_MS));
+    struct db_batch *batch = db_batch_begin(turns->conn);
+    if (turn->computes) {
+        db_batch_add(batch, &sql_index_time_limit, DB_VALUES(DB_INT(COMPUTE_MS)));
+    }
+    db_batch_add(batch, turn->statement, turn->value_count, (const char *const *)turn->values);
+    db_batch_send(batch, turns->deadline_ms, on_reply, turn);
 }
 
 static void advance(struct index_turns *turns) {
@@ -79,13 +88,15 @@ static void advance(struct index_turns *turns) {
     }
 }
 
-void index_turns_query(struct index_turns *turns, const char *owner, const struct db_statement *statement,
-                       int value_count, const char *const *values, db_done *done, void *arg) {
+void index_turns_query(struct index_turns *turns, const char *owner, bool computes,
+                       const struct db_statement *statement, int value_count, const char *const *values, db_done *done,
+                       void *arg) {
     assert(value_count < VALUES_MAX);
     struct index_turn *turn = memory_alloc(sizeof *turn);
     *turn = (struct index_turn){.turns = turns,
                                 .owner = owner_named(turns, owner),
                                 .statement = statement,
+                                .computes = computes,
                                 .value_count = value_count,
                                 .done = done,
                                 .arg = arg};

@@ -17,8 +17,10 @@ struct index_turns {
 };
 
 // Runs the statement like db_query, in a turn of this owner. The turn's length is added as the last parameter.
-void index_turns_query(struct index_turns *turns, const char *owner, const struct db_statement *statement,
-                       int value_count, const char *const *values, db_done *done, void *arg);
+// computes: it runs the owner's SQL, so it gets a short turn and a timeout (schema/objects/compute_read.sql).
+void index_turns_query(struct index_turns *turns, const char *owner, bool computes,
+                       const struct db_statement *statement, int value_count, const char *const *values, db_done *done,
+                       void *arg);
 // Passes all statements to the conn, which is about to close and will cancel them.
 void index_turns_stop(struct index_turns *turns);
 // Call it after the conn has closed.

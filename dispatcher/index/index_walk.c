@@ -132,8 +132,8 @@ static void query_in_turn(struct index_walk *walk, const struct db_statement *st
                           void (*on_result)(struct index_walk *walk, const PGresult *result)) {
     walk->on_result = on_result;
     walk->reading = index_io_begin_reading(walk->io);
-    index_turns_query(&walk->io->turns, walk->item->delivery->subscription->owner, statement, value_count, values,
-                      on_reply, walk);
+    index_turns_query(&walk->io->turns, walk->item->delivery->subscription->owner, false, statement, value_count,
+                      values, on_reply, walk);
 }
 
 static void on_saved(struct index_walk *walk, const PGresult *result) {

@@ -23,6 +23,7 @@ sink_statements += files(
   'sql/index_outrun.sql',
   'sql/index_read.sql',
   'sql/index_read_keys.sql',
+  'sql/index_time_limit.sql',
   'sql/index_walk_open.sql',
   'sql/index_walk_rows.sql',
   'sql/index_walk_save.sql',

@@ -127,7 +127,7 @@ static void index_pull(void *arg, const struct subscription *subscription, int m
     const struct index_target *target = subscription->sink_state;
     struct index_queue *queue = target->queue;
     queue->pull = memory_alloc(sizeof *queue->pull);
-    *queue->pull = (struct index_pull){subscription->owner, most, lowest, done, done_arg, queue};
+    *queue->pull = (struct index_pull){subscription->owner, target->computes, most, lowest, done, done_arg, queue};
     queue->io->queues_changed = true;
 }
 

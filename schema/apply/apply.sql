@@ -118,8 +118,8 @@ begin
     perform rowbell.declare_type_as(step.name, step.options ->> 'description', step.options -> 'webhook' = 'true',
                                     rowbell.ticket_of(step.caller))
       where step.action = 'add' or step.action = 'change' and step.options -> 'webhook' = 'false';
-    perform rowbell.set_type_source_as(step.name, nullif(step.options -> 'source', 'null'),
-                                       rowbell.ticket_of(step.caller))
+    perform rowbell.compute_install(rowbell.set_type_source_as(step.name, nullif(step.options -> 'source', 'null'),
+                                                               rowbell.ticket_of(step.caller)))
       where step.action <> 'none' and step.options ? 'source';
     perform rowbell.declare_type_as(step.name, step.options ->> 'description', true, rowbell.ticket_of(step.caller))
       where step.action = 'change' and step.options -> 'webhook' = 'true';

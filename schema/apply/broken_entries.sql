@@ -30,7 +30,7 @@ begin
     select step.problem into step.broken
       from rowbell.object_type_named(step.name) o join rowbell.event_types t on t.id = o.type_id
      where step.options = jsonb_build_object('description', t.description, 'webhook', t.webhook, 'source', o.source)
-       and coalesce(rowbell.object_fault(o), rowbell.object_owner_denied(o)) is not null;
+       and coalesce(rowbell.object_fault(o), rowbell.object_owner_denied(o), rowbell.compute_fault(o)) is not null;
   end if;
   return step;
 end $$;

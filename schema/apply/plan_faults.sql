@@ -18,8 +18,8 @@ declare
 begin
   return query values (null, root), (null, scoped);
   return query
-    -- Only a join depends on the scope.
-    select o.key, case o.key when 'join' then scoped else root end || jsonb_build_object(o.key, i.item)
+    -- Only joins and computed members depend on the scope.
+    select o.key, case when o.key in ('join', 'compute') then scoped else root end || jsonb_build_object(o.key, i.item)
       from jsonb_each(source - '{from,scope}'::text[]) o
      cross join lateral (
        select jsonb_build_array(e) from jsonb_array_elements(o.value) as e where jsonb_typeof(o.value) = 'array'
@@ -71,4 +71,5 @@ begin
        order by f.place nulls first loop
     return next step;
   end loop;
+  return query select * from rowbell.plan_compute_refused(step, given);
 end $$;

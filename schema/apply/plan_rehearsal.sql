@@ -66,6 +66,7 @@ language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_s
 declare
   hint     text;
   violated text;
+  source   jsonb;
 begin
   if coalesce(step.broken, step.problem) is not null then
     return step;
@@ -77,6 +78,10 @@ begin
     perform rowbell.rehearse_table(step);
   elsif step.object = 'subscription' then
     perform rowbell.rehearse_subscription(step);
+  elsif step.options #> '{source,compute}' is not null then
+    source := (rowbell.object_type_named(step.name)).source;
+    perform rowbell.step_apply(step);
+    step := rowbell.plan_compute_rehearsed(step, source);
   else
     perform rowbell.caller_granted(step.caller, 'rowbell.add_schedule')
       where step.object = 'schedule' and step.action <> 'remove';
@@ -247,7 +252,8 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   return query
     select *
-      from jsonb_to_recordset(rowbell.plan_checked(rowbell.plan_as(document, coalesce(prune, false), adopt, schemas)))
+      from jsonb_to_recordset(rowbell.plan_checked(rowbell.plan_examined(
+             rowbell.plan_as(document, coalesce(prune, false), adopt, schemas))))
            as s (action text, object text, name text, changes text[], effects text[])
      where s.action <> 'none';
 end $$;

@@ -15,7 +15,8 @@ language sql stable
 return array(select e.effect from (values
   ('wider access: its events may be sent to webhooks', before -> 'webhook' = 'false' and after -> 'webhook' = 'true'),
   ('wider access: its events may carry more columns', after ? 'from' and (
-     not before @> jsonb_strip_nulls(jsonb_build_object('from', after -> 'from', 'join', after -> 'join'))
+     not before @> jsonb_strip_nulls(jsonb_build_object('from', after -> 'from', 'join', after -> 'join',
+                                                        'compute', after -> 'compute'))
      or before ? 'columns' and (before -> 'columns' @> (after -> 'columns')) is not true)),
   ('wider access: no condition limits its events',
    after ? 'from' and before ?| '{condition,becomes}' and not after ?| '{condition,becomes}'),
@@ -153,7 +154,8 @@ declare
   types  rowbell.plan_step[];
 begin
   steps := array(select case when s.options -> 'source' <> 'null' and coalesce(s.action, 'none') = 'none'
-                             then rowbell.plan_type_following(s, tables) else s end from unnest(steps) s);
+                             then rowbell.plan_compute_renewed(rowbell.plan_type_following(s, tables), tables)
+                             else s end from unnest(steps) s);
   types := array(select s from unnest(steps) s where s.options ? 'source' and s.action in ('change', 'remove'));
   return array(select case when types <> '{}' and s.relation is not null and s.action in ('change', 'remove')
                            then rowbell.plan_table_followed(s, types) else s end from unnest(steps) s);

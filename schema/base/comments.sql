@@ -105,7 +105,15 @@ begin
       ('object_change', 'problem', 'Why its event cannot be made.'),
       ('object_change', 'plan', 'The place of its type''s plan.'),
       ('object_change', 'links', 'The captured values of the root''s columns that joins follow.'),
+      ('object_change', 'new', 'The root''s columns that computed members read, after the change.'),
+      ('object_change', 'old', 'The same before the change. NULL for a create.'),
       ('object_change', 'is_cut', 'The object has lost members because of its size.'),
+
+      ('compute_input', null, 'The argument of the function that computes the members of a type.'),
+      ('compute_input', 'members', 'The members to compute.'),
+      ('compute_input', 'new', 'As in object_change.'),
+      ('compute_input', 'old', 'As in object_change.'),
+      ('compute_input', 'scope', 'The tenant whose rows it may read; empty for none.'),
 
       ('object_plan', null, 'What a builder knows of a type and its tables.'),
       ('object_plan', 'place', 'Its place among the plans of the builder, from 1.'),
@@ -115,6 +123,7 @@ begin
       ('object_plan', 'members', 'The members of a whole object.'),
       ('object_plan', 'sources', 'The columns whose rights its documents have.'),
       ('object_plan', 'fault', 'Why its changes cannot be found.'),
+      ('object_plan', 'compute_fault', 'Why its members must not be computed.'),
       ('object_plan', 'privacy_fault', 'Why its events must not be stored.'),
 
       ('ended_types', null, 'Former sources of object types, until their last changes are built.'),

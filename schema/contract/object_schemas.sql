@@ -48,6 +48,19 @@ begin
   end loop;
 end $$;
 
+-- Returns the schema of each computed member, from the types that compute_install has noted. Any of them can be null.
+create or replace function rowbell.computed_schemas(declared rowbell.object_types, options jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  types constant jsonb := rowbell.json_or_null(obj_description(rowbell.compute_function(declared), 'pg_proc'));
+begin
+  return (select coalesce(jsonb_object_agg(member, rowbell.schema_nullable(
+                   rowbell.value_schema(coalesce(t.oid, 'jsonb'::regtype::oid), -1, options))), '{}')
+            from jsonb_object_keys(declared.source -> 'compute') as member
+            left join pg_type t on t.typname = (types ->> member)::name and t.typnamespace = 'pg_catalog'::regnamespace
+                               and t.typname !~ 'money');   -- which capture writes in another way
+end $$;
+
 -- Returns the schema and an example of an object type's data. As for a row event, the data has one of two forms: the
 -- whole object, or the member `omitted` and a part of it.
 create or replace function rowbell.object_contract(
@@ -69,6 +82,7 @@ begin
   target.id := 0;   -- every subscription gets the type's columns, whatever it includes
   target.settings := options || jsonb_build_object('include', stored.settings -> 'fields');
   columns := rowbell.column_schemas(target, rowbell.published_named(stored.source ->> 'from'));
+  columns := columns || rowbell.computed_schemas(stored, options - 'utc');
   whole := jsonb_build_object('object', rowbell.schema_object(columns || joined.schemas));
   schema := rowbell.schema_union(
     rowbell.schema_object(address || whole, context || '{"omitted": {"not": {}}}'),

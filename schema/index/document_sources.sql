@@ -35,7 +35,16 @@ begin
     'catalog', rowbell.catalog_id(),
     'tables', rowbell.document_tables(root, declared.settings || jsonb_build_object('columns', array(
       select coalesce(rowbell.included_column(root, field)::text, field)
-        from jsonb_array_elements_text(declared.settings -> 'fields') as field))));
+        from jsonb_array_elements_text(declared.settings -> 'fields'
+                                       || coalesce(declared.settings #> '{computed,columns}', '[]')) as field)))
+      -- A computed member can use all columns of its tables.
+      || to_jsonb(array(
+        select jsonb_build_object('relation', c.oid, 'schema', t.schema, 'name', t.name, 'columns', (
+                 select coalesce(jsonb_object_agg(a.attname, a.attnum), '{}') from pg_attribute a
+                  where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped))
+          from jsonb_to_recordset(declared.settings #> '{computed,tables}') as t (schema name, name name)
+          join pg_namespace n on n.nspname = t.schema join pg_class c on c.relnamespace = n.oid and c.relname = t.name
+         order by c.oid)));
 end $$;
 
 -- HELPER for dispatcher.

@@ -201,6 +201,10 @@ begin
     members := members || format('%L, %s', 'rowbell_links', rowbell.json_object_sql(
       (rowbell.row_members(sources[1], rowbell.call_texts(settings, 'links'))).members));
   end if;
+  if node = 1 and settings ? 'inputs' and not settings ? 'only' then
+    members := members || format('%L, %s', 'rowbell_inputs', rowbell.json_object_sql(
+      (rowbell.row_members(sources[1], rowbell.call_texts(settings, 'inputs'))).members));
+  end if;
   for child in select * from rowbell.join_nodes(settings) n where n.parent = node loop
     continue when child.id = (settings -> 'scope_node')::int or node = 1 and child.field <> settings ->> 'only';
     source := sources[child.id];

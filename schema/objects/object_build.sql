@@ -1,6 +1,14 @@
 -- The steps of a builder's batch.
 
 -- HELPER for dispatcher, operator.
+-- Completes the objects of these changes, with their joins and their computed members. The planner inlines it.
+create or replace function rowbell.object_whole(plan rowbell.object_plan, changes rowbell.object_change[], room int)
+returns rowbell.object_change[]
+language sql
+return case when ((plan).declared).source ? 'compute' then rowbell.compute_read(plan, changes, room)
+            else rowbell.object_read(plan, changes, room) end;
+
+-- HELPER for dispatcher, operator.
 -- Returns what one type makes of some jobs, for objects_store. An error that needs a person, such as a missing column
 -- or right, becomes the problem of the jobs. Other errors are raised.
 create or replace function rowbell.object_build(plan rowbell.object_plan, seqs bigint[], streams boolean, room int)
@@ -23,7 +31,7 @@ begin
       settled := array_append(settled, change);
     end if;
   end loop;
-  return settled || case when unread is not null then rowbell.object_read(plan, unread, room) end;
+  return settled || case when unread is not null then rowbell.object_whole(plan, unread, room) end;
 exception when others then
   if rowbell.error_spares_no_table(sqlstate) or sqlstate in ('55006', '55P03') then
     raise;
@@ -121,8 +129,8 @@ begin
       reader.settings, '$.joined[*] ? (@.id == 1 || @.id == $.scope_node)'));
     plan.reader := reader;
   end if;
-  for change in select * from unnest(rowbell.object_read(plan, array[
-                  rowbell.object_change_of(plan.place, 0, key, of_child => true)], 0)) loop
+  for change in select * from unnest(rowbell.object_whole(plan, array[
+                  rowbell.object_change_of(plan.place, 0, key, replace(op, 'delete', 'update'), of_child => true)], 0)) loop
     perform rowbell.refuse('rowbell', change.problem);
     change.object := rowbell.object_zoned(declared, change.object);
     return query values (change.scope, jsonb_build_object('key', key, 'op', op) || rowbell.object_document(

@@ -228,14 +228,14 @@ begin
     raise exception '%', plan.fault using errcode = 'object_not_in_prerequisite_state';
   end if;
   changes := rowbell.object_own_changes(plan, seqs, room, parents);
-  if children is null then
-    return changes;
+  if children is not null then
+    changes := changes || array(
+      select rowbell.object_change_of(plan.place, max(c.seq), c.key, of_child => true, is_wanted => c.is_due)
+        from (select k.seq, k.key, rowbell.object_follows_children(plan.declared)
+                                   and not rowbell.child_is_covered(plan.declared, k, seqs) as is_due
+                from unnest(children) k where not rowbell.root_has_event((plan.root).name || '/' || k.key, k.seq)) c
+       group by c.key, c.is_due);
+    changes := array(select c from unnest(changes) c order by c.seq);
   end if;
-  changes := changes || array(
-    select rowbell.object_change_of(plan.place, max(c.seq), c.key, of_child => true, is_wanted => c.is_due)
-      from (select k.seq, k.key, rowbell.object_follows_children(plan.declared)
-                                 and not rowbell.child_is_covered(plan.declared, k, seqs) as is_due
-              from unnest(children) k where not rowbell.root_has_event((plan.root).name || '/' || k.key, k.seq)) c
-     group by c.key, c.is_due);
-  return array(select c from unnest(changes) c order by c.seq);
+  return case when (plan.declared).source ? 'compute' then rowbell.compute_prepared(plan, changes, room) else changes end;
 end $$;

@@ -60,6 +60,7 @@ declare
 begin
   return rowbell.object_problem(coalesce(
     rowbell.documents_denied(role, root, reader.settings),
+    rowbell.compute_denied(role, jsonb_path_query_array(reader.settings, '$.computed.members.tables[*]')),
     rowbell.table_denied(role, root, array(select rowbell.included_column(root, c)::text
                                              from unnest(rowbell.object_captured_columns(reader, root)) as c))));
 end $$;
@@ -143,7 +144,7 @@ begin
                           array(select m from rowbell.managed m where m.published_id is not null)),
     (select min(coalesce(rowbell.object_address_fault(j.source), rowbell.table_computes(j.source, j.reads)))
        from rowbell.join_sources(root, reader.settings) j),
-    rowbell.object_privacy_fault(declared)], null);
+    rowbell.object_privacy_fault(declared)] || array(select rowbell.compute_faults(declared, root)), null);
 end $$;
 
 -- Returns the first of these reasons, or NULL if the type can work.
@@ -183,6 +184,7 @@ return array(
   select (rowbell.published_named(n ->> 'name')).relation::oid
     from jsonb_array_elements((declared).settings -> 'joined') as n
    where n -> 'id' = (declared).settings -> 'scope_node' or (declared).settings -> 'children' <> '[]'
+      or n -> 'id' = '1' and (declared).settings #> '{computed,tables}' <> '[]'
       or (declared).source ? 'join' and (declared).source -> 'operations' is distinct from '["delete"]');
 
 -- Returns the rights that a type lacks, those of its owner and those of the dispatchers, or NULL if it has all.
@@ -197,11 +199,11 @@ returns table (type text, owner name, fault text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   select f.*
-    from (select t.type, t.owner, coalesce(rowbell.object_fault(o), rowbell.object_missing_rights(o)) as fault
+    from (select t.type, t.owner,
+                 coalesce(rowbell.object_fault(o), rowbell.compute_fault(o), rowbell.object_missing_rights(o)) as fault
             from rowbell.object_types o   -- a join may read the types of all tables
            cross join lateral (select * from rowbell.event_types y where y.id = o.type_id offset 0) t
-           where table_name is null
-              or o.settings -> 'joined' @> jsonb_build_array(jsonb_build_object('name', table_name)) offset 0) f
+           where table_name is null or table_name = any (rowbell.object_tables(o)) offset 0) f
    where f.fault is not null;
 end;
 

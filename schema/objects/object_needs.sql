@@ -6,6 +6,7 @@ create or replace function rowbell.object_captured_columns(reader rowbell.subscr
 returns text[]
 language sql stable
 return array(select jsonb_array_elements_text((reader).settings -> 'fields')
+             union select jsonb_array_elements_text((reader).settings #> '{computed,columns}')
              union select r.name from rowbell.condition_reads((reader).condition) r where r.name is not null
              union select c from rowbell.join_nodes((reader).settings) n cross join unnest(n.ours) as c
                     where n.id = ((reader).settings -> 'scope_node')::int and c <> all ((root).key));

@@ -21,11 +21,12 @@ begin
     select coalesce(array_agg(r.name), '{}'), coalesce(array_agg(r.side), '{}')
       into reader.condition_columns, reader.condition_sides from rowbell.condition_reads(reader.condition) r;
     plans := plans || row(
-      cardinality(plans) + 1, declared, reader, root, rowbell.object_members(declared.settings),
+      cardinality(plans) + 1, declared, reader, root,
+      rowbell.object_members(declared.settings) || array(select jsonb_object_keys(declared.source -> 'compute')),
       rowbell.type_sources(declared),
       case when root.relation is null then rowbell.object_table_fault(root, '{}')
            else rowbell.object_parent_fault(declared) end,
-      rowbell.object_privacy_fault(declared))::rowbell.object_plan;
+      rowbell.object_privacy_fault(declared), rowbell.compute_fault(declared))::rowbell.object_plan;
   end loop;
   return plans;
 end $$;
@@ -40,6 +41,7 @@ declare
   plans rowbell.object_plan[] := known;
   names text[];
   begun text;
+  more  text;
 begin
   if rowbell.kept_holds(kept) then
     if known is null then
@@ -49,16 +51,19 @@ begin
   end if;
   names := array(select unnest(rowbell.object_tables(o)) from rowbell.built_types() o
                   where o.subscription_id = builder);
+  more := rowbell.compute_stamp(builder);
   begun := rowbell.keep_begin(kept, names, null, format(
     'array(select (o.xmin, (select t.xmin from rowbell.event_types t where t.id = o.type_id)) '
     'from (select xmin, type_id from rowbell.object_types where subscription_id = %1$s union all '
-    'select xmin, type_id from rowbell.ended_types where subscription_id = %1$s) o)', builder));
+    'select xmin, type_id from rowbell.ended_types where subscription_id = %1$s) o)', builder) || more);
   plans := rowbell.object_plans(builder);
   if known::text <> plans::text then
     raise exception 'a type or its table was changed meanwhile' using errcode = 'object_in_use';
   end if;
   perform rowbell.keep_query(kept, begun, '', format('select %L::rowbell.object_plan[]', plans))
-    where begun is not null and names @> array(select unnest(rowbell.object_tables(p.declared)) from unnest(plans) p);
+    where begun is not null and names @> array(select unnest(rowbell.object_tables(p.declared)) from unnest(plans) p)
+      and more = rowbell.compute_stamp(builder)
+      and not exists (select from unnest(plans) p where p.compute_fault is not null);   -- a missing table has no stamp
   return plans;
 end $$;
 

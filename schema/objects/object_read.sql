@@ -3,18 +3,19 @@
 
 -- HELPER for dispatcher, operator.
 -- Returns the present scope of each of these rows of a type's root, or of the root's parent, that exists. It reads no
--- other column, so a live page does not depend on the document.
-create or replace function rowbell.object_scopes(reader rowbell.subscriptions, of_parent boolean, keys text[])
+-- other column, so a live page does not depend on the document. with_deleted: a soft-deleted row exists too.
+create or replace function rowbell.object_scopes(
+  reader rowbell.subscriptions, of_parent boolean, keys text[], with_deleted boolean default false)
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  source constant rowbell.published :=
-    rowbell.published_named(reader.settings -> 'joined' -> of_parent::int ->> 'name');
+  source rowbell.published := rowbell.published_named(reader.settings -> 'joined' -> of_parent::int ->> 'name');
   scopes jsonb := '{}'::jsonb;
 begin
   reader.settings := jsonb_build_object('columns', source.key, 'whole_scope', true) || case
     when of_parent or not reader.settings ? 'scope_node' then '{}'
     else jsonb_build_object('scope_node', 2, 'joined', jsonb_path_query_array(reader.settings, '$.joined[0, 1]')) end;
+  source.soft_delete := case when not with_deleted then source.soft_delete end;
   keys := rowbell.index_distinct_keys(keys);
   while keys <> '{}' loop
     select scopes || coalesce(jsonb_object_agg(r.key, r.scope) filter (where r.document is not null), '{}'),
@@ -149,6 +150,7 @@ begin
   if change.of_child then
     change.scope := scope;
     change.object := '{}'::jsonb;
+    change.new := object -> 'rowbell_inputs';
   elsif scope is distinct from change.scope then
     return change;
   elsif change.links is not null then
@@ -160,7 +162,7 @@ begin
       change.object := change.object || jsonb_build_object(plan.members[nth + 1], object -> (columns ->> nth));
     end if;
   end loop;
-  change.object := joins - 'rowbell_links' || change.object;
+  change.object := joins - '{rowbell_links,rowbell_inputs}'::text[] || change.object;
   return change;
 end $$;
 

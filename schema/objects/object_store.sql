@@ -42,7 +42,7 @@ begin
   return (select least(i.event_bytes, rowbell.index_document_max_bytes()) from rowbell.installation i);
 end $$;
 
--- HELPER for operator.
+-- HELPER for dispatcher, operator.
 -- Returns an object without as many of its largest members as it must lose to have at most so many bytes.
 create or replace function rowbell.object_cut(object jsonb, most int) returns jsonb
 language sql stable
@@ -193,6 +193,7 @@ begin
     elsif problem is not null then
       perform rowbell.object_note((plan.reader).id, (plan.declared).type_id, change.seq,
                                   'poison ' || rowbell.object_change_name(change), nextval('rowbell.events_seq_seq'));
+      perform rowbell.compute_forget_slow(plan.declared, change) where not fans_out;   -- only a claimed job is poisoned
       return query values (change.seq, format('type %s: %s', (plan.reader).name, rowbell.object_problem(problem)));
     else
       change.object := rowbell.object_zoned(plan.declared, change.object);

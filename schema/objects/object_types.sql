@@ -5,9 +5,11 @@
 --   becomes      the whole condition of a source with that key
 --   utc          the members that get a time zone (object_times.sql)
 --   whole_scope  true: a row's scope is read with its subscope
+--   computed     see compute_function.sql
 --   until_seq    the last change of a type that has ended
 -- The reader of a plan may have these too:
 --   links        the root's captured columns that joins follow. A document has their present values in rowbell_links.
+--   inputs       the root's columns that computed members read. A document has them in rowbell_inputs.
 --   only         the one member to read
 --   links_given  true: the query's third parameter has the values of `links`
 
@@ -73,7 +75,7 @@ create or replace function rowbell.object_change_of(
   of_child boolean default false, is_wanted boolean default true, problem text default null)
 returns rowbell.object_change
 language sql immutable
-return row(seq, key, op, scope, of_child, is_wanted, null, problem, plan, null, null)::rowbell.object_change;
+return row(seq, key, op, scope, of_child, is_wanted, null, problem, plan, null, null, null, null)::rowbell.object_change;
 
 -- Returns the object type of this name, or NULL.
 create or replace function rowbell.object_type_named(type_name text) returns rowbell.object_types
@@ -83,8 +85,9 @@ return (select o from rowbell.object_types o join rowbell.event_types t on t.id 
 -- HELPER for dispatcher, operator.
 -- Returns the names of all tables that a type reads.
 create or replace function rowbell.object_tables(declared rowbell.object_types) returns text[]
-language sql immutable
-return array(select node ->> 'name' from jsonb_array_elements((declared).settings -> 'joined') as node);
+language sql stable
+return array(select node ->> 'name' from jsonb_array_elements((declared).settings -> 'joined') as node)
+       || case when (declared).source ? 'compute' then rowbell.compute_published((declared).settings) end;
 
 -- Returns the names of the tables whose changes a type needs: its root, and the root's children.
 create or replace function rowbell.object_followed_tables(declared rowbell.object_types) returns setof text

@@ -35,7 +35,8 @@ declare
   names   constant text[] := array(   -- NULL for a wildcard
     select m[1]::jsonb #>> '{}' from regexp_matches(path, $re$\.(?:("(?:[^"\\]|\\.)*")|\*)$re$, 'g') as m);
   node    int := 1;
-  members text[] := rowbell.call_texts(declared.settings, 'fields');
+  members text[] := rowbell.call_texts(declared.settings, 'fields')
+                    || array(select jsonb_object_keys(declared.source -> 'compute'));
   is_open boolean;
   member  text;
 begin

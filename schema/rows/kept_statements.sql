@@ -27,6 +27,14 @@ begin
     else 'rowbell.columns_denied(%1$L, %2$L, ''{}''), '
          'array(select has_column_privilege(%1$L::name, a.attrelid, a.attnum, ''select'') '
          'from pg_attribute a where a.attrelid = %2$L and a.attnum > 0 order by a.attnum)' end, reader, relation);
+  return query select rowbell.stamp_trust(relation);
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Writes those of these parts that stand for the trust in a table's code.
+create or replace function rowbell.stamp_trust(relation oid) returns setof text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
   if (select count(*) > 1 from rowbell.table_code(relation)) then
     return next format('exists (select from rowbell.table_risks(%L) r where not r.accepted)', relation);
     return;

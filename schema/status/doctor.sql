@@ -39,6 +39,7 @@ begin atomic
     ('relay is too old for net', '', 'critical', false, false, 'Install this release on its host first. In containers, deploy the new image instead.'),
     ('process is too old', '', 'critical', false, false, 'Install this release on its host first. In containers, deploy the new image instead.'),
     ('objects are ignored', '', 'critical', false, false, 'Install this release on its host first. Then replay the object events since its start.'),
+    ('compute has no time limit', '', 'warning', false, false, 'Install this release on its host first.'),
     ('not connected', '', 'warning', false, false, 'Streams are complete but late. Run this on the machine of Redis, or correct REDIS_URL.'),
     ('clock is wrong', '', 'warning', false, false, 'Run this on that machine. Deliveries use the database''s time, but gateways check tokens by their own.'),
     ('option is ignored', '', 'warning', false, false, 'Upgrade or stop that process. Then resume the subscription, and requeue its poisoned jobs.'),

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { until } from '../docs/world.mjs';
 import { besideTests, openSite } from './site.mjs';
 
 const FILE = besideTests('redmine.yaml');
@@ -13,7 +14,8 @@ const EARLIER_MIGRATION = '20150113213955';
 function configure({ env, folder }) {
   for (const name of ['config', 'log', 'tmp']) mkdirSync(`${folder}/default/${name}`, { recursive: true });
   writeFileSync(`${folder}/default/config/database.yml`, 'production: {adapter: postgresql}\n');
-  Object.assign(env, { RAILS_ENV: 'production', REDMINE_INSTANCE: 'default', SECRET_KEY_BASE: 'test', SCHEMA: '/dev/null' });
+  Object.assign(env, { RAILS_ENV: 'production', REDMINE_INSTANCE: 'default', SECRET_KEY_BASE: 'test', SCHEMA: '/dev/null',
+    TZ: 'UTC' });
   const script = 'mount --bind "$0" /var/lib/redmine && cd /usr/share/redmine && exec /usr/bin/ruby "$@"';
   return ['unshare', '--mount', 'sh', '-c', script, folder];
 }
@@ -55,6 +57,21 @@ test('Redmine: each project gets its own issues, with their notes', async t => {
       changed('2', 'update', 'Crash at start', ['Seen twice', 'Fixed']),
       { type: 'issue.done', key: '2', op: 'update', object: { subject: 'Crash at start' } },
     ] });
+  });
+  await t.test("a computed object equals that of Redmine's API", async () => {
+    await site.run('rowbell', 'subscription', 'add', 'worker', 'api', '--type', 'api.issue', '--scope', 'acme');
+    await api('PUT', 'issues/2', { issue: { status_id: 5, estimated_hours: 1.5, notes: 'Closed' } });
+    let object = '';
+    await until('the worker has its job', () => {
+      object = site.sql("select data -> 'object' from rowbell.worker_fetch('api')");
+      return object;
+    });
+    site.sql("select rowbell.remove_subscription('api')");
+    await site.expectWebhooks({ acme: [changed('2', 'update', 'Crash at start', ['Seen twice', 'Fixed', 'Closed'])] });
+    const { issue } = await api('GET', 'issues/2?include=journals'), { project } = await api('GET', `projects/${acme}`);
+    for (const unstored of ['total_estimated_hours', 'spent_hours', 'total_spent_hours']) delete issue[unstored];
+    assert.deepEqual([issue.status.name, issue.journals.length], ['Closed', 3]);
+    assert.deepEqual(JSON.parse(object), { ...issue, project_identifier: project.identifier });
   });
   await t.test('an issue that moves leaves one customer, who sees nothing of its new state', async () => {
     await api('PUT', 'issues/1', { issue: { project_id: acme, subject: 'Leak at Acme', notes: 'Moved' } });

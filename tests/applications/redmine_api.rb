@@ -12,6 +12,7 @@ responses = IO.new(3, 'w')
 responses.sync = true
 $stdin.each_line do |line|
   method, path, body = JSON.parse(line)
-  response = Rack::MockRequest.new(Rails.application).request(method, "/#{path}.json", headers.merge(input: body))
+  url = "/#{path}".sub(/(?=\?)|$/, '.json')
+  response = Rack::MockRequest.new(Rails.application).request(method, url, headers.merge(input: body))
   responses.puts JSON.generate([response.status, response.body])
 end

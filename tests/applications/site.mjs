@@ -82,5 +82,5 @@ export async function openSite(t) {
     }
   }
 
-  return { folder, env, run, addRowbell, openApi, expectWebhooks };
+  return { folder, env, sql, run, addRowbell, openApi, expectWebhooks };
 }

@@ -11,6 +11,12 @@ test_scripts += {'apply-e2e': {
   'needs': ['npm'],
 }}
 
+test_scripts += {'compute_file-e2e': {
+  'sources': files('compute.test.mjs'),
+  'needs': ['npm'],
+  'suites': ['apply', 'long'],
+}}
+
 test_scripts += {'derived-e2e': {
   'sources': files('derived.test.mjs'),
   'needs': ['npm'],

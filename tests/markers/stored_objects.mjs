@@ -87,6 +87,24 @@ export const OBJECT_CASES = {
     assert.deepEqual(await as('admin', verdict), [{ verdict: true }]);
   },
 
+  async 'a computed member needs the rights to all that it has read'(as) {
+    const source = call('set_type_source', 'bonus.granted',
+      { from: 'bonus', columns: [], compute: { all: 'select max(s::text) || new.secret from slips s' } });
+    await assert.rejects(as('op', source), NO_MEMBER);
+    await as('hr', `${source} update bonus set title = 'June'`);
+    await as('admin', WORK);
+    const seq = await seqOf(as), [{ id }] = await as('hr', 'select id from bonus');
+    const [{ name }] = await as('op', "select proname as name from pg_proc where proname ^@ 'rowbell_compute_'");
+    await assert.rejects(as('op', `select ${name}('({all},{},,a)', rowbell.caller_ticket())`), { code: '42501' });
+    for (const table of ['bonus', 'slips']) {
+      await as('hr', `${OPEN('op')}; revoke select (secret) on ${table} from op`);
+      assert.match(await shown(as, 'op', 'job_body', 'feed', seq), /"body":null/, table);
+      await assert.rejects(as('op', call('object_preview', 'bonus.granted', id)), { code: '42501' });
+    }
+    await as('hr', OPEN('op'));
+    assert.match(await shown(as, 'op', 'job_body', 'feed', seq), /zqslipsqz.*zqbonusqz/);
+  },
+
   async 'an object stays in its scope'(as) {
     await as('hr', call('set_webhook', 'feed', { scope: 'b' }));
     assert.match((await claim(as, 'feed'))[0], /^the event is from before/);

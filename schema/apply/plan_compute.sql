@@ -1,0 +1,84 @@
+-- What a plan does for computed members (objects/compute_function.sql). Its rehearsal has the rights of Rowbell's owner,
+-- so it only writes their probes. The caller then examines these with its own rights.
+
+-- Returns the step of a type that equals its entry as a change, if its function must be written again. `tables` has the
+-- steps of the tables that change.
+create or replace function rowbell.plan_compute_renewed(step rowbell.plan_step, tables rowbell.plan_step[])
+returns rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  stored constant rowbell.object_types := rowbell.object_type_named(step.name);
+begin
+  if stored.source ? 'compute' and step.action is distinct from 'change'
+     and (exists (select from unnest(tables) t
+                   where t.relation = any (rowbell.compute_relations(stored.settings))
+                      or t.unique_name = any (rowbell.object_tables(stored)))
+          or rowbell.compute_is_outdated(stored)) then
+    step.action := 'change';
+    step.changes := '{compute: its function is written again for the present tables}'::text[];
+    step.effects := '{}'::text[];
+    step.broken := null;
+  end if;
+  return step;
+end $$;
+
+-- Returns the rehearsed step of a type with its probes, and with the tables that no scope filters. `was` is the type's
+-- source before the step.
+create or replace function rowbell.plan_compute_rehearsed(step rowbell.plan_step, was jsonb) returns rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  stored constant rowbell.object_types := rowbell.object_type_named(step.name);
+begin
+  step.options := step.options || jsonb_build_object('examine', rowbell.compute_work(step.caller, stored) - 'create'
+                                                                || jsonb_build_object('is_same', was = stored.source));
+  step.effects := step.effects || array(
+    select format('wider access: compute reads table %I.%I, whose rows no scope filters', t ->> 'schema', t ->> 'name')
+      from jsonb_array_elements(stored.settings #> '{computed,tables}') as t where not t ? 'scope');
+  return step;
+end $$;
+
+-- Returns a further step for a type whose entry has faults, with the probes of those members that have none so far. So
+-- one run reports all faults. Returns no row unless the caller could make the type's function.
+create or replace function rowbell.plan_compute_refused(step rowbell.plan_step, given jsonb)
+returns setof rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  root constant rowbell.published := rowbell.published_named(given ->> 'from');
+  home constant name := (select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace
+                          where c.oid = root.relation and has_schema_privilege(step.caller, n.oid, 'create'));
+begin
+  if home is not null and jsonb_typeof(given -> 'compute') = 'object' and not exists (
+       select from rowbell.event_types t where t.type = step.name and not rowbell.acts_as(step.caller, t.owner)) then
+    step.options := jsonb_build_object('examine', jsonb_build_object(
+      'schema', home, 'is_same', (rowbell.object_type_named(step.name)).source = step.options -> 'source',
+      'probes', (
+        select coalesce(jsonb_object_agg(m.key, rowbell.compute_query_sql(
+                 rowbell.compute_parse(m.value, home), root, is_probe => true)), '{}')
+          from rowbell.source_parts(rowbell.entry_source(given)) p
+         cross join jsonb_each_text(p.part -> 'compute') m
+         where not exists (select from rowbell.source_faults(null, p.part)))));
+    return next step;
+  end if;
+end $$;
+
+-- INTERNAL for everybody. Public functions call it with their caller's rights.
+-- Returns the result of plan_as, with a type's step once for each member that is refused. If the entry is unchanged, a
+-- migration has broken it (broken_entries.sql).
+create or replace function rowbell.plan_examined(steps jsonb) returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp set lock_timeout = '5s' as $$
+begin
+  if not steps @? '$.options.examine' then
+    return steps;
+  end if;
+  return (
+    select jsonb_agg(s.step #- '{options,examine}' || jsonb_strip_nulls(jsonb_build_object(
+             'problem', f.problem,
+             'broken', case when s.step #> '{options,examine,is_same}' = 'true' then f.problem end)) order by s.place)
+      from jsonb_array_elements(steps) with ordinality as s (step, place)
+      left join lateral (
+        select format('compute %s: %s', p.key, e.problem) as problem
+          from jsonb_each_text(s.step #> '{options,examine,probes}') p
+         cross join rowbell.compute_examine(s.step #>> '{options,examine,schema}', p.value) e
+         where e.problem is not null) f on true
+     where f.problem is not null or s.step #> '{options,examine}' is null or s.step ->> 'problem' is null);
+end $$;

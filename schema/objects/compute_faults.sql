@@ -1,0 +1,179 @@
+-- Finds why the computed members of a type cannot work, and who may have them.
+
+-- HELPER for dispatcher, operator.
+-- Returns the tables that a type's computed members read. A table that is gone is NULL.
+create or replace function rowbell.compute_relations(settings jsonb) returns oid[]
+language sql stable
+return array(select rowbell.compute_relation(t) from jsonb_array_elements(settings #> '{computed,tables}') as t);
+
+-- HELPER for dispatcher, operator.
+-- Returns the published names among them.
+create or replace function rowbell.compute_published(settings jsonb) returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  relations constant oid[] := rowbell.compute_relations(settings);
+begin
+  return array(select p.name from rowbell.published_tables() p where p.relation = any (relations) and p.tenant is null);
+end $$;
+
+-- Returns why a role may not read these tables, or NULL if it may. An expression can use a whole row, so all columns
+-- count.
+create or replace function rowbell.compute_denied(role name, tables jsonb) returns text
+language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select min(rowbell.columns_denied(role, rowbell.compute_relation(t), null))
+            from jsonb_array_elements(tables) as t);
+end $$;
+
+-- INTERNAL for everybody. It only raises an error.
+-- Begins each function of computed members. Its caller must be a dispatcher, or may build events and read its tables.
+create or replace function rowbell.compute_admit(tables jsonb, ticket text) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.compute_call');
+  denied text;
+begin
+  if not has_function_privilege(caller, 'rowbell.index_write'::regproc::oid, 'execute') then
+    denied := rowbell.object_problem(rowbell.compute_denied(caller, tables));
+  end if;
+  if denied is not null then
+    raise exception '%', denied using errcode = 'insufficient_privilege';
+  end if;
+end $$;
+
+-- Returns why a member may not read one of its tables, or NULL if it may.
+create or replace function rowbell.compute_table_fault(named jsonb, has_tenant boolean) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  relation    constant regclass := rowbell.compute_relation(named);
+  publication constant rowbell.published := rowbell.published_of(relation);
+  relative    constant regclass := (
+    with recursive above (oid) as (
+      select rowbell.table_tree(relation) union select i.inhparent from above a join pg_inherits i on i.inhrelid = a.oid)
+    select min(a.oid) from above a where a.oid <> relation and (rowbell.published_of(a.oid)).id is not null);
+begin
+  return case
+    when relation is null then format('table %I.%I is gone', named ->> 'schema', named ->> 'name')
+    when named ->> 'schema' ~ '^(pg_|rowbell$|information_schema$)'
+      then format('%s is no table of the application', relation)
+    when exists (select from rowbell.table_tree(relation) as t join pg_class c on c.oid = t where c.relkind not in ('r', 'p'))
+      then format('%s is not a plain table, so it hides what it reads: name the tables themselves', relation)
+    when relative is not null
+      then format('table %s shares its rows with the published table %s: read that one', relation, relative)
+    when publication.tenant is not null then format('table %s has schema_scope, which compute does not support', relation)
+    when publication.id is not null and (rowbell.published_named(publication.name)).relation is null
+      then format('table %s is not captured: it must be published again, see rowbell doctor', relation)
+    when publication.scope is not null and not has_tenant
+      then format('table %s has a scope, but the type has none: give its root a scope', relation)
+    when rowbell.column_to_read(publication, publication.scope) <> coalesce(named ->> 'scope', '')
+      then format('the scope of table %s has changed: run rowbell apply, or set the source again', relation)
+    else (select min(rowbell.risk_text(r.what, r.owner)) from rowbell.table_risks(relation) r where not r.accepted) end;
+end $$;
+
+-- Returns the reasons why a type's computed members cannot work, whatever the rights.
+create or replace function rowbell.compute_faults(declared rowbell.object_types, root rowbell.published)
+returns setof text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select format('compute %s: %s', m ->> 'name', f.fault)
+      from jsonb_array_elements(declared.settings #> '{computed,members}') as m cross join lateral (
+        select case
+          when m ->> 'name' = any (rowbell.object_members(declared.settings))
+            then 'a column or a join has that name too: leave it out of `columns` or `join`'
+          when m ? 'clash' then format('%I names two tables, or a table and a WITH query: use it for one', m ->> 'clash')
+          when m -> 'tables' <> '[]' and m -> 'columns' = '[]'   -- as in `where order_id = id`
+            then 'it reads a table but no column of new or old, so all objects would get the same rows' end
+        union all
+        select rowbell.compute_table_fault(t, root.scope is not null or declared.settings ? 'scope_node')
+          from jsonb_array_elements(m -> 'tables') as t
+        union all
+        select case when p.provolatile <> 'i'
+                      then format('function %s is not immutable, so it hides what it reads', p.oid::regprocedure)
+                    when not rowbell.role_is_trusted(p.proowner) and not rowbell.role_is_accepted(p.proowner)
+                      then rowbell.risk_text('function ' || p.oid::regprocedure, pg_get_userbyid(p.proowner)) end
+          from jsonb_to_recordset(m -> 'calls') as c (schema name, name name) join pg_namespace n on n.nspname = c.schema
+          join pg_proc p on p.proname = c.name and p.pronamespace = n.oid) as f (fault)
+     where f.fault is not null;
+end $$;
+
+-- Returns why the code of a type's owner, or that of its root, may not run in a dispatcher's session, or NULL if it may.
+-- An immutable function can still leave a lock or a prepared statement there.
+create or replace function rowbell.compute_distrust(declared rowbell.object_types, root rowbell.published) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return 'compute: ' || coalesce(
+    (select rowbell.risk_text('the type', r.rolname) from pg_roles r
+      where r.rolname = (rowbell.object_reader(declared)).owner
+        and not rowbell.role_is_trusted(r.oid) and not rowbell.role_is_accepted(r.oid)),
+    (select min(rowbell.risk_text(r.what, r.owner)) from rowbell.table_risks(root.relation) r where not r.accepted));
+end $$;
+
+-- Returns why the function of a stored type must not be called now, or NULL if it may be or the type has none.
+create or replace function rowbell.compute_fault(declared rowbell.object_types) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  root rowbell.published;
+begin
+  if not declared.source ? 'compute' then
+    return null;
+  end if;
+  root := rowbell.published_named(declared.source ->> 'from');
+  return coalesce(
+    (select min(fault) from rowbell.compute_faults(declared, root) as fault), rowbell.compute_distrust(declared, root),
+    case when rowbell.compute_function(declared) is null then format(
+      'compute: function %I.%I is gone, changed, or has another owner: run rowbell apply, or set the source again',
+      declared.settings #>> '{computed,schema}', declared.settings #>> '{computed,function}') end);
+end $$;
+
+-- Returns the dispatchers that set no time limit for computed members. What they build is right.
+create or replace function rowbell.dispatchers_without_compute() returns table (detail text)
+language sql stable
+begin atomic
+  select format('process %s on %s is of version %s, which cannot stop a slow expression', p.pid, p.host, p.version)
+    from rowbell.process_schemas() p where p.program = 'rowbell-dispatcher' and p.schema_version < 64;
+end;
+
+-- Raises an error unless a type may get the function for its computed members.
+create or replace function rowbell.compute_check(wanted rowbell.object_types, root rowbell.published) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  called constant text := 'rowbell.set_type_source';
+  owner  constant name := (rowbell.object_reader(wanted)).owner;
+  home   constant text := wanted.settings #>> '{computed,schema}';
+begin
+  perform rowbell.refuse(called, format('compute: upgrade the dispatchers first: %s', d.detail))
+     from rowbell.dispatchers_without_compute() d;
+  perform rowbell.refuse(called, rowbell.compute_distrust(wanted, root));
+  perform rowbell.refuse(called, format('compute: the type''s owner needs a function beside its root: '
+                                        'grant create on schema %I to %I', home, owner))
+    where not has_schema_privilege(owner, home, 'create');
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Writes further parts for the stamp of a builder's plans (rows/kept_statements.sql): all that compute_fault and the
+-- sources of documents depend on. Returns '' for a builder without computed members.
+create or replace function rowbell.compute_stamp(builder int) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (
+    select coalesce(string_agg(distinct ', ' || p.part, ''), '')
+      from rowbell.built_types() o cross join rowbell.object_reader(o) r cross join lateral (
+        select format('array(select f.xmin from pg_proc f where f.proname = %L)', o.settings #>> '{computed,function}')
+        union all
+        select format('array(select (f.xmin, rowbell.role_is_trusted(f.proowner), rowbell.role_is_accepted(f.proowner)) '
+                      'from pg_proc f where f.proname = %L)', called #>> '{}')
+          from jsonb_path_query(o.settings, '$.computed.members.calls.name') as called
+        union all
+        select format('(rowbell.role_is_trusted(%1$L) or rowbell.role_is_accepted(%1$L))',
+                      to_regrole(quote_ident(r.owner))::oid)
+        union all
+        select c.part
+          from unnest(rowbell.compute_relations(o.settings)
+                      || (rowbell.published_named(o.source ->> 'from')).relation::oid) as relation
+         cross join lateral (select format('rowbell.plan_nonce(%L)', t) from rowbell.table_tree(relation) as t
+                             union all
+                             select rowbell.stamp_trust(relation)) as c (part)
+         where relation is not null) as p (part)
+     where o.subscription_id = builder and o.source ? 'compute');
+end $$;

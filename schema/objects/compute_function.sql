@@ -1,0 +1,204 @@
+-- Writes the function that computes the members of a type. It is SECURITY DEFINER and belongs to the type's owner. Its
+-- body is a text, so no table depends on it. It stands in the root's schema, because only Rowbell's owner may own
+-- something in Rowbell's. Its name is a digest, so a type that has ended keeps its own.
+--
+-- settings.computed describes it:
+--   schema, function  where it is
+--   members           the results of compute_parse, each with its `name`
+--   columns, tables   what all members read
+--   types             of these columns; with those in `tables`, they tell apply that it must examine the members again
+
+-- Writes the condition that a root with the scope of its parent is with the tenant of its event. No step shows that
+-- such a root has had another parent meanwhile, so the function asks this in the snapshot of its other reads.
+create or replace function rowbell.compute_parent_test(settings jsonb, root rowbell.published) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select format('exists (select from %s as r, %s as p where (%s) = (%s%s) and (%s) = (%s))',
+                        root.relation, p.relation,
+                        rowbell.join_list_sql('r.{name}', rowbell.columns_to_read(root, n.ours)),
+                        rowbell.join_list_sql('p.{name}', rowbell.columns_to_read(p, n.theirs)),
+                        ', ' || quote_literal(n.type),
+                        rowbell.join_list_sql('r.{name}', rowbell.columns_to_read(root, root.key)),
+                        rowbell.join_list_sql('new.{name}', root.key))
+            from rowbell.join_nodes(settings) n cross join rowbell.published_named(n.name) p
+           where n.id = (settings -> 'scope_node')::int);
+end $$;
+
+-- Returns the settings of a source with `computed`, if it has the key compute. The function has no name yet.
+create or replace function rowbell.compute_settings(source jsonb, root rowbell.published, settings jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  home    name;
+  members jsonb;
+  columns text[];
+begin
+  if not source ? 'compute' then
+    return settings;
+  end if;
+  select n.nspname into home from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = root.relation;
+  select jsonb_agg(rowbell.compute_parse(m.value, home) || jsonb_build_object('name', m.key)) into members
+    from jsonb_each_text(source -> 'compute') m;
+  if settings ? 'scope_node' and members @? '$.tables[*]' then
+    members := members || (rowbell.compute_parse(rowbell.compute_parent_test(settings, root), home)
+                           || '{"name": "rowbell_parent"}');
+  end if;
+  columns := rowbell.index_distinct_keys(array(select jsonb_path_query(members, '$.columns[*]') #>> '{}'));
+  return settings || jsonb_build_object('computed', jsonb_build_object(
+    'schema', home, 'members', members, 'columns', columns,
+    'types', array(select (select format_type(a.atttypid, null) from pg_attribute a
+                            where a.attrelid = root.relation and a.attname = rowbell.included_column(root, c))
+                     from unnest(columns) as c),
+    'tables', array(select distinct t - 'types'
+                      from jsonb_path_query(members, '$ ? (@.name != "rowbell_parent").tables[*]') as t order by 1)));
+end $$;
+
+-- Writes the WITH query that stands for a table. If the table has a scope, it has only the rows of the event's tenant.
+create or replace function rowbell.compute_table_query(named jsonb) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return concat(format('select * from %I.%I', named ->> 'schema', named ->> 'name'), case when named ? 'scope' then format(
+    ' where coalesce(nullif(%s collate "C", ''*''), '''') = ($1).scope',
+    format(case when exists (select from pg_attribute a
+                              where a.attrelid = rowbell.compute_relation(named) and a.attname = named ->> 'scope'
+                                and a.atttypid < 16384)   -- as in capture_text_sql
+                then '%I::text' else 'concat(%I)' end, named ->> 'scope')) end);
+end $$;
+
+-- Writes the query for one member's value. A probe has the same names and types, but names no table in a FROM clause.
+create or replace function rowbell.compute_query_sql(member jsonb, root rowbell.published, is_probe boolean)
+returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  tables constant text := (
+    select string_agg(format('%I as not materialized (%s)', t ->> 'name', case
+             when is_probe then format('select (null::%I.%I).*', t ->> 'schema', t ->> 'name')
+             else rowbell.compute_table_query(t) end), e',\n')
+      from jsonb_array_elements(member -> 'tables') as t);
+  -- The columns have the types that the table has when the query is planned. A row of NULLs as the base keeps the
+  -- NOT NULL domains of other columns from failing.
+  sides  constant text := (
+    select string_agg(format('(select %s from %s as r) as %s', c.list, case
+             when is_probe then format('(select (null::%s).*)', root.relation)
+             else format('jsonb_populate_record(row((null::%1$s).*)::%1$s, case when ($1).%2$s is not null then %3$s end)',
+                         root.relation, side, rowbell.json_object_sql(c.pairs)) end, side), e',\n')
+      from unnest('{new,old}'::text[]) as side cross join lateral (
+        select string_agg(format('r.%I as %I', present, field), ', ') as list,
+               array_agg(format('%L, ($1).%s -> %L', present, side, field)) as pairs
+          from jsonb_array_elements_text(member -> 'columns') as field
+         cross join coalesce(rowbell.included_column(root, field), field) as present) c
+     where c.list is not null);
+begin
+  -- The table's number makes PostgreSQL parse the query again after each change of that table.
+  return concat('with ' || tables || e'\n', 'select (', member ->> 'text', e') as value\n', 'from ' || sides,
+                format(' where %L::regclass is not null', root.relation));
+end $$;
+
+-- Writes the body of a type's function. It returns the wanted members as an object. Its errors name the member as their
+-- column.
+create or replace function rowbell.compute_body(declared rowbell.object_types) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  root    constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
+  members constant jsonb := declared.settings #> '{computed,members}';
+begin
+  return rowbell.fill($body$
+-- Rowbell computes members of the type {type} with this function. Change the type, and not the function.
+#variable_conflict use_column
+declare
+  rowbell_member text;
+  rowbell_object jsonb := '{}';
+begin
+  perform rowbell.compute_admit({tables}, $2);
+  foreach rowbell_member in array ($1).members loop
+    case rowbell_member{members}
+    end case;
+  end loop;
+  return rowbell_object;
+exception when others or query_canceled or assert_failure then
+  raise exception using errcode = sqlstate, message = sqlerrm, column = coalesce(rowbell_member, '');
+end
+$body$,
+    'type', (rowbell.object_reader(declared)).name,
+    'tables', quote_literal(to_jsonb(array(
+      select t - '{types,scope}'::text[] from jsonb_path_query(members, '$.tables[*]') as t))),
+    'members', (select string_agg(format(
+      e'\n    when %L then rowbell_object := rowbell_object || jsonb_build_object(rowbell_member, (select %s from (\n'
+       '%s offset 0) as q));',
+      m ->> 'name',
+      case when declared.source ->> 'timestamps' = 'utc'
+           then 'case pg_typeof(q.value) when ''timestamp''::regtype then to_jsonb(q.value::text::timestamptz) '
+                'else to_jsonb(q.value) end' else 'q.value' end,
+      rowbell.compute_query_sql(m, root, is_probe => false)), '') from jsonb_array_elements(members) as m));
+end $$;
+
+-- Returns the name of the function with this body.
+create or replace function rowbell.compute_name(body text) returns text
+language sql stable
+return 'rowbell_compute_' || left(encode(sha256(convert_to(body, 'UTF8')), 'hex'), 32);
+
+-- Returns a type's settings with the name of the function that it needs today.
+create or replace function rowbell.compute_named(declared rowbell.object_types) returns jsonb
+language sql stable
+return case when not (declared).source ? 'compute' then (declared).settings else jsonb_set(
+  (declared).settings, '{computed,function}', to_jsonb(rowbell.compute_name(rowbell.compute_body(declared)))) end;
+
+-- Returns the settings of such a function. Its search_path has no schema in which another role could put a function.
+-- It waits for no lock, so it cannot be part of a deadlock.
+create or replace function rowbell.compute_config() returns text[]
+language sql immutable
+return array['search_path=pg_catalog, pg_temp', 'standard_conforming_strings=on', 'row_security=off', 'lock_timeout=1',
+             'enable_bitmapscan=on', 'max_parallel_workers_per_gather=0'];
+
+-- Returns a type's function, or NULL unless it is exactly as it was made.
+create or replace function rowbell.compute_function(declared rowbell.object_types) returns oid
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select f.oid from pg_proc f join pg_namespace n on n.oid = f.pronamespace
+           where f.proname = (declared.settings #>> '{computed,function}')::name
+             and n.nspname = declared.settings #>> '{computed,schema}'
+             and oidvectortypes(f.proargtypes) = 'rowbell.compute_input, text'
+             and f.proname = rowbell.compute_name(f.prosrc) and f.prosecdef and f.provolatile = 's'
+             and f.proconfig = rowbell.compute_config()
+             and pg_get_userbyid(f.proowner) = (rowbell.object_reader(declared)).owner);
+end $$;
+
+-- True if setting a type's source again would change its function, or could find other types of results.
+create or replace function rowbell.compute_is_outdated(declared rowbell.object_types) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  today rowbell.object_types := declared;
+begin
+  today.settings :=
+    rowbell.compute_settings(declared.source, rowbell.published_named(declared.source ->> 'from'), declared.settings);
+  return rowbell.compute_function(declared) is null or rowbell.compute_named(today) <> declared.settings;
+end $$;
+
+-- Returns the argument of compute_install for a type whose source has just been set, or NULL if there is nothing to do.
+--   unused   the caller's functions that no type needs any more
+--   probes   the query of each member, for compute_examine
+--   create   the statement that makes the `function`
+create or replace function rowbell.compute_work(caller name, declared rowbell.object_types) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  computed  constant jsonb := declared.settings -> 'computed';
+  signature text;
+  work      constant jsonb := (
+    select jsonb_build_object('unused', jsonb_agg(f.oid::regprocedure)) from pg_proc f
+     where f.proname like 'rowbell!_compute!_%' escape '!' and f.proargtypes[0] = 'rowbell.compute_input'::regtype
+       and pg_has_role(caller, f.proowner, 'usage') and has_schema_privilege(caller, f.pronamespace, 'usage')
+       and not exists (select from rowbell.built_types() o where o.settings #>> '{computed,function}' = f.proname)
+    having count(*) > 0);
+begin
+  if computed is null then
+    return work;
+  end if;
+  signature := format('%I.%I(rowbell.compute_input, text)', computed ->> 'schema', computed ->> 'function');
+  return coalesce(work, '{}') || jsonb_build_object(
+    'schema', computed -> 'schema', 'function', signature, 'owner', (rowbell.object_reader(declared)).owner,
+    'timestamps', declared.source -> 'timestamps',
+    'probes', (select jsonb_object_agg(m ->> 'name', rowbell.compute_query_sql(
+                        m, rowbell.published_named(declared.source ->> 'from'), is_probe => true))
+                 from jsonb_array_elements(computed -> 'members') as m),
+    'create', format('create or replace function %s returns jsonb language plpgsql stable security definer set %s as %L',
+                     signature, array_to_string(rowbell.compute_config(), ' set '), rowbell.compute_body(declared)));
+end $$;

@@ -1,0 +1,81 @@
+// The key `compute` in a team's file, with a login that only owns its database, and may make no temporary table.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { HANG, project, summary } from './project.mjs';
+
+const SHOP = `create table orders (id int primary key, tenant text default 'acme', state int default 1, due timestamp);
+  create table lines (id int primary key, tenant text, order_id int, sku text);
+  do $$ begin execute format('revoke temp on database %I from public, you', current_database()); end $$`;
+const COMPUTE = { id: "'ord_' || new.id", state: "(array['open', 'paid'])[new.state + 1]",
+  skus: 'select array_agg(sku order by sku) from lines where order_id = new.id' };
+const FUNCTIONS = "select count(*) from pg_proc where proname ^@ 'rowbell_compute_'";
+
+/** @typedef {Awaited<ReturnType<typeof project>>} Project */
+/** @param {object} compute @param {object} tables @param {object} keys */
+const file = (compute = COMPUTE, tables = {}, keys = {}) => JSON.stringify({
+  tables: { orders: { scope: 'tenant' }, ...tables },
+  types: { 'order.saved': { webhook: true, from: 'orders', compute, ...keys } },
+  subscriptions: { mail: { kind: 'worker', types: ['order.*'] } },
+});
+/** Returns the object of a new order, as an application's test gets it. @param {Project} p */
+const built = p => JSON.parse(p.sql(`begin; insert into orders (id, due) values (7, '2030-01-02');
+  insert into lines values (1, 'acme', 7, 'rope'), (2, 'other', 7, 'anvil'); select from rowbell.make_jobs();
+  select data -> 'object' from rowbell.worker_fetch('mail'); rollback`));
+const ORDER = { id: 'ord_7', state: 'paid', skus: ['anvil', 'rope'] };
+
+test('compute: a file is planned, applied, previewed, changed and uninstalled', HANG, async t => {
+  const p = await project(t, SHOP, { roles: false });
+  p.write(file({ a: '1 +', b: 'random()' }));
+  assert.match((await p.exits(2, 'plan')).error, /compute a: syntax error.*compute b: function random/s);
+  await p.refuses(file({ a: '1 +', b: 'new.nope', c: '(' }), /^(?=.*compute a: syntax)(?=.*no column nope)(?=.*c: its paren)/s);
+  p.write(file());
+  assert.match((await p.exits(5, 'plan')).out, /include \["id", "state"\].*reads table public.lines, whose rows no scope/s);
+  assert.equal(p.sql(FUNCTIONS), '0');
+  assert.doesNotMatch((await p.apply(file())).error, /warning/i);
+  assert.deepEqual(await p.plan(), []);
+  assert.deepEqual(JSON.parse((await p.exits(0, 'export', '--json')).out).types['order.saved'].compute, COMPUTE);
+  assert.deepEqual(built(p), ORDER);
+  assert.match((await p.exits(0, 'type', 'show', 'order.saved', '--json')).out.replace(/\s/g, ''),
+    /"state":\{"type":\["string","null"\]/);
+
+  await p.apply(file(COMPUTE, { lines: { scope: 'tenant' } }));
+  assert.deepEqual(built(p), { ...ORDER, skus: ['rope'] });
+  assert.equal(p.sql(FUNCTIONS), '1');
+  p.sql('insert into orders values (8)');
+  assert.match((await p.exits(0, 'subscription', 'preview', '--type', 'order.saved', '--key', '8')).out, /ord_8/);
+
+  p.sql('alter table lines rename sku to code');
+  assert.match((await p.exits(2, 'apply')).error, /compute skus: column "sku" does not exist/);
+  await p.exits(0, 'apply', '--skip-broken');
+  assert.match((await p.apply(file({ due: 'new.due' }))).error, /compute due: it has no time zone/);
+  await p.apply(file({ due: 'new.due', one: 1 }, {}, { timestamps: 'utc' }));
+  assert.deepEqual(built(p), { due: '2030-01-02T00:00:00+00:00', one: 1 });
+  await p.exits(0, 'schema', 'uninstall', '--yes');
+  assert.equal(p.sql(FUNCTIONS), '0');
+});
+
+test('compute: it survives dumps and a reset', HANG, async t => {
+  const p = await project(t, SHOP, { roles: false });
+  await p.apply(file());
+  for (const flags of ['', '--schema-only --no-owner --no-acl']) {
+    const copy = await project(t, '', { roles: false, migrated: false });
+    p.sh(`pg_dump ${flags} | psql -qX -v ON_ERROR_STOP=1 '${copy.url}'`);
+    await copy.exits(0, 'migrate', '--no-roles');
+    if (flags) await copy.apply(file());
+    assert.deepEqual(built(copy), ORDER);
+  }
+  p.sql(`set client_min_messages = warning; drop table orders, lines; ${SHOP};
+         drop function ${p.sql(FUNCTIONS.replace('count(*)', 'proname'))}`);
+  assert.ok(summary(await p.plan()).includes('change type order.saved'));
+  await p.apply(file());
+  assert.deepEqual(built(p), ORDER);
+});
+
+test('compute: a dispatcher of 0.5.0 is refused, and doctor names one that starts later', HANG, async t => {
+  const p = await project(t, SHOP, { roles: false });
+  await p.apply(file());
+  p.sql(`insert into rowbell.heartbeats (program, host, pid, id, clock_offset_seconds, seen_at, version, gauges)
+         values ('rowbell-dispatcher', 'old', 1, 1, 0, now() + interval '1 h', '0.5.0', 'schema_version 58')`);
+  await p.refuses(file({ id: 'new.id' }), /upgrade the dispatchers first: process 1 on old/);
+  assert.match((await p.run('doctor')).out, /compute has no time limit.*process 1 on old/);
+});
