@@ -26,7 +26,6 @@ begin
   foreach change in array changes loop
     if change.is_wanted and change.problem is null then
       unread := array_append(unread, change);
-      seqs := array_append(seqs, change.seq);
     elsif change.is_wanted then
       settled := array_append(settled, change);
     end if;
@@ -37,9 +36,10 @@ exception when others then
     raise;
   end if;
   return settled || array(
-    select rowbell.object_change_of(plan.place, job, problem => problem)
-      from unnest(seqs) as job, rowbell.index_problem(sqlstate, sqlerrm, plan.root) as problem
-     where rowbell.object_spans(plan.declared, job));
+    select rowbell.object_change_of(plan.place, c.seq, c.key, c.op, of_child => c.of_child, problem => failure)
+      from unnest(unread || array(select rowbell.object_change_of(plan.place, job) from unnest(seqs) as job)) c,
+           rowbell.index_problem(sqlstate, sqlerrm, plan.root) as failure
+     where rowbell.object_spans(plan.declared, c.seq));
 end $$;
 
 -- HELPER for dispatcher, operator.

@@ -192,7 +192,8 @@ begin
       perform rowbell.object_stream(plan.declared, change);
     elsif problem is not null then
       perform rowbell.object_note((plan.reader).id, (plan.declared).type_id, change.seq,
-                                  'poison ' || rowbell.object_change_name(change), nextval('rowbell.events_seq_seq'));
+                                  'poison ' || rowbell.object_change_name(change), nextval('rowbell.events_seq_seq'))
+        where not (fans_out and change.of_child);   -- the claim that follows may poison another job of these children
       perform rowbell.compute_forget_slow(plan.declared, change) where not fans_out;   -- only a claimed job is poisoned
       return query values (change.seq, format('type %s: %s', (plan.reader).name, rowbell.object_problem(problem)));
     else
