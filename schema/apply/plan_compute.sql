@@ -1,5 +1,5 @@
--- What a plan does for computed members (objects/compute_function.sql). Its rehearsal has the rights of Rowbell's owner,
--- so it only writes their probes. The caller then examines these with its own rights.
+-- What a plan does for computed members (objects/compute_function.sql). Its rehearsal has the rights of Rowbell's
+-- owner, so it only writes their probes. The caller then examines these with its own rights.
 
 -- Returns the step of a type that equals its entry as a change, if its function must be written again. `tables` has the
 -- steps of the tables that change.

@@ -27,7 +27,8 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   delete from rowbell.objects_made m
    where m.event_seq = (compute_forget_slow.change).seq
-     and (m.type_id = declared.type_id and m.change ^@ rowbell.compute_slow_name(compute_forget_slow.change, '')) is true;
+     and (m.type_id = declared.type_id
+       and m.change ^@ rowbell.compute_slow_name(compute_forget_slow.change, '')) is true;
 end $$;
 
 -- Gives a root's own change its captured `new` and `old`. A create has no old row and a delete no other new one, so no

@@ -49,18 +49,21 @@ declare
   publication constant rowbell.published := rowbell.published_of(relation);
   relative    constant regclass := (
     with recursive above (oid) as (
-      select rowbell.table_tree(relation) union select i.inhparent from above a join pg_inherits i on i.inhrelid = a.oid)
+      select rowbell.table_tree(relation)
+      union select i.inhparent from above a join pg_inherits i on i.inhrelid = a.oid)
     select min(a.oid) from above a where a.oid <> relation and (rowbell.published_of(a.oid)).id is not null);
 begin
   return case
     when relation is null then format('table %I.%I is gone', named ->> 'schema', named ->> 'name')
     when named ->> 'schema' ~ '^(pg_|rowbell$|information_schema$)'
       then format('%s is no table of the application', relation)
-    when exists (select from rowbell.table_tree(relation) as t join pg_class c on c.oid = t where c.relkind not in ('r', 'p'))
+    when exists (select from rowbell.table_tree(relation) as t join pg_class c on c.oid = t
+                  where c.relkind not in ('r', 'p'))
       then format('%s is not a plain table, so it hides what it reads: name the tables themselves', relation)
     when relative is not null
       then format('table %s shares its rows with the published table %s: read that one', relation, relative)
-    when publication.tenant is not null then format('table %s has schema_scope, which compute does not support', relation)
+    when publication.tenant is not null
+      then format('table %s has schema_scope, which compute does not support', relation)
     when publication.id is not null and (rowbell.published_named(publication.name)).relation is null
       then format('table %s is not captured: it must be published again, see rowbell doctor', relation)
     when publication.scope is not null and not has_tenant
@@ -81,7 +84,8 @@ begin
         select case
           when m ->> 'name' = any (rowbell.object_members(declared.settings))
             then 'a column or a join has that name too: leave it out of `columns` or `join`'
-          when m ? 'clash' then format('%I names two tables, or a table and a WITH query: use it for one', m ->> 'clash')
+          when m ? 'clash'
+            then format('%I names two tables, or a table and a WITH query: use it for one', m ->> 'clash')
           when m -> 'tables' <> '[]' and m -> 'columns' = '[]'   -- as in `where order_id = id`
             then 'it reads a table but no column of new or old, so all objects would get the same rows' end
         union all
@@ -92,13 +96,14 @@ begin
                       then format('function %s is not immutable, so it hides what it reads', p.oid::regprocedure)
                     when not rowbell.role_is_trusted(p.proowner) and not rowbell.role_is_accepted(p.proowner)
                       then rowbell.risk_text('function ' || p.oid::regprocedure, pg_get_userbyid(p.proowner)) end
-          from jsonb_to_recordset(m -> 'calls') as c (schema name, name name) join pg_namespace n on n.nspname = c.schema
+          from jsonb_to_recordset(m -> 'calls') as c (schema name, name name)
+          join pg_namespace n on n.nspname = c.schema
           join pg_proc p on p.proname = c.name and p.pronamespace = n.oid) as f (fault)
      where f.fault is not null;
 end $$;
 
--- Returns why the code of a type's owner, or that of its root, may not run in a dispatcher's session, or NULL if it may.
--- An immutable function can still leave a lock or a prepared statement there.
+-- Returns why the code of a type's owner, or that of its root, may not run in a dispatcher's session, or NULL if it
+-- may. An immutable function can still leave a lock or a prepared statement there.
 create or replace function rowbell.compute_distrust(declared rowbell.object_types, root rowbell.published) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -161,8 +166,8 @@ begin
       from rowbell.built_types() o cross join rowbell.object_reader(o) r cross join lateral (
         select format('array(select f.xmin from pg_proc f where f.proname = %L)', o.settings #>> '{computed,function}')
         union all
-        select format('array(select (f.xmin, rowbell.role_is_trusted(f.proowner), rowbell.role_is_accepted(f.proowner)) '
-                      'from pg_proc f where f.proname = %L)', called #>> '{}')
+        select format('array(select (f.xmin, rowbell.role_is_trusted(f.proowner), '
+                      'rowbell.role_is_accepted(f.proowner)) from pg_proc f where f.proname = %L)', called #>> '{}')
           from jsonb_path_query(o.settings, '$.computed.members.calls.name') as called
         union all
         select format('(rowbell.role_is_trusted(%1$L) or rowbell.role_is_accepted(%1$L))',

@@ -56,7 +56,8 @@ end $$;
 create or replace function rowbell.compute_table_query(named jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return concat(format('select * from %I.%I', named ->> 'schema', named ->> 'name'), case when named ? 'scope' then format(
+  return concat(format('select * from %I.%I', named ->> 'schema', named ->> 'name'),
+                case when named ? 'scope' then format(
     ' where coalesce(nullif(%s collate "C", ''*''), '''') = ($1).scope',
     format(case when exists (select from pg_attribute a
                               where a.attrelid = rowbell.compute_relation(named) and a.attname = named ->> 'scope'
@@ -79,7 +80,8 @@ declare
   sides  constant text := (
     select string_agg(format('(select %s from %s as r) as %s', c.list, case
              when is_probe then format('(select (null::%s).*)', root.relation)
-             else format('jsonb_populate_record(row((null::%1$s).*)::%1$s, case when ($1).%2$s is not null then %3$s end)',
+             else format('jsonb_populate_record(row((null::%1$s).*)::%1$s, '
+                         'case when ($1).%2$s is not null then %3$s end)',
                          root.relation, side, rowbell.json_object_sql(c.pairs)) end, side), e',\n')
       from unnest('{new,old}'::text[]) as side cross join lateral (
         select string_agg(format('r.%I as %I', present, field), ', ') as list,
@@ -199,6 +201,7 @@ begin
     'probes', (select jsonb_object_agg(m ->> 'name', rowbell.compute_query_sql(
                         m, rowbell.published_named(declared.source ->> 'from'), is_probe => true))
                  from jsonb_array_elements(computed -> 'members') as m),
-    'create', format('create or replace function %s returns jsonb language plpgsql stable security definer set %s as %L',
+    'create', format('create or replace function %s returns jsonb language plpgsql stable security definer '
+                     'set %s as %L',
                      signature, array_to_string(rowbell.compute_config(), ' set '), rowbell.compute_body(declared)));
 end $$;

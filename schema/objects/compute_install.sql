@@ -5,7 +5,8 @@
 -- Returns the built-in type that a probe's result is written as, or why the probe is refused. It looks at the parse
 -- tree of a view that it rolls back, because pg_depend leaves out all that is built in.
 create or replace function rowbell.compute_examine(home text, probe text, out result text, out problem text)
-language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_strings = on set exit_on_error = off as $$
+language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_strings = on
+set exit_on_error = off as $$
 declare
   -- The built-in functions that are stable only because of a setting, the clock, or the types of their arguments.
   harmless constant text :=
@@ -30,7 +31,8 @@ begin
     (select format('it cannot read %s in this way: name a table of the application after FROM or JOIN, without ONLY',
                    m[1]::oid::regclass)
        from regexp_matches(tree, ' :relid ([0-9]+)', 'g') as m where m[1]::oid not in (0, viewed::regclass) limit 1),
-    (select format('function %s may read or change what Rowbell cannot see: use tables and immutable functions', f.proname)
+    (select format('function %s may read or change what Rowbell cannot see: use tables and immutable functions',
+                   f.proname)
        from regexp_matches(tree, ' :(?:funcid|opfuncid|aggfnoid|winfnoid) ([0-9]+)', 'g') as m
        join pg_proc f on f.oid = m[1]::oid
       where f.provolatile = 'v' or f.provolatile = 's' and (f.oid >= 16384 or f.proname !~ harmless) limit 1));
@@ -41,7 +43,8 @@ begin
     execute other;
     select format('the operator %1$s of type %2$s is not built in: write operator(%3$s.%1$s), or cast both sides',
                   o.oprname, o.oprleft::regtype, o.oprnamespace::regnamespace) into problem
-      from (select regexp_matches(r.ev_action, ' :opno ([0-9]+)', 'g') from pg_rewrite r where r.ev_class = viewed::regclass
+      from (select regexp_matches(r.ev_action, ' :opno ([0-9]+)', 'g')
+              from pg_rewrite r where r.ev_class = viewed::regclass
             except all
             select regexp_matches(tree, ' :opno ([0-9]+)', 'g')) as n (m)
       join pg_operator o on o.oid = n.m[1]::oid and o.oid >= 16384;

@@ -48,7 +48,8 @@ return case when state in ('21000', '22012', '25006', '42501', '42702', '42703',
 -- HELPER for dispatcher, operator.
 -- Adds the computed members to one change. A member is left out if a value that it needs was not captured, which must
 -- not pass for NULL. The timeout is the member's fault if it has had a second, or if no job is before it.
-create or replace function rowbell.compute_change(plan rowbell.object_plan, change rowbell.object_change, is_first boolean)
+create or replace function rowbell.compute_change(
+  plan rowbell.object_plan, change rowbell.object_change, is_first boolean)
 returns rowbell.object_change
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -61,7 +62,7 @@ declare
   result   record;
 begin
   if tenant ^@ 'sha256:' and octet_length(tenant) = 71 and computed @? '$.members.tables.scope' then
-    change.problem := 'compute: the scope is stored as a digest, so its rows cannot be told from those of other tenants';
+    change.problem := 'compute: the scope is stored as a digest, so its rows cannot be told from those of others';
     return change;
   end if;
   result := rowbell.compute_call(computed, row(wanted, change.new, change.old, tenant));
@@ -142,7 +143,8 @@ begin
   changes := coalesce(rowbell.object_read(joined, changes, room), '{}');
   deadline := clock_timestamp() + rowbell.index_turn_length();
   foreach change in array changes loop
-    if change.seq > (changes[1]).seq and (room <= 0 or clock_timestamp() > deadline or rowbell.compute_has_used(0.5)) then
+    if change.seq > (changes[1]).seq
+       and (room <= 0 or clock_timestamp() > deadline or rowbell.compute_has_used(0.5)) then
       change.problem := 'later';
     elsif change.problem is null then
       if change.of_child then

@@ -129,8 +129,8 @@ begin
       reader.settings, '$.joined[*] ? (@.id == 1 || @.id == $.scope_node)'));
     plan.reader := reader;
   end if;
-  for change in select * from unnest(rowbell.object_whole(plan, array[
-                  rowbell.object_change_of(plan.place, 0, key, replace(op, 'delete', 'update'), of_child => true)], 0)) loop
+  for change in select * from unnest(rowbell.object_whole(plan, array[rowbell.object_change_of(
+                  plan.place, 0, key, replace(op, 'delete', 'update'), of_child => true)], 0)) loop
     perform rowbell.refuse('rowbell', change.problem);
     change.object := rowbell.object_zoned(declared, change.object);
     return query values (change.scope, jsonb_build_object('key', key, 'op', op) || rowbell.object_document(

@@ -237,5 +237,6 @@ begin
        group by c.key, c.is_due);
     changes := array(select c from unnest(changes) c order by c.seq);
   end if;
-  return case when (plan.declared).source ? 'compute' then rowbell.compute_prepared(plan, changes, room) else changes end;
+  return case when (plan.declared).source ? 'compute' then rowbell.compute_prepared(plan, changes, room)
+              else changes end;
 end $$;
