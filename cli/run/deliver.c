@@ -59,11 +59,13 @@ static bool run_rounds(struct cli *cli, const char *began, PGresult **ret_progre
     option_each(cli, "allow-egress", ',', add_range, &egress);
     bool ok = true;
     for (int round = 0; ok && round < ROUNDS_MOST && (round == 0 || db_bool(*ret_progress, 0, PENDING)); round++) {
-        PQclear(*ret_progress);
+        PGresult *before = *ret_progress;
+        const char *times[] = {began, before ? PQgetvalue(before, 0, TIME) : began};
         *ret_progress = NULL;
         ok = run_once(PROGRAM_RELAY, NULL, ret_error) &&
              run_once(PROGRAM_DISPATCHER, buffer_cstr(&egress), ret_error) &&
-             cli_query_brin(cli, &sql_deliver_progress, 1, &began, ret_progress, ret_error);
+             cli_query_brin(cli, &sql_deliver_progress, 2, times, ret_progress, ret_error);
+        PQclear(before);
     }
     buffer_free(&egress);
     return ok;
@@ -92,12 +94,12 @@ static bool report(const struct cli *cli, const PGresult *progress, const PGresu
 }
 
 bool run_deliver(struct cli *cli, struct error *ret_error) {
-    const char *no_time = NULL;
+    const char *no_times[] = {NULL, NULL};
     PGresult *start = NULL, *progress = NULL, *failures = NULL;
     program_export_database_url(cli);
     setenv("ROWBELL_LOG_LEVEL", "warn", 0);
     bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
-              cli_query_brin(cli, &sql_deliver_progress, 1, &no_time, &start, ret_error) &&
+              cli_query_brin(cli, &sql_deliver_progress, 2, no_times, &start, ret_error) &&
               run_rounds(cli, PQgetvalue(start, 0, TIME), &progress, ret_error) &&
               cli_query(cli, &sql_deliver_failures, 0, NULL, &failures, ret_error) &&
               report(cli, progress, failures, ret_error);
