@@ -75,18 +75,16 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   ended rowbell.ended_types;
 begin
-  if not exists (select from rowbell.ended_types) then
-    return;
-  elsif not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0) then
-    return;
-  end if;
-  for ended in delete from rowbell.ended_types d
-                where rowbell.writers_ended(d.writers_below) and not rowbell.ended_type_has_work(d) returning * loop
+  foreach ended in array array(
+      select d from rowbell.ended_types d
+       where rowbell.writers_ended(d.writers_below) and not rowbell.ended_type_has_work(d)) loop
+    exit when not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0);   -- after the search: new subscriptions wait for it
+    delete from rowbell.ended_types d where d = ended;
     perform rowbell.builder_follow_types(ended.subscription_id);
     perform rowbell.routes_drop_kept(array[ended.type_id])
       where not exists (select from rowbell.ended_types d where d.type_id = ended.type_id);
   end loop;
   -- After a restore to another server, the stored transaction may lie in the future.
   update rowbell.ended_types d set writers_below = pg_current_xact_id()
-   where (d.writers_below <= pg_current_xact_id()) is not true;
+   where d.writers_below is null or d.writers_below > pg_snapshot_xmax(pg_current_snapshot());
 end $$;
