@@ -75,7 +75,8 @@ create or replace function rowbell.object_change_of(
   of_child boolean default false, is_wanted boolean default true, problem text default null)
 returns rowbell.object_change
 language sql immutable
-return row(seq, key, op, scope, of_child, is_wanted, null, problem, plan, null, null, null, null)::rowbell.object_change;
+return row(seq, key, op, scope, of_child, is_wanted, null, problem, plan,
+           null, null, null, null)::rowbell.object_change;
 
 -- Returns the object type of this name, or NULL.
 create or replace function rowbell.object_type_named(type_name text) returns rowbell.object_types

@@ -1,7 +1,7 @@
 // Object types in rowbell.yaml and in the CLI, and what carries their sources.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { blocks } from '../docs/world.mjs';
+import { blocks, until } from '../docs/world.mjs';
 import { LONG } from '../support/long.mjs';
 import { HANG, project, summary } from './project.mjs';
 
@@ -34,6 +34,11 @@ function eventsOf(p, statements) {
 }
 const paid = (p, id) => eventsOf(p, `insert into orders values (${id}, 'acme', null, 'paid', 5);
   insert into lines values (${id}, ${id}, 'anvil')`).map(data => data.object);
+// Runs the dispatchers' chore until it has removed all builders.
+const buildersEnd = p => until('no builder is left', () => {
+  p.sql('select rowbell.prune_orphans()');
+  return p.sql(BUILDERS) === '0';
+});
 const WHOLE = [{ total: 5, lines: [{ sku: 'anvil' }], customers: null }];
 
 // Applies a file, which must warn of no type or builder, and leave nothing to do. Returns its steps.
@@ -62,7 +67,7 @@ test('the guide\'s file makes the event that it prints, is exported, and is prun
   p.write(SHORT.split('types:')[0] + WORKER);
   assert.deepEqual(summary(await p.plan()), ['keep type order.paid']);
   assert.deepEqual((await converge(p, without, '--prune')).slice(0, 2), ['remove type order.paid', 'change table public.orders']);
-  assert.equal(p.sql(BUILDERS), '0');
+  await buildersEnd(p);
   assert.deepEqual(paid(p, 8), []);
 });
 
@@ -84,7 +89,7 @@ test('a source and its tables change together, and default columns follow the ta
   p.write((await p.exits(0, 'export')).out);
   assert.deepEqual(await p.plan(), [], 'the export names the columns that the type has');
   await converge(p, file('', ''));
-  assert.equal(p.sql(BUILDERS), '0');
+  await buildersEnd(p);
 });
 
 test('a file whose type would not work is refused at the type\'s line, and changes nothing', SLOW, async t => {
