@@ -68,7 +68,7 @@ end $$;
 -- Writes the query for one member's value. A probe has the same names and types, but names no table in a FROM clause.
 create or replace function rowbell.compute_query_sql(member jsonb, root rowbell.published, is_probe boolean)
 returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   tables constant text := (
     select string_agg(format('%I as not materialized (%s)', t ->> 'name', case
@@ -98,7 +98,7 @@ end $$;
 -- Writes the body of a type's function. It returns the wanted members as an object. Its errors name the member as their
 -- column.
 create or replace function rowbell.compute_body(declared rowbell.object_types) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   root    constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
   members constant jsonb := declared.settings #> '{computed,members}';

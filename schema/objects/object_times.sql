@@ -63,7 +63,7 @@ end $$;
 -- HELPER for operator.
 -- Gives a zone to the times of an object, or of a part of it. `utc` is the matching part of settings.utc.
 create or replace function rowbell.object_in_utc(part jsonb, utc jsonb) returns jsonb
-language plpgsql immutable strict set search_path = pg_catalog, pg_temp as $$
+language plpgsql immutable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 begin
   if jsonb_typeof(part) = 'string' then
     return to_jsonb(regexp_replace(part #>> '{}', '^([0-9-]+T[0-9:.]+)( BC)?$', $re$\1+00:00\2$re$));
