@@ -117,6 +117,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_stream_notify', 1, 0, $$'channel', '1'$$),
   ('dispatcher_stream_suspects', 500, 600, $$1, '{}', unit(2), unit(11)$$),
 
+  ('dispatcher_index_time_limit', 1, 0, '60000'),
   ('dispatcher_index_build_announce', 1, 50, $$'{""}'$$),
   ('dispatcher_index_build_next', 60, 900, 'builder(), 20, 1, null'),
   ('dispatcher_index_build_objects', 60, 800, 'builder(), seqs(4), null'),
