@@ -81,8 +81,8 @@ begin
     exit when not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0);   -- after the search: new subscriptions wait for it
     delete from rowbell.ended_types d where d = ended;
     perform rowbell.builder_follow_types(ended.subscription_id);
-    perform rowbell.routes_drop_kept(array[ended.type_id])
-      where not exists (select from rowbell.ended_types d where d.type_id = ended.type_id);
+    perform rowbell.routes_drop_kept(array[t.type]) from rowbell.event_types t
+      where t.id = ended.type_id and not exists (select from rowbell.ended_types d where d.type_id = ended.type_id);
   end loop;
   -- After a restore to another server, the stored transaction may lie in the future.
   update rowbell.ended_types d set writers_below = pg_current_xact_id()

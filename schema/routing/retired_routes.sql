@@ -19,11 +19,11 @@ begin
 end $$;
 
 -- Deletes the routes of these types that were only kept.
-create or replace function rowbell.routes_drop_kept(type_ids int[]) returns void
+create or replace function rowbell.routes_drop_kept(type_names text[]) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   delete from rowbell.routes r using rowbell.event_types t, rowbell.subscriptions s
-   where t.id = any (type_ids)
+   where t.type = any (type_names)
      and r.type_id = t.id and s.id = r.subscription_id and s.kind <> 'index' and not rowbell.route_wanted(s, t);
 end $$;
 
@@ -31,7 +31,8 @@ end $$;
 create or replace function rowbell.routes_revive(table_name text) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  perform rowbell.routes_drop_kept(array(
-    select t.id from rowbell.event_types t
-     where t.type in (table_name || '.create', table_name || '.update', table_name || '.delete')));
+  -- With an array as its parameter, the plan would read the types of all tables.
+  delete from rowbell.routes r using rowbell.event_types t, rowbell.subscriptions s
+   where t.type in (table_name || '.create', table_name || '.update', table_name || '.delete')
+     and r.type_id = t.id and s.id = r.subscription_id and s.kind <> 'index' and not rowbell.route_wanted(s, t);
 end $$;
