@@ -63,6 +63,7 @@ table_migrations = [
   '0062_derived_options.sql',
   '0063_builders.sql',
   '0064_compute.sql',
+  '0065_tracking.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

@@ -36,6 +36,7 @@ begin
       ('caller_key',         'access exclusive',    43,   1),
       ('portal_links',       'access exclusive',    43,   1),   -- a request must wait before it makes a ticket
       ('subscriptions',      'access exclusive',    56,   1),   -- also ends the calls of functions that are removed
+      ('ended_types',        'access exclusive',    65,   1),
       ('objects_made',       'access exclusive',    63,   1),
       ('answers',            'access exclusive',    54,   1),
       ('attempts_stored',    'access exclusive',    45,   1),

@@ -935,8 +935,66 @@ create table rowbell.ended_types (
   ended_by        xid8 not null default pg_current_xact_id(),
                                                         -- The transaction that has ended it.
   writers_below   xid8,                                 -- Only transactions below this one can have a change of it. NULL: unknown yet.
+  successor       int,                                  -- The tracker that goes on with its type.
   primary key (subscription_id, type_id, after_seq)
 );
+
+-- The builders of tracked types: see schema/objects/README.md.
+create table rowbell.trackers (
+  subscription_id int primary key,                      -- The builder. The row outlives it until its copies are deleted.
+  begun_at        timestamptz,                          -- When its first walk ended. Until then it sends nothing.
+  shape           bigint,                               -- The shape of its last batch.
+  due_at          timestamptz,                          -- No root is due before this time. NULL: it has no due root.
+  last_tenant     text not null default '',             -- The tenant that had the last turn.
+  tick_seq        bigint,                               -- The event of the last job that it gave itself.
+  problem         text,                                 -- Why it can read no root.
+  alerted         jsonb not null default '{}',          -- When it last raised the alert for each problem.
+  walk_phase      text check (walk_phase in ('copies', 'rows')),
+                                                        -- What its walk reads; NULL without a walk.
+  walk_key        text,                                 -- The last key of that phase.
+  walk_seq        bigint,                               -- The first change that the walk is for, or 0.
+  walk_asked_at   timestamptz,                          -- When the walk was first asked for.
+  walk_due_at     timestamptz,                          -- When it may begin.
+  next_walk_seq   bigint,                               -- As walk_seq, for a walk that must follow.
+  rows_done       bigint not null default 0             -- How many roots its last walk has read.
+) with (fillfactor = 20);
+
+-- The last object of each root of a tracker. Only functions read it.
+create table rowbell.tracked_copies (
+  shape           bigint,                               -- See tracked_shapes.
+  failed_seq      bigint,                               -- The event of its poisoned job, if the last read failed.
+  subscription_id int not null,                         -- The tracker.
+  key             text not null,                        -- The root's key, or rowbell.track_witness.
+  scope           text,                                 -- The scope that the object had.
+  object          jsonb,                                -- NULL if the root has never been read.
+  primary key (subscription_id, key)
+) with (fillfactor = 90);
+create index tracked_copies_tenant on rowbell.tracked_copies (subscription_id, split_part(scope, chr(31), 1), key) where scope is not null;
+
+-- What copies were read from: a row for each definition that a tracker has had.
+create table rowbell.tracked_shapes (
+  subscription_id int not null,                         -- The tracker.
+  shape           bigint not null,                      -- A hash of outline and sources.
+  noted_by        xid8 not null default pg_current_xact_id(),
+                                                        -- The transaction, so that an application's tests do not wait for each other.
+  outline         jsonb not null,                       -- See schema/objects/track_shapes.sql.
+  sources         jsonb not null,                       -- The columns whose rights the copies have.
+  primary key (subscription_id, shape, noted_by)
+);
+
+-- The roots that a tracker has yet to read.
+create table rowbell.due_roots (
+  subscription_id int not null,                         -- The tracker.
+  key             text not null,                        -- The root's key.
+  tenant          text not null,                        -- Whose turn it takes; empty if that is unknown.
+  first_seq       bigint not null,                      -- The first change that it is due for.
+  last_seq        bigint not null,                      -- The last one, or 0 if that is unknown.
+  since           timestamptz not null,                 -- When it became due.
+  due_at          timestamptz not null,                 -- When it has rested for long enough.
+  primary key (subscription_id, key)
+);
+create index due_roots_tenant on rowbell.due_roots (subscription_id, tenant, due_at);
+create index due_roots_time on rowbell.due_roots (subscription_id, due_at);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (
@@ -1041,7 +1099,9 @@ create type rowbell.object_plan as (
   sources       jsonb,                                  -- The columns whose rights its documents have.
   fault         text,                                   -- Why its changes cannot be found.
   privacy_fault text,                                   -- Why its events must not be stored.
-  compute_fault text                                    -- Why its members must not be computed.
+  compute_fault text,                                   -- Why its members must not be computed.
+  outline       jsonb,                                  -- Of a tracked type: see schema/objects/track_shapes.sql.
+  gates         jsonb                                   -- Of a tracked type: see rowbell.track_gates.
 );
 
 -- The argument of the function that computes the members of a type.

@@ -21,7 +21,8 @@ foreach folder : ['applications', 'apply', 'archive', 'backfill', 'batches', 'br
                   'deliveries', 'deploys', 'dispatcher', 'docs', 'examples', 'frameworks', 'fuzz', 'gateway', 'guest',
                   'hosted', 'hostile', 'import', 'index', 'markers', 'migrate', 'net', 'oauth', 'objects', 'package',
                   'portal', 'python', 'reconcile', 'relay', 'restore', 'serve', 'sim',
-                  'status', 'support', 'surface', 'templates', 'tenants', 'timers', 'unit', 'upgrade', 'values', 'webhook', 'work', 'worker']
+                  'status', 'support', 'surface', 'templates', 'tenants', 'timers', 'tracking', 'unit',
+                  'upgrade', 'values', 'webhook', 'work', 'worker']
   subdir(folder)
 endforeach
 

@@ -274,7 +274,7 @@ static bool read_json(struct reading *reading, const struct file_key *key, json_
     }
     reading->expansion->in_template = false;
     json_object_object_add(json, name, value);
-    return ok && (!is_data || json_object_is_type(value, json_type_object) ||
+    return ok && (!is_data || json_object_is_type(value, json_type_object) || strcmp(name, "track") == 0 ||
                   refuse(reading, "expected keys below it, or a file with a JSON object"));
 }
 

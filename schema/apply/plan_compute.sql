@@ -9,7 +9,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   stored constant rowbell.object_types := rowbell.object_type_named(step.name);
 begin
-  if stored.source ? 'compute' and step.action is distinct from 'change'
+  if stored.settings ? 'computed' and not stored.source ? 'of' and step.action is distinct from 'change'
      and (exists (select from unnest(tables) t
                    where t.relation = any (rowbell.compute_relations(stored.settings))
                       or t.unique_name = any (rowbell.object_tables(stored)))
@@ -76,7 +76,7 @@ begin
              'broken', case when s.step #> '{options,examine,is_same}' = 'true' then f.problem end)) order by s.place)
       from jsonb_array_elements(steps) with ordinality as s (step, place)
       left join lateral (
-        select format('compute %s: %s', p.key, e.problem) as problem
+        select replace(format('compute %s: ', p.key), 'compute rowbell_where', 'track: where') || e.problem as problem
           from jsonb_each_text(s.step #> '{options,examine,probes}') p
          cross join rowbell.compute_examine(s.step #>> '{options,examine,schema}', p.value) e
          where e.problem is not null) f on true

@@ -53,7 +53,8 @@ begin
             else format('there is no key %L: the nearest is %s', left(o.key, 60),
                         (select k from jsonb_object_keys(types) k
                           order by rowbell.text_similarity(k, left(o.key, 60)) desc, k limit 1)) end)
-     from jsonb_each(options) o where jsonb_typeof(o.value) is distinct from types ->> o.key;
+     from jsonb_each(options) o where jsonb_typeof(o.value) is distinct from types ->> o.key
+      and not (o.key = 'track' and types ? o.key);   -- it has two forms, and its own message
 end $$;
 
 -- Refuses an object that another file manages, unless `adopt` is true. `manager` is the file that manages it now.

@@ -99,6 +99,9 @@ return case type
   when 'rowbell.objects.skipped' then rowbell.schema_object(
     '{"root": {"type": "string"}, "table": {"type": "string"}, "seq": {"type": "integer"},
       "reason": {"type": "string"}}')
+  when 'rowbell.tracking.problem' then rowbell.schema_object(
+    '{"type": {"type": "string"}, "problem": {"type": "string", "examples": ["stopped"]},
+      "reason": {"type": "string"}}')
   when 'rowbell.test' then rowbell.schema_object(
     '{"test": {"type": "boolean", "const": true}, "subscription": {"type": "string"}}')
   when 'rowbell.backfill.done' then rowbell.schema_object(

@@ -37,7 +37,7 @@ begin
         from rowbell.join_nodes(settings) n
         left join rowbell.join_nodes(settings) beyond
           on beyond.parent = n.id and settings -> 'joined' -> (n.id - 1) -> 'through' = 'true'
-       where n.parent = node and n.id is distinct from (settings ->> 'scope_node')::int loop
+       where n.parent = node and rowbell.object_sends(settings, n.parent, n.field) loop
     select rowbell.schema_object(m.schemas), m.examples into schema, example
       from rowbell.joined_members(settings, child.id, options) m;
     schemas := schemas || jsonb_build_object(child.field, case

@@ -5,7 +5,8 @@
 create or replace function rowbell.type_source_options(type_id int) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return (select case when included @> fields and fields @> included then o.source
+  return (select case when o.source ? 'of' or included @> fields and fields @> included
+                        then rowbell.source_written(o.source)
                       else jsonb_build_object('columns', fields) || o.source end
             from rowbell.object_types o, rowbell.call_texts(o.settings, 'fields') as fields,
                  rowbell.object_default_fields(rowbell.published_named(o.source ->> 'from')) as included

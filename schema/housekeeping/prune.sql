@@ -199,7 +199,7 @@ end;
 -- INTERNAL for dispatcher.
 -- Deletes at most `most` ready and `most` waiting jobs of removed subscriptions, and returns their number. A removal
 -- leaves running jobs and most of a large backlog, and a relay with an older snapshot can create more. It first
--- removes the builders that are no longer needed.
+-- removes the builders that are no longer needed. The copies of a removed tracker count as its jobs.
 create or replace function rowbell.prune_orphans(most int default 1000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
@@ -239,5 +239,5 @@ begin atomic
                 where k.subscription_id = i.id limit most for update skip locked) o
               limit most))
     returning 1)
-  select (select count(*) from ready) + (select count(*) from waiting);
+  select (select count(*) from ready) + (select count(*) from waiting) + rowbell.trackers_tend(most);
 end;

@@ -205,8 +205,14 @@ begin
     members := members || format('%L, %s', 'rowbell_inputs', rowbell.json_object_sql(
       (rowbell.row_members(sources[1], rowbell.call_texts(settings, 'inputs'))).members));
   end if;
+  if node = 1 and settings ? 'computes_by' then
+    members := members || format(
+      '%L, %s(%L, %s, "rowbell$d".scope)', 'rowbell_computed', (settings ->> 'computes_by')::regproc,
+      settings -> 'computed',
+      rowbell.json_object_sql((rowbell.row_members(sources[1], rowbell.call_texts(settings, 'inputs'))).members));
+  end if;
   for child in select * from rowbell.join_nodes(settings) n where n.parent = node loop
-    continue when child.id = (settings -> 'scope_node')::int or node = 1 and child.field <> settings ->> 'only';
+    continue when child.id <= (settings -> 'scope_node')::int or node = 1 and not settings -> 'only' ? child.field;
     source := sources[child.id];
     -- `offset 0` keeps the child's subquery a lookup by the link of one parent.
     rows := format(
@@ -238,20 +244,29 @@ begin
 end $$;
 
 -- HELPER for dispatcher, operator.
--- Writes the scope that an object has (objects/object_types.sql): as in an event of its root, or of the root's parent.
--- Returns NULL for an index.
+-- Writes the scope that an object has (objects/object_types.sql): as in an event of its root, or of its last parent.
+-- A parent that is missing or soft-deleted gives none. Returns NULL for an index.
 create or replace function rowbell.join_scope_sql(settings jsonb, root rowbell.published, sources rowbell.published[])
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  node  record;
+  scope text;
 begin
   if settings ? 'scope_node' then
-    return (select format(
-              '(select %s from (select %s) as "rowbell$p", %s as "rowbell$r" where %s limit 1)',
-              rowbell.capture_scope_sql(sources[n.id], '"rowbell$r"'),
-              rowbell.join_list_sql('"rowbell$r".{name} as l{place}', rowbell.columns_to_read(sources[1], n.ours)),
-              (sources[n.id]).relation,
-              rowbell.join_match_sql(rowbell.columns_to_read(sources[n.id], n.theirs), '"rowbell$p"', n.ours, n.type))
-              from rowbell.join_nodes(settings) n where n.id = (settings -> 'scope_node')::int);
+    for node in select * from rowbell.join_nodes(settings) n
+                 where n.id <= (settings -> 'scope_node')::int order by n.id desc loop
+      scope := format(
+        '(select %s from (select %s) as "rowbell$p", %s as "rowbell$r" where %s and %s limit 1)',
+        coalesce(scope, rowbell.capture_scope_sql(sources[node.id], '"rowbell$r"')),
+        rowbell.join_list_sql('"rowbell$r".{name} as l{place}',
+                              rowbell.columns_to_read(sources[node.parent], node.ours)),
+        (sources[node.id]).relation,
+        rowbell.join_match_sql(rowbell.columns_to_read(sources[node.id], node.theirs), '"rowbell$p"', node.ours,
+                               node.type),
+        rowbell.row_alive_sql(sources[node.id]));
+    end loop;
+    return scope;
   end if;
   return case when settings ? 'whole_scope' and root.subscope is not null
               then rowbell.capture_scope_sql(rowbell.published_to_read(root), '"rowbell$r"') end;

@@ -1,6 +1,19 @@
 -- Finds why the computed members of a type cannot work, and who may have them.
 
 -- HELPER for dispatcher, operator.
+-- Returns what messages call a member.
+create or replace function rowbell.compute_label(member text) returns text
+language sql immutable
+return case member when 'rowbell_where' then 'track: where' else rtrim('compute ' || member) end;
+
+-- HELPER for dispatcher, operator.
+-- Returns why members cannot be computed for a tenant, or NULL if they can.
+create or replace function rowbell.compute_scope_fault(computed jsonb, tenant text) returns text
+language sql immutable
+return case when tenant ^@ 'sha256:' and octet_length(tenant) = 71 and computed @? '$.members.tables.scope'
+            then 'compute: the scope is stored as a digest, so its rows cannot be told from those of others' end;
+
+-- HELPER for dispatcher, operator.
 -- Returns the tables that a type's computed members read. A table that is gone is NULL.
 create or replace function rowbell.compute_relations(settings jsonb) returns oid[]
 language sql stable
@@ -79,7 +92,7 @@ returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    select format('compute %s: %s', m ->> 'name', f.fault)
+    select rowbell.compute_label(m ->> 'name') || ': ' || f.fault
       from jsonb_array_elements(declared.settings #> '{computed,members}') as m cross join lateral (
         select case
           when m ->> 'name' = any (rowbell.object_members(declared.settings))
@@ -120,7 +133,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   root rowbell.published;
 begin
-  if not declared.source ? 'compute' then
+  if not declared.settings ? 'computed' then
     return null;
   end if;
   root := rowbell.published_named(declared.source ->> 'from');
@@ -180,5 +193,5 @@ begin
                              union all
                              select rowbell.stamp_trust(relation)) as c (part)
          where relation is not null) as p (part)
-     where o.subscription_id = builder and o.source ? 'compute');
+     where o.subscription_id = builder and o.settings ? 'computed');
 end $$;

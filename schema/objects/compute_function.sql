@@ -24,21 +24,24 @@ begin
            where n.id = (settings -> 'scope_node')::int);
 end $$;
 
--- Returns the settings of a source with `computed`, if it has the key compute. The function has no name yet.
+-- Returns the settings of a source with `computed`, if it has compute or a where. The function has no name yet.
 create or replace function rowbell.compute_settings(source jsonb, root rowbell.published, settings jsonb) returns jsonb
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   home    name;
   members jsonb;
   columns text[];
 begin
-  if not source ? 'compute' then
+  if not source ? 'compute' and source #> '{track,where}' is null then
     return settings;
   end if;
   select n.nspname into home from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = root.relation;
   select jsonb_agg(rowbell.compute_parse(m.value, home) || jsonb_build_object('name', m.key)) into members
     from jsonb_each_text(source -> 'compute') m;
-  if settings ? 'scope_node' and members @? '$.tables[*]' then
+  if source #> '{track,where}' is not null then   -- it comes first, because the others may fail without it
+    members := rowbell.compute_parse(format(e'(%s\n) is true', source #>> '{track,where}'), home)
+               || '{"name": "rowbell_where"}' || coalesce(members, '[]');
+  elsif settings ? 'scope_node' and not source ? 'track' and members @? '$.tables[*]' then
     members := members || (rowbell.compute_parse(rowbell.compute_parent_test(settings, root), home)
                            || '{"name": "rowbell_parent"}');
   end if;
@@ -113,7 +116,7 @@ begin
   perform rowbell.compute_admit({tables}, $2);
   foreach rowbell_member in array ($1).members loop
     case rowbell_member{members}
-    end case;
+    end case;{filter}
   end loop;
   return rowbell_object;
 exception when others or query_canceled or assert_failure then
@@ -121,6 +124,8 @@ exception when others or query_canceled or assert_failure then
 end
 $body$,
     'type', (rowbell.object_reader(declared)).name,
+    'filter', case when declared.source #> '{track,where}' is not null
+                   then e'\n    exit when rowbell_object -> ''rowbell_where'' = ''false'';' end,
     'tables', quote_literal(to_jsonb(array(
       select t - '{types,scope}'::text[] from jsonb_path_query(members, '$.tables[*]') as t))),
     'members', (select string_agg(format(
@@ -141,7 +146,7 @@ return 'rowbell_compute_' || left(encode(sha256(convert_to(body, 'UTF8')), 'hex'
 -- Returns a type's settings with the name of the function that it needs today.
 create or replace function rowbell.compute_named(declared rowbell.object_types) returns jsonb
 language sql stable
-return case when not (declared).source ? 'compute' then (declared).settings else jsonb_set(
+return case when not (declared).settings ? 'computed' then (declared).settings else jsonb_set(
   (declared).settings, '{computed,function}', to_jsonb(rowbell.compute_name(rowbell.compute_body(declared)))) end;
 
 -- Returns the settings of such a function. Its search_path has no schema in which another role could put a function.
@@ -191,7 +196,7 @@ declare
        and not exists (select from rowbell.built_types() o where o.settings #>> '{computed,function}' = f.proname)
     having count(*) > 0);
 begin
-  if computed is null then
+  if computed is null or declared.source ? 'of' then
     return work;
   end if;
   signature := format('%I.%I(rowbell.compute_input, text)', computed ->> 'schema', computed ->> 'function');

@@ -81,7 +81,8 @@ begin
   end if;
   for member in select p.key, e.* from jsonb_each_text(work -> 'probes') p
                  cross join rowbell.compute_examine(work ->> 'schema', p.value) e loop
-    perform rowbell.refuse('rowbell.set_type_source', format('compute %s: ', member.key) || member.problem);
+    perform rowbell.refuse('rowbell.set_type_source', replace(
+      format('compute %s: ', member.key), 'compute rowbell_where', 'track: where') || member.problem);
     if member.result = 'timestamp' and work ->> 'timestamps' is null then
       raise warning 'rowbell: compute %: it has no time zone: give the type `timestamps: utc` or `timestamps: local`',
         member.key;

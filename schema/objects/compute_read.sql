@@ -2,10 +2,11 @@
 
 -- HELPER for dispatcher, operator.
 -- Calls a type's function. The call is read-only and is rolled back, which also ends its locks and settings. Returns
--- the object, or else the member that failed with its SQLSTATE and message. Raises the errors that go away.
+-- the object, or else the member that failed with its SQLSTATE and message. Raises the errors that go away. It is
+-- STABLE, so the function has the snapshot of the calling statement.
 create or replace function rowbell.compute_call(
   computed jsonb, input rowbell.compute_input, out object jsonb, out member text, out state text, out message text)
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   perform rowbell.table_settings(), set_config('transaction_read_only', 'on', true);
   execute format('select %I.%I($1, $2)', computed ->> 'schema', computed ->> 'function')
@@ -61,8 +62,8 @@ declare
      where coalesce(change.new, '{}') ?& m.columns and (change.old ?& m.columns) is not false);
   result   record;
 begin
-  if tenant ^@ 'sha256:' and octet_length(tenant) = 71 and computed @? '$.members.tables.scope' then
-    change.problem := 'compute: the scope is stored as a digest, so its rows cannot be told from those of others';
+  change.problem := rowbell.compute_scope_fault(computed, tenant);
+  if change.problem is not null then
     return change;
   end if;
   result := rowbell.compute_call(computed, row(wanted, change.new, change.old, tenant));
@@ -74,7 +75,7 @@ begin
       where is_first or clock_timestamp() > began + interval '1 s';
     change.problem := 'later';
   else
-    change.problem := format('%s: %s', rtrim('compute ' || result.member), case
+    change.problem := format('%s: %s', rowbell.compute_label(result.member), case
       when change.seq = 0 then result.message else rowbell.compute_error_shown(result.state, result.message) end);
   end if;
   change.new := null;

@@ -16,17 +16,44 @@ begin
    where o.ctid = d.ctid and x.nodes <> d.settings -> 'joined';
 end $$;
 
--- Keeps the definition that a type has had until now.
-create or replace function rowbell.object_type_end(was rowbell.object_types) returns void
+-- Returns the until_seq of a definition that goes on until its successor has begun.
+create or replace function rowbell.ended_later() returns bigint
+language sql immutable
+return 9223372036854775807;
+
+-- Ends the definitions that have waited for this tracker, or with NULL those that wait for none. Raises 55P03 if one is
+-- storing events, whose versions must not be above its end.
+create or replace function rowbell.ended_types_hand_over(tracker int) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  waiting constant tid[] := array(
+    select d.ctid from rowbell.ended_types d
+     where d.successor is not distinct from tracker and d.until_seq = rowbell.ended_later() for update nowait);
 begin
+  update rowbell.ended_types d
+     set until_seq = coalesce(pg_sequence_last_value('rowbell.events_seq_seq'), 0), writers_below = null
+   where d.ctid = any (waiting);
+end $$;
+
+-- Keeps the definition that a type has had until now. `tracker` goes on with the same roots, and may have yet to begin.
+create or replace function rowbell.object_type_end(was rowbell.object_types, tracker int default null) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  next rowbell.trackers;
+begin
+  -- Until this commits, it must not pass a difference that the former definition no longer sends.
+  select * into next from rowbell.trackers t where t.subscription_id = tracker for no key update;
   -- An earlier definition with the same beginning has had no change.
   delete from rowbell.ended_types d
    where (d.subscription_id, d.type_id, d.after_seq) = (was.subscription_id, was.type_id, was.after_seq);
   insert into rowbell.ended_types (type_id, subscription_id, source, settings, after_seq, until_seq, doubts_until)
-    select was.type_id, was.subscription_id, was.source, was.settings, was.after_seq,
-           coalesce(pg_sequence_last_value('rowbell.events_seq_seq'), 0), was.doubts_until
-     where was.type_id is not null;
+    select was.type_id, was.subscription_id, was.source, was.settings, was.after_seq, rowbell.ended_later(),
+           was.doubts_until
+     where was.type_id is not null
+       and not (was.source ? 'track' and next.begun_at is not null and next.shape is null);   -- see tracker_fork
+  update rowbell.ended_types d set successor = tracker
+   where d.type_id = was.type_id and d.until_seq = rowbell.ended_later();
+  perform rowbell.ended_types_hand_over(tracker) where tracker is null or next.begun_at is not null;
   perform rowbell.ended_types_follow_names();
 end $$;
 
@@ -36,14 +63,15 @@ create or replace function rowbell.object_type_begin(builder int) returns bigint
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   ended constant bigint := (select min(d.until_seq) from rowbell.ended_types d
-                             where d.subscription_id = builder and d.ended_by = pg_current_xact_id());
+                             where d.subscription_id = builder and d.ended_by = pg_current_xact_id()
+                               and d.successor is null);
 begin
   if ended is null or exists (select from rowbell.events e
                                where e.seq > ended and e.xact = pg_current_xact_id() and e.key is not null) then
     return coalesce(pg_sequence_last_value('rowbell.events_seq_seq'), 0);
   end if;
   update rowbell.ended_types d set until_seq = ended
-   where d.subscription_id = builder and d.ended_by = pg_current_xact_id();
+   where d.subscription_id = builder and d.ended_by = pg_current_xact_id() and d.successor is null;
   return ended;
 end $$;
 
@@ -54,8 +82,16 @@ declare
   routed constant int[] := array(
     select r.type_id from rowbell.routes r where r.subscription_id = ended.subscription_id);
 begin
-  return exists (select from rowbell.jobs j where j.subscription_id = ended.subscription_id
-                    and j.event_seq between ended.after_seq + 1 and ended.until_seq)
+  if ended.until_seq = rowbell.ended_later() then
+    return true;
+  elsif exists (select from rowbell.trackers t where t.subscription_id = ended.subscription_id
+                   and (t.begun_at is null or t.problem is not null)) then
+    return false;   -- it sends nothing, and nobody can edit it any more
+  end if;
+  return rowbell.tracker_has_work(ended.subscription_id, ended.until_seq, with_failed => true)
+      or exists (select from rowbell.jobs j where j.subscription_id = ended.subscription_id
+                    and j.event_seq between ended.after_seq + 1 and ended.until_seq
+                    and (select e.data from rowbell.events e where e.seq = j.event_seq) is null)
       or exists (select from rowbell.jobs_waiting j where j.subscription_id = ended.subscription_id
                     and j.event_seq between ended.after_seq + 1 and ended.until_seq and j.state <> 'cancelled')
       or exists (select from rowbell.events_set_aside a

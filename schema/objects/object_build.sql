@@ -58,10 +58,18 @@ declare
   due        bigint[] := seqs;
   postponed  bigint;
 begin
+  plans := rowbell.builder_plans(builder, null);
+  if ((plans[1]).declared).source ? 'track' then
+    if rowbell.index_turn_length() is null then
+      return query select * from rowbell.track_test_batch(plans[1], seqs);
+    else
+      return query select unnest(rowbell.track_batch(plans[1], seqs, fans_out, most => 200)), 'later', null;
+    end if;
+    return;
+  end if;
   select pg_current_snapshot() as seen, exists (select from rowbell.streams t where t.state <> 'off') as streams,
          array(select e.seq from rowbell.events e where e.seq = any (seqs) and e.key is null) as collections
     into start;
-  plans := rowbell.builder_plans(builder, null);
   foreach plan in array plans loop
     foreach change in array
         coalesce(rowbell.object_build(plan, due, start.streams, most_bytes / cardinality(plans)), '{}') loop
@@ -123,15 +131,18 @@ begin
                                            array_to_string(ops, ', '))) where op <> all (ops);
   select * into plan from unnest(rowbell.object_plans(declared.subscription_id, declared.type_id)) p
    where not (p.declared).settings ? 'until_seq';
-  if op = 'delete' then   -- it has no joins
+  if op = 'delete' and not declared.source ? 'track' then   -- it has no joins
     reader := plan.reader;
     reader.settings := jsonb_set(reader.settings, '{joined}', jsonb_path_query_array(
       reader.settings, '$.joined[*] ? (@.id == 1 || @.id == $.scope_node)'));
     plan.reader := reader;
   end if;
-  for change in select * from unnest(rowbell.object_whole(plan, array[rowbell.object_change_of(
-                  plan.place, 0, key, replace(op, 'delete', 'update'), of_child => true)], 0)) loop
+  for change in select * from unnest(case
+      when declared.source ? 'track' then rowbell.track_read(plan, array[key], is_preview => true)
+      else rowbell.object_whole(plan, array[rowbell.object_change_of(
+             plan.place, 0, key, replace(op, 'delete', 'update'), of_child => true)], 0) end) loop
     perform rowbell.refuse('rowbell', change.problem);
+    continue when change.object is null;
     change.object := rowbell.object_zoned(declared, change.object);
     return query values (change.scope, jsonb_build_object('key', key, 'op', op) || rowbell.object_document(
       plan.members, rowbell.object_cut(change.object, rowbell.object_most_bytes()),

@@ -136,10 +136,11 @@ begin
   if root.relation is null then
     return array[rowbell.object_table_fault(root, '{}')];
   end if;
-  return array_remove(array(select rowbell.object_table_fault(root, array[c]) from unnest(needed) as c
-                             where rowbell.included_column(root, c) is null order by c) || array[
-    rowbell.object_table_fault(root, needed),
-    rowbell.object_parent_fault(declared),
+  return array_remove(case
+    when declared.source ? 'track' then rowbell.track_faults(declared, root)
+    else array(select rowbell.object_table_fault(root, array[c]) from unnest(needed) as c
+                where rowbell.included_column(root, c) is null order by c)
+         || array[rowbell.object_table_fault(root, needed), rowbell.object_parent_fault(declared)] end || array[
     rowbell.join_unusable(root, reader.settings,
                           array(select m from rowbell.managed m where m.published_id is not null)),
     (select min(coalesce(rowbell.object_address_fault(j.source), rowbell.table_computes(j.source, j.reads)))
@@ -162,8 +163,11 @@ begin
       from regexp_matches(wanted.source ->> 'condition', '(?:^|[ (])[$][.]"([^"]*)"', 'g') as m
      where m[1] <> all ('{table,key,op,version,old,new,changed,omitted,context,traceparent}'::text[]);
   return query select unnest(rowbell.object_fault_list(wanted));
-  return query
-    select rowbell.becomes_faults(wanted.source -> 'becomes', rowbell.published_named(wanted.source ->> 'from'))
+  return query   -- that of a tracked type is about members, and a computed one can have a column's name
+    select rowbell.becomes_faults(
+             (wanted.source -> 'becomes')
+               - array(select jsonb_object_keys(wanted.source -> 'compute') where wanted.source ? 'track'),
+             rowbell.published_named(wanted.source ->> 'from'))
      where not exists (select from rowbell.object_types o
                         where o.type_id = wanted.type_id and o.source = wanted.source);
 end $$;
@@ -174,7 +178,8 @@ language sql stable set search_path = pg_catalog, pg_temp
 return (select min(rowbell.risk_text(r.what, r.owner))
           from jsonb_array_elements((declared).settings -> 'joined') as n
          cross join rowbell.table_risks((rowbell.published_named(n ->> 'name')).relation) r
-         where not r.accepted and jsonb_array_length((declared).settings -> 'joined') > 1);
+         where not r.accepted
+           and (jsonb_array_length((declared).settings -> 'joined') > 1 or (declared).source ? 'track'));
 
 -- Returns the tables that a dispatcher reads for a type. The root's own values are captured, so a type without joins
 -- needs only the parent that has its scope. A delete has no joins, but live pages follow the children of any type.
@@ -184,7 +189,7 @@ return array(
   select (rowbell.published_named(n ->> 'name')).relation::oid
     from jsonb_array_elements((declared).settings -> 'joined') as n
    where n -> 'id' = (declared).settings -> 'scope_node' or (declared).settings -> 'children' <> '[]'
-      or n -> 'id' = '1' and (declared).settings #> '{computed,tables}' <> '[]'
+      or (declared).source ? 'track' or n -> 'id' = '1' and (declared).settings #> '{computed,tables}' <> '[]'
       or (declared).source ? 'join' and (declared).source -> 'operations' is distinct from '["delete"]');
 
 -- Returns the rights that a type lacks, those of its owner and those of the dispatchers, or NULL if it has all.
@@ -226,6 +231,9 @@ declare
   root   constant text := declared.source ->> 'from';
   reader rowbell.subscriptions := rowbell.object_reader(declared);
 begin
+  if declared.source ? 'track' then   -- for it, these are faults
+    return;
+  end if;
   reader.kind := 'worker';
   reader.types := array(select root || '.' || op from unnest('{create,update,delete}'::text[]) as op
                          where rowbell.object_takes(declared, op));

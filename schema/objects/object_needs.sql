@@ -9,18 +9,30 @@ return array(select jsonb_array_elements_text((reader).settings -> 'fields')
              union select jsonb_array_elements_text((reader).settings #> '{computed,columns}')
              union select r.name from rowbell.condition_reads((reader).condition) r where r.name is not null
              union select c from rowbell.join_nodes((reader).settings) n cross join unnest(n.ours) as c
-                    where n.id = ((reader).settings -> 'scope_node')::int and c <> all ((root).key));
+                    where n.field = 'rowbell_scope' and c <> all ((root).key));
 
 -- Returns all that the reader of a type needs of one table. `need` is one of:
 --   net        net changes; `name` is NULL
 --   value      a column's value under this name
 --   link       a column by which a joined row is found. The key will do, and so will any name in include.
 --   root link  the same for a column by which the root refers to a row. Without it, a join follows the present link.
+--   gate       the same for a column that a tracked type reads of a shared row. Without it, each update of that row
+--              makes it read all the row's roots.
 create or replace function rowbell.object_needs(reader rowbell.subscriptions, publication rowbell.published)
 returns table (need text, name text)
 language plpgsql stable rows 5 set search_path = pg_catalog, pg_temp as $$
 begin
-  if rowbell.join_root(reader.settings) = publication.name then
+  if reader.settings ? 'unsent' then   -- it is tracked
+    return query
+      select 'link', unnest(n.theirs) from rowbell.join_nodes(reader.settings) n where n.name = publication.name
+      union
+      select 'gate', c
+        from rowbell.join_nodes(reader.settings) n left join rowbell.join_nodes(reader.settings) m on m.parent = n.id
+       cross join unnest(n.columns || m.ours) as c
+       where n.name = publication.name and not reader.settings -> 'children' @> to_jsonb(n.id)
+         and c is distinct from publication.scope;
+    return;
+  elsif rowbell.join_root(reader.settings) = publication.name then
     return query
       select 'net', null
       union select 'value', unnest(rowbell.object_captured_columns(reader, publication))

@@ -1,7 +1,31 @@
 -- A plan has what a builder must know of a type and its tables. Dispatchers keep the plans of each builder.
 
+-- Returns the plan of a tracked type. Any fault stops the whole tracker, since its types share their copies.
+create or replace function rowbell.track_plan(declared rowbell.object_types, root rowbell.published)
+returns rowbell.object_plan
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  reader rowbell.subscriptions := rowbell.object_reader(declared);
+  plan   rowbell.object_plan;
+begin
+  reader.settings := reader.settings || rowbell.track_reader_settings(declared.settings, root);
+  plan := row(1, declared, reader, root, rowbell.object_all_members(declared), rowbell.type_sources(declared), null,
+              null, rowbell.compute_fault(declared), null, null)::rowbell.object_plan;
+  plan.fault := coalesce(rowbell.object_fault(declared), plan.compute_fault, (
+    select min(format('type %s: ', (rowbell.object_reader(o)).name) || coalesce(
+             rowbell.object_privacy_fault(jsonb_populate_record(declared, jsonb_build_object('type_id', o.type_id))),
+             rowbell.track_choice_fault(o)))
+      from unnest(rowbell.track_types(declared.subscription_id)) o));
+  if plan.fault is null then
+    plan.outline := rowbell.track_outline(declared, root);
+    plan.gates := rowbell.track_gates(declared.settings, root);
+  end if;
+  return plan;
+end $$;
+
 -- INTERNAL for dispatcher, operator.
--- Returns the plans of a builder's types. They are made from the catalog, and have no value of a row.
+-- Returns the plans of a builder's types. They are made from the catalog, and have no value of a row. A tracker's
+-- types share one plan.
 create or replace function rowbell.object_plans(builder int, only_type int default null) returns rowbell.object_plan[]
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
@@ -12,8 +36,12 @@ declare
 begin
   for declared in select * from rowbell.built_types() o
                    where o.subscription_id = builder and o.type_id = coalesce(only_type, o.type_id)
-                   order by o.type_id, o.after_seq, o.settings -> 'until_seq' loop
+                   order by o.source ? 'track' and o.settings ? 'until_seq', o.source ? 'of', o.type_id, o.after_seq,
+                            o.settings -> 'until_seq' loop
     root := rowbell.published_named(declared.source ->> 'from');
+    if declared.source ? 'track' then
+      return array[rowbell.track_plan(declared, root)];
+    end if;
     reader := rowbell.object_reader(declared);
     reader.settings := reader.settings || (
       select jsonb_strip_nulls(jsonb_build_object('links', jsonb_agg(distinct l.name)))
@@ -21,12 +49,11 @@ begin
     select coalesce(array_agg(r.name), '{}'), coalesce(array_agg(r.side), '{}')
       into reader.condition_columns, reader.condition_sides from rowbell.condition_reads(reader.condition) r;
     plans := plans || row(
-      cardinality(plans) + 1, declared, reader, root,
-      rowbell.object_members(declared.settings) || array(select jsonb_object_keys(declared.source -> 'compute')),
+      cardinality(plans) + 1, declared, reader, root, rowbell.object_all_members(declared),
       rowbell.type_sources(declared),
       case when root.relation is null then rowbell.object_table_fault(root, '{}')
            else rowbell.object_parent_fault(declared) end,
-      rowbell.object_privacy_fault(declared), rowbell.compute_fault(declared))::rowbell.object_plan;
+      rowbell.object_privacy_fault(declared), rowbell.compute_fault(declared), null, null)::rowbell.object_plan;
   end loop;
   return plans;
 end $$;

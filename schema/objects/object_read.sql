@@ -14,7 +14,8 @@ declare
 begin
   reader.settings := jsonb_build_object('columns', source.key, 'whole_scope', true) || case
     when of_parent or not reader.settings ? 'scope_node' then '{}'
-    else jsonb_build_object('scope_node', 2, 'joined', jsonb_path_query_array(reader.settings, '$.joined[0, 1]')) end;
+    else jsonb_build_object('scope_node', reader.settings -> 'scope_node', 'joined',
+                            jsonb_path_query_array(reader.settings, '$.joined[0 to $.scope_node - 1]')) end;
   source.soft_delete := case when not with_deleted then source.soft_delete end;
   keys := rowbell.index_distinct_keys(keys);
   while keys <> '{}' loop

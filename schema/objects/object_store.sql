@@ -66,8 +66,65 @@ begin
      where p.name = declared.source ->> 'from' and p.scope is not null);
 end $$;
 
--- Records the event of a change and returns it, unless its job has one. The changes of a root are stored in order, so
--- the event's own seq is its version. But a job that was poisoned has been overtaken, and has a reserved version.
+-- Returns the version of an object event. The changes of a root are stored in order, so `seq` is that of the event.
+-- But a type that has handed over to a tracker may be slower than that, so its versions stay below all of the tracker.
+create or replace function rowbell.object_version(declared rowbell.object_types, seq bigint, op text) returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  last_seq bigint;
+begin
+  if declared.settings ->> 'successor' is not null then
+    select d.until_seq into last_seq from rowbell.ended_types d
+     where (d.subscription_id, d.type_id, d.after_seq)
+         = (declared.subscription_id, declared.type_id, declared.after_seq) for share nowait;
+  end if;
+  return case when seq > last_seq then rowbell.row_version(last_seq, 2, 2 * (seq - last_seq) + (op <> 'delete')::int)
+              else rowbell.row_version(seq, (op <> 'delete')::int, 0) end;
+end $$;
+
+-- Writes an object event to the outbox, and returns it. The transaction must have its id.
+--   reserved  the seq for the version of a job that was poisoned, and so has been overtaken
+--   more      further members of the document
+create or replace function rowbell.object_event(
+  declared rowbell.object_types, built rowbell.object_change, members text[], sources jsonb, caused_at timestamptz,
+  context text, traceparent text, reserved bigint, more jsonb)
+returns rowbell.events
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  recorded rowbell.events;
+begin
+  insert into rowbell.events (type_id, scope, subject, data)
+    values (declared.type_id, built.scope, concat(declared.source ->> 'from', '/', built.key),
+            jsonb_build_object('key', built.key, 'op', built.op))
+    returning * into recorded;
+  insert into rowbell.event_values (event_seq, new, context, traceparent)
+    values (recorded.seq,
+            array[rowbell.object_document(members, built.object, rowbell.object_version(
+                    declared, coalesce(reserved, recorded.seq), built.op)) || more, sources, to_jsonb(caused_at)],
+            context, traceparent);
+  if built.is_cut then   -- for doctor
+    perform rowbell.object_note(declared.subscription_id, declared.type_id, built.seq, 'cut', recorded.seq,
+                                pg_current_snapshot());
+  end if;
+  return recorded;
+end $$;
+
+-- Hands new object events on. fans_out: make the jobs of a few usual ones here, which saves the way through a relay.
+create or replace function rowbell.objects_announce(events rowbell.events[], fans_out boolean) returns void
+language plpgsql strict set search_path = pg_catalog, pg_temp as $$
+declare
+  few constant int := 8;   -- for more events, a relay's pass is cheaper
+begin
+  if fans_out then
+    if cardinality(events) > few or (rowbell.fan_out_few(events, judges => false)).fanned < cardinality(events) then
+      perform rowbell.jobs_hint('');   -- see build_announce
+    end if;
+  elsif rowbell.relays_sleep() then
+    perform rowbell.wake_relay() from rowbell.installation i where i.wake = 'notify';
+  end if;
+end $$;
+
+-- Records the event of a change and returns it, unless its job has one.
 create or replace function rowbell.object_record(
   plan rowbell.object_plan, built rowbell.object_change, seen pg_snapshot)
 returns rowbell.events
@@ -75,7 +132,6 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   declared constant rowbell.object_types := plan.declared;
   cause    record;
-  recorded rowbell.events;
 begin
   -- The note also gives the transaction its id, which it needs before it takes a seq.
   if not rowbell.object_note(declared.subscription_id, declared.type_id, built.seq, rowbell.object_change_name(built),
@@ -93,24 +149,13 @@ begin
     cause.context := null;
     cause.traceparent := null;
   end if;
-  insert into rowbell.events (type_id, scope, subject, data)
-    values (declared.type_id, built.scope, concat(declared.source ->> 'from', '/', built.key),
-            jsonb_build_object('key', built.key, 'op', built.op))
-    returning * into recorded;
-  insert into rowbell.event_values (event_seq, new, context, traceparent)
-    values (recorded.seq,
-            array[rowbell.object_document(plan.members, built.object, rowbell.row_version(
-                    coalesce(cause.reserved, recorded.seq), (built.op <> 'delete')::int, 0)),
-                  plan.sources, to_jsonb(cause.occurred_at)],
-            cause.context, cause.traceparent);
-  if built.is_cut then   -- for doctor
-    perform rowbell.object_note(declared.subscription_id, declared.type_id, built.seq, 'cut', recorded.seq, seen);
-  end if;
-  return recorded;
+  return rowbell.object_event(declared, built, plan.members, plan.sources, cause.occurred_at, cause.context,
+                              cause.traceparent, cause.reserved, '{}');
 end $$;
 
--- Gives the stream one change of a root, unless it is off or has that change already.
-create or replace function rowbell.object_stream(declared rowbell.object_types, change rowbell.object_change)
+-- Gives the stream one change of a root, unless it is off. is_noted: the job can be repeated, and does so only once.
+create or replace function rowbell.object_stream(
+  declared rowbell.object_types, change rowbell.object_change, is_noted boolean default true)
 returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -119,9 +164,9 @@ declare
     select s from rowbell.subscriptions s
      where s.id = (select t.subscription_id from rowbell.streams t where t.state <> 'off'));
 begin
-  if stream.id is not null and rowbell.object_note(
+  if stream.id is not null and (not is_noted or rowbell.object_note(
        declared.subscription_id, 0, change.seq,
-       concat_ws(' ', 'stream', rowbell.object_change_name(change), change.scope)) then
+       concat_ws(' ', 'stream', rowbell.object_change_name(change), change.scope))) then
     perform rowbell.queue_direct(stream, rowbell.direct_events(
       stream, root || '.' || change.op, array[concat_ws('/', root, change.key)],
       array[jsonb_build_object('repair', stream.name)], array[change.key], array[change.scope], change.op));
@@ -162,7 +207,7 @@ end $$;
 -- Stores the changes of a batch in their order, and follows its collection events. A wanted change becomes an event,
 -- and any other goes to the stream. Returns the problems of the jobs to poison. The tables must still be locked.
 --   seen      a snapshot from before they were read
---   fans_out  make the jobs of a few usual events here, which saves the way through a relay
+--   fans_out  see objects_announce
 create or replace function rowbell.objects_store(
   plans rowbell.object_plan[], changes rowbell.object_change[], collections bigint[], seen pg_snapshot,
   fans_out boolean, ticket text default rowbell.caller_ticket())
@@ -171,7 +216,6 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
   caller constant name := rowbell.caller_of(ticket);
-  few    constant int := 8;   -- for more events, a relay's pass is cheaper
   most   constant int := rowbell.object_most_bytes();
   plan   rowbell.object_plan;
   change rowbell.object_change;
@@ -207,13 +251,7 @@ begin
       events := array_append(events, event);
     end if;
   end loop;
-  if fans_out and events is not null then
-    if cardinality(events) > few or (rowbell.fan_out_few(events, judges => false)).fanned < cardinality(events) then
-      perform rowbell.jobs_hint('');   -- see build_announce
-    end if;
-  elsif events is not null and rowbell.relays_sleep() then
-    perform rowbell.wake_relay() from rowbell.installation i where i.wake = 'notify';
-  end if;
+  perform rowbell.objects_announce(events, fans_out);
 end $$;
 
 -- Returns the newest event of each type that has lost members for its size, if that was within a day.

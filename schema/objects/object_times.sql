@@ -7,17 +7,8 @@ returns table (path text[], lacks_zone boolean)
 language plpgsql stable rows 5 set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    with recursive nodes (id, name, above, columns) as (
-      select 1, rowbell.join_root(settings), '{}'::text[], rowbell.call_texts(settings, 'fields')
-      union all
-      -- A join table is no level of the object.
-      select n.id, n.name, case when n.through then b.above else b.above || n.field end, n.columns
-        from nodes b join rowbell.join_nodes(settings) n on n.parent = b.id
-       where n.id is distinct from (settings ->> 'scope_node')::int)
-    select n.above || member, base = 'timestamp'::regtype
-      from nodes n cross join rowbell.published_named(n.name) p cross join unnest(n.columns) as member
-      join pg_attribute a on a.attrelid = p.relation and a.attname = case
-        n.id when 1 then rowbell.included_column(p, member) else rowbell.column_to_read(p, member) end
+    select c.path, base = 'timestamp'::regtype
+      from rowbell.object_columns(settings) c join pg_attribute a on a.attrelid = c.relation and a.attname = c.name
      cross join rowbell.type_base(coalesce(rowbell.type_element(a.atttypid), a.atttypid)) as base
      where base = any ('{date,timestamp,timestamptz}'::regtype[]);
 end $$;

@@ -1,16 +1,19 @@
 -- What an object type reads. Its `settings` are those of an index with joins (index/join_read.sql), and also have:
 --   fields       the root's columns, by the names of its option include
 --   children     the nodes whose changes are changes of the root: each table on the way refers to the one before it
---   scope_node   the node of the parent that has the scope. It is always 2, and is no part of a document.
+--   scope_node   the node of the parent that has the scope. The nodes from 2 to it are no part of a document.
 --   becomes      the whole condition of a source with that key
 --   utc          the members that get a time zone (object_times.sql)
 --   whole_scope  true: a row's scope is read with its subscope
 --   computed     see compute_function.sql
 --   until_seq    the last change of a type that has ended
+--   successor    the tracker that has taken its place
+--   unsent       only of a tracked type: the joins that it follows for an expression of the same name
 -- The reader of a plan may have these too:
 --   links        the root's captured columns that joins follow. A document has their present values in rowbell_links.
 --   inputs       the root's columns that computed members read. A document has them in rowbell_inputs.
---   only         the one member to read
+--   only         the joins to read: one name, or an array
+--   computes_by  a function of `computed`, the inputs and the scope. A document has its result in rowbell_computed.
 --   links_given  true: the query's third parameter has the values of `links`
 
 -- HELPER for dispatcher, operator.
@@ -20,7 +23,8 @@ language sql stable
 begin atomic
   select * from rowbell.object_types
   union all
-  select d.type_id, d.subscription_id, d.source, d.settings || jsonb_build_object('until_seq', d.until_seq),
+  select d.type_id, d.subscription_id, d.source,
+         d.settings || jsonb_build_object('until_seq', d.until_seq, 'successor', d.successor),
          d.after_seq, d.doubts_until, null from rowbell.ended_types d;
 end;
 
@@ -29,6 +33,17 @@ end;
 create or replace function rowbell.object_spans(declared rowbell.object_types, seq bigint) returns boolean
 language sql immutable
 return seq > (declared).after_seq and (seq > ((declared).settings -> 'until_seq')::bigint) is not true;
+
+-- HELPER for dispatcher, operator.
+-- Returns the whole condition of a type, or NULL.
+create or replace function rowbell.object_condition(declared rowbell.object_types) returns jsonpath
+language sql stable
+return coalesce((declared).settings ->> 'becomes', (declared).source ->> 'condition')::jsonpath;
+
+-- Returns the id of the publication that is a type's root, also if it has another name by now.
+create or replace function rowbell.object_root_id(declared rowbell.object_types) returns int
+language sql stable
+return (select t.published_id from rowbell.event_types t where t.type = ((declared).source ->> 'from') || '.update');
 
 -- HELPER for dispatcher, operator.
 -- Returns the subscription as which a type reads rows and values. It is never stored.
@@ -41,7 +56,8 @@ begin
   reader.id := declared.subscription_id;
   reader.kind := 'index';
   reader.types := array[(declared.source ->> 'from') || '.*'];
-  reader.condition := coalesce(declared.settings ->> 'becomes', declared.source ->> 'condition')::jsonpath;
+  -- The condition of a tracked type reads no captured values.
+  reader.condition := case when not declared.source ? 'track' then rowbell.object_condition(declared) end;
   -- The table may have given a field to another column since.
   reader.settings := declared.settings || jsonb_build_object('include', declared.settings -> 'fields', 'columns', array(
     select coalesce((select p.sources[array_position(p.include::text[], field)]::text from rowbell.published p
@@ -88,16 +104,17 @@ return (select o from rowbell.object_types o join rowbell.event_types t on t.id 
 create or replace function rowbell.object_tables(declared rowbell.object_types) returns text[]
 language sql stable
 return array(select node ->> 'name' from jsonb_array_elements((declared).settings -> 'joined') as node)
-       || case when (declared).source ? 'compute' then rowbell.compute_published((declared).settings) end;
+       || case when (declared).settings ? 'computed' then rowbell.compute_published((declared).settings) end;
 
--- Returns the names of the tables whose changes a type needs: its root, and the root's children.
+-- Returns the names of the tables whose changes a type needs: its root, and the root's children. A tracked type
+-- needs all its tables.
 create or replace function rowbell.object_followed_tables(declared rowbell.object_types) returns setof text
 language sql immutable
 begin atomic
   select (declared).source ->> 'from'
   union
   select n.name from rowbell.join_nodes((declared).settings) n
-   where (declared).settings -> 'children' @> to_jsonb(n.id);
+   where (declared).settings -> 'children' @> to_jsonb(n.id) or (declared).source ? 'track';
 end;
 
 -- Returns the events of a published table among the jobs of a type's builder, also those under a former name.
@@ -111,12 +128,40 @@ begin atomic
      and (select t.published_id from rowbell.event_types t where t.id = e.type_id) = object_causes.published_id;
 end;
 
--- Returns the members of a whole object: the root's fields, and then the joins.
+-- True if the join with this parent and field is a part of the object.
+create or replace function rowbell.object_sends(settings jsonb, parent int, field text) returns boolean
+language sql immutable
+return parent > 1 or field <> 'rowbell_scope' and (settings -> 'unsent' ? field) is not true;
+
+-- Returns the members of an object that are not computed: the root's fields, and then the joins.
 create or replace function rowbell.object_members(settings jsonb) returns text[]
 language sql immutable
 return array(select jsonb_array_elements_text(settings -> 'fields')
              union all
-             select n.field from rowbell.join_nodes(settings) n where n.parent = 1 and n.field <> 'rowbell_scope');
+             select n.field from rowbell.join_nodes(settings) n
+              where n.parent = 1 and rowbell.object_sends(settings, n.parent, n.field));
+
+-- Returns these, and then the computed members.
+create or replace function rowbell.object_all_members(declared rowbell.object_types) returns text[]
+language sql immutable
+return rowbell.object_members((declared).settings) || array(select jsonb_object_keys((declared).source -> 'compute'));
+
+-- Returns each column that a type's objects show: its path in them, its table and its present name.
+create or replace function rowbell.object_columns(settings jsonb) returns table (path text[], relation oid, name name)
+language plpgsql stable rows 5 set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    with recursive nodes (id, name, above, columns) as (
+      select 1, rowbell.join_root(settings), '{}'::text[], rowbell.call_texts(settings, 'fields')
+      union all
+      -- A join table is no level of the object.
+      select n.id, n.name, case when n.through then b.above else b.above || n.field end, n.columns
+        from nodes b join rowbell.join_nodes(settings) n on n.parent = b.id
+       where rowbell.object_sends(settings, n.parent, n.field))
+    select n.above || member, p.relation::oid,
+           case n.id when 1 then rowbell.included_column(p, member) else rowbell.column_to_read(p, member) end
+      from nodes n cross join rowbell.published_named(n.name) p cross join unnest(n.columns) as member;
+end $$;
 
 -- Returns the columns of the root that its joins follow, except those of its address, which no update changes.
 create or replace function rowbell.object_root_links(declared rowbell.object_types, root rowbell.published)

@@ -22,7 +22,8 @@ end;
 create or replace function rowbell.structure_sources() returns table (type text, source jsonb)
 language sql stable
 begin atomic
-  select t.type, case when rowbell.published_derived(p) ? 'include'
+  select t.type, case when o.source ? 'of' then rowbell.source_written(o.source)
+                      when rowbell.published_derived(p) ? 'include'
                       then jsonb_build_object('columns', o.settings -> 'fields') || o.source else o.source end
     from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id
     left join rowbell.published p on p.name = o.source ->> 'from' and p.tenant is null
@@ -146,5 +147,5 @@ begin
   return query
     select rowbell.source_command(s.type, s.source)
       from rowbell.structure_sources() s join rowbell.structure_types() t on t.type = s.type
-     order by s.type collate "C";
+     order by s.source ? 'of', s.type collate "C";
 end $$;

@@ -89,7 +89,7 @@ begin atomic
   select 'compute has no time limit', null, 'rowbell-dispatcher', min(d.detail),
          rowbell.remedy_of(shell => 'sudo systemctl restart ''rowbell-dispatcher@*''')
     from rowbell.dispatchers_without_compute() d
-  having case when count(*) > 0 then exists (select from rowbell.built_types() o where o.source ? 'compute') end
+  having case when count(*) > 0 then exists (select from rowbell.built_types() o where o.settings ? 'computed') end
   union all
   select 'relay is too old for net', null, 'rowbell-relay',
          min(format('process %s on %s is of version %s', r.pid, r.host, r.version)),

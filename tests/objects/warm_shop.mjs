@@ -28,6 +28,18 @@ export const source = (keys = {}) => `set role typer; select rowbell.set_type_so
  * @param {object} [keys] of the type's source
  */
 export async function openShop(t, tables, keys) {
+  const shop = await openTables(t, `${tables}; set role typer;
+    select rowbell.declare_type('order.paid', webhook => true); ${source(keys)}`);
+  for (const tenant of 'ab') await shop.addWebhook(tenant, 'order.paid', tenant);
+  return shop;
+}
+
+/**
+ * The same without a type or a webhook.
+ * @param {import('node:test').TestContext} t
+ * @param {string} tables SQL that begins as the owner of the tables
+ */
+export async function openTables(t, tables) {
   /** @type {Delivery[]} */
   const deliveries = [];
   const receiver = createServer((request, response) => text(request).then(body => {
@@ -103,8 +115,7 @@ export async function openShop(t, tables, keys) {
     },
   };
   await sql(`grant create on schema public to shop; alter default privileges for role shop grant select on tables to readers;
-    set role shop; ${tables}; set role typer; select rowbell.declare_type('order.paid', webhook => true); ${source(keys)}`);
-  for (const tenant of 'ab') await shop.addWebhook(tenant, 'order.paid', tenant);
+    set role shop; ${tables}; reset role`);
   return shop;
 }
 

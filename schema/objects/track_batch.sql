@@ -1,0 +1,176 @@
+-- The steps of a tracker's batch.
+
+-- HELPER for dispatcher, operator.
+-- Begins a batch as track_open does, and searches the roots of joined rows. It returns each root once.
+create or replace function rowbell.track_follow(
+  plan rowbell.object_plan, seqs bigint[], locks boolean,
+  out roots rowbell.due_roots[], out walk_seq bigint, out postponed bigint[])
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  opened   constant record := rowbell.track_open(plan, seqs, locks);
+  searched record;
+begin
+  roots := opened.roots;
+  walk_seq := opened.walk_seq;
+  postponed := opened.postponed;
+  if plan.fault is not null then   -- its tables may also miss changes meanwhile
+    walk_seq := 0;
+  elsif opened.searches is not null then
+    searched := rowbell.track_search(plan, opened.searches);
+    roots := roots || searched.roots;
+    walk_seq := least(walk_seq, searched.walk_seq);
+  end if;
+  roots := case when cardinality(roots) = 1 then roots when cardinality(roots) > 1 then array(
+    select rowbell.due_root(r.key, min(r.first_seq), max(r.last_seq),
+                            case when count(r.tenant) = count(*) then max(r.tenant) end)
+      from unnest(roots) r group by r.key order by min(r.first_seq)) end;
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Reads and stores the first of these roots, and returns their objects. With `keeps_rest`, the others stay due.
+create or replace function rowbell.track_roots(
+  plan rowbell.object_plan, roots rowbell.due_roots[], sends boolean, fans_out boolean, keeps_rest boolean)
+returns rowbell.object_change[]
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  objects constant rowbell.object_change[] := rowbell.track_read(plan, array(select r.key from unnest(roots) r));
+begin
+  -- The plan has the shape of the objects, but was made before the tables were locked.
+  perform rowbell.builder_plans((plan.reader).id, known => array[plan]);
+  if objects <> '{}' then
+    perform rowbell.track_store(plan, case when keeps_rest then roots else roots[:cardinality(objects)] end, objects,
+                                sends, fans_out);
+  end if;
+  return objects;
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Reads the next page of a tracker's walk, of at most `most` roots. Returns the argument `page` of track_close.
+create or replace function rowbell.track_walk(
+  plan rowbell.object_plan, tracker rowbell.trackers, most int, fans_out boolean)
+returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  keys   constant text[] := case tracker.walk_phase
+    when 'rows' then rowbell.index_next_keys(plan.reader, plan.root, tracker.walk_key, most) end;
+  page   constant record := rowbell.track_page(plan, tracker, keys, most);
+  passed constant int :=
+    cardinality(rowbell.track_roots(plan, page.roots, tracker.begun_at is not null, fans_out, keeps_rest => false));
+begin
+  return jsonb_build_object('passed', passed, 'last_key', case
+    when passed < cardinality(page.roots) then (page.roots[passed]).key else page.last_key end);
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Does some jobs of a tracker, its next due roots and a page of its walk. Returns the jobs that must come again.
+-- fans_out: the jobs are pulled (builder_jobs.sql).
+create or replace function rowbell.track_batch(plan rowbell.object_plan, seqs bigint[], fans_out boolean, most int)
+returns bigint[]
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  few     constant int := 20;
+  jobs    constant record := rowbell.track_follow(plan, seqs, locks => true);
+  tracker rowbell.trackers := (select t from rowbell.trackers t where t.subscription_id = (plan.reader).id);
+  roots   rowbell.due_roots[] := jobs.roots;
+  -- A few roots for which nothing else waits are read without being stored as due.
+  is_alone constant boolean :=
+    num_nonnulls(tracker.due_at, tracker.walk_phase, tracker.problem, jobs.walk_seq) = 0
+    and coalesce(cardinality(roots), 0) <= few and rowbell.track_settle((plan.declared).source) = '0';
+  page    jsonb;
+  failure text;
+begin
+  if not is_alone then
+    -- Under a backlog, finding the roots goes first. Otherwise no tenant could overtake an import.
+    most := case when exists (select from rowbell.jobs j where j.subscription_id = tracker.subscription_id
+                                 and j.event_seq > seqs[cardinality(seqs)] order by j.event_seq offset most)
+                 then few else most end;
+    if roots is not null and (plan.declared).settings ? 'scope_node' then
+      roots := rowbell.track_guess_tenants(plan, roots);
+    end if;
+    roots := rowbell.track_choose(plan, roots, jobs.walk_seq, most);
+    select * into tracker from rowbell.trackers t where t.subscription_id = (plan.reader).id;
+  elsif roots is null then
+    return jobs.postponed;
+  end if;
+  begin
+    -- A statement's timeout fires only once, so no expression may begin when it is near.
+    if rowbell.compute_has_used(0.5) then
+      perform rowbell.track_choose(plan, roots, null, 1) where is_alone;
+      failure := tracker.problem;
+    elsif roots <> '{}' or coalesce(tracker.problem, plan.fault) is not null then
+      if cardinality(rowbell.track_roots(plan, roots, tracker.begun_at is not null, fans_out, keeps_rest => true))
+         = cardinality(roots) and is_alone then
+        return jobs.postponed;
+      end if;
+    end if;
+    if tracker.walk_due_at <= statement_timestamp() and not rowbell.compute_has_used(0.5) then
+      page := rowbell.track_walk(plan, tracker, most, fans_out);
+    end if;
+  exception when others then
+    if rowbell.error_spares_no_table(sqlstate) or sqlstate in ('55006', '55P03') then
+      raise;
+    end if;
+    failure := rowbell.index_problem(sqlstate, sqlerrm, plan.root);
+    perform rowbell.track_choose(plan, roots, null, 1) where is_alone;
+  end;
+  return jobs.postponed
+         || case when rowbell.track_close(plan, seqs, fans_out, page, failure) then array[tracker.tick_seq] end;
+end $$;
+
+-- HELPER for operator.
+-- Does a step of a tracker's own work in the caller's session, as a dispatcher would. It lets a command take the first
+-- walk where no dispatcher runs. Returns false if a table or the tracker was busy. Commit after each call.
+create or replace function rowbell.tracker_advance(tracker int) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp set jit = off set plan_cache_mode = force_generic_plan as $$
+begin
+  perform set_config('rowbell.index_turn', '500 ms', true);
+  perform rowbell.track_batch(p, '{}', fans_out => false, most => 2000)
+     from unnest(rowbell.builder_plans(tracker, null)) p;
+  return true;
+exception when object_in_use or lock_not_available then
+  return false;
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Reads all roots of a tracker at once, for an application's tests. Without `sends`, that is a new baseline.
+create or replace function rowbell.track_test_walk(plan rowbell.object_plan, cause bigint, sends boolean) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  walk rowbell.trackers;
+begin
+  walk.walk_seq := cause;
+  walk.begun_at := case when sends then now() end;
+  foreach walk.walk_phase in array '{copies,rows}'::text[] loop
+    loop
+      walk.walk_key := rowbell.track_walk(plan, walk, 2000, fans_out => false) ->> 'last_key';
+      exit when walk.walk_key is null;
+    end loop;
+  end loop;
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Does some jobs of a tracker in the transaction of an application's test. It takes no lock that other tests need, and
+-- waits neither for `settle` nor for the first walk. Returns the rows of build_batch.
+create or replace function rowbell.track_test_batch(plan rowbell.object_plan, seqs bigint[])
+returns table (seq bigint, state text, problem text)
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  jobs    record;
+  objects rowbell.object_change[];
+begin
+  jobs := rowbell.track_follow(plan, seqs, locks => false);
+  while jobs.roots <> '{}' loop
+    objects := rowbell.track_roots(plan, jobs.roots, sends => true, fans_out => false, keeps_rest => false);
+    jobs.roots := jobs.roots[cardinality(objects) + 1:];
+    return query select null::bigint, '55000', format('type %s: %s', (plan.reader).name, o.problem)
+                   from unnest(objects) o where o.problem is not null;
+  end loop;
+  perform rowbell.track_test_walk(plan, jobs.walk_seq, sends => true) where jobs.walk_seq is not null;
+  return query select unnest(jobs.postponed), 'later', null;
+exception when others then
+  if rowbell.error_spares_no_table(sqlstate) then
+    raise;
+  end if;
+  return query select unnest(seqs), '55000',
+                      format('type %s: %s', (plan.reader).name, rowbell.index_problem(sqlstate, sqlerrm, plan.root));
+end $$;

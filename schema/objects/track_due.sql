@@ -1,0 +1,269 @@
+-- Turns the jobs of a tracker into due roots, and lets tenants take turns among these. It reads only Rowbell's tables.
+
+-- HELPER for dispatcher, operator.
+-- Makes a due root that is not stored yet. Its tenant is a guess, which only decides whose turn it takes.
+create or replace function rowbell.due_root(key text, first_seq bigint, last_seq bigint, tenant text default '')
+returns rowbell.due_roots
+language sql immutable
+return row(null, key, tenant, first_seq, last_seq, null, null)::rowbell.due_roots;
+
+-- Returns the `gates` of a plan: for the id of each table whose events have all that the type reads of it, the names
+-- of these values.
+create or replace function rowbell.track_gates(settings jsonb, root rowbell.published) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (
+    select coalesce(jsonb_object_agg((r.source).id, names), '{}')
+      from rowbell.track_reads(settings, root) r cross join lateral (select array(
+        select (select min(f::text) from unnest((r.source).include) as f where rowbell.included_column(r.source, f) = c)
+          from unnest(r.columns) as c
+         -- A row with another key or scope is a delete and a create.
+         where array_position(rowbell.columns_to_read(r.source, (r.source).key || (r.source).scope), c) is null))
+        as g (names)
+     where array_position(names, null) is null);
+end $$;
+
+-- True if the captured values of an update prove that none of these has changed.
+create or replace function rowbell.track_is_touch(seq bigint, gate jsonb) returns boolean
+language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+begin
+  return gate = '[]' or exists (
+    select from rowbell.event_values v cross join rowbell.values_old(v.old, v.new, v.unchanged) as before
+     where v.event_seq = seq and v.subscription_id = 0
+       and (seq <= (select p.reused_seq from rowbell.published p where p.id = v.published_id)) is not true
+       and not exists (select from jsonb_array_elements_text(gate) as c, array_position(v.columns, c) as place
+                        where (before[place] = v.new[place]) is not true));
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- Begins a batch, and returns what its jobs stand for. With `locks`, it locks the tracker.
+--   roots      those that the jobs name. The tenant of a new root without a scope is NULL.
+--   searches   each `link` whose roots must be searched, with its `node`, and the `first_seq` and `last_seq` of its jobs
+--   walk_seq   the first job for which any root may have changed
+--   postponed  the jobs for which the batch has no room
+create or replace function rowbell.track_open(
+  plan rowbell.object_plan, seqs bigint[], locks boolean, ticket text default rowbell.caller_ticket(),
+  out roots rowbell.due_roots[], out searches jsonb, out walk_seq bigint, out postponed bigint[])
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  most_roots constant int := 2000;
+  job        record;
+  linked     record;
+  joined     rowbell.events[];
+  links      jsonb[];
+begin
+  perform rowbell.track_plan_check(rowbell.caller_of(ticket), plan);
+  if locks then
+    perform rowbell.tracker_lock(plan);
+  elsif plan.fault is null then
+    perform rowbell.track_shape_note(plan);
+  end if;
+  for job in select e as event, e.*, (select t.published_id from rowbell.event_types t where t.id = e.type_id)
+               from rowbell.events e where e.seq = any (seqs) and (plan.reader).id = any (e.fanout) order by e.seq loop
+    if job.data -> 'keys' <> '[]' and cardinality(roots) >= most_roots then
+      postponed := postponed || job.seq;
+    elsif job.data is not null then
+      roots := roots || array(
+        select rowbell.due_root(k, (job.data #> '{causes,0}')::bigint, (job.data #> '{causes,1}')::bigint)
+          from jsonb_array_elements_text(job.data -> 'keys') as k);
+    elsif job.key is null then
+      walk_seq := least(walk_seq, job.seq);
+    elsif (job.op = 'update' and rowbell.track_is_touch(job.seq, plan.gates -> job.published_id::text)) is not true then
+      if job.published_id = (plan.root).id then
+        roots := array_append(roots, rowbell.due_root(job.key, job.seq, job.seq, coalesce(
+          rowbell.scope_tenant(job.scope), case when job.op <> 'create' then '' end)));
+        continue when not (plan.declared).settings @? '$.joined[1 to last] ? (@.name == $.joined[0].name)';
+      end if;
+      joined := array_append(joined, job.event);
+    end if;
+  end loop;
+  if joined is null then
+    return;
+  end if;
+  for linked in
+      select n.id as node, l.link, min(e.seq) as first_seq, max(e.seq) as last_seq,
+             case when n.parent = 1 and rowbell.link_is_key(plan.root, n.ours)
+                  then rowbell.link_key(rowbell.link_of_type(l.link, n.type)) end as key
+        from rowbell.join_nodes((plan.declared).settings) n
+       cross join lateral (select p from rowbell.published p
+                            where p.name = n.name and p.tenant is null offset 0) as s (source)
+        join unnest(joined) e
+          on (select t.published_id from rowbell.event_types t where t.id = e.type_id) = (s.source).id
+       cross join rowbell.join_event_links(e, s.source, n.theirs) as l (link)
+       where (case when n.child then rowbell.link_of_type(l.link, n.type) else l.link end @> '[null]') is not true
+       group by n.id, n.parent, n.ours, n.type, l.link loop
+    if linked.link is null then
+      walk_seq := least(walk_seq, linked.first_seq);
+    elsif linked.key is not null then
+      roots := array_append(roots, rowbell.due_root(linked.key, linked.first_seq, linked.last_seq));
+    else
+      links := array_append(links, to_jsonb(linked));
+    end if;
+  end loop;
+  searches := to_jsonb(links);
+end $$;
+
+-- Stores due roots. Each change begins a root's rest again. A tracker's due_at is never later than those of its roots.
+create or replace function rowbell.due_roots_store(tracker int, roots rowbell.due_roots[], settle interval) returns void
+language plpgsql strict set search_path = pg_catalog, pg_temp as $$
+begin
+  with stored as (
+    insert into rowbell.due_roots as d (subscription_id, key, tenant, first_seq, last_seq, since, due_at)
+      select tracker, r.key,
+             coalesce((select rowbell.scope_tenant(c.scope) from rowbell.tracked_copies c
+                        where c.subscription_id = tracker and c.key = r.key), r.tenant, ''),
+             r.first_seq, r.last_seq, statement_timestamp(), rowbell.track_due_at(null, settle)
+        from unnest(roots) r
+      on conflict (subscription_id, key) do update
+        set first_seq = least(d.first_seq, excluded.first_seq), last_seq = greatest(d.last_seq, excluded.last_seq),
+            due_at = rowbell.track_due_at(d.since, settle)
+      returning d.due_at)
+  update rowbell.trackers t set due_at = s.due_at from (select min(k.due_at) as due_at from stored k) s
+   where t.subscription_id = tracker and s.due_at < coalesce(t.due_at, 'infinity');
+end $$;
+
+-- Returns at most `most` due roots. Each tenant after the last that had its turn gets an equal share.
+create or replace function rowbell.due_roots_next(tracker rowbell.trackers, most int) returns rowbell.due_roots[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  roots   constant rowbell.due_roots[] := array(
+    select d from rowbell.due_roots d
+     where d.subscription_id = tracker.subscription_id and d.due_at between tracker.due_at and statement_timestamp()
+     order by d.due_at limit most + 1);
+  turn    text := tracker.last_tenant;
+  tenants text[] := '{}'::text[];
+begin
+  if cardinality(roots) <= most then
+    return array(select r from unnest(roots) r
+                  order by row_number() over (partition by r.tenant order by r.due_at, r.first_seq), r.first_seq);
+  end if;
+  while cardinality(tenants) < most loop
+    turn := coalesce(
+      (select d.tenant from rowbell.due_roots d
+        where d.subscription_id = tracker.subscription_id and d.tenant > turn
+          and (d.due_at <= statement_timestamp()) is true order by d.tenant limit 1),
+      (select d.tenant from rowbell.due_roots d
+        where d.subscription_id = tracker.subscription_id
+          and (d.due_at <= statement_timestamp()) is true order by d.tenant limit 1));
+    exit when turn = tenants[1];
+    tenants := tenants || turn;
+  end loop;
+  return array(
+    select s.root from unnest(tenants) with ordinality as t (tenant, place) cross join lateral (
+      -- Unlike =, `between` keeps the tenant in the sort order, which only one index has.
+      select d as root, d.due_at, d.first_seq from rowbell.due_roots d
+       where d.subscription_id = tracker.subscription_id and d.tenant between t.tenant and t.tenant
+       order by d.tenant, d.due_at limit most / cardinality(tenants)) s
+     where s.due_at <= statement_timestamp()
+     order by row_number() over (partition by t.place order by s.due_at, s.first_seq), t.place);
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- Stores the distinct roots of a batch and asks for its walk. Returns at most `most` roots to read.
+-- Of very many roots, such as those of a shared row, the rest become jobs, so that no statement is long.
+create or replace function rowbell.track_choose(
+  plan rowbell.object_plan, roots rowbell.due_roots[], walk_seq bigint, most int,
+  ticket text default rowbell.caller_ticket())
+returns rowbell.due_roots[]
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  most_roots constant int := 5000;
+  job_roots  constant int := 2000;
+  builder    constant int := (plan.reader).id;
+  settle     interval;
+  rested     timestamptz;
+begin
+  perform rowbell.track_plan_check(rowbell.caller_of(ticket), plan);
+  select case when t.begun_at is null then '0' else rowbell.track_settle((plan.declared).source) end into settle
+    from rowbell.trackers t where t.subscription_id = builder;
+  rested := rowbell.track_due_at(null, settle);
+  with hastened as (   -- `settle` has become shorter, or the clock was set back
+    update rowbell.due_roots d set due_at = rested where d.subscription_id = builder and d.due_at > rested + '1 s'
+    returning 1)
+  update rowbell.trackers t
+     set due_at = case when t.due_at > rested then rested else t.due_at end,
+         walk_due_at = case when t.walk_due_at > rested then rested else t.walk_due_at end
+   where t.subscription_id = builder and greatest(t.due_at, t.walk_due_at) > rested;
+  perform rowbell.due_roots_store(builder, roots[:most_roots], settle);
+  if cardinality(roots) > most_roots then
+    perform rowbell.queue_direct(s, array(
+              select rowbell.track_job_event(builder, array_agg(r.key), min(r.first_seq), r.last_seq)
+                from unnest(roots[most_roots + 1:]) with ordinality r group by r.ordinality / job_roots, r.last_seq))
+       from rowbell.subscriptions s where s.id = builder;
+  end if;
+  perform rowbell.track_walk_ask(builder, walk_seq, settle) where walk_seq is not null;
+  return (select rowbell.due_roots_next(t, most) from rowbell.trackers t
+           where t.subscription_id = builder and t.due_at <= statement_timestamp());
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- Returns the roots that a page of a walk must read. `keys` is a page of the table, of which those without a copy
+-- count. If it is NULL, the page has `most` copies after the walk's key. A root that is resting is left to its own time.
+--   last_key  where the next page begins; NULL if this one is not full
+create or replace function rowbell.track_page(
+  plan rowbell.object_plan, tracker rowbell.trackers, keys text[], most int,
+  ticket text default rowbell.caller_ticket(), out roots rowbell.due_roots[], out last_key text)
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  builder   constant int := (plan.reader).id;
+  of_copies constant boolean := keys is null;
+begin
+  perform rowbell.track_plan_check(rowbell.caller_of(ticket), plan);
+  if of_copies then
+    keys := array(select c.key from rowbell.tracked_copies c
+                   where c.subscription_id = builder and c.key >= coalesce(tracker.walk_key, '')
+                     and c.key is distinct from tracker.walk_key and c.key <> rowbell.track_witness()
+                   order by c.key limit most);
+  elsif exists (select from unnest(keys) as k where octet_length(k) > 1024) then
+    perform rowbell.track_alert(builder, (plan.reader).name, 'omitted',
+                                'a row whose key has more than 1024 bytes has no events');
+  end if;
+  last_key := keys[most];
+  roots := array(
+    select rowbell.due_root(k, tracker.walk_seq, tracker.walk_seq) from unnest(keys) as k
+     where octet_length(k) <= 1024
+       and (of_copies
+            or (select true from rowbell.tracked_copies c where c.subscription_id = builder and c.key = k) is null)
+       and (tracker.due_at is null or tracker.begun_at is null
+            or (select true from rowbell.due_roots d where d.subscription_id = builder and d.key = k) is null));
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- Ends a batch, and gives the tracker its next tick. Returns true instead if its tick is among `seqs`, `may_keep` is
+-- true, and more work is due: that job then stays.
+--   page     of the walk, if one was read: its `last_key`, and how many roots it has `passed`
+--   failure  why no root can be read. Nothing is lost: the roots stay due, and a walk finds those that are unknown.
+create or replace function rowbell.track_close(
+  plan rowbell.object_plan, seqs bigint[], may_keep boolean, page jsonb, failure text,
+  ticket text default rowbell.caller_ticket())
+returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  retry   constant interval := interval '2 s';
+  builder constant int := (plan.reader).id;
+  settle  constant interval := rowbell.track_settle((plan.declared).source);
+  tracker rowbell.trackers;
+  due     timestamptz;
+begin
+  perform rowbell.track_plan_check(rowbell.caller_of(ticket), plan);
+  perform rowbell.track_walk_save(t, page ->> 'last_key', (page -> 'passed')::int, settle)
+     from rowbell.trackers t where t.subscription_id = builder and page is not null;
+  select * into tracker from rowbell.trackers t where t.subscription_id = builder;
+  if failure is not null and tracker.problem is null and not (plan.declared).settings ? 'until_seq' then
+    perform rowbell.track_alert(builder, (plan.reader).name, 'stopped', rowbell.object_problem(failure));
+  end if;
+  due := (select d.due_at from rowbell.due_roots d
+           where d.subscription_id = builder and d.due_at >= tracker.due_at order by d.due_at limit 1);
+  update rowbell.trackers t set due_at = due, problem = rowbell.object_problem(failure)
+   where t.subscription_id = builder and (t.due_at, t.problem) is distinct from (due, rowbell.object_problem(failure));
+  due := case when failure is null then least(due, tracker.walk_due_at) else clock_timestamp() + retry end;
+  if may_keep and tracker.tick_seq = any (seqs) and due <= clock_timestamp() then
+    return true;
+  end if;
+  perform rowbell.track_tick(builder, due, seqs);
+  return false;
+end $$;

@@ -1,0 +1,172 @@
+-- Reads the application's tables for a tracker, with the rights of the current user. One statement has a root's
+-- columns, joins, computed members, filter and tenant.
+
+-- HELPER for dispatcher, operator.
+-- Computes the members of a row within the statement that reads it. It is STABLE, so it has that snapshot. Returns
+-- the result of compute_call. `inputs` has the row's values under the names in computed.inputs.
+create or replace function rowbell.track_compute(computed jsonb, inputs jsonb, scope text) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  tenant constant text := coalesce(split_part(scope, chr(31), 1), '');
+  result record;
+begin
+  if scope is null and computed -> 'needs_scope' = 'true' then
+    return null;
+  elsif rowbell.compute_scope_fault(computed, tenant) is not null then
+    return jsonb_build_object('problem', rowbell.compute_scope_fault(computed, tenant));
+  end if;
+  result := rowbell.compute_call(computed, row(
+    (computed ->> 'wanted')::text[],
+    (select jsonb_object_agg(i.key, inputs -> i.value) from jsonb_each_text(computed -> 'inputs') i), null, tenant));
+  if octet_length(result.object::text) > (computed -> 'most')::int then
+    result.object := rowbell.object_cut(result.object, (computed -> 'most')::int);
+  end if;
+  return to_jsonb(result);
+end $$;
+
+-- Returns the settings that a tracked type's reader has besides the type's own (object_types.sql).
+create or replace function rowbell.track_reader_settings(settings jsonb, root rowbell.published) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return jsonb_build_object('only', rowbell.object_members(settings)) || coalesce((
+    select jsonb_build_object(
+             'inputs', jsonb_path_query_array(i.columns, '$.*'),
+             'computed', settings -> 'computed' || jsonb_build_object(
+               'inputs', i.columns, 'needs_scope', settings ? 'scope_node',
+               'wanted', array(select jsonb_path_query(settings, '$.computed.members.name') #>> '{}')::text),
+             'computes_by', 'rowbell.track_compute')
+      from (select coalesce(jsonb_object_agg(f, coalesce(rowbell.included_column(root, f), f)), '{}') as columns
+              from jsonb_array_elements_text(settings #> '{computed,columns}') as f) i
+     where settings ? 'computed'), '{}');
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Returns a reader for only those members of a root that fit into one document, together with the computed ones.
+create or replace function rowbell.track_narrow_reader(plan rowbell.object_plan, key text)
+returns rowbell.subscriptions
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  most    constant int := rowbell.index_document_max_bytes() * 0.49;
+  reader  rowbell.subscriptions := plan.reader;
+  plain   rowbell.subscriptions := plan.reader;
+  fitting jsonb;
+begin
+  plain.settings := plain.settings - 'computes_by';
+  plan.reader := plain;
+  fitting := rowbell.object_cut(coalesce((rowbell.object_read_apart(plan, key)).object, '{}'), most);
+  reader.settings := jsonb_set(reader.settings, '{computed,most}', to_jsonb(most)) || jsonb_build_object(
+    'only', array(select m from jsonb_array_elements_text(reader.settings -> 'only') as m where fitting ? m),
+    'columns', array(select c from jsonb_array_elements_text(reader.settings -> 'columns') as c where fitting ? c));
+  return reader;
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Returns the present objects of the first of these keys, and of at least one. A root that is gone, fails the filter
+-- or has lost its parent has no object. If its row could not even be looked up, it has a problem and the op `delete`.
+-- Errors that all roots would have are raised. is_preview: a problem may quote values.
+create or replace function rowbell.track_read(plan rowbell.object_plan, keys text[], is_preview boolean default false)
+returns rowbell.object_change[]
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  settings constant jsonb := (plan.reader).settings;
+  room     int := 4 * 1024 * 1024;   -- of the objects; the session holds several copies of them
+  read     record;
+  computed jsonb;
+  present  rowbell.object_change;
+  objects  rowbell.object_change[] := '{}'::rowbell.object_change[];
+begin
+  if plan.fault is not null then
+    raise exception '%', plan.fault using errcode = 'object_not_in_prerequisite_state';
+  end if;
+  for read in select * from rowbell.index_read_rows(plan.reader, plan.root, keys) loop
+    exit when read.postponed or room <= 0;
+    if read.problem is not null and rowbell.document_is_too_large(read.problem) then
+      exit when objects <> '{}' and rowbell.index_turn_is_over();
+      select * into read
+        from rowbell.index_read_rows(rowbell.track_narrow_reader(plan, read.key), plan.root, array[read.key]);
+    end if;
+    present := rowbell.object_change_of(
+      plan.place, 0, read.key, case when not rowbell.document_is_too_large(read.problem) then 'delete' end,
+      of_child => true, problem => read.problem);
+    present.object := read.document::jsonb;
+    computed := present.object -> 'rowbell_computed';
+    if computed ->> 'state' = '57014' then
+      present.problem := rowbell.compute_label(computed ->> 'member')
+                         || ': it took too long: add an index or change it, and requeue the job';
+    elsif computed ->> 'state' is not null then
+      present.problem := rowbell.compute_label(computed ->> 'member') || ': ' || case
+        when is_preview then computed ->> 'message'
+        else rowbell.compute_error_shown(computed ->> 'state', computed ->> 'message') end;
+      if computed ->> 'state' ^@ '42' then
+        raise exception '%', present.problem using errcode = 'object_not_in_prerequisite_state';
+      end if;
+    end if;
+    present.problem := coalesce(present.problem, computed ->> 'problem');
+    if present.problem is not null or computed #> '{object,rowbell_where}' = 'false'
+       or read.scope is null and settings ? 'scope_node' then
+      present.object := null;
+    elsif present.object is not null then
+      if settings -> 'columns' <> settings -> 'fields' then
+        present := rowbell.object_complete(plan, present, read.scope, present.object);
+      end if;
+      if computed is not null then
+        present.object := present.object - 'rowbell_computed' || (computed -> 'object') - 'rowbell_where';
+      end if;
+      present.scope := read.scope;
+      present.is_cut := not present.object ?& plan.members;
+      room := room - octet_length(read.document);
+    end if;
+    objects := array_append(objects, present);
+  end loop;
+  return objects;
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Returns the roots that the `searches` of track_open lead to. If they are too many, or cannot be found, `walk_seq` has
+-- the job that needs a walk. A few links are searched one by one, so that each root gets its own cause.
+create or replace function rowbell.track_search(
+  plan rowbell.object_plan, searches jsonb, out roots rowbell.due_roots[], out walk_seq bigint)
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  few     constant int := 8;
+  sources rowbell.published[];
+  search  record;
+  parents record;
+begin
+  sources := rowbell.join_lock(plan.reader, plan.root, null);
+  for search in
+      select s.node, array_agg(s.link) as links, min(s.first_seq) as first_seq,
+             case count(*) when 1 then max(s.last_seq) else 0 end as last_seq
+        from jsonb_to_recordset(searches) as s (node int, link jsonb, first_seq bigint, last_seq bigint)
+       group by s.node, case when jsonb_array_length(searches) <= few then s.link end loop
+    parents := rowbell.join_parents(plan.reader, sources, search.node, search.links, null);
+    if parents.keys is null or parents.more or cardinality(roots) > rowbell.join_search_rows() then
+      walk_seq := least(walk_seq, search.first_seq);
+    else
+      roots := roots || array(select rowbell.due_root(k, search.first_seq, search.last_seq)
+                                from unnest(parents.keys) as k where octet_length(k) <= 1024);
+    end if;
+  end loop;
+exception when others or query_canceled then
+  if sqlstate in ('55006', '55P03')
+     or rowbell.error_spares_no_table(sqlstate) and not (sqlstate = '57014' and rowbell.compute_has_used(1)) then
+    raise;
+  end if;
+  walk_seq := (select min((s -> 'first_seq')::bigint) from jsonb_array_elements(searches) as s);
+end $$;
+
+-- HELPER for dispatcher, operator.
+-- Gives new roots the tenants of their parents, so that an import takes only its own tenant's turns.
+create or replace function rowbell.track_guess_tenants(plan rowbell.object_plan, roots rowbell.due_roots[])
+returns rowbell.due_roots[]
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  scopes jsonb;
+begin
+  scopes := rowbell.object_scopes(plan.reader, false, array(select r.key from unnest(roots) r where r.tenant is null));
+  return array(select rowbell.due_root(r.key, r.first_seq, r.last_seq,
+                                       coalesce(r.tenant, split_part(scopes ->> r.key, chr(31), 1)))
+                 from unnest(roots) r);
+exception when others then   -- the read of the objects reports it
+  return roots;
+end $$;

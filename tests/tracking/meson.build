@@ -1,0 +1,5 @@
+# The keys are explained in tests/meson.build.
+
+test_scripts += {
+  'tracking_cases-e2e': {'sources': files('cases.test.mjs'), 'suites': ['tracking', 'long'], 'needs': ['npm']},
+}
