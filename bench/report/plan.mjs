@@ -10,7 +10,7 @@ export const RUNS = {
     write_path: { command: 'write_path --rounds 3', smoke: '--rounds 1 --seconds 1' },
     values: { command: 'values --only writes --rounds 3', smoke: '--rounds 1 --seconds 1' },
     first_write: { command: 'first_write', smoke: '--rounds 1 --tables 2' },
-    objects: { command: 'objects', smoke: '--rounds 1 --updates 200 --seconds 1 --documents 3 --rows 1000' },
+    objects: { command: 'objects', smoke: '--rounds 1 --updates 200 --seconds 1 --documents 3 --rows 1000 --roots 1000' },
     ordinary: { command: 'ordinary', smoke: '--seconds 1' },
     path: { command: 'path --replicas 1,4 --seconds 45', smoke: '--seconds 3' },
     sse_latency: { command: 'sse_latency --pause 20', smoke: '--rounds 1 --count 20' },
