@@ -31,13 +31,28 @@ end $$;
 -- PUBLIC for operator.
 -- Deletes the events with their jobs and attempts, and the timers except schedules. Returns the number of events.
 -- It refuses unless the name of the database has the word test, or `database` is that name. It uses DELETE, because
--- TRUNCATE would make parallel tests wait for each other's transactions.
+-- TRUNCATE would make parallel tests wait for each other's transactions. Tracked types get a new baseline, which is
+-- read with the caller's rights.
 create or replace function rowbell.clear_events(database text default null) returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  done constant record := rowbell.clear_events_as(database);
+begin
+  if done.tracks then
+    perform rowbell.track_test_baselines();
+  end if;
+  return done.cleared;
+end $$;
+
+-- INTERNAL for everybody. It checks its caller's rights itself.
+-- Deletes for rowbell.clear_events. `tracks` is true if there is a tracked type.
+create or replace function rowbell.clear_events_as(
+  database text, out cleared bigint, out tracks boolean, ticket text default rowbell.caller_ticket())
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  walks   bigint[];
-  cleared bigint;
+  walks bigint[];
 begin
+  perform rowbell.caller_of(ticket, 'rowbell.clear_events');
   perform rowbell.test_database_check('rowbell.clear_events', database, 'undelivered events would be lost');
   -- Timers are deleted before events, because this DELETE waits for a relay that is firing them.
   delete from rowbell.timers t where t.cron is null;
@@ -65,7 +80,8 @@ begin
   update rowbell.subscription_state s
      set not_before = null, failing_since = null, refused_since = null, last_failure_at = null, last_error = null
    where num_nonnulls(s.not_before, s.failing_since, s.refused_since, s.last_failure_at) > 0;
-  return cleared;
+  perform rowbell.trackers_clear();
+  tracks := exists (select from rowbell.object_types o where o.source ? 'track');
 end $$;
 
 -- Fans out these events, or the first of them, with the statement of a relay, which the build inserts. The settings are

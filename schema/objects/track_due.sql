@@ -243,7 +243,6 @@ returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  retry   constant interval := interval '2 s';
   builder constant int := (plan.reader).id;
   settle  constant interval := rowbell.track_settle((plan.declared).source);
   tracker rowbell.trackers;
@@ -260,7 +259,9 @@ begin
            where d.subscription_id = builder and d.due_at >= tracker.due_at order by d.due_at limit 1);
   update rowbell.trackers t set due_at = due, problem = rowbell.object_problem(failure)
    where t.subscription_id = builder and (t.due_at, t.problem) is distinct from (due, rowbell.object_problem(failure));
-  due := case when failure is null then least(due, tracker.walk_due_at) else clock_timestamp() + retry end;
+  due := case when failure is null then least(due, tracker.walk_due_at) else clock_timestamp() + least(greatest(
+    case when tracker.problem is not null then (now() - (tracker.alerted ->> 'stopped')::timestamptz) / 10 end,
+    interval '1 s'), interval '30 s') end;
   if may_keep and tracker.tick_seq = any (seqs) and due <= clock_timestamp() then
     return true;
   end if;

@@ -38,11 +38,11 @@ export async function openForum(t) {
   const shop = await openTables(t, TABLES);
   await shop.sql(declare('comment.saved', SOURCE));
   for (const tenant of 'ab') await shop.addWebhook(tenant, 'comment.*', tenant);
-  shop.start('relay');
-  shop.start('dispatcher');
+  const kills = [shop.start('relay'), shop.start('dispatcher')];
   await shop.gets({});
   return {
     ...shop,
+    stop: () => Promise.all(kills.map(kill => kill())),
     /** Changes keys of the source of comment.saved. @param {object} keys */
     set: keys => shop.sql(declare('comment.saved', { ...SOURCE, ...keys })),
 
