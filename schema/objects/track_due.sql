@@ -7,6 +7,15 @@ returns rowbell.due_roots
 language sql immutable
 return row(null, key, tenant, first_seq, last_seq, null, null)::rowbell.due_roots;
 
+-- Returns where a due root is stored. Unlike =, `between` keeps the key in the sort order, which only one index has
+-- (docs/internals/decisions/0006-plans.md). The planner inlines it.
+create or replace function rowbell.due_root_stored(tracker int, root_key text) returns table (at tid)
+language sql stable
+begin atomic
+  select d.ctid from rowbell.due_roots d
+   where d.subscription_id = tracker and d.key between root_key and root_key order by d.key limit 1;
+end;
+
 -- Returns the `gates` of a plan: for the id of each table whose events have all that the type reads of it, the names
 -- of these values.
 create or replace function rowbell.track_gates(settings jsonb, root rowbell.published) returns jsonb
@@ -38,7 +47,7 @@ end $$;
 -- INTERNAL for dispatcher, operator.
 -- Begins a batch, and returns what its jobs stand for. With `locks`, it locks the tracker.
 --   roots      those that the jobs name. The tenant of a new root without a scope is NULL.
---   searches   each `link` whose roots must be searched, with its `node`, and the `first_seq` and `last_seq` of its jobs
+--   searches   each `link` whose roots must be searched, with its `node`, `first_seq` and `last_seq`
 --   walk_seq   the first job for which any root may have changed
 --   postponed  the jobs for which the batch has no room
 create or replace function rowbell.track_open(
@@ -151,7 +160,6 @@ begin
   end loop;
   return array(
     select s.root from unnest(tenants) with ordinality as t (tenant, place) cross join lateral (
-      -- Unlike =, `between` keeps the tenant in the sort order, which only one index has.
       select d as root, d.due_at, d.first_seq from rowbell.due_roots d
        where d.subscription_id = tracker.subscription_id and d.tenant between t.tenant and t.tenant
        order by d.tenant, d.due_at limit most / cardinality(tenants)) s
@@ -180,8 +188,9 @@ begin
     from rowbell.trackers t where t.subscription_id = builder;
   rested := rowbell.track_due_at(null, settle);
   with hastened as (   -- `settle` has become shorter, or the clock was set back
-    update rowbell.due_roots d set due_at = rested where d.subscription_id = builder and d.due_at > rested + '1 s'
-    returning 1)
+    update rowbell.due_roots d set due_at = rested where d.ctid = any (array(
+      select o.ctid from rowbell.due_roots o
+       where o.subscription_id = builder and o.due_at > rested + '1 s' order by o.due_at limit most_roots)))
   update rowbell.trackers t
      set due_at = case when t.due_at > rested then rested else t.due_at end,
          walk_due_at = case when t.walk_due_at > rested then rested else t.walk_due_at end
@@ -200,7 +209,7 @@ end $$;
 
 -- INTERNAL for dispatcher, operator.
 -- Returns the roots that a page of a walk must read. `keys` is a page of the table, of which those without a copy
--- count. If it is NULL, the page has `most` copies after the walk's key. A root that is resting is left to its own time.
+-- count. If it is NULL, the page has `most` copies after the walk's key. A resting root is left to its own time.
 --   last_key  where the next page begins; NULL if this one is not full
 create or replace function rowbell.track_page(
   plan rowbell.object_plan, tracker rowbell.trackers, keys text[], most int,
@@ -228,7 +237,7 @@ begin
        and (of_copies
             or (select true from rowbell.tracked_copies c where c.subscription_id = builder and c.key = k) is null)
        and (tracker.due_at is null or tracker.begun_at is null
-            or (select true from rowbell.due_roots d where d.subscription_id = builder and d.key = k) is null));
+            or (select true from rowbell.due_root_stored(builder, k)) is null));
 end $$;
 
 -- INTERNAL for dispatcher, operator.
@@ -259,6 +268,7 @@ begin
            where d.subscription_id = builder and d.due_at >= tracker.due_at order by d.due_at limit 1);
   update rowbell.trackers t set due_at = due, problem = rowbell.object_problem(failure)
    where t.subscription_id = builder and (t.due_at, t.problem) is distinct from (due, rowbell.object_problem(failure));
+  due := case when due > clock_timestamp() + settle + '1 s' then now() else due end;   -- track_choose hastens it
   due := case when failure is null then least(due, tracker.walk_due_at) else clock_timestamp() + least(greatest(
     case when tracker.problem is not null then (now() - (tracker.alerted ->> 'stopped')::timestamptz) / 10 end,
     interval '1 s'), interval '30 s') end;

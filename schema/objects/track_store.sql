@@ -181,7 +181,7 @@ begin
     nth := nth + 1;
     root := roots[nth];
     if root.due_at is not null then
-      delete from rowbell.due_roots d where d.subscription_id = tracker and d.key = root.key;
+      delete from rowbell.due_roots d where d.ctid = (select s.at from rowbell.due_root_stored(tracker, root.key) s);
     end if;
     select * into copy from rowbell.tracked_copies c where c.subscription_id = tracker and c.key = root.key;
     if present.op = 'delete' and copy.shape <> today

@@ -229,6 +229,24 @@ test('a tenant overtakes the import of another, and the change of its shared row
   }
 });
 
+test('the work for a backlog of 1,000 tenants is linear, whatever the statistics say', async t => {
+  const forum = await openForum(t);
+  await forum.stop();
+  await forum.sql(`insert into boards select i, i from generate_series(3, 1002) i; insert into cards select id, id from boards where id > 2;
+    insert into comments select i, 3 + i % 1000 from generate_series(3, 4002) i`);
+  await forum.sql('vacuum analyze rowbell.due_roots, rowbell.tracked_copies, rowbell.trackers');
+  await forum.sql(`insert into rowbell.due_roots select subscription_id, id, card_id, 0, 0, now(), now() from rowbell.trackers, comments where id > 2;
+    update rowbell.trackers set due_at = now()`);
+  await forum.sql("begin; set local rowbell.index_turn = '1 min'");
+  const batch = () => forum.sql("select from rowbell.trackers, rowbell.build_objects(subscription_id, '{}')");
+  for (let nth = 0; nth < 5; nth++) await batch();
+  assert.deepEqual(await forum.sql("select count(*)::int as events, count(distinct scope)::int as tenants from rowbell.events where data ? 'op'"),
+    [{ events: 1000, tenants: 1000 }]);
+  const [{ rows }] = await forum.sql(`select sum(pg_stat_get_xact_tuples_returned(oid))::int as rows from pg_class
+    where relname ~ '^(due_roots|tracked_copies)'`);
+  assert.ok(rows > 1000 && rows < 20000, `it read ${rows} rows`);
+});
+
 test('lost copies mean a new baseline and an alert', async t => {
   const forum = await openForum(t);
   await forum.sql('truncate rowbell.tracked_copies; update comments set views = 1');
