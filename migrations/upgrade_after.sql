@@ -94,6 +94,7 @@ begin
                      (53, 'hold_jobs', 'stream_open'), (53, 'heartbeat', 'stream_start'),
                      (54, 'index_read_rows', 'object_links'), (54, 'index_read_rows', 'object_changes'),
                      (54, 'index_read_rows', 'objects_store'), (63, 'index_read_rows', 'object_plans'),
+                     (64, 'index_read_rows', 'compute_note_slow'), (64, 'index_read_rows', 'compute_departed'),
                      (63, 'index_write', 'build_announce'), (65, 'index_read_rows', 'track_open'),
                      (65, 'index_read_rows', 'track_choose'), (65, 'index_read_rows', 'track_page'),
                      (65, 'index_read_rows', 'track_store'), (65, 'index_read_rows', 'track_close'),
@@ -113,6 +114,8 @@ begin
       execute format('grant select, delete on rowbell.endpoint_tests to %s', needed.grantee);
     elsif needed.added = 'object_plans' then
       execute format('grant select on rowbell.object_types, rowbell.ended_types to %s', needed.grantee);
+    elsif needed.added = 'track_open' then
+      execute format('grant select on rowbell.trackers, rowbell.due_roots to %s', needed.grantee);
     end if;
   end loop;
 end $$;
