@@ -22,6 +22,7 @@ create table rowbell.trackers (
 
 create table rowbell.tracked_copies (
   shape           bigint,
+  event_seq       bigint,
   failed_seq      bigint,
   subscription_id int not null,
   key             text not null,
@@ -54,5 +55,6 @@ create table rowbell.due_roots (
 create index due_roots_time on rowbell.due_roots (subscription_id, due_at);
 create index due_roots_tenant on rowbell.due_roots (subscription_id, tenant, due_at);
 
+alter table rowbell.index_walks add column tracker_id int;
 alter table rowbell.ended_types add column successor int;
 alter type rowbell.object_plan add attribute outline jsonb, add attribute gates jsonb;

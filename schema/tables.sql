@@ -337,6 +337,7 @@ create table rowbell.index_walks (
                                                         -- begun.
   shape           text,                                 -- For a backfill: the options that it began with. It starts again if they change.
   rows_sent       bigint not null default 0,            -- For a backfill: how many rows got a job.
+  tracker_id      int,                                  -- For the backfill of a tracked type, whose name it has: the tracker.
   primary key (subscription_id, name)
 );
 
@@ -962,6 +963,7 @@ create table rowbell.trackers (
 -- The last object of each root of a tracker. Only functions read it.
 create table rowbell.tracked_copies (
   shape           bigint,                               -- See tracked_shapes.
+  event_seq       bigint,                               -- It contains the events of its root up to this seq, and no later one.
   failed_seq      bigint,                               -- The event of its poisoned job, if the last read failed.
   subscription_id int not null,                         -- The tracker.
   key             text not null,                        -- The root's key, or rowbell.track_witness.

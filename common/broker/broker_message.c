@@ -41,6 +41,15 @@ struct names {
     const char *scope; // may be NULL
 };
 
+// The end of a backfill has its table's name in the subject. That of a tracked type has the type in place of the table.
+static bool ends_backfill_of_type(const struct webhook_event *event) {
+    if (!event->backfill_table || !event->subject || strchr(event->subject, '/')) {
+        return false;
+    }
+    size_t length = strlen(event->subject), table_length = strlen(event->backfill_table);
+    return length < table_length || strcmp(event->subject + length - table_length, event->backfill_table) != 0;
+}
+
 // The table is the type without its last part. Backfills and tests have types of their own, but belong with their
 // table's changes. The result may point into `texts`.
 static struct names names_of(const struct broker_target *target, const struct webhook_event *event,
@@ -48,7 +57,11 @@ static struct names names_of(const struct broker_target *target, const struct we
     const char *subject = event->subject ? event->subject : "", *dot = strrchr(event->type, '.');
     struct names names = {
         .type = span_of(event->type), .aggregate = aggregate_of(subject), .key = span_of(key_of(subject))};
-    if (event->backfill_table) {
+    if (ends_backfill_of_type(event)) {
+        const char *type = event->backfill_table, *last = strrchr(type, '.');
+        names.table = last ? (struct span){type, (size_t)(last - type)} : span_of(type);
+        names.type = target->values.backfill_with_creates ? span_of(type) : names.type;
+    } else if (event->backfill_table) {
         buffer_format(texts, "%s.create", event->backfill_table);
         names.table = span_of(event->backfill_table);
         names.type = target->values.backfill_with_creates ? span_of(buffer_cstr(texts)) : names.type;

@@ -14,7 +14,7 @@ struct webhook_event {
     const char *subscription_scope; // NULL if the subscription spans tenants
     bool is_sample;                 // it is made up, and its body says "test":true
     // What a broker's message needs to know of the data.
-    const char *backfill_table; // the published name, for a backfill's row or end; else NULL
+    const char *backfill_table; // the published name or tracked type, for a backfill's row or end; else NULL
     const char *row_version;    // may be NULL; a recorded event has none, whatever its members are called
     bool is_collection;         // it is about any rows of its table, as that of a TRUNCATE is
 };

@@ -12,7 +12,7 @@
 -- arrives as a live event.
 --
 -- Only backfill_read touches the application's table. It runs as the dispatcher, with the checks of
--- rows/table_open.sql.
+-- rows/table_open.sql. The walk of a tracked type reads copies instead (backfill_objects.sql).
 
 -- Returns a text of everything that a walk's position and its choice of rows depend on. If this text changes, the walk
 -- starts again. A restored dump changes the OID. Its keys may sort differently, so continuing could skip rows.
@@ -99,7 +99,7 @@ begin
             from rowbell.jobs_waiting k
            where k.subscription_id = target.id
              and k.event_seq > walk.version_mark and k.event_seq <= backfill.last_seq) j
-   where (select rowbell.event_kind(e) from rowbell.events e where e.seq = j.event_seq) = 'backfill';
+   where (select rowbell.event_is_read(e) from rowbell.events e where e.seq = j.event_seq);
   if jobs.open + jobs.poisoned > 0 then
     perform rowbell.backfill_wait(target.id, case when jobs.poisoned > 0
                                                   then format('%s poisoned jobs: requeue or cancel them', jobs.poisoned)
@@ -111,7 +111,9 @@ begin
   walk := rowbell.walk_save(target.id, walk.name, walk.mark, 'done', null, 0);
   perform rowbell.queue_direct(target, rowbell.direct_events(
     target, 'rowbell.backfill.done', array[rowbell.published_subject(publication)],
-    array[jsonb_build_object('table', publication.name, 'rows', walk.rows_sent, 'skipped', walk.refused,
+    array[jsonb_build_object('table', coalesce((select t.type from rowbell.backfill_types(target) t
+                                                 where t.tracker = walk.tracker_id and t.place = 1), publication.name),
+                             'rows', walk.rows_sent, 'skipped', walk.refused,
                              'version', rowbell.row_version(walk.version_mark, 0, 0),
                              'tables_left', (select count(*) from rowbell.index_walks o
                                               where o.subscription_id = target.id and o.phase <> 'done'))],
@@ -122,6 +124,7 @@ end $$;
 -- INTERNAL for dispatcher.
 -- Begins a step: it starts, restarts or ends the current walk, or notes what the backfill waits for. If the step should
 -- read rows, `most` is above 0, and published_id, columns and after_key tell backfill_read what to read.
+-- For a tracked type, these three are NULL.
 create or replace function rowbell.backfill_prepare(
   subscription int, out most int, out published_id int, out columns text[], out after_key text)
 language plpgsql security definer set search_path = pg_catalog, pg_temp
@@ -132,15 +135,25 @@ declare
   target      rowbell.subscriptions;
   publication rowbell.published;
   walk        rowbell.index_walks;
+  tracked     record;
+  shape       text;
 begin
   most := 0;
   select * into strict backfill from rowbell.backfills o
    where o.subscription_id = subscription and not o.paused for update;
   select * into target from rowbell.subscriptions o where o.id = subscription;
   walk := rowbell.backfill_walk(target.id);
-  select * into publication from rowbell.backfill_tables(target) t
-   where t.id = walk.published_id and cardinality(t.key) > 0;
-  if not found then   -- the table was unpublished, or the subscription no longer gets it
+  if walk.tracker_id is null then
+    select * into publication from rowbell.backfill_tables(target) t
+     where t.id = walk.published_id and cardinality(t.key) > 0;
+    shape := case when found then rowbell.backfill_shape(target, publication) end;
+  else
+    tracked := rowbell.backfill_tracker(target, walk);
+    publication := tracked.root;
+    shape := tracked.shape;
+    walk.tracker_id := coalesce((tracked.tracker).subscription_id, walk.tracker_id);
+  end if;
+  if shape is null then   -- the table was unpublished, or the subscription no longer gets it
     update rowbell.index_walks o
        set phase = 'done', updated_at = now(), refused_rows = '{the subscription no longer gets the rows of this table}'
      where o.subscription_id = target.id and o.name = walk.name;
@@ -150,11 +163,10 @@ begin
       using errcode = 'undefined_table';
   elsif target.state <> 'active' then
     perform rowbell.backfill_wait(target.id, 'the subscription, which is ' || target.state);
-  elsif walk.shape is distinct from rowbell.backfill_shape(target, publication) then
+  elsif walk.shape is distinct from shape then
     -- The next step opens the walk. Its transaction is younger than every writer that has a lower version.
     update rowbell.index_walks o
-       set version_mark = nextval('rowbell.events_seq_seq'), shape = rowbell.backfill_shape(target, publication),
-           rows_sent = 0,
+       set version_mark = nextval('rowbell.events_seq_seq'), shape = shape, tracker_id = walk.tracker_id, rows_sent = 0,
            warning = case when o.rows_sent = 0 then o.warning else format(
              'it started over after %s rows, which arrive again with new ids: '
              'a dump was restored, or the table or the subscription was changed', o.rows_sent) end
@@ -164,9 +176,14 @@ begin
   else
     walk := rowbell.walk_open(target.id, walk.version_mark, walk.name, publication);
     if walk.phase = 'waiting' then
+      update rowbell.index_walks o set rows_expected = 0   -- the table's estimate says nothing about one tenant
+       where o.subscription_id = target.id and o.name = walk.name and o.rows_expected > 0
+         and o.tracker_id is not null and target.scope is not null;
       perform rowbell.backfill_wait(target.id, 'older transactions to end');
     elsif walk.phase = 'sweep' then
       perform rowbell.backfill_end(target, publication, backfill, walk);
+    elsif walk.tracker_id is not null then
+      most := rowbell.backfill_room(backfill, walk);
     else
       most := rowbell.backfill_room(backfill, walk);
       published_id := publication.id;
@@ -258,6 +275,47 @@ begin
   return cardinality(seqs);
 end $$;
 
+-- Locks a backfill and returns its current walk. Raises an error unless that is reading rows.
+create or replace function rowbell.backfill_reading(subscription int) returns rowbell.index_walks
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  walk constant rowbell.index_walks := rowbell.backfill_walk(subscription);
+begin
+  perform from rowbell.backfills b where b.subscription_id = subscription and not b.paused for update;
+  if not found or walk.phase is distinct from 'rows' then
+    raise exception 'rowbell: no backfill of subscription % is reading rows', subscription
+      using errcode = 'object_not_in_prerequisite_state';
+  end if;
+  return walk;
+end $$;
+
+-- Ends a step that has looked at some rows, up to the walk's after_key, and has recorded the events `seqs`. It queues
+-- their jobs, returns their number, and sets the size and the time of the next step.
+create or replace function rowbell.backfill_save(
+  target rowbell.subscriptions, walk rowbell.index_walks, seqs bigint[], looked int, refused text[])
+returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  most_rows constant int := 1000;
+  sent      bigint;
+begin
+  sent := rowbell.backfill_fan_out(target, seqs);
+  update rowbell.index_walks o set rows_sent = o.rows_sent + sent
+   where o.subscription_id = target.id and o.name = walk.name;
+  perform rowbell.walk_save(
+    target.id, walk.name, walk.mark, case when walk.after_key is null then 'sweep' else 'rows' end,
+    walk.after_key, looked, refused);
+  update rowbell.backfills b
+     set step_rows = case when cardinality(seqs) >= b.step_rows
+                               and (b.waits_for is null or b.stepped_at > now() - interval '0.5 s')
+                          then least(2 * b.step_rows, most_rows) else b.step_rows end,
+         first_seq = coalesce(seqs[1], b.first_seq), last_seq = coalesce(seqs[cardinality(seqs)], b.last_seq),
+         stepped_at = now(), waits_for = null, error = null,
+         due_at = now() + coalesce(sent / b.rate, 0) * interval '1 s'
+   where b.subscription_id = target.id;
+  return sent;
+end $$;
+
 -- INTERNAL for dispatcher.
 -- Makes events and jobs of the rows that backfill_read returned, and saves the walk. Returns the number of jobs.
 create or replace function rowbell.backfill_queue(
@@ -266,18 +324,11 @@ returns bigint
 language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
 #variable_conflict use_variable
 declare
-  most_rows   constant int := 1000;
-  walk        constant rowbell.index_walks := rowbell.backfill_walk(subscription);
+  walk        rowbell.index_walks := rowbell.backfill_reading(subscription);
   target      rowbell.subscriptions;
   publication rowbell.published;
   seqs        bigint[];
-  sent        bigint;
 begin
-  perform from rowbell.backfills b where b.subscription_id = subscription and not b.paused for update;
-  if not found or walk.phase is distinct from 'rows' then
-    raise exception 'rowbell: no backfill of subscription % is reading rows', subscription
-      using errcode = 'object_not_in_prerequisite_state';
-  end if;
   select * into target from rowbell.subscriptions o where o.id = subscription;
   select * into publication from rowbell.backfill_tables(target) t where t.id = walk.published_id;
   if walk.shape is distinct from rowbell.backfill_shape(target, publication)
@@ -302,21 +353,10 @@ begin
         from unnest(seqs, images) as r (seq, image);
   end if;
 
-  sent := rowbell.backfill_fan_out(target, seqs);
-  update rowbell.index_walks o set rows_sent = o.rows_sent + sent
-   where o.subscription_id = target.id and o.name = walk.name;
-  perform rowbell.walk_save(
-    target.id, walk.name, walk.mark, case when after_key is null then 'sweep' else 'rows' end, after_key, looked,
+  walk.after_key := after_key;
+  return rowbell.backfill_save(
+    target, walk, seqs, looked,
     array(select left(k, 80) || ': this key cannot be an address' from unnest(keys) k where not rowbell.key_fits(k)));
-  update rowbell.backfills b
-     set step_rows = case when cardinality(keys) >= b.step_rows
-                               and (b.waits_for is null or b.stepped_at > now() - interval '0.5 s')
-                          then least(2 * b.step_rows, most_rows) else b.step_rows end,
-         first_seq = coalesce(seqs[1], b.first_seq), last_seq = coalesce(seqs[cardinality(seqs)], b.last_seq),
-         stepped_at = now(), waits_for = null, error = null,
-         due_at = now() + coalesce(sent / b.rate, 0) * interval '1 s'
-   where b.subscription_id = target.id;
-  return sent;
 end $$;
 
 -- INTERNAL for dispatcher.
@@ -338,7 +378,9 @@ begin
   if subscription is not null then
     begin
       step := rowbell.backfill_prepare(subscription);
-      if step.most > 0 then
+      if step.most > 0 and step.published_id is null then
+        queued := rowbell.backfill_queue_objects(subscription, step.most);
+      elsif step.most > 0 then
         page := rowbell.backfill_read(subscription, step.published_id, step.columns, step.most, step.after_key);
         queued := rowbell.backfill_queue(
           subscription, step.columns, page.keys, page.scopes, page.images, page.looked, page.after_key);

@@ -68,22 +68,48 @@ begin
   end if;
 end $$;
 
--- Queues a walk for each table of the subscription that `wanted` names (NULL names all), unless a walk of it is under
--- way. Returns the number of tables, including the tables that were under way.
+-- Queues the walk of a table or of a tracker. Returns false if one is under way.
+create or replace function rowbell.backfill_add_walk(
+  subscription int, walk_name text, publication int, tracker int, expected bigint)
+returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if exists (select from rowbell.index_walks w
+              where w.subscription_id = subscription and w.phase <> 'done'
+                and (w.published_id = publication or w.tracker_id = tracker)) then
+    return false;
+  end if;
+  delete from rowbell.index_walks w
+   where w.subscription_id = subscription and w.phase = 'done'
+     and (w.published_id = publication or w.tracker_id = tracker or w.name = walk_name);
+  insert into rowbell.index_walks
+      (subscription_id, name, published_id, tracker_id, phase, mark, mark_xact, rows_expected)
+    values (subscription, walk_name, publication, tracker, 'waiting', 0, pg_current_xact_id(), expected)
+    on conflict do nothing;
+  if not found then
+    raise exception 'rowbell.backfill: a table that had the name % is still being sent', walk_name
+      using errcode = 'object_in_use', hint = 'Wait for it, or cancel it.';
+  end if;
+  return true;
+end $$;
+
+-- Queues a walk for each table and tracker of the subscription that `wanted` names (NULL names all), unless a walk of
+-- it is under way. Returns their number, including those that were under way.
 create or replace function rowbell.backfill_start(caller name, subscription int, wanted text, rate float8) returns int
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 #variable_conflict use_variable
 declare
   target      rowbell.subscriptions;
   publication rowbell.published;
-  tables      int := 0;
-  going       int := 0;
+  tables      int;
+  going       int;
   objects     text;
 begin
   select * into target from rowbell.subscriptions o where o.id = subscription;
   insert into rowbell.backfills as b (subscription_id, rate) values (target.id, rate)
     on conflict on constraint backfills_pkey do update
       set rate = coalesce(excluded.rate, b.rate), paused = false, due_at = now(), error = null;
+  select * into tables, going from rowbell.backfill_start_objects(caller, target, wanted);
   for publication in select * from rowbell.backfill_tables(target) t
                       where t.relation is not null and rowbell.backfill_is_named(t, wanted) loop
     if cardinality(publication.key) = 0 then
@@ -93,31 +119,20 @@ begin
     end if;
     perform rowbell.backfill_check(caller, target, publication);
     tables := tables + 1;
-    if exists (select from rowbell.index_walks w
-                where w.subscription_id = target.id and w.published_id = publication.id and w.phase <> 'done') then
-      going := going + 1;
-      continue;
-    end if;
-    delete from rowbell.index_walks w
-     where w.subscription_id = target.id and w.phase = 'done'
-       and (w.published_id = publication.id or w.name = publication.relation::text);
-    insert into rowbell.index_walks (subscription_id, name, published_id, phase, mark, mark_xact, rows_expected)
-      values (target.id, publication.relation::text, publication.id, 'waiting', 0, pg_current_xact_id(),
-              rowbell.table_rows_expected(publication.relation))
-      on conflict do nothing;
-    if not found then
-      raise exception 'rowbell.backfill: a table that had the name % is still being sent', publication.relation
-        using errcode = 'object_in_use', hint = 'Wait for it, or cancel it.';
-    end if;
+    going := going + (not rowbell.backfill_add_walk(target.id, publication.relation::text, publication.id, null,
+                                                    rowbell.table_rows_expected(publication.relation)))::int;
   end loop;
   select left(string_agg(o.type, ', ' order by o.type), 300) into objects from rowbell.subscribed_objects(target) o
-   where wanted is null or wanted in (o.type, (o.declared).source ->> 'from');
+   where (wanted is null or wanted in (o.type, (o.declared).source ->> 'from'))
+     and not rowbell.object_has_reads(o.declared)
+     and (tables = 0 or not rowbell.backfill_names_tracker(target, (o.declared).subscription_id, null));
   if objects is not null and tables = 0 then
-    raise exception 'rowbell.backfill: object types have no backfill: %', objects
+    raise exception 'rowbell.backfill: these object types have no backfill: %', objects
       using errcode = 'feature_not_supported',
-            hint = 'Replay the events that are still stored, or backfill a subscription to the tables themselves.';
+            hint = 'A type with `track` that sends creates has one. Or replay the events that are still stored.';
   elsif objects is not null then
-    raise warning 'rowbell.backfill: it sends only rows, because object types have no backfill: %', objects;
+    raise warning 'rowbell.backfill: it sends only rows and tracked objects. These object types have no backfill: %',
+      objects using hint = 'A type with `track` that sends creates has one.';
   end if;
   if tables = 0 then
     raise exception 'rowbell.backfill: % gets the creates or updates of no published table with a key%', target.name,
@@ -151,7 +166,7 @@ end $$;
 -- PUBLIC for subscribe, operator.
 -- Sends one of the caller's webhooks, brokers or workers the existing rows of its tables, and returns the number of
 -- tables. A dispatcher does the work after the commit. A table that is under way continues.
---   table_name  send only this table
+--   table_name  send only this table, or the objects of this tracked type
 --   rate        send at most this many rows per second
 create or replace function rowbell.backfill(subscription text, table_name text default null, rate float8 default null)
 returns int
@@ -232,7 +247,7 @@ begin
   perform from rowbell.backfills b where b.subscription_id = target.id for update;
   update rowbell.index_walks w set phase = 'done', updated_at = now()
    where w.subscription_id = target.id and w.phase <> 'done'
-     and (table_name is null or w.name = table_name
+     and (table_name is null or w.name = table_name or rowbell.backfill_names_tracker(target, w.tracker_id, table_name)
           or exists (select from rowbell.published_tables() p
                       where p.id = w.published_id and rowbell.backfill_is_named(p, table_name)));
   get diagnostics tables = row_count;

@@ -147,6 +147,7 @@ begin
 
       ('tracked_copies', null, 'The last object of each root of a tracker. Only functions read it.'),
       ('tracked_copies', 'shape', 'See tracked_shapes.'),
+      ('tracked_copies', 'event_seq', 'It contains the events of its root up to this seq, and no later one.'),
       ('tracked_copies', 'failed_seq', 'The event of its poisoned job, if the last read failed.'),
       ('tracked_copies', 'subscription_id', 'The tracker.'),
       ('tracked_copies', 'key', 'The root''s key, or rowbell.track_witness.'),
@@ -621,6 +622,7 @@ begin
       ('index_walks', 'refused_rows', 'Key and reason of the first 20 of them.'),
       ('index_walks', 'warning', 'What is wrong with the mapping of the index, or that the backfill started over.'),
       ('index_walks', 'published_id', 'For a backfill: its table. The phase sweep then waits for the last jobs.'),
+      ('index_walks', 'tracker_id', 'For the backfill of a tracked type, whose name it has: the tracker.'),
       ('index_walks', 'version_mark',
        'For a backfill: the seq that makes the version of its rows; NULL until it has begun.'),
       ('index_walks', 'shape', 'For a backfill: the options that it began with. It starts again if they change.'),

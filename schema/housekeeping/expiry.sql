@@ -56,13 +56,14 @@ begin
                where (k.subscription_id, k.event_seq) > (target.id, progress.reached_seq)
                  and k.subscription_id <= target.id
                order by k.subscription_id, k.event_seq limit most) j
-        left join lateral (select v.occurred_at, v.fanned_out_at, rowbell.event_kind(v) as kind from rowbell.events v
+        left join lateral (select v.occurred_at, v.fanned_out_at, rowbell.event_is_read(v) as is_read
+                             from rowbell.events v
                             where j.state <> 'cancelled' and v.seq = j.event_seq limit 1) e on true loop
     exit when job.occurred_at >= before;
     looked := looked + 1;
     progress.reached_seq := job.event_seq;
     -- A backfill must be complete when it says so. It waits for its receiver, so its rows are few.
-    continue when job.state = 'cancelled' or job.kind = 'backfill';
+    continue when job.state = 'cancelled' or job.is_read;
     if job.state = 'running' or job.fanned_out_at >= before then
       due_soon := coalesce(due_soon, job.event_seq);
     else

@@ -67,7 +67,8 @@ begin
 
   with looked as materialized (
     select e.seq, e.type_id, e.scope, e.key, e.op, e.subject, e.data, e.occurred_at, e.fanned_out_at, e.fanout,
-           rowbell.event_kind(e) as kind, rowbell.net_is_partial(e) as is_partial
+           rowbell.event_kind(e) as kind, rowbell.net_is_partial(e) as is_partial,
+           rowbell.may_have_document(e) and rowbell.event_is_read(e) as is_read
       from rowbell.events e where e.seq between first_seq and end_seq order by e.seq limit least(most, 10000))
   select max(l.seq), count(*),
          array_agg(l.seq order by l.seq) filter (
@@ -82,6 +83,7 @@ begin
              and (types is null
                   or l.type_id in (select t.id from rowbell.event_types t, unnest(types) as p
                                     where rowbell.type_matches(p, t.type)))
+             and not l.is_read
              -- A route may outlast the wish for a table's type (retired_routes.sql).
              and (target.kind = 'index'
                   or l.type_id in (select t.id from rowbell.event_types t

@@ -203,10 +203,12 @@ begin
     elsif present.object is null then
       delete from rowbell.tracked_copies c where c.subscription_id = tracker and c.key = root.key;
     else
-      insert into rowbell.tracked_copies (subscription_id, key, scope, shape, object)
-        values (tracker, root.key, present.scope, today, present.object)
+      insert into rowbell.tracked_copies (subscription_id, key, scope, shape, object, event_seq)
+        values (tracker, root.key, present.scope, today, present.object,
+                coalesce((events[cardinality(events)]).seq, copy.event_seq))
         on conflict (subscription_id, key) do update
-          set scope = excluded.scope, shape = excluded.shape, object = excluded.object, failed_seq = null;
+          set scope = excluded.scope, shape = excluded.shape, object = excluded.object, failed_seq = null,
+              event_seq = excluded.event_seq;
     end if;
     if copy.failed_seq is not null then
       delete from rowbell.jobs_waiting w where w.subscription_id = tracker and w.event_seq = copy.failed_seq;

@@ -82,7 +82,7 @@ begin atomic
      and (case
             when t.type = 'rowbell.test' then not e.data ? 'type' or rowbell.offer_covers(link, e.data ->> 'type')
             when t.type ^@ 'rowbell.backfill.'
-              then exists (select from unnest('{.create,.update}'::text[]) as op
+              then exists (select from unnest('{.create,.update,""}'::text[]) as op   -- "": a tracked type
                             where rowbell.offer_covers(link, (e.data ->> 'table') || op))
             else rowbell.offer_covers(link, t.type) end)
    limit 1;

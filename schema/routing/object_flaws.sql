@@ -5,6 +5,13 @@ create or replace function rowbell.object_scope_table(declared rowbell.object_ty
 language sql immutable
 return (declared).settings -> 'joined' -> (coalesce(((declared).settings -> 'scope_node')::int, 1) - 1) ->> 'name';
 
+-- HELPER for operator.
+-- True if a backfill can send objects under this type, with the op `read`.
+create or replace function rowbell.object_has_reads(declared rowbell.object_types) returns boolean
+language sql immutable
+return (declared).source ? 'track' and coalesce((declared).source -> 'operations' ?| case
+         when (declared).source ? 'becomes' then '{create}'::text[] else '{create,update}' end, true);
+
 -- Returns the object types that a subscription asks for and may get. It need not be stored.
 --   in_scope  false if the subscription has a scope and the type's events have none, so that it gets none of them
 create or replace function rowbell.subscribed_objects(target rowbell.subscriptions)

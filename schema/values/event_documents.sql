@@ -20,6 +20,16 @@ begin atomic
    where v.event_seq = seq and v.subscription_id = 0 and v.columns is null and v.new is not null limit 1;
 end;
 
+-- True for a row or an object that a backfill sends.
+create or replace function rowbell.event_is_read(event rowbell.events) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if rowbell.may_have_document(event) and event.data ->> 'op' = 'read' then
+    return exists (select from rowbell.event_sources(event.seq));
+  end if;
+  return rowbell.event_kind(event) = 'backfill';
+end $$;
+
 -- INTERNAL for dispatcher, operator.
 -- Returns the time of the change that an object event was built from, or NULL for another event, and for one of 0.5.0.
 create or replace function rowbell.cause_time(seq bigint) returns timestamptz

@@ -21,6 +21,13 @@ START_TEST(a_backfill_has_the_topic_of_its_creates_with_every_placeholder) {
     broker_message_init(&message, &target, &events[1], 1);
     ck_assert_str_eq(message.topic, "a._b-rowbell.backfill.read-t.1.a._b");
     broker_message_close(&message);
+
+    static const struct webhook_event end_of_type = {
+        .type = "rowbell.backfill.done", .subject = "posts", .data = "{}", .backfill_table = "post.saved"};
+    target.values.backfill_with_creates = true;
+    broker_message_init(&message, &target, &end_of_type, 1);
+    ck_assert_str_eq(message.topic, "post-post.saved-posts");
+    broker_message_close(&message);
 }
 
 // The trigger's update is captured before the insert that fired it.

@@ -1,5 +1,6 @@
 # The keys are explained in tests/meson.build.
 
 test_scripts += {
+  'tracking_backfill-e2e': {'sources': files('backfill.test.mjs'), 'suites': ['tracking', 'long'], 'needs': ['npm']},
   'tracking_cases-e2e': {'sources': files('cases.test.mjs'), 'suites': ['tracking', 'long'], 'needs': ['npm']},
 }
