@@ -11,6 +11,7 @@
 #include "cli/line/progress.h"
 #include "cli/line/result_json.h"
 #include "cli/sql.h"
+#include "cli/tracking.h"
 #include "common/base/clock.h"
 #include "common/base/variables.h"
 #include "common/db/db_row.h"
@@ -287,6 +288,14 @@ static bool take_turn(struct cli *cli, struct error *ret_error) {
     return true;
 }
 
+// A first walk can be long, and another deploy must not wait for it.
+static bool finish_tracking(const struct applying *applying, struct error *ret_error) {
+    struct cli *cli = applying->cli;
+    const char *name = text_at(applying->file.document, "name");
+    return cli_query(cli, &sql_apply_unlock, DB_VALUES(DB_INT(PQbackendPID(cli->conn))), NULL, ret_error) &&
+           tracking_finish(cli, *name ? name : "default", NULL, ret_error);
+}
+
 // Runs `rowbell migrate` on a connection of its own. Its report goes to stderr, because stdout is the plan.
 static bool migrate(const struct cli *cli, struct error *ret_error) {
     struct cli migration = *cli;
@@ -349,7 +358,7 @@ static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
         ok = error_set(ret_error, ERROR_PROBLEMS, "%d change%s to make: run rowbell apply", applying->changes, plural);
     }
     json_object_put(steps);
-    return ok;
+    return ok && (!applies || finish_tracking(applying, ret_error));
 }
 
 // Names what else is wrong with a file whose types have wrong keys, if the database can tell.

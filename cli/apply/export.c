@@ -192,6 +192,7 @@ static json_object *schema_of_key(const struct file_key *key) {
             "{\"anyOf\": [{\"type\": " SCALAR "}, {\"type\": \"array\", \"items\": {\"type\": " SCALAR "}}]}",
         [SHAPE_MAP] = "{\"type\": \"object\"}",
         [SHAPE_JSON] = "{\"type\": [\"object\", \"array\", \"string\"]}",
+        [SHAPE_SWITCH] = "{\"type\": [\"boolean\", \"object\", \"string\"]}",
     };
     json_object *schema = key->is_section ? schema_of_section(key->rule.key)
                           : key->rule.type == VALUE_BOOLEAN

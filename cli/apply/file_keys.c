@@ -149,6 +149,8 @@ enum key_shape file_key_shape(const struct file_key *key) {
     case VALUE_TEMPLATE:
     case VALUE_JSON:
         return key->is_section ? SHAPE_MAP : SHAPE_JSON;
+    case VALUE_SWITCH:
+        return SHAPE_SWITCH;
     default:
         return SHAPE_ONE;
     }

@@ -22,5 +22,11 @@ void file_keys_init(struct file_keys *keys, const char *place);
 const struct file_key *file_keys_find(const struct file_keys *keys, const char *typed, bool *ret_negated);
 const char *file_keys_nearest(const struct file_keys *keys, const char *typed);
 
-enum key_shape { SHAPE_ONE, SHAPE_LIST, SHAPE_MAP, SHAPE_JSON }; // the last: YAML, a JSON text, or the path of a file
+enum key_shape {
+    SHAPE_ONE,
+    SHAPE_LIST,
+    SHAPE_MAP,
+    SHAPE_JSON,   // YAML, a JSON text, or the path of a file
+    SHAPE_SWITCH, // a boolean or a map
+};
 enum key_shape file_key_shape(const struct file_key *key);

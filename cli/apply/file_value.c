@@ -274,7 +274,7 @@ static bool read_json(struct reading *reading, const struct file_key *key, json_
     }
     reading->expansion->in_template = false;
     json_object_object_add(json, name, value);
-    return ok && (!is_data || json_object_is_type(value, json_type_object) || strcmp(name, "track") == 0 ||
+    return ok && (!is_data || json_object_is_type(value, json_type_object) ||
                   refuse(reading, "expected keys below it, or a file with a JSON object"));
 }
 
@@ -311,7 +311,13 @@ bool file_value_read(struct reading *reading, const struct file_key *key, json_o
     if (key->rule.type == VALUE_TEMPLATES) {
         return read_templates(reading, key, node, json);
     }
-    if (shape != SHAPE_ONE) {
+    if (shape == SHAPE_SWITCH && is_collection(node)) {
+        json_object *settings = NULL;
+        bool ok = read_data(reading, node, &settings);
+        json_object_object_add(json, key->rule.key, settings);
+        return ok;
+    }
+    if (shape == SHAPE_MAP || shape == SHAPE_LIST) {
         return shape == SHAPE_MAP ? read_pairs(reading, key, node, json) : read_list(reading, key, node, json);
     }
     int uses = reading->expansion->uses;

@@ -10,6 +10,7 @@
 #include "cli/line/result_json.h"
 #include "cli/sql.h"
 #include "cli/subscription/option_values.h"
+#include "cli/tracking.h"
 #include "common/base/json_read.h"
 #include "common/base/text_file.h"
 #include <stdlib.h>
@@ -156,8 +157,9 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
     if (option_given(cli, "webhook") && option_given(cli, "no-webhook")) {
         return error_set(ret_error, ERROR_USAGE, "give --webhook or --no-webhook, not both");
     }
-    if (option_given(cli, "from") && (option_given(cli, "schema") || option_given(cli, "example"))) {
-        return error_set(ret_error, ERROR_USAGE, "with --from, the schema and the example come from the columns");
+    const char *source = option_given(cli, "of") ? "of" : "from";
+    if (option_given(cli, source) && (option_given(cli, "schema") || option_given(cli, "example"))) {
+        return error_set(ret_error, ERROR_USAGE, "with --%s, the schema and the example come from the columns", source);
     }
     const char *name = cli->arguments[0];
     const char *webhook = option_given(cli, "webhook") ? "true" : option_given(cli, "no-webhook") ? "false" : NULL;
@@ -175,6 +177,7 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
     if (ok) {
         output_done(cli->json, FIELDS("declared", name), "declared %s", name);
         managed_warn(file, "type", name);
+        ok = tracking_finish(cli, NULL, name, ret_error);
     } else if (strncmp(ret_error->sqlstate, "22", 2) == 0) {
         ret_error->code = ERROR_USAGE;
     }

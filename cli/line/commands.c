@@ -58,6 +58,7 @@ static const struct command_option uninstall_options[] = {
 };
 
 #define ROW_FLAG(key, type, ...) FLAG(__VA_ARGS__),
+#define NO_WALK_WAIT_OPTION FLAG("no-wait", NULL, "do not wait for the first walk of a tracked type")
 #define NO_WEBHOOK_OPTION FLAG("no-webhook", NULL, "keep its events private: no webhook or broker gets them")
 
 static const struct command_option publish_options[] = {
@@ -395,6 +396,7 @@ static const struct command_option type_declare_options[] = {
 #define SOURCE_OPTION(key, type, name, argument, help) FLAG(name, argument, help, .section = "Object events"),
 #include "common/rules/source_options.def"
     FLAG("unset", "FLAG,FLAG", "restore the default of condition, join, ...; from ends the building of its events"),
+    NO_WALK_WAIT_OPTION,
     {0},
 };
 
@@ -428,6 +430,7 @@ static const struct command_option plan_options[] = {
 static const struct command_option apply_options[] = {
     PLAN_OPTIONS,
     FLAG("skip-broken", NULL, "only warn of unchanged tables and types that a migration has broken"),
+    NO_WALK_WAIT_OPTION,
     FLAG("check-environment", NULL, "refuse a marked database also if ROWBELL_ENVIRONMENT is not set"),
     FLAG("migrate", NULL, "first install or upgrade the schema, as rowbell migrate does"),
     FLAG("no-roles", NULL, "with --migrate: do not create or use roles"),

@@ -77,6 +77,7 @@ bool stack_apply(struct stack *stack, const struct cli *cli) {
     if (option_given(cli, "no-roles")) {
         words_add(&apply->arguments, "--no-roles");
     }
+    words_add(&apply->arguments, "--no-wait");
     words_add(&apply->arguments, "--skip-broken"); // a restart must still deliver everything else
     return family_start(&stack->family, apply);
 }

@@ -1,10 +1,15 @@
 -- Changes some keys of a type's source, and keeps the others.
 -- Parameters:
 --   @type
---   @changes  a JSON null removes a key; for `from`, it removes all stored ones
+--   @changes  a JSON null removes a key; for `from` and `of`, it removes all stored ones. Each of these two replaces
+--             the other.
 -- Locks: those of rowbell.set_type_source. Index: event_types_type_key.
 select rowbell.set_type_source(@type, (select jsonb_object_agg(o.key, o.value)
                                          from jsonb_each(coalesce(kept.source, '{}') || @changes::jsonb) o
                                         where o.value <> 'null'))
-  from (select case when not @changes::jsonb @> '{"from": null}' then rowbell.type_source_shown(@type) end)
+  from (select jsonb_object_agg(o.key, o.value)
+          from rowbell.type_source_shown(@type) as stored cross join jsonb_each(stored) o
+         where case when @changes::jsonb ->> 'of' is not null then o.key in ('operations', 'condition', 'becomes')
+                    when @changes::jsonb ->> 'from' is not null then o.key <> 'of'
+                    else not (@changes::jsonb ? 'from' or @changes::jsonb ? 'of' and stored ? 'of') end)
        as kept (source);

@@ -1,6 +1,7 @@
 #include "cli/subscription/option_values.h"
 #include "cli/line/arguments.h"
 #include "cli/line/option_flags.h"
+#include "cli/line/result_json.h"
 #include "common/base/config.h"
 #include "common/base/text_file.h"
 #include "common/base/typed.h"
@@ -35,6 +36,15 @@ static bool read_boolean(void *arg, const char *text) {
     struct reading *reading = arg;
     reading->value = json_object_new_boolean(!option_rule_is_negated(reading->rule));
     return true;
+}
+
+static bool read_switch(void *arg, const char *text) {
+    struct reading *reading = arg;
+    bool is_on;
+    reading->value = config_parse_boolean(text, &is_on, &(struct error){0})
+                         ? json_object_new_boolean(is_on)
+                         : result_json_parse_exactly(text, &(struct error){0});
+    return reading->value || expected(reading, text, "true, false, or its settings as a JSON object");
 }
 
 static bool read_text(void *arg, const char *text) {
@@ -164,6 +174,7 @@ static const struct reader {
     [VALUE_HEADERS] = {read_header, json_object_new_object, 0},
     [VALUE_STATUSES] = {read_status, json_object_new_object, ','},
     [VALUE_PROPERTIES] = {read_pair, json_object_new_object, ','},
+    [VALUE_SWITCH] = {.read = read_switch},
     [VALUE_TEMPLATE] = {.read = read_text},
     [VALUE_TEMPLATES] = {read_pair, json_object_new_object, 0},
 };

@@ -46,6 +46,7 @@ enum option_type {
     VALUE_PROPERTIES,   // an object of texts, whose keys are among SETTINGS_PROPERTIES
     VALUE_TEMPLATE,     // a text: schema/values/body_templates.sql
     VALUE_TEMPLATES,    // an object of these, whose keys are type patterns
+    VALUE_SWITCH,       // a boolean, or an object of settings, which means true
     VALUE_JSON,
 };
 

@@ -308,6 +308,7 @@ static void publish_options_sql(struct buffer *text, const void *rows) {
 
 static void source_options_sql(struct buffer *text, const void *rows) {
     const char *const TEXT = "string", *const LIST = "array", *const JSON = "object";
+    const char *const SWITCH = "boolean or object";
 #define SOURCE_OPTION(key, type, ...) buffer_format(text, "%s  '%s', '%s'", text->length > 0 ? ",\n" : "", #key, type);
 #include "common/rules/source_options.def"
     buffer_char(text, '\n');

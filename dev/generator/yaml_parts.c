@@ -3,8 +3,11 @@
 #include <string.h>
 
 static const char *form_of(const struct file_key *key) {
-    static const char *const shapes[] = {
-        [SHAPE_ONE] = "text", [SHAPE_LIST] = "list", [SHAPE_MAP] = "map", [SHAPE_JSON] = "JSON"};
+    static const char *const shapes[] = {[SHAPE_ONE] = "text",
+                                         [SHAPE_LIST] = "list",
+                                         [SHAPE_MAP] = "map",
+                                         [SHAPE_JSON] = "JSON",
+                                         [SHAPE_SWITCH] = "boolean or map"};
     switch (key->rule.type) {
     case VALUE_BOOLEAN:
         return "boolean";

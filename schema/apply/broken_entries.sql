@@ -29,7 +29,8 @@ begin
   elsif step.object = 'type' then   -- its action can be `change`, because default columns follow the root
     select step.problem into step.broken
       from rowbell.object_type_named(step.name) o join rowbell.event_types t on t.id = o.type_id
-     where step.options = jsonb_build_object('description', t.description, 'webhook', t.webhook, 'source', o.source)
+     where step.options = jsonb_build_object('description', t.description, 'webhook', t.webhook,
+                                             'source', rowbell.source_written(o.source))
        and coalesce(rowbell.object_fault(o), rowbell.object_owner_denied(o), rowbell.compute_fault(o)) is not null;
   end if;
   return step;

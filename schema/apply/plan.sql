@@ -138,7 +138,7 @@ begin
     else
       steps := steps || array(
         select rowbell.plan_one(rowbell.plan_step_new(caller, file, object, e.key), e.value, document, prune, adopt)
-          from jsonb_each(document -> (object || 's')) e order by e.key);
+          from jsonb_each(document -> (object || 's')) e order by e.value ? 'of', e.key);   -- leaders go first
     end if;
   end loop;
   steps := steps || array(select rowbell.plan_leftovers(caller, document, steps, prune, adopt) where prune is not null);

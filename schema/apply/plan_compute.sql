@@ -1,6 +1,11 @@
 -- What a plan does for computed members (objects/compute_function.sql). Its rehearsal has the rights of Rowbell's
 -- owner, so it only writes their probes. The caller then examines these with its own rights.
 
+-- True if a type's entry has SQL expressions.
+create or replace function rowbell.entry_has_expressions(given jsonb) returns boolean
+language sql immutable
+return jsonb_typeof(given -> 'compute') = 'object' or given #>> '{track,where}' is not null;
+
 -- Returns the step of a type that equals its entry as a change, if its function must be written again. `tables` has the
 -- steps of the tables that change.
 create or replace function rowbell.plan_compute_renewed(step rowbell.plan_step, tables rowbell.plan_step[])
@@ -47,7 +52,7 @@ declare
   home constant name := (select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace
                           where c.oid = root.relation and has_schema_privilege(step.caller, n.oid, 'create'));
 begin
-  if home is not null and jsonb_typeof(given -> 'compute') = 'object' and not exists (
+  if home is not null and rowbell.entry_has_expressions(given) and not exists (
        select from rowbell.event_types t where t.type = step.name and not rowbell.acts_as(step.caller, t.owner)) then
     step.options := jsonb_build_object('examine', jsonb_build_object(
       'schema', home, 'is_same', (rowbell.object_type_named(step.name)).source = step.options -> 'source',
@@ -55,8 +60,10 @@ begin
         select coalesce(jsonb_object_agg(m.key, rowbell.compute_query_sql(
                  rowbell.compute_parse(m.value, home), root, is_probe => true)), '{}')
           from rowbell.source_parts(rowbell.entry_source(given)) p
-         cross join jsonb_each_text(p.part -> 'compute') m
-         where not exists (select from rowbell.source_faults(null, p.part)))));
+         cross join jsonb_each_text(case p.key
+           when 'compute' then jsonb_path_query_first(p.part, 'strict $.compute ? (@.type() == "object")')
+           when 'track' then jsonb_build_object('rowbell_where', p.part #> '{track,where}') end) m
+         where m.value is not null and not exists (select from rowbell.source_faults(null, p.part)))));
     return next step;
   end if;
 end $$;

@@ -57,11 +57,33 @@ begin
   return readers;
 end $$;
 
+-- Returns what a document does to a stored definition:
+--   edits  it stays with its builder, and the document's types say what it needs
+--   ends   it ends now, or has ended
+--   waits  it goes on until the tracker that takes its place has begun
+--   keeps  the document leaves it alone
+create or replace function rowbell.plan_type_fate(declared rowbell.object_types, document jsonb, prune boolean)
+returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  given constant jsonb := document -> 'types' -> (rowbell.object_reader(declared)).name;
+begin
+  return case
+    when declared.settings ? 'until_seq' then 'ends'
+    when given is null then case when prune and declared.file = document ->> 'name' then 'ends' else 'keeps' end
+    when given ? 'of' then case when given -> 'of' = declared.source -> 'of' then 'edits' else 'waits' end
+    when rowbell.entry_is_tracked(given) and not declared.source ? 'track' then 'waits'
+    when given -> 'from' = declared.source -> 'from' and rowbell.entry_is_tracked(given) = (declared.source ? 'track')
+      then 'edits'
+    else 'ends' end;
+end $$;
+
 -- True if a type that ends, or has ended, still needs a table's options. A change that commits during the deploy has
 -- its own values, but its tenant would be in doubt if its parent lost net. So a parent keeps that to the end.
 create or replace function rowbell.ending_type_needs(declared rowbell.object_types, table_name text) returns boolean
 language sql stable
 return (declared).settings ? 'scope_node' and (declared).settings #>> '{joined,1,name}' = table_name
+       and not (declared).source ? 'track'
     or rowbell.ended_type_has_work(jsonb_populate_record(
          null::rowbell.ended_types, to_jsonb(declared) || jsonb_build_object('until_seq', coalesce(
            ((declared).settings -> 'until_seq')::bigint, (select q.last_value from rowbell.events_seq_seq q)))));
@@ -75,12 +97,10 @@ declare
   table_name constant text := (rowbell.published_of(step.relation)).name;
 begin
   if not exists (select from unnest(steps) s where s.unique_name = table_name) and exists (
-       select from rowbell.built_types() o cross join rowbell.object_reader(o) r
+       select from rowbell.built_types() o
         where table_name = any (rowbell.object_tables(o))
-          and case when o.settings ? 'until_seq'
-                        or o.file = document ->> 'name'
-                           and document #> array['types', r.name, 'from'] is distinct from o.source -> 'from'
-                   then rowbell.ending_type_needs(o, null) end) then
+          and case rowbell.plan_type_fate(o, document, prune => true)
+                when 'ends' then rowbell.ending_type_needs(o, null) when 'waits' then true end) then
     step := rowbell.plan_kept(step, document);
     step.effects := array['an object type still has changes to build from it: a later prune removes it'];
   end if;
@@ -96,11 +116,8 @@ begin
   return query
     select n.*
       from rowbell.built_types() o cross join rowbell.object_reader(o) r cross join rowbell.object_needs(r, was) n
-     where case when o.settings ? 'until_seq' then rowbell.ending_type_needs(o, was.name)
-                when document #> array['types', r.name, 'from'] = o.source -> 'from' then false
-                when document -> 'types' ? r.name or prune and o.file = document ->> 'name'
-                  then rowbell.ending_type_needs(o, was.name)
-                else true end
+     where case rowbell.plan_type_fate(o, document, prune)
+             when 'ends' then rowbell.ending_type_needs(o, was.name) when 'edits' then false else true end
     union
     select 'net', null where rowbell.published_has_consumers(was)
     union

@@ -7,19 +7,36 @@ language sql stable
 return (select coalesce(jsonb_object_agg(o.key, o.value), '{}') from jsonb_each(given) o
          where rowbell.source_option_types() ? o.key);
 
+-- True if a type's entry is that of an object type.
+create or replace function rowbell.has_source(given jsonb) returns boolean
+language sql immutable
+return given ?| '{from,of}';
+
+-- True if a type's entry is that of a tracked type.
+create or replace function rowbell.entry_is_tracked(given jsonb) returns boolean
+language sql immutable
+return (given ? 'of' or given -> 'track' <> 'false') is true;
+
 -- Takes a source apart. The first part has only its root and scope, and no `key`. Each other one adds one key, or one
 -- item of a key.
 create or replace function rowbell.source_parts(source jsonb) returns table (key text, part jsonb)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   most_parts constant int := 200;
-  root       constant jsonb := jsonb_build_object('from', source -> 'from', 'columns', '[]'::jsonb);
+  is_tracked constant boolean := rowbell.entry_is_tracked(source);
+  root       constant jsonb :=
+    jsonb_build_object('from', source -> 'from', 'columns', '[]'::jsonb, 'track', is_tracked);
   scoped     constant jsonb := root || jsonb_build_object('scope', source -> 'scope');
 begin
   return query values (null, root), (null, scoped);
   return query
-    -- Only joins and computed members depend on the scope.
-    select o.key, case when o.key in ('join', 'compute') then scoped else root end || jsonb_build_object(o.key, i.item)
+    -- Only joins and computed members depend on the scope. The expressions of a tracked type also depend on its joins,
+    -- and its conditions on all members.
+    select o.key, case when is_tracked and o.key in ('condition', 'becomes') then source - '{condition,becomes}'::text[]
+                       when is_tracked and o.key in ('compute', 'track')
+                         then scoped || jsonb_build_object('join', source -> 'join')
+                       when o.key in ('join', 'compute') then scoped
+                       else root end || jsonb_build_object(o.key, i.item)
       from jsonb_each(source - '{from,scope}'::text[]) o
      cross join lateral (
        select jsonb_build_array(e) from jsonb_array_elements(o.value) as e where jsonb_typeof(o.value) = 'array'
@@ -55,7 +72,8 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   stored constant rowbell.event_types := (select t from rowbell.event_types t where t.type = step.name);
 begin
-  if given -> 'from' is null or stored.id is not null and not rowbell.may_manage(step.caller, stored.owner)
+  if given -> 'from' is null or given ? 'of'
+     or stored.id is not null and not rowbell.may_manage(step.caller, stored.owner)
      or not has_function_privilege(step.caller, 'rowbell.set_type_source'::regproc::oid, 'execute') then
     return next step;
     return;
@@ -67,7 +85,7 @@ begin
                         from rowbell.source_parts(rowbell.entry_source(given)) with ordinality as p (key, part, place)
                       union all
                       select null, null, step.problem) as a (key, place, fault)
-               order by a.fault, a.place) f
+               order by a.fault, (a.key = 'becomes' or a.place is null) is true, a.place) f
        order by f.place nulls first loop
     return next step;
   end loop;

@@ -66,22 +66,24 @@ language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_s
 declare
   hint     text;
   violated text;
-  source   jsonb;
+  was      constant rowbell.object_types := case step.object when 'type' then rowbell.object_type_named(step.name) end;
 begin
   if coalesce(step.broken, step.problem) is not null then
     return step;
   elsif step.action = 'none' and step.object = 'type' then   -- its tables must still suit its stored joins
-    perform rowbell.object_type_check(step.caller, rowbell.object_type_named(step.name));
+    perform rowbell.object_type_check(step.caller, was);
   elsif step.action in ('none', 'keep') then
     null;
   elsif step.relation is not null then
     perform rowbell.rehearse_table(step);
   elsif step.object = 'subscription' then
     perform rowbell.rehearse_subscription(step);
-  elsif step.options #> '{source,compute}' is not null then
-    source := (rowbell.object_type_named(step.name)).source;
+  elsif step.object = 'type' then
     perform rowbell.step_apply(step);
-    step := rowbell.plan_compute_rehearsed(step, source);
+    step.effects := step.effects || rowbell.plan_track_effects(was, rowbell.object_type_named(step.name));
+    if rowbell.entry_has_expressions(step.options -> 'source') then
+      step := rowbell.plan_compute_rehearsed(step, was.source);
+    end if;
   else
     perform rowbell.caller_granted(step.caller, 'rowbell.add_schedule')
       where step.object = 'schedule' and step.action <> 'remove';
@@ -216,7 +218,9 @@ begin
       foreach step in array steps loop
         reason := case when clock_timestamp() > give_up then 'there are too many' end;
         exit when reason is not null;
-        if not is_refused or step.object in ('table', 'type') then   -- the others could fail only as a consequence
+        if rowbell.plan_leader_is_refused(step, tried) then
+          is_refused := true;
+        elsif not is_refused or step.object in ('table', 'type') then   -- the others could fail only as a consequence
           step := rowbell.rehearse_step(step);
         end if;
         if step.object = 'type' and step.problem is not null then

@@ -41,7 +41,7 @@ begin
 end $$;
 
 -- Refuses options that are no JSON object, or that have an unknown key or a value of another type. `types` maps keys to
--- JSON types.
+-- JSON types, such as "string" or "boolean or object".
 create or replace function rowbell.plan_check_keys(options jsonb, types jsonb) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -53,8 +53,8 @@ begin
             else format('there is no key %L: the nearest is %s', left(o.key, 60),
                         (select k from jsonb_object_keys(types) k
                           order by rowbell.text_similarity(k, left(o.key, 60)) desc, k limit 1)) end)
-     from jsonb_each(options) o where jsonb_typeof(o.value) is distinct from types ->> o.key
-      and not (o.key = 'track' and types ? o.key);   -- it has two forms, and its own message
+     from jsonb_each(options) o
+    where array_position(string_to_array(types ->> o.key, ' or '), jsonb_typeof(o.value)) is null;
 end $$;
 
 -- Refuses an object that another file manages, unless `adopt` is true. `manager` is the file that manages it now.

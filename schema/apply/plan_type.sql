@@ -14,14 +14,15 @@ create or replace function rowbell.plan_type_effects(before jsonb, after jsonb) 
 language sql stable
 return array(select e.effect from (values
   ('wider access: its events may be sent to webhooks', before -> 'webhook' = 'false' and after -> 'webhook' = 'true'),
-  ('wider access: its events may carry more columns', after ? 'from' and (
+  ('wider access: its events may carry more columns', rowbell.has_source(after) and (
      not before @> jsonb_strip_nulls(jsonb_build_object('from', after -> 'from', 'join', after -> 'join',
-                                                        'compute', after -> 'compute'))
+                                                        'compute', after -> 'compute', 'of', after -> 'of'))
      or before ? 'columns' and (before -> 'columns' @> (after -> 'columns')) is not true)),
   ('wider access: no condition limits its events',
-   after ? 'from' and before ?| '{condition,becomes}' and not after ?| '{condition,becomes}'),
-  ('the application can no longer record its events', after ? 'from' and not before ? 'from'),
-  ('only earlier changes still make its events; the type stays declared', before ? 'from' and not after ? 'from')
+   rowbell.has_source(after) and before ?| '{condition,becomes}' and not after ?| '{condition,becomes}'),
+  ('the application can no longer record its events', rowbell.has_source(after) and not rowbell.has_source(before)),
+  ('only earlier changes still make its events; the type stays declared',
+   rowbell.has_source(before) and not rowbell.has_source(after))
 ) as e (effect, applies) where e.applies);
 
 -- Returns an entry as the options of its step, or raises an error if its form is wrong.
@@ -41,8 +42,9 @@ begin
   if source = '{}' then
     return options;
   end if;
-  perform rowbell.plan_refuse('with from, its schema and example come from its columns: leave them out')
-    where source ? 'from' and options ?| '{schema,example}';
+  perform rowbell.plan_refuse(format('with %s, its schema and example come from its columns: leave them out',
+                                     case when source ? 'of' then 'of' else 'from' end))
+    where rowbell.has_source(source) and options ?| '{schema,example}';
   return options || jsonb_build_object('source', rowbell.type_source_checked(source));
 end $$;
 
@@ -59,7 +61,7 @@ declare
   is_ours constant boolean := stored.id is null or rowbell.may_manage(step.caller, stored.owner);
   after   jsonb;
 begin
-  perform rowbell.plan_refuse('another role has declared it') where before ? 'from' and not is_ours;
+  perform rowbell.plan_refuse('another role has declared it') where rowbell.has_source(before) and not is_ours;
   perform rowbell.plan_check_manager(manager, step.file, adopt);
   if given = '{"remove": true}' then
     step.action := case when manager is not null then 'remove' end;
@@ -73,15 +75,15 @@ begin
   perform rowbell.plan_refuse(case
     when stored.published_id is not null then 'it is a row change of a published table: choose another name'
     when before <> after and not is_ours then 'another role has declared it'
-    when before ? 'from' and not after ? 'from' and manager is null and not adopt then format(
+    when rowbell.has_source(before) and not rowbell.has_source(after) and manager is null and not adopt then format(
       'it was given the source %s by hand, and the file gives none: declare that, or apply with adopt to end it',
       rowbell.type_source_options(stored.id)) end);
-  if before ? 'from' then
+  if rowbell.has_source(before) then
     step.options := '{"source": null}' || step.options;
   end if;
   step.action := case when stored.id is null then 'add' when before <> after then 'change'
-                      when after ? 'from' and manager is distinct from step.file then 'none' end;
-  step.sets_schema := rowbell.options_differing(before, after) && '{schema,example,from}';
+                      when rowbell.has_source(after) and manager is distinct from step.file then 'none' end;
+  step.sets_schema := rowbell.options_differing(before, after) && '{schema,example,from,of}';
   step.changes := rowbell.plan_changes(before, case when stored.id is null then given else after end,
                                        '{schema,example}');
   step.effects := rowbell.plan_type_effects(before, after);
@@ -156,7 +158,12 @@ begin
   steps := array(select case when s.options -> 'source' <> 'null' and coalesce(s.action, 'none') = 'none'
                              then rowbell.plan_compute_renewed(rowbell.plan_type_following(s, tables), tables)
                              else s end from unnest(steps) s);
-  types := array(select s from unnest(steps) s where s.options ? 'source' and s.action in ('change', 'remove'));
+  types := array(select s from unnest(steps) s where s.object = 'type');
+  steps := array(select case when s.options -> 'source' ? 'of' then rowbell.plan_follower(s, types) else s end
+                   from unnest(steps) s);
+  types := array(select s from unnest(steps) s
+                  where s.options ? 'source'
+                    and (s.action in ('change', 'remove') or (rowbell.plan_leader(s, types)).action = 'change'));
   return array(select case when types <> '{}' and s.relation is not null and s.action in ('change', 'remove')
                            then rowbell.plan_table_followed(s, types) else s end from unnest(steps) s);
 end $$;

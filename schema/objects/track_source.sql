@@ -42,6 +42,14 @@ begin
             from jsonb_each_text(track) o where o.value is not null or o.key not in ('where', 'settle'));
 end $$;
 
+-- Returns why a type cannot be `of` a leader with this source, as the rest of a sentence about the leader, or NULL.
+create or replace function rowbell.track_leader_problem(type text, leader text, source jsonb) returns text
+language sql stable
+return case
+  when leader = type then 'is this type itself: name another one, which has `from` and `track`'
+  when source ? 'of' then format('has `of` itself: name %s instead', source ->> 'of')
+  when (source ? 'track') is not true then 'is not a tracked type: name one that has `from` and `track`' end;
+
 -- Returns the definition that the key `of` of a type's source stands for, or raises an error.
 create or replace function rowbell.track_leader(declared rowbell.event_types, source jsonb)
 returns rowbell.object_types
@@ -50,11 +58,9 @@ declare
   leader constant rowbell.object_types := rowbell.object_type_named(source ->> 'of');
 begin
   perform rowbell.option_refuse('rowbell.set_type_source', format('of: %s ', left(source ->> 'of', 200)) || case
-    when leader.type_id = declared.id then 'is this type itself: name another one, which has `from` and `track`'
-    when (leader.source ? 'track') is not true then 'is not a tracked type: name one that has `from` and `track`'
     when (rowbell.object_reader(leader)).owner <> declared.owner
       then 'has another owner: give this type a `from` and a `track` of its own'
-    when leader.source ? 'of' then format('has `of` itself: name %s instead', leader.source ->> 'of') end, 'of');
+    else rowbell.track_leader_problem(declared.type, source ->> 'of', leader.source) end, 'of');
   return leader;
 end $$;
 

@@ -1,0 +1,8 @@
+// tracking: what apply and `type declare` do for tracked types after their changes have committed.
+#pragma once
+#include "cli/line/command.h"
+
+// Waits until the types of a file, or one type, have begun; the other name is NULL. While no dispatcher makes progress,
+// it takes the first walk itself. It also removes the copies of types that have ended. With --no-wait it does neither.
+// A type that cannot begin now gets a warning on stderr, and is no failure: a deploy may start its dispatchers next.
+bool tracking_finish(struct cli *cli, const char *file, const char *type, struct error *ret_error);
