@@ -126,6 +126,15 @@ test('a root that fails is a poisoned job, and stops no other', async t => {
   await forum.gets({ a: [updated(1, { share: 6 }, { share: 2 })] });
 });
 
+test('a syntax error in the value of one tenant does not stop the type', async t => {
+  const forum = await openForum(t);
+  await forum.set({ compute: { query: 'new.body::tsquery::text' } });
+  await forum.gets({});
+  await forum.sql("update comments set body = case id when 1 then 'two words' else 'one' end");
+  assert.deepEqual(await types(forum), ['comment.saved update 2']);
+  assert.match((await forum.poisoned()).join(), /compute query: .*42601/);
+});
+
 test('a slow root fails alone', async t => {
   const forum = await openForum(t);
   await forum.set({ compute: { slow: 'select count(*) from generate_series(1, new.n) a, generate_series(1, new.n) b' } });
