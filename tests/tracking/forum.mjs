@@ -3,7 +3,7 @@
 import pg from 'pg';
 import { openTables } from '../objects/warm_shop.mjs';
 
-const TABLES = `create table boards (id int primary key, tenant text, deleted_at timestamptz, views int);
+export const TABLES = `create table boards (id int primary key, tenant text, deleted_at timestamptz, views int);
   create table cards (id int primary key, board_id int, views int); create index on cards (board_id);
   create table users (id int primary key, name text, views int);
   create table comments (id int primary key, card_id int default 1, user_id int default 1, body text default 'hi',

@@ -3,4 +3,5 @@
 test_scripts += {
   'tracking_backfill-e2e': {'sources': files('backfill.test.mjs'), 'suites': ['tracking', 'long'], 'needs': ['npm']},
   'tracking_cases-e2e': {'sources': files('cases.test.mjs'), 'suites': ['tracking', 'long'], 'needs': ['npm']},
+  'tracking_model-e2e': {'sources': files('model.test.mjs'), 'suites': ['tracking', 'long'], 'needs': ['npm']},
 }
