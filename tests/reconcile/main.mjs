@@ -8,6 +8,7 @@ import { outage } from './faults/network.mjs';
 import { faultsNamed } from './faults/table.mjs';
 import { commitTimes, committed, committedOrders, longestWait, openWork } from './ledger.mjs';
 import { keepWriting, LEASE_MS, pgbenchRun, recorderRun } from './load.mjs';
+import { Pace } from './pace.mjs';
 import { account, exitCode, lastLine, percentile, table } from './report.mjs';
 import { Schedule } from './schedule.mjs';
 import { withSession } from './servers.mjs';
@@ -30,6 +31,7 @@ const { values: options } = parseArgs({
         'bad-endpoints': { type: 'boolean' },
         objects: { type: 'boolean' },
         values: { type: 'boolean' },
+        yields: { type: 'boolean' },
         workers: { type: 'boolean' },
         'gateway-port': { type: 'string', multiple: true },
     },
@@ -38,6 +40,7 @@ const [seconds, rate, kills, outageSeconds] = [options.seconds, options.rate, op
 const say = (text) => process.stderr.write(`${new Date().toISOString().slice(11, 19)} ${text}\n`);
 
 const load = new AbortController(); // the end of the load
+const pace = new Pace(rate, load.signal);
 const world = new World(options);
 const { servers, fleet, receiver, shop, problems } = world;
 const extra = options['bad-endpoints'] ? new BadEndpoints(!options.faults) : null;
@@ -67,6 +70,8 @@ async function reconcile() {
 
     const transactions = await loadRun(schedule);
     const expected = { ...await committed(servers), orders: shop && await committedOrders(servers) };
+    if (shop) await world.expect('the backfills end', () => servers.value('select count(*) = 0 from rowbell.backfills'))
+        .catch((error) => problems.push(error.message));
     const drained = await drain(expected);
     const open = await openWork(servers, extra?.stuck);
     for (const subscriber of world.subscribers) subscriber.close();
@@ -74,8 +79,14 @@ async function reconcile() {
     say(`drained in ${drained.toFixed(1)} s; all six processes stopped in ${(stopMs / 1000).toFixed(1)} s`);
 
     const report = compare(expected);
+    const tracked = await shop?.tracked.audit(servers, expected.orders);
+    for (const { kind, text } of tracked?.faults ?? []) {
+        report[kind]++;
+        report.details.push(text);
+    }
     print(report, transactions, await latencies());
     for (const line of schedule.summary()) console.log(line);
+    if (pace.slowMs) console.log(`load: it yielded to a backlog for ${(pace.slowMs / 1000).toFixed(0)} s`);
     if (kills) await judgeTakeovers();
     if (options.values) {
         const { compared, differences } = await receiver.mirror.compare(servers);
@@ -85,6 +96,8 @@ async function reconcile() {
     if (shop) {
         console.log(`orders: ${expected.orders.length} transactions were committed, and the tenants got ${report.orders.received} events`);
         if (report.orders.received === 0) problems.push('no event of an order was checked');
+        console.log(`tracked types: the tenants got ${tracked.received} events, of which failovers lost ${tracked.undone}`);
+        if (tracked.received === tracked.undone) problems.push('no event of a tracked type was checked');
     }
     if (extra) {
         const more = await extra.report(servers, expected.domain, (await commitTimes(servers)).domain);
@@ -115,15 +128,23 @@ async function loadRun(schedule) {
     const faults = Promise.all([schedule.run(kills || 1, now() + seconds * 1000), outageSeconds && outage(world, outageSeconds, say)]);
     await Promise.all([
         faults.then(() => load.abort()),
-        keepRunning(() => pgbenchRun(options.pgbench, world.logins.app, rate, load.signal)),
-        keepRunning(() => recorderRun(world.logins.app, Math.max(1, rate / 10), transactions, load.signal)),
+        options.yields && pace.yieldTo(backlog),
+        keepRunning(() => pgbenchRun(options.pgbench, world.logins.app, pace.rate, pace.signal)),
+        keepRunning(() => recorderRun(world.logins.app, Math.max(1, pace.rate / 10), transactions, pace.signal)),
         ...Array.from({ length: shop ? SHOP_WRITERS : 0 }, () =>
-            keepRunning(() => shop.write(world.logins.app, Math.max(5, rate / 20), load.signal))),
+            keepRunning(() => shop.write(world.logins.app, Math.max(5, pace.rate / 20), pace.signal))),
         options.workers && workersRun(world, load.signal, mayFail),
         roam(world.subscribers.at(-1), world.gatewayUrls, load.signal),
     ]);
     await world.expect('the last commits end', () => servers.value(`select count(*) = 0 from pg_stat_activity where usename = 'reconcile_app'`));
     return transactions;
+}
+
+// Returns how many events and jobs are open. It fails while the database is down, or a fault has locked the queue.
+async function backlog() {
+    const open = await withSession({ connectionString: servers.databaseUrl, statement_timeout: 2000 },
+        (client) => openWork(client, extra?.stuck));
+    return open.events + open.jobs + open.waiting + open.stopped;
 }
 
 async function judgeTakeovers() {

@@ -5,6 +5,7 @@ import { sleep } from './clock.mjs';
 import { webhookAdd } from './load.mjs';
 import { Receiver } from './receiver.mjs';
 import { withSession } from './servers.mjs';
+import { Tracked } from './tracked.mjs';
 
 export const SHOP_TABLES = ['orders', 'lines'];
 const TENANTS = ['a', 'b', 'c'];
@@ -47,6 +48,7 @@ export class Shop {
     #receivers = new Map(TENANTS.map((tenant) => [tenant, new Receiver()]));
     #transactions = 0;
     #writes = 0;
+    tracked = new Tracked(TENANTS);
 
     // Makes the tables, the types and the subscriptions, as the application.
     async open(client) {
@@ -60,6 +62,7 @@ export class Shop {
             receiver.trust(await webhookAdd(client, `tenant-${scope}`, await receiver.listen(),
                 { types: ['orders.*', 'order.*'], scope, include: ['status', 'total'], context: true }));
         }
+        await this.tracked.open(client);
     }
 
     // Runs `rate` transactions a second until `signal`.
@@ -87,6 +90,7 @@ export class Shop {
     // lost: the Set of event ids that a failover lost.
     failOver(lost) {
         for (const { channel } of this.#receivers.values()) channel.failOver(lost, []);
+        this.tracked.failOver(lost);
     }
 
     // What each tenant has received, for accountOrders.

@@ -92,6 +92,13 @@ export async function forgetLost(world, mark, had) {
     return { lost, undone: world.channels.map((channel) => channel.failOver(lost, entries)) };
 }
 
+// What the manual prescribes for a receiver with a copy. The next fault may strike during the backfill.
+async function repairTracked(world) {
+    await world.expect('the failover is reported', () => world.servers.value(`
+        select count(*) > 0 from rowbell.failovers where rowbell.timelines_since(former_timeline) = 1 and loss is not null`));
+    await withSession(world.logins.app, (client) => world.shop.tracked.backfill(client));
+}
+
 // Consumers receive commits that the standby lacks, and then the standby takes over. The lost tail is the difference
 // between the two servers.
 export async function failover(world) {
@@ -111,6 +118,7 @@ export async function failover(world) {
     await world.recovered();
 
     const { lost, undone } = await forgetLost(world, mark, had);
+    if (world.shop) await repairTracked(world);
     if (undone.every((count) => count === 0)) throw new Missed('no consumer had received a lost commit');
     // Not the roaming one: docs/guarantees.md says when a client that resumes gets no reset.
     for (const { channel } of subscribers.slice(0, -1)) {
