@@ -48,6 +48,14 @@ begin
      from rowbell.subscriptions s where s.id = tracker and not rowbell.is_rehearsal();
 end $$;
 
+-- The same for each tracker that reads one of these tables.
+create or replace function rowbell.trackers_wake(table_names text[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.tracker_wake(o.subscription_id) from rowbell.object_types o
+    where o.source ? 'track' and table_names && rowbell.object_tables(o) group by o.subscription_id;
+end $$;
+
 -- Makes sure that a tracker has a tick at that time or before. NULL: it needs none. The jobs `ending` do not count.
 create or replace function rowbell.track_tick(tracker int, due timestamptz, ending bigint[] default '{}') returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$

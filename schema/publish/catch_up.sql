@@ -89,6 +89,7 @@ begin
   else
     perform rowbell.queue_walk(s, publication.name) from rowbell.shape_stale_indexes(publication, present) s;
     perform rowbell.join_follow_table(publication, rowbell.shape_other_columns(publication, present));
+    perform rowbell.trackers_wake(array[publication.name]);
   end if;
   update rowbell.published o
      set shape = present,

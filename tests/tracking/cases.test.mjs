@@ -108,6 +108,10 @@ test('an error of the whole type is never a delete, and loses nothing', async t 
     await forum.gets({ a: [updated(1, { ...ANN, n }, { n: ++n })] });
   }
   assert.deepEqual((await forum.alerts()).map(alert => alert.problem), ['stopped']);
+  await forum.sql('select rowbell.published_follow()');
+  await forum.gets({});
+  await forum.sql('alter table comments drop body; select rowbell.published_follow()');
+  await stops(forum); // without a write
 });
 
 test('a root that fails is a poisoned job, and stops no other', async t => {
