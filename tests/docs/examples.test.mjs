@@ -24,6 +24,7 @@ const OTHER_PAGES = {
   'backfill.md': 'tests/docs/backfill.test.mjs',
   'batches.md': 'tests/batches',
   'timers.md': 'tests/docs/timers.test.mjs',
+  'tracking.md': 'tests/docs/tracking.test.mjs',
   'brokers.md': 'tests/docs/brokers.test.mjs',
   'row-values.md': 'tests/docs/values.test.mjs',
   'several-databases.md': 'tests/docs/scaling.test.mjs',

@@ -33,6 +33,7 @@ test_scripts += {'guides-e2e': {
     'shapes.test.mjs',
     'systems.test.mjs',
     'timers.test.mjs',
+    'tracking.test.mjs',
     'values.test.mjs',
   ),
   'needs': ['npm'],
