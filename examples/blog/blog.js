@@ -40,8 +40,14 @@ function section(tenant) {
       const remove = document.createElement("button");
       remove.textContent = "Delete";
       remove.addEventListener("click", () => fetch(`${api}/${key}`, { method: "DELETE" }));
-      item.append(title, remove);
+      item.append(title, remove, document.getElementById("comments").content.cloneNode(true));
+      item.querySelector("form").addEventListener("submit", (event) => {
+        event.preventDefault();
+        fetch(`/api/${tenant}/comments/${key}`, { method: "POST", body: JSON.stringify({ body: event.target.elements.body.value }) });
+        event.target.reset();
+      });
     }
+    item.querySelector(".comments").replaceChildren(...post.comments.map((textContent) => Object.assign(document.createElement("p"), { textContent })));
     const title = item.querySelector("input");
     const isBeingEdited = document.activeElement === title && title.value !== title.defaultValue;
     if (title.value !== post.title && !isBeingEdited) {
@@ -56,7 +62,9 @@ function section(tenant) {
     const response = await fetch(api, { signal: AbortSignal.timeout(TIMEOUT_MS) });
     if (!response.ok) throw new Error(`GET ${api}: ${response.status}`);
     const posts = await response.json();
+    const focused = document.activeElement;
     part(".posts").replaceChildren(...posts.map(row));
+    focused?.focus({ preventScroll: true });
     shown = true;
   });
 

@@ -36,17 +36,21 @@ FILES = {
     "/rowbell.js": ("text/javascript; charset=utf-8", f"{HERE}/../../client/rowbell.js"),
 }
 TENANTS = ("acme", "globex")
-TITLE_MAX = 200
+TEXT_MAX = 200
 TICKET_SECONDS = int(os.environ.get("BLOG_TICKET_SECONDS", 300))
 PARTNER = Partner(os.environ.get("BLOG_PARTNER_SECRET", ""))
 
 SEARCH = "select coalesce(json_agg(d.document ->> 'title'), '[]') from rowbell.search_documents(:'words', :'tenant') d"
-LIST = "select coalesce(json_agg(p order by p.id), '[]') from posts p where tenant = :'tenant'"
+LIST = """select coalesce(json_agg(p order by p.id), '[]')
+            from (select *, array(select body from comments c where c.post_id = posts.id order by c.id) as comments
+                    from posts where tenant = :'tenant') p"""
 READ = "select row_to_json(p) from posts p where tenant = :'tenant' and id = :'id'"
-ADD = "insert into posts (id, tenant, title) values (gen_random_uuid()::text, :'tenant', :'title') returning to_json(id)"
-EDIT = """update posts set title = :'title', updated_at = now() where tenant = :'tenant' and id = :'id'
+ADD = "insert into posts (id, tenant, title) values (gen_random_uuid()::text, :'tenant', :'text') returning to_json(id)"
+EDIT = """update posts set title = :'text', updated_at = now() where tenant = :'tenant' and id = :'id'
           returning row_to_json(posts)"""
 DELETE = "delete from posts where tenant = :'tenant' and id = :'id' returning to_json(id)"
+COMMENT = """insert into comments (post_id, body) select id, :'text' from posts where tenant = :'tenant' and id = :'id'
+             returning to_json(id)"""
 
 
 def query(sql, **values):
@@ -113,36 +117,37 @@ class Handler(BaseHTTPRequestHandler):
     def api(self, method, path):
         if path.startswith("/partner/"):
             return self.partner(method, path)
-        match = re.fullmatch(r"/api/([a-z]+)/(stream|posts|search)(?:/([^/]+))?", path)
+        match = re.fullmatch(r"/api/([a-z]+)/(stream|posts|comments|search)(?:/([^/]+))?", path)
         if not match or match[1] not in TENANTS:
             return self.answer(404)
         tenant, what, key = match[1], match[2], match[3]
-        title = self.title() if method in ("POST", "PUT") else None
-        if method in ("POST", "PUT") and title is None:
+        text = self.text("body" if what == "comments" else "title") if method in ("POST", "PUT") else None
+        if method in ("POST", "PUT") and text is None:
             return self.answer(400)
-        values = {"tenant": tenant, "id": unquote(key or ""), "title": title or ""}
+        values = {"tenant": tenant, "id": unquote(key or ""), "text": text or ""}
         statement = {
-            ("GET", False): LIST, ("GET", True): READ, ("POST", False): ADD, ("PUT", True): EDIT, ("DELETE", True): DELETE,
-        }.get((method, key is not None))
+            ("GET", "posts", False): LIST, ("GET", "posts", True): READ, ("POST", "posts", False): ADD,
+            ("PUT", "posts", True): EDIT, ("DELETE", "posts", True): DELETE, ("POST", "comments", True): COMMENT,
+        }.get((method, what, key is not None))
         if what == "stream" and method == "GET" and key is None:
             self.answer(200, json.dumps(stream_urls(tenant)).encode())
         elif what == "search" and method == "GET":
-            words = unquote(urlsplit(self.path).query).replace("\0", "")[:TITLE_MAX]
+            words = unquote(urlsplit(self.path).query).replace("\0", "")[:TEXT_MAX]
             self.answer(200, query(SEARCH, tenant=tenant, words=words).encode())
-        elif what == "posts" and statement and "\0" not in "".join(values.values()):
+        elif statement and "\0" not in "".join(values.values()):
             found = query(statement, **values)
             self.answer(200 if found else 404, found.encode())
         else:
             self.answer(405)
 
-    def title(self):
-        """What was sent as a title, None if it is not one."""
+    def text(self, member):
+        """Returns a member of the request's JSON, or None if it is not a short text."""
         length = int(self.headers.get("Content-Length") or 0)
         try:
-            title = json.loads(self.rfile.read(length))["title"] if length < 10000 else None
+            text = json.loads(self.rfile.read(length))[member] if length < 10000 else None
         except (ValueError, KeyError, TypeError):
             return None
-        return title if isinstance(title, str) and 0 < len(title) <= TITLE_MAX else None
+        return text if isinstance(text, str) and 0 < len(text) <= TEXT_MAX else None
 
     def answer(self, status, body=b"", kind="application/json"):
         self.send_response(status)

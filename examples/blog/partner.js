@@ -4,11 +4,20 @@ const TIMEOUT_MS = 30000;
 const down = document.getElementById("down");
 down.addEventListener("change", () => fetch("/partner/down", { method: down.checked ? "PUT" : "DELETE" }));
 
+// An update shows each changed member with its former value. A create or delete shows the whole post.
+function details({ object = {}, changed = Object.keys(object), previous = {} }) {
+  return changed.map((member) => {
+    const values = [previous, object].filter((side) => member in side).map((side) => JSON.stringify(side[member]));
+    return Object.assign(document.createElement("div"), { textContent: `${member}: ${values.join(" → ")}` });
+  });
+}
+
 function line({ at, status, event }) {
   const item = document.createElement("li");
   item.dataset.status = status;
   const time = new Date(at * 1000).toLocaleTimeString();
   item.textContent = `${time} ${event.type} ${event.subject}: ${status === 200 ? "signature verified" : "answered 503"}`;
+  item.append(...details(event.data ?? {}));
   return item;
 }
 

@@ -1,6 +1,7 @@
 // The blog of dev/up: two tenants, edits that arrive in other tabs, a gateway that is killed and pages that converge.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 import { chromiumStart } from './chromium.mjs';
 import { daemonStart, databaseMake, everythingStop, listenPort, logMatch, programStart, psql } from './harness.mjs';
@@ -16,7 +17,7 @@ before(async () => {
     await databaseMake();
     await psql(`alter table posts add tenant text, add updated_at timestamptz; delete from posts;
                 insert into posts values ('p1', 'A first post', 'acme'), ('p3', 'A third post', 'globex');
-                grant select on posts to rowbell_dispatcher`);
+                ${readFileSync(new URL('../../examples/blog/schema.sql', import.meta.url))}`);
     daemonStart('relay');
     daemonStart('dispatcher', '--allow-egress', '127.0.0.1');
     [origin, hasty] = await Promise.all([1, 2].map(async () => `http://127.0.0.1:${await freePort()}`));
@@ -63,12 +64,12 @@ async function open(context, url) {
 const resets = (page) => page.evaluate(() => window.resets);
 
 const titles = (page, tenant) =>
-    page.evaluate((wanted) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .posts input`)].map((input) => input.value), tenant);
+    page.evaluate((wanted) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .posts li > input`)].map((input) => input.value), tenant);
 const heard = (page, tenant) =>
     page.evaluate((wanted) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .heard li`)].map((item) => item.textContent), tenant);
 const shows = (page, tenant, title) =>
     page.waitForFunction(
-        ([wanted, text]) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .posts input`)].some((input) => input.value === text),
+        ([wanted, text]) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .posts li > input`)].some((input) => input.value === text),
         [tenant, title],
         { timeout: 60_000 },
     );
@@ -92,7 +93,7 @@ test('an edit in one tab is in the other; each tenant reads its own posts', { ti
     assert.deepEqual([await titles(both, 'acme'), await titles(both, 'globex')], [['A first post'], ['A third post']]);
     assert.equal(await acme.evaluate(() => document.querySelectorAll('section').length), 1);
 
-    const title = acme.locator('[data-key="p1"] input');
+    const title = acme.locator('[data-key="p1"] > input');
     await title.fill('Edited <b>here</b>');
     await title.press('Tab');
     await shows(both, 'acme', 'Edited <b>here</b>');
@@ -101,8 +102,8 @@ test('an edit in one tab is in the other; each tenant reads its own posts', { ti
     await shows(both, 'globex', 'A fourth post');
     assert.deepEqual([await heard(both, 'acme'), await heard(both, 'globex')], [['update posts/p1'], ['update posts/p3']]); // G7
 
-    await acme.locator('form input').fill('A new one');
-    await acme.locator('form button').click();
+    await acme.locator('section > form input').fill('A new one');
+    await acme.locator('section > form button').click();
     await shows(both, 'acme', 'A new one');
     await psql(`delete from posts where title = 'A new one'`);
     for (const page of [both, acme]) {
@@ -129,6 +130,25 @@ test('the partner gets its webhook after an outage, and the search finds the pos
         await page.locator(`[data-tenant="${tenant}"] .search`).fill('zebra');
         assert.equal(await page.locator(`[data-tenant="${tenant}"] .found li`).innerText(), found);
     }
+    assert.deepEqual(page.problems, []);
+    await context.close();
+});
+
+test("a comment is an update of its post, and the partner's inbox shows what changed as text", { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    context.setDefaultTimeout(60_000);
+    const page = await open(context, origin);
+    const inboxShows = (text) => page.locator('#inbox').getByText(text, { exact: true }).waitFor();
+    await psql(`insert into posts values ('p8', 'Draft', 'acme')`);
+    await inboxShows('title: "Draft"');
+    await psql(`update posts set title = '<i>Final</i>' where id = 'p8'`);
+    await inboxShows('title: "Draft" → "<i>Final</i>"');
+    const post = page.locator('[data-key="p8"]');
+    await shows(page, 'acme', '<i>Final</i>');
+    await post.getByLabel('A new comment').fill('<b>Nice</b>');
+    await post.getByLabel('A new comment').press('Enter');
+    await inboxShows('comments: [] → [{"body":"<b>Nice</b>"}]');
+    await post.getByText('<b>Nice</b>').waitFor();
     assert.deepEqual(page.problems, []);
     await context.close();
 });
@@ -171,5 +191,7 @@ test('what is no title, tenant or row is refused', async () => {
     assert.equal(await ask('/api/acme/posts', 'POST', '[]'), 400);
     assert.equal(await ask('/api/acme/posts/p1', 'POST', '{"title":"x"}'), 405);
     assert.equal(await ask(`/api/acme/posts/${encodeURIComponent(`'; delete from posts; --`)}`), 404);
+    assert.equal(await ask('/api/acme/comments/p3', 'POST', '{"body":"x"}'), 404);
+    assert.equal(await ask('/api/acme/comments/p1', 'POST', '{"body":""}'), 400);
     assert.equal(await ask('/../blog.py'), 404);
 });

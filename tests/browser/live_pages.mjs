@@ -17,7 +17,7 @@ const title = () => document.querySelector('.posts input');
 // For each page: its API's answer for a version, and what Story.play() asks for.
 const PAGES = {
   blog: () => ({
-    body: version => [{ id: 'p1', title: `title ${version}` }],
+    body: version => [{ id: 'p1', title: `title ${version}`, comments: [] }],
     shown: () => numberIn(title()?.value),
     steps: { focus: () => title()?.focus() },
     hasTimeout: true,
