@@ -54,6 +54,7 @@ packages_for() {
     frameworks) printf '%s\n' python3-django python3-psycopg2 alembic python3-pytest ruby-railties ruby-activerecord ruby-pg ruby-webrick default-jdk-headless maven ;;
     # With dbconfig-no-thanks, Redmine makes no database on the machine's own server.
     applications) printf '%s\n' dbconfig-no-thanks redmine redmine-pgsql python3-dev iproute2 ;;
+    gitea) printf '%s\n' iproute2 ;;
     python) printf '%s\n' python3-django python3-psycopg2 python3-sqlalchemy python3-pytest python3-pip python3-wheel mypy git ;;
     kafka) printf '%s\n' default-jdk-headless maven openssl ;;
     bench_instructions) printf '%s\n' valgrind ;;

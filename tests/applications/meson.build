@@ -6,3 +6,10 @@ test_scripts += {'applications-e2e': {
   'suites': ['named'],
   'variables': ['ROWBELL_TEST_OWN_NETWORK=1'],
 }}
+
+test_scripts += {'gitea-e2e': {
+  'sources': files('gitea.test.mjs'),
+  'needs': ['npm', 'gitea'],
+  'suites': ['applications', 'named'],
+  'variables': ['ROWBELL_TEST_OWN_NETWORK=1'],
+}}

@@ -1,6 +1,7 @@
 // Where an application runs: a database whose login only owns it, a relay, a dispatcher, and two customers' endpoints.
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { createInterface } from 'node:readline';
@@ -19,8 +20,9 @@ export const besideTests = name => new URL(name, import.meta.url).pathname;
 export async function openSite(t) {
   assert.deepEqual(Object.keys(networkInterfaces()), ['lo'], 'an application may run only where it has no network');
   const folder = mkdtempSync(`${tmpdir()}/rowbell-application-`), env = { ROWBELL_ALLOW_EGRESS: '127.0.0.1' };
-  const fleet = new Fleet(folder, env), receivers = new Map();
+  const fleet = new Fleet(folder, env), receivers = new Map(), stops = [];
   t.after(async () => {
+    for (const stop of stops) await stop();
     await fleet.stop();
     for (const receiver of receivers.values()) receiver.close();
     rmSync(folder, { recursive: true });
@@ -29,7 +31,16 @@ export async function openSite(t) {
   Object.assign(env, login);
 
   async function run(program, ...words) {
-    return (await promisify(execFile)(program, words, { cwd: folder, env, maxBuffer: 1 << 26 })).stdout;
+    return (await promisify(execFile)(program, words, { cwd: folder, env, maxBuffer: 1 << 26 })
+      .catch(error => assert.fail(error.message + error.stdout))).stdout;
+  }
+
+  // Starts a server, which is killed before its folder is removed. Returns its process and its growing log.
+  function start(program, ...words) {
+    const child = spawn(program, words, { cwd: folder, env }), server = { child, log: '' }, ended = once(child, 'exit');
+    for (const output of [child.stdout, child.stderr]) output.on('data', text => { server.log += text; });
+    stops.push(() => child.kill('SIGKILL') && ended);
+    return server;
   }
 
   // scopes: the scope of each customer, by its name.
@@ -76,11 +87,11 @@ export async function openSite(t) {
         delete data.version;
         return { type, ...data };
       }).sort((one, other) => one.type.localeCompare(other.type));
+      channel.deliveries.clear();
       assert.deepEqual(channel.refused, []);
       assert.deepEqual({ [customer]: events }, { [customer]: expected[customer] ?? [] });
-      channel.deliveries.clear();
     }
   }
 
-  return { folder, env, sql, run, addRowbell, openApi, expectWebhooks };
+  return { folder, env, sql, run, start, addRowbell, openApi, expectWebhooks };
 }
