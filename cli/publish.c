@@ -7,6 +7,7 @@
 #include "cli/line/parameters.h"
 #include "cli/line/progress.h"
 #include "cli/sql.h"
+#include "cli/tracking.h"
 #include "common/base/config_parse.h"
 #include "common/base/memory.h"
 #include "common/base/typed.h"
@@ -206,7 +207,9 @@ static bool publish(struct cli *cli, const struct db_statement *statement, struc
     PGresult *published = NULL;
     bool ok = read_options(cli, options, ret_error) && cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) &&
               relation_find(cli, &relation, ret_error) &&
-              cli_query(cli, statement, DB_VALUES(relation.oid, json_object_to_json_string(options)), NULL, ret_error);
+              cli_query(cli, statement,
+                        DB_VALUES(relation.oid, json_object_to_json_string(options), tracking_allows_deletes(cli)),
+                        NULL, ret_error);
     if (!ok) {
         goto done;
     }
@@ -282,7 +285,8 @@ static bool publish_each(struct cli *cli, const PGresult *tables, const char *op
         PGresult *result = NULL;
         progress_show("table %d of %d", done + 1, total);
         bool ok =
-            cli_query(cli, &sql_publish_or_set, DB_VALUES(PQgetvalue(tables, done, 0), options), &result, &failure);
+            cli_query(cli, &sql_publish_or_set,
+                      DB_VALUES(PQgetvalue(tables, done, 0), options, tracking_allows_deletes(cli)), &result, &failure);
         progress_clear();
         int outcome = ok ? 0 : OUTCOME_FAILED;
         while (outcome < OUTCOME_FAILED && strcmp(outcomes[outcome], PQgetvalue(result, 0, 0)) != 0) {

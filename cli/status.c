@@ -14,9 +14,9 @@
 enum { WATCH_MS = 2000, MANY = 50, WORST = 10 };
 
 // The lists that follow the totals.
-enum section { HEALTH, FAILING, BACKLOG, PROCESSES, SUBSCRIPTIONS, TABLES, BACKFILLS, SECTIONS };
-static const char *const section_names[SECTIONS] = {"health",        "failing", "backlog",  "processes",
-                                                    "subscriptions", "tables",  "backfills"};
+enum section { HEALTH, FAILING, BACKLOG, PROCESSES, SUBSCRIPTIONS, TABLES, BACKFILLS, TRACKERS, SECTIONS };
+static const char *const section_names[SECTIONS] = {"health",        "failing", "backlog",   "processes",
+                                                    "subscriptions", "tables",  "backfills", "trackers"};
 
 struct report {
     PGresult *totals;
@@ -48,7 +48,8 @@ static bool report_read(struct report *report, struct cli *cli, struct error *re
                 ? cli_query(cli, &sql_status_worst, 1, &limit, &lists[SUBSCRIPTIONS], ret_error)
                 : cli_query(cli, &sql_subscription_list, 1, &any_customer, &lists[SUBSCRIPTIONS], ret_error)) &&
            cli_query(cli, &sql_status_tables, 0, NULL, &lists[TABLES], ret_error) &&
-           cli_query(cli, &sql_status_backfills, 0, NULL, &lists[BACKFILLS], ret_error);
+           cli_query(cli, &sql_status_backfills, 0, NULL, &lists[BACKFILLS], ret_error) &&
+           cli_query(cli, &sql_status_trackers, 0, NULL, &lists[TRACKERS], ret_error);
 }
 
 static void print_json(const struct report *report) {
@@ -77,6 +78,9 @@ static void print_text(const struct report *report, bool clear_screen) {
     }
     output_record(report->totals, 0);
     for (int i = report->is_cut ? HEALTH : FAILING; i < SECTIONS; i++) {
+        if (i == TRACKERS && PQntuples(report->lists[i]) == 0) {
+            continue;
+        }
         printf("\n%s:\n", section_names[i]);
         if (i == FAILING || i == SUBSCRIPTIONS) { // their last column is the customer
             output_table_trimmed(report->lists[i]);

@@ -13,7 +13,7 @@
 enum { ID, NAME, TYPES, STATE, ROWS_DONE, ROWS_TOTAL, PROBLEM, HAS_DISPATCHER }; // the columns of apply_trackers.sql
 enum {
     POLL_MS = 100,
-    PATIENCE_MS = 3000, // without progress; a dispatcher retries a problem sooner
+    PATIENCE_MS = 3000, // without progress
     GIVE_UP_MS = 30000,
     LOG_EVERY_MS = 10000,
 };
@@ -24,6 +24,10 @@ struct walk {
     bool is_ours;         // the last step was this command's
     struct error refusal; // why this login cannot take a step
 };
+
+const char *tracking_allows_deletes(const struct cli *cli) {
+    return option_given(cli, "allow-deletes") ? "true" : "false";
+}
 
 static bool has_state(const PGresult *trackers, int row, const char *state) {
     return row < PQntuples(trackers) && strcmp(PQgetvalue(trackers, row, STATE), state) == 0;

@@ -14,12 +14,14 @@ import { number, state, when } from "./format.js";
 /** @param {Backfill} backfill */
 const isUnderWay = (backfill) => !["done", "cancelled"].includes(backfill.state);
 
-/** The expected rows are an estimate, which may be missing or too low. @param {Backfill} backfill */
-function progress(backfill) {
-  const { rows_read: read, rows_expected: expected } = backfill;
-  if (!isUnderWay(backfill) || !expected || expected < read) return `${number(read)} read`;
+/**
+ * Shows how far a walk is. The expected rows are an estimate, which may be missing or too low.
+ * @param {string} name @param {number} read @param {?number} expected
+ */
+export function progress(name, read, expected) {
+  if (!expected || expected < read) return `${number(read)} read`;
   return div("",
-    make("progress", { max: expected, value: read, "aria-label": `Rows read of ${backfill.table}` }),
+    make("progress", { max: expected, value: read, "aria-label": `Rows read of ${name}` }),
     small(`${number(read)} of about ${number(expected)} read`));
 }
 
@@ -27,7 +29,7 @@ function progress(backfill) {
 const columns = [
   ["Table", (it) => it.table, "text"],
   ["State", (it) => div("", state(it.state), it.detail && small(it.detail)), "text"],
-  ["Rows", progress, "whole"],
+  ["Rows", (it) => progress(it.table, it.rows_read, isUnderWay(it) ? it.rows_expected : null), "whole"],
   ["Sent", (it) => number(it.sent), "number"],
   ["Skipped", (it) => number(it.skipped), "number"],
   ["Updated", (it) => when(it.updated_at), "labelled"],

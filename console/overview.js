@@ -7,6 +7,7 @@ import { findings } from "./findings.js";
 import { bytes, count, number, state, when } from "./format.js";
 import { installationCharts, rangeOf } from "./history.js";
 import { worstSubscriptions } from "./subscriptions.js";
+import { trackedTypes } from "./trackers.js";
 
 const SHOWN = 10; // subscriptions, and backfills
 
@@ -77,6 +78,7 @@ export const overview = {
       cards(status, "jobs", ["open", "waiting", "held", "poisoned"])),
     subscriptions(status),
     openBackfills(status.backfills, SHOWN),
+    trackedTypes(status.trackers),
     div("columns",
       section("Processes", table("processes", status.processes, processColumns, "No process is running.")),
       section("Largest tables", table("tables", status.tables, tableColumns))),

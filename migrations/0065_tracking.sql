@@ -58,3 +58,4 @@ create index due_roots_tenant on rowbell.due_roots (subscription_id, tenant, due
 alter table rowbell.index_walks add column tracker_id int;
 alter table rowbell.ended_types add column successor int;
 alter type rowbell.object_plan add attribute outline jsonb, add attribute gates jsonb;
+alter type rowbell.plan_step add attribute deletes text, add attribute former jsonb;

@@ -1061,7 +1061,9 @@ create type rowbell.plan_step as (
   timer       uuid,                                     -- A schedule to cancel: it is removed, or gets another owner or scope.
   broken      text,                                     -- Why the database no longer suits an unchanged entry. The CLI may skip such a
                                                         -- step.
-  derived     jsonb                                     -- The part of a table's options that comes from the types, as in managed.
+  derived     jsonb,                                    -- The part of a table's options that comes from the types, as in managed.
+  deletes     text,                                     -- The edit for which a tracked type can send many deletes.
+  former      jsonb                                     -- The entry without that edit.
 );
 
 -- A piece of the template of a body: some JSON text, and the placeholder after it.

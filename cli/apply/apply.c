@@ -28,7 +28,8 @@ struct applying {
     struct sealing sealing;
     json_object *shown; // owned; the steps so far, for --json
     int changes;        // among them
-    bool has_skipped;   // a broken entry was left out
+    bool has_skipped;   // a broken entry or an edit was left out
+    bool is_put_off;    // the whole file waits for --allow-deletes
     bool holds_table;   // the open transaction has changed a table: others wait for it, so it must not wait long
 };
 
@@ -143,6 +144,11 @@ static void settle_broken(struct applying *applying, json_object *steps) {
     }
 }
 
+// True if the step can make a tracked type send many deletes, and the command does not allow that.
+static bool lacks_flag(const struct applying *applying, json_object *step) {
+    return applying->applies && *text_at(step, "deletes") != '\0' && !option_given(applying->cli, "allow-deletes");
+}
+
 // Names every problem, and leaves the last one to the caller.
 static bool check_steps(struct applying *applying, json_object *steps, struct error *ret_error) {
     settle_broken(applying, steps);
@@ -151,14 +157,75 @@ static bool check_steps(struct applying *applying, json_object *steps, struct er
         json_object *step = json_object_array_get_idx(steps, i);
         bool is_denied = applying->applies && *text_at(step, "problem") == '\0';
         const char *problem = text_at(step, is_denied ? "denied" : "problem");
-        if (*problem == '\0') {
+        if (*problem == '\0' && !lacks_flag(applying, step)) {
             continue;
         }
         if (!ok) {
             fprintf(stderr, "rowbell: %s\n", ret_error->text);
         }
-        error_set(ret_error, ERROR_USAGE, "%s", problem);
+        if (*problem != '\0') {
+            error_set(ret_error, ERROR_USAGE, "%s", problem);
+        } else {
+            error_set(ret_error, ERROR_USAGE, "%s: if you mean that, add --allow-deletes", text_at(step, "deletes"));
+        }
         ok = locate(applying, step, ret_error);
+    }
+    return ok;
+}
+
+// Takes a step's edit out of the document, warns and alerts.
+static bool keep_former(struct applying *applying, json_object *step, struct error *ret_error) {
+    struct error warning;
+    error_set(&warning, ERROR_USAGE, "it keeps its former definition until you run rowbell apply --allow-deletes: %s",
+              text_at(step, "deletes"));
+    locate(applying, step, &warning);
+    fprintf(stderr, "rowbell: %s\n", warning.text);
+    applying->has_skipped = true;
+    const char *section = strcmp(text_at(step, "object"), "table") == 0 ? "tables" : "types";
+    const char *entry = text_at(step, strchr(text_at(step, "entry"), '*') ? "name" : "entry"); // it wins over a pattern
+    json_object_object_add(json_object_object_get(applying->file.document, section), entry,
+                           json_object_get(json_object_object_get(step, "former")));
+    return cli_query(applying->cli, &sql_apply_kept, DB_VALUES(json_object_to_json_string(step)), NULL, ret_error);
+}
+
+static bool ask_plan(struct applying *applying, json_object **ret_steps, struct error *ret_error) {
+    struct cli *cli = applying->cli;
+    const char *messages = applying->applies ? "error" : "warning"; // the steps would repeat their warnings
+    return ask(cli, &sql_plan, applying->file.document, option_given(cli, "prune"), messages, ret_steps, ret_error) &&
+           check_secrets(applying, *ret_steps, ret_error);
+}
+
+// True if the file itself is wrong.
+static bool has_wrong_entry(json_object *steps) {
+    for (size_t i = 0; i < json_object_array_length(steps); i++) {
+        json_object *step = json_object_array_get_idx(steps, i);
+        if (*text_at(step, "denied") || (*text_at(step, "problem") && !*text_at(step, "broken"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// Gets the checked steps. *ret_steps is owned, also after a failure. With --skip-broken, it plans again without the
+// edits that lack their flag, because the options of other tables can derive from them.
+static bool make_plan(struct applying *applying, json_object **ret_steps, struct error *ret_error) {
+    bool ok = ask_plan(applying, ret_steps, ret_error);
+    bool skips = ok && applying->applies && option_given(applying->cli, "skip-broken") && !has_wrong_entry(*ret_steps);
+    for (size_t i = 0; ok && skips && i < json_object_array_length(*ret_steps); i++) {
+        json_object *step = json_object_array_get_idx(*ret_steps, i);
+        ok = !lacks_flag(applying, step) || keep_former(applying, step, ret_error);
+    }
+    if (!ok || !applying->has_skipped) {
+        return ok && check_steps(applying, *ret_steps, ret_error);
+    }
+    json_object_put(*ret_steps);
+    *ret_steps = NULL;
+    struct error problem = {0};
+    ok = ask_plan(applying, ret_steps, ret_error);
+    if (ok && !check_steps(applying, *ret_steps, &problem)) {
+        fprintf(stderr, "rowbell: %s\nrowbell: nothing is applied, because the file needs that edit\n", problem.text);
+        json_object_array_del_idx(*ret_steps, 0, json_object_array_length(*ret_steps));
+        applying->is_put_off = true;
     }
     return ok;
 }
@@ -326,14 +393,12 @@ static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
     struct applying *applying = arg;
     bool applies = applying->applies;
     json_object *steps = NULL;
-    const char *messages = applies ? "error" : "warning"; // the steps would repeat the warnings of their rehearsal
     cli->checks_mark = applies && (option_given(cli, "check-environment") || variables_has("environment", 0));
     bool ok = cli_read_urls(cli, ret_error) && (!applies || !option_given(cli, "migrate") || migrate(cli, ret_error)) &&
               cli_connect(cli, CONNECT_FOR_APPLY, ret_error) && environment_check_mark(cli, ret_error) &&
               (!applies || take_turn(cli, ret_error)) &&
               sealing_compare(&applying->sealing, cli, applying->file.document, ret_error) &&
-              ask(cli, &sql_plan, applying->file.document, option_given(cli, "prune"), messages, &steps, ret_error) &&
-              check_secrets(applying, steps, ret_error) && check_steps(applying, steps, ret_error);
+              make_plan(applying, &steps, ret_error);
     bool planned = ok;
     for (size_t i = 0, end; ok && i < json_object_array_length(steps); i = end) {
         json_object *step = json_object_array_get_idx(steps, i);
@@ -344,7 +409,7 @@ static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
             show(applying, step);
         }
     }
-    ok = ok && (!applies || note_patterns(applying, ret_error));
+    ok = ok && (!applies || applying->is_put_off || note_patterns(applying, ret_error));
     progress_clear();
     const char *plural = applying->changes == 1 ? "" : "s";
     if (planned && cli->json) {

@@ -149,8 +149,9 @@ static bool read_source_flags(const struct cli *cli, struct source_changes *chan
 // Changes the source, if a flag asks for that. It is a statement of its own, so a plain type needs no right to it.
 static bool change_source(struct cli *cli, json_object *changes, struct error *ret_error) {
     return json_object_object_length(changes) == 0 ||
-           cli_query(cli, &sql_type_source, DB_VALUES(cli->arguments[0], json_object_to_json_string(changes)), NULL,
-                     ret_error);
+           cli_query(cli, &sql_type_source,
+                     DB_VALUES(cli->arguments[0], json_object_to_json_string(changes), tracking_allows_deletes(cli)),
+                     NULL, ret_error);
 }
 
 bool run_type_declare(struct cli *cli, struct error *ret_error) {

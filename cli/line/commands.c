@@ -58,6 +58,7 @@ static const struct command_option uninstall_options[] = {
 };
 
 #define ROW_FLAG(key, type, ...) FLAG(__VA_ARGS__),
+#define ALLOW_DELETES_OPTION FLAG("allow-deletes", NULL, "allow an edit for which a tracked type can send many deletes")
 #define NO_WALK_WAIT_OPTION FLAG("no-wait", NULL, "do not wait for the first walk of a tracked type")
 #define NO_WEBHOOK_OPTION FLAG("no-webhook", NULL, "keep its events private: no webhook or broker gets them")
 
@@ -66,6 +67,7 @@ static const struct command_option publish_options[] = {
 #define PUBLISH_STORED(...)
 #include "common/rules/publish_options.def"
     NO_WEBHOOK_OPTION,
+    ALLOW_DELETES_OPTION,
     FLAG("schema", "PATTERN", "all tables of these schemas: public, 't*'; can be repeated", .section = "Many tables"),
     FLAG("exclude", "PATTERN", "leave out these tables: audit_log, 'audit.*'; can be repeated"),
     {0},
@@ -76,6 +78,7 @@ static const struct command_option published_set_options[] = {
 #define PUBLISH_STORED(...)
 #include "common/rules/publish_options.def"
     NO_WEBHOOK_OPTION,
+    ALLOW_DELETES_OPTION,
     FLAG("unset", "FLAG,FLAG", "restore the default of a flag: scope, watch, soft-delete, ...", .section = "Defaults"),
     {0},
 };
@@ -396,6 +399,7 @@ static const struct command_option type_declare_options[] = {
 #define SOURCE_OPTION(key, type, name, argument, help) FLAG(name, argument, help, .section = "Object events"),
 #include "common/rules/source_options.def"
     FLAG("unset", "FLAG,FLAG", "restore the default of condition, join, ...; from ends the building of its events"),
+    ALLOW_DELETES_OPTION,
     NO_WALK_WAIT_OPTION,
     {0},
 };
@@ -419,7 +423,7 @@ static const struct command_option console_options[] = {
              "remove what this file once declared and no longer does, and replace what cannot be changed"),            \
         FLAG("adopt", NULL,                                                                                            \
              "take over what another file manages, or what was added by hand and would give more away"),               \
-        REPLACE_KEY_FLAG, UNSEALED_FLAG
+        ALLOW_DELETES_OPTION, REPLACE_KEY_FLAG, UNSEALED_FLAG
 
 static const struct command_option plan_options[] = {
     PLAN_OPTIONS,
@@ -429,7 +433,8 @@ static const struct command_option plan_options[] = {
 
 static const struct command_option apply_options[] = {
     PLAN_OPTIONS,
-    FLAG("skip-broken", NULL, "only warn of unchanged tables and types that a migration has broken"),
+    FLAG("skip-broken", NULL,
+         "only warn of unchanged tables and types that a migration has broken, and of edits that need --allow-deletes"),
     NO_WALK_WAIT_OPTION,
     FLAG("check-environment", NULL, "refuse a marked database also if ROWBELL_ENVIRONMENT is not set"),
     FLAG("migrate", NULL, "first install or upgrade the schema, as rowbell migrate does"),

@@ -7,6 +7,7 @@
 #include "common/base/buffer.h"
 #include "common/db/db_row.h"
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +17,8 @@
 
 // A receiver may write rows, and so cause further events, perhaps without end.
 enum { ROUNDS_MOST = 20 };
-enum { TIME, PENDING, DELIVERED }; // the columns of deliver_progress.sql
+enum { SILENT_WAIT_MS = 5000 };
+enum { TIME, PENDING, DELIVERED, REST_MS }; // the columns of deliver_progress.sql
 
 static bool run_once(enum program program, const char *egress, struct error *ret_error) {
     char path[PATH_MAX];
@@ -52,15 +54,30 @@ static bool add_range(void *arg, const char *range) {
     return true;
 }
 
+static bool needs_round(const PGresult *progress) {
+    return db_bool(progress, 0, PENDING) || !PQgetisnull(progress, 0, REST_MS);
+}
+
+static void await_trackers(const PGresult *progress) {
+    int rest_ms = db_int(progress, 0, REST_MS);
+    if (rest_ms > SILENT_WAIT_MS) {
+        fprintf(stderr, "rowbell: waiting %d s for the `settle` of a tracked type\n", rest_ms / 1000);
+    }
+    poll(NULL, 0, rest_ms);
+}
+
 // *ret_progress is owned, also after a failure.
 static bool run_rounds(struct cli *cli, const char *began, PGresult **ret_progress, struct error *ret_error) {
     struct buffer egress = {0};
     buffer_text(&egress, "127.0.0.0/8,::1"); // a test's receivers are on the same machine
     option_each(cli, "allow-egress", ',', add_range, &egress);
     bool ok = true;
-    for (int round = 0; ok && round < ROUNDS_MOST && (round == 0 || db_bool(*ret_progress, 0, PENDING)); round++) {
+    for (int round = 0; ok && round < ROUNDS_MOST && (round == 0 || needs_round(*ret_progress)); round++) {
         PGresult *before = *ret_progress;
         const char *times[] = {began, before ? PQgetvalue(before, 0, TIME) : began};
+        if (before && !db_bool(before, 0, PENDING)) {
+            await_trackers(before);
+        }
         *ret_progress = NULL;
         ok = run_once(PROGRAM_RELAY, NULL, ret_error) &&
              run_once(PROGRAM_DISPATCHER, buffer_cstr(&egress), ret_error) &&
@@ -84,7 +101,7 @@ static bool report(const struct cli *cli, const PGresult *progress, const PGresu
             output_table(failures);
         }
     }
-    if (db_bool(progress, 0, PENDING)) {
+    if (needs_round(progress)) {
         return error_set(ret_error, ERROR_PROBLEMS,
                          "new events still appear after %d rounds: does a receiver cause the events that it gets?",
                          ROUNDS_MOST);
@@ -100,6 +117,7 @@ bool run_deliver(struct cli *cli, struct error *ret_error) {
     setenv("ROWBELL_LOG_LEVEL", "warn", 0);
     bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
               cli_query_brin(cli, &sql_deliver_progress, 2, no_times, &start, ret_error) &&
+              cli_query(cli, &sql_deliver_retry, 0, NULL, NULL, ret_error) &&
               run_rounds(cli, PQgetvalue(start, 0, TIME), &progress, ret_error) &&
               cli_query(cli, &sql_deliver_failures, 0, NULL, &failures, ret_error) &&
               report(cli, progress, failures, ret_error);

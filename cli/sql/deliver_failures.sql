@@ -1,5 +1,5 @@
--- What `rowbell deliver` has left: jobs that failed or were not tried, and events whose fan-out failed.
--- Workers fetch their own jobs.
+-- What `rowbell deliver` has left: jobs that failed or were not tried, stopped trackers, and events whose
+-- fan-out failed. Workers fetch their own jobs.
 -- Rows: subscription (NULL for the events), how many, and the last error.
 -- Locks: none. Index: none, it is for a test's database.
 select s.name as subscription, count(*) as undelivered,
@@ -10,6 +10,11 @@ select s.name as subscription, count(*) as undelivered,
  where s.kind <> 'worker'
    and (j.state in ('ready', 'running') and s.state = 'active' or j.state <> 'cancelled' and j.last_class is not null)
  group by s.name
+union all
+select t.name, (select greatest(count(*), 1) from rowbell.due_roots d where d.subscription_id = t.id),
+       format('type %s has stopped: %s', t.types[1], t.problem)
+  from rowbell.tracker_states() t
+ where t.state = 'stopped' and t.id in (select o.subscription_id from rowbell.object_types o)
 union all
 select null, count(*), min(e.last_error)
   from rowbell.events_set_aside a join rowbell.events e on e.seq = a.event_seq

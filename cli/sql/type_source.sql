@@ -3,6 +3,7 @@
 --   @type
 --   @changes  a JSON null removes a key; for `from` and `of`, it removes all stored ones. Each of these two replaces
 --             the other.
+--   @allows_deletes
 -- Locks: those of rowbell.set_type_source. Index: event_types_type_key.
 select rowbell.set_type_source(@type, (select jsonb_object_agg(o.key, o.value)
                                          from jsonb_each(coalesce(kept.source, '{}') || @changes::jsonb) o
@@ -12,4 +13,5 @@ select rowbell.set_type_source(@type, (select jsonb_object_agg(o.key, o.value)
          where case when @changes::jsonb ->> 'of' is not null then o.key in ('operations', 'condition', 'becomes')
                     when @changes::jsonb ->> 'from' is not null then o.key <> 'of'
                     else not (@changes::jsonb ? 'from' or @changes::jsonb ? 'of' and stored ? 'of') end)
-       as kept (source);
+       as kept (source),
+       pg_catalog.set_config('rowbell.allows_deletes', @allows_deletes, true);

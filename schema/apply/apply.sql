@@ -13,7 +13,7 @@ end $$;
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
 -- Notes that a file manages the object of a step, which must be the caller's. For a subscription, it also stores the
--- references and fingerprints of its `entry`.
+-- references and fingerprints of its `entry`. For an edit that the CLI has left out, it only alerts.
 create or replace function rowbell.apply_note_as(
   step rowbell.plan_step, entry jsonb, ticket text default rowbell.caller_ticket())
 returns void
@@ -23,7 +23,9 @@ declare
   stored rowbell.subscriptions;
   before jsonb;
 begin
-  if step.object = 'table' then
+  if step.action = 'keep' and step.deletes is not null then
+    perform rowbell.apply_alert_kept(caller, step);
+  elsif step.object = 'table' then
     if not rowbell.is_operator(caller) and not rowbell.owns(caller, step.relation) then
       raise exception 'rowbell.apply: must be owner of table %', step.relation::regclass
         using errcode = 'insufficient_privilege';

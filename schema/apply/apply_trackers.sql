@@ -1,4 +1,19 @@
--- What a command does for tracked types after its changes have committed: it waits for first walks, and removes copies.
+-- What a command does for tracked types besides its steps: it alerts, waits for first walks, and removes copies.
+
+-- Alerts for the tracked types whose definition stays, because the edit of this step needs --allow-deletes.
+create or replace function rowbell.apply_alert_kept(caller name, step rowbell.plan_step) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.track_alert(o.subscription_id, r.name, 'kept', format(
+            'an edit of %s can send many deletes, and was not applied: run rowbell apply --allow-deletes',
+            coalesce('table ' || step.relation::regclass, 'the type')))
+     from (select * from rowbell.track_types_decided(rowbell.published_of(step.relation))
+            where rowbell.owns(caller, step.relation)
+           union all
+           select * from rowbell.object_type_named(step.name) k
+            where step.object = 'type' and rowbell.may_manage(caller, (rowbell.object_reader(k)).owner)) o
+    cross join rowbell.object_reader(o) r;
+end $$;
 
 -- Removes a part of the copies that no type needs any more, as the housekeeper would. Returns their number, or NULL if
 -- there are none. It returns 0 for a type that has just ended, because an open transaction may still give it work.

@@ -20,7 +20,8 @@ begin
                       or t.unique_name = any (rowbell.object_tables(stored)))
           or rowbell.compute_is_outdated(stored)) then
     step.action := 'change';
-    step.changes := '{compute: its function is written again for the present tables}'::text[];
+    step.changes := array[case when stored.source ? 'compute' then 'compute' else 'where' end
+                          || ': its function is written again for the present tables'];
     step.effects := '{}'::text[];
     step.broken := null;
   end if;

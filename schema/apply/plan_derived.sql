@@ -70,7 +70,9 @@ declare
 begin
   return case
     when declared.settings ? 'until_seq' then 'ends'
-    when given is null then case when prune and declared.file = document ->> 'name' then 'ends' else 'keeps' end
+    when given is null and prune and declared.file = document ->> 'name' then 'ends'
+    when given is null then   -- a follower gets the edits of its leader
+      case when document #> array['types', declared.source ->> 'of', 'track'] <> 'false' then 'edits' else 'keeps' end
     when given ? 'of' then case when given -> 'of' = declared.source -> 'of' then 'edits' else 'waits' end
     when rowbell.entry_is_tracked(given) and not declared.source ? 'track' then 'waits'
     when given -> 'from' = declared.source -> 'from' and rowbell.entry_is_tracked(given) = (declared.source ? 'track')

@@ -227,5 +227,6 @@ begin
      from unnest(rowbell.plan_table_wider(was, written)) wider where manager is null and not adopt;
   step.action := case when was.id is null then 'add' else 'change' end;
   step.unique_name := case when wanted.tenant is null then wanted.name end;
-  return rowbell.plan_table_effects(rowbell.plan_table_leaves(step, was, wanted, document), was, written);
+  step := rowbell.plan_table_effects(rowbell.plan_table_leaves(step, was, wanted, document), was, written);
+  return rowbell.plan_table_deletes(step, given, was, wanted);
 end $$;

@@ -40,6 +40,52 @@ begin
   return step;
 end $$;
 
+-- Returns a step with an edit that can send many deletes (objects/track_edits.sql), and with its entry as it would be
+-- without that edit.
+create or replace function rowbell.plan_with_deletes(step rowbell.plan_step, edit text, former jsonb)
+returns rowbell.plan_step
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  if edit is not null then
+    step.deletes := edit;
+    step.former := former;
+    step.effects := step.effects || (edit || ', so rowbell apply needs --allow-deletes');
+  end if;
+  return step;
+end $$;
+
+-- Does that for the step of a changed type, given those of all types. A follower that keeps its leader has no edit.
+create or replace function rowbell.plan_type_deletes(step rowbell.plan_step, types rowbell.plan_step[])
+returns rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  stored constant rowbell.object_types := rowbell.object_type_named(step.name);
+  source constant jsonb := step.options -> 'source';
+begin
+  return rowbell.plan_with_deletes(
+    step,
+    rowbell.track_source_edit(step.name, stored.source, case
+      when not source ? 'of' then source
+      when source -> 'of' is distinct from stored.source -> 'of' then coalesce(
+        (rowbell.plan_leader(step, types)).options -> 'source', (rowbell.object_type_named(source ->> 'of')).source)
+      end),
+    step.options - 'source' || rowbell.source_written(stored.source));
+end $$;
+
+-- Does that for the step of a changed table with the entry `given`.
+create or replace function rowbell.plan_table_deletes(
+  step rowbell.plan_step, given jsonb, was rowbell.published, wanted rowbell.published)
+returns rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  keys constant text[] := '{key,scope,subscope,soft_delete}'::text[];
+  edit constant text := rowbell.track_table_edit(step.caller, was, wanted);
+begin
+  return case when edit is null then step else rowbell.plan_with_deletes(step, edit, given - keys || (
+    select coalesce(jsonb_object_agg(o.key, o.value), '{}') from jsonb_each(rowbell.published_options(was)) o
+     where o.key = any (keys))) end;
+end $$;
+
 -- Estimates the bytes of a type's copies with their indexes, from the planner's statistics.
 create or replace function rowbell.track_copies_bytes(declared rowbell.object_types, roots bigint) returns bigint
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -53,8 +99,8 @@ begin
   return roots * copy_bytes + (
     select coalesce(sum(m.copies * (member_bytes + octet_length(m.name) + coalesce(m.width, unknown_bytes))), 0)
       from (select c.name::text,
-                   case when cardinality(c.path) > 1 and c.relation = any (lists) then rowbell.table_rows_expected(c.relation)
-                        else roots end,
+                   case when cardinality(c.path) > 1 and c.relation = any (lists)
+                        then rowbell.table_rows_expected(c.relation) else roots end,
                    (select max(s.avg_width * (1 - s.null_frac))::int
                       from pg_class k join pg_namespace n on n.oid = k.relnamespace
                       join pg_stats s on (s.schemaname, s.tablename, s.attname) = (n.nspname, k.relname, c.name)
@@ -95,7 +141,7 @@ begin
     union all
     select format('shared join %s: a change of one row of table %s updates all objects that have it', n.field, n.name)
       from rowbell.join_nodes(stored.settings) n
-     where not stored.source ? 'of' and not stored.settings -> 'children' @> to_jsonb(n.id) and not n.through
+     where not stored.source ? 'of' and not stored.settings -> 'children' @> to_jsonb(n.id) and n.through is not true
        and n.id > coalesce((stored.settings -> 'scope_node')::int, 1)
     union all
     select 'states in between can be missed, also during an outage: if each one counts, use a type without track, '

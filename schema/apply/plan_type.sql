@@ -161,6 +161,8 @@ begin
   types := array(select s from unnest(steps) s where s.object = 'type');
   steps := array(select case when s.options -> 'source' ? 'of' then rowbell.plan_follower(s, types) else s end
                    from unnest(steps) s);
+  steps := array(select case when s.options ? 'source' and s.action = 'change' then rowbell.plan_type_deletes(s, types)
+                             else s end from unnest(steps) s);
   types := array(select s from unnest(steps) s
                   where s.options ? 'source'
                     and (s.action in ('change', 'remove') or (rowbell.plan_leader(s, types)).action = 'change'));

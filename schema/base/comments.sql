@@ -53,6 +53,8 @@ begin
       ('plan_step', 'seals', 'Whether the entry comes from a CLI that seals its secrets.'),
       ('plan_step', 'broken', 'Why the database no longer suits an unchanged entry. The CLI may skip such a step.'),
       ('plan_step', 'derived', 'The part of a table''s options that comes from the types, as in managed.'),
+      ('plan_step', 'deletes', 'The edit for which a tracked type can send many deletes.'),
+      ('plan_step', 'former', 'The entry without that edit.'),
       ('plan_step', 'timer', 'A schedule to cancel: it is removed, or gets another owner or scope.'),
 
       ('template_part', null, 'A piece of the template of a body: some JSON text, and the placeholder after it.'),

@@ -67,7 +67,8 @@ declare
                                and d.successor is null);
 begin
   if ended is null or exists (select from rowbell.events e
-                               where e.seq > ended and e.xact = pg_current_xact_id() and e.key is not null) then
+                               where e.seq > ended and e.xact = pg_current_xact_id() and e.key is not null
+                                 and (e.data ? 'repair') is not true) then   -- a tracker's own job is no change
     return coalesce(pg_sequence_last_value('rowbell.events_seq_seq'), 0);
   end if;
   update rowbell.ended_types d set until_seq = ended

@@ -252,6 +252,7 @@ returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
+  renewal constant interval := interval '30 s';   -- after a minute, a tick would count as a backlog
   builder constant int := (plan.reader).id;
   settle  constant interval := rowbell.track_settle((plan.declared).source);
   tracker rowbell.trackers;
@@ -272,9 +273,10 @@ begin
   due := case when failure is null then least(due, tracker.walk_due_at) else clock_timestamp() + least(greatest(
     case when tracker.problem is not null then (now() - (tracker.alerted ->> 'stopped')::timestamptz) / 10 end,
     interval '1 s'), interval '30 s') end;
-  if may_keep and tracker.tick_seq = any (seqs) and due <= clock_timestamp() then
+  if may_keep and tracker.tick_seq = any (seqs) and due <= clock_timestamp()
+     and (select e.occurred_at from rowbell.events e where e.seq = tracker.tick_seq) > now() - renewal then
     return true;
   end if;
-  perform rowbell.track_tick(builder, due, seqs);
+  perform rowbell.track_tick(builder, case when due > now() + renewal then now() + renewal else due end, seqs);
   return false;
 end $$;

@@ -65,10 +65,11 @@ begin
 end $$;
 
 -- Returns the processes that do not know tracked types.
-create or replace function rowbell.processes_without_tracking() returns table (detail text)
+create or replace function rowbell.processes_without_tracking() returns table (program text, detail text)
 language sql stable
 begin atomic
-  select format('%s %s on %s is of version %s, which does not know tracked types', p.program, p.pid, p.host, p.version)
+  select p.program,
+         format('%s %s on %s is of version %s, which does not know tracked types', p.program, p.pid, p.host, p.version)
     from rowbell.process_schemas() p
    where p.program in ('rowbell-relay', 'rowbell-dispatcher') and p.schema_version < 65;
 end;

@@ -118,6 +118,7 @@ begin
                     and (c = any (was.include) or was.attnums ? c or was.renamed ? c));
   wanted.id := rowbell.publish_store(wanted, types_owner);
   perform rowbell.capture_create(wanted) where not rowbell.is_rehearsal();
+  perform rowbell.track_table_check(caller, was, wanted, coalesce(options -> 'followers', '[]'));
   perform rowbell.routes_revive(wanted.name) where was.name is distinct from wanted.name;
 
   -- Rebuild the indexes, and record an event for each change that no trigger has reported.

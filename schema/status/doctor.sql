@@ -21,6 +21,7 @@ begin atomic
             union all select * from rowbell.doctor_publications()
             union all select * from rowbell.doctor_writes()
             union all select * from rowbell.doctor_processes()
+            union all select * from rowbell.doctor_tracking()
             union all select * from rowbell.doctor_server()
             union all select * from rowbell.doctor_grants()
             union all select * from rowbell.doctor_replication()
@@ -39,6 +40,7 @@ begin atomic
     ('relay is too old for net', '', 'critical', false, false, 'Install this release on its host first. In containers, deploy the new image instead.'),
     ('process is too old', '', 'critical', false, false, 'Install this release on its host first. In containers, deploy the new image instead.'),
     ('objects are ignored', '', 'critical', false, false, 'Install this release on its host first. Then replay the object events since its start.'),
+    ('process cannot track', '', 'warning', false, false, 'Install this release on its host first.'),
     ('compute has no time limit', '', 'warning', false, false, 'Install this release on its host first.'),
     ('not connected', '', 'warning', false, false, 'Streams are complete but late. Run this on the machine of Redis, or correct REDIS_URL.'),
     ('clock is wrong', '', 'warning', false, false, 'Run this on that machine. Deliveries use the database''s time, but gateways check tokens by their own.'),
@@ -78,6 +80,8 @@ begin atomic
     ('index is not read', '', 'warning', false, false, 'See docs/search/indexing.md, "The right to read".'),
     ('index cannot work', '', 'warning', true, false, 'Change the table, or remove the index and add it again.'),
     ('object type cannot work', '', 'warning', false, false, 'Change the table or the type. Then requeue the poisoned jobs of its builder.'),
+    ('tracking has stopped', '', 'warning', false, false, 'Fix that first. The type then sends all differences by itself.'),
+    ('tracking has not begun', '', 'notice', false, false, 'A dispatcher or the next apply continues the walk.'),
     ('object type misses updates', '', 'notice', false, false, 'Add the column to the table''s option watch, unless that is what you want.'),
     ('object type cannot match', '', 'warning', false, false, 'Correct the type''s becomes or condition.'),
     ('object is too large', '', 'warning', false, false, 'Join fewer columns, or raise rowbell.installation.event_bytes.'),

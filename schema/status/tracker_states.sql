@@ -4,10 +4,9 @@
 -- Returns a row for each tracker that has a type, also one that has ended.
 --   state       paused, stopped, first walk, walk, or following
 --   rows_total  an estimate. Like rows_done, it is NULL outside of a walk.
---   due_at      when its next own work is due
 create or replace function rowbell.tracker_states()
 returns table (id int, name text, types text[], state text, begun_at timestamptz, rows_done bigint, rows_total bigint,
-               due_at timestamptz, problem text)
+               problem text)
 language plpgsql stable security definer rows 5 set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   return query
@@ -15,7 +14,7 @@ begin
            case when s.state <> 'active' then 'paused' when t.problem is not null then 'stopped'
                 when t.begun_at is null then 'first walk' when t.walk_phase is not null then 'walk'
                 else 'following' end,
-           t.begun_at, walk.rows_done, walk.rows_total, least(t.due_at, t.walk_due_at), t.problem
+           t.begun_at, walk.rows_done, walk.rows_total, t.problem
       from (select o.subscription_id, min(o.source ->> 'from') as root,
                    array_agg((select y.type from rowbell.event_types y where y.id = o.type_id)
                              order by o.settings ? 'until_seq', o.source ? 'of', o.type_id) as types
@@ -24,8 +23,9 @@ begin
                           where x.id = k.subscription_id offset 0) s   -- one lookup for each tracker
       left join rowbell.trackers t on t.subscription_id = s.id
       left join lateral (
-        select t.rows_done,
-               greatest(t.rows_done, rowbell.table_rows_expected((rowbell.published_named(k.root)).relation)) as rows_total
+        select coalesce(t.rows_done, 0) as rows_done,
+               greatest(t.rows_done,
+                        rowbell.table_rows_expected((rowbell.published_named(k.root)).relation)) as rows_total
          where t.walk_phase is not null or t.begun_at is null) walk on true
      order by s.name;
 end $$;

@@ -470,6 +470,18 @@ test('a backfill is started, paused, resumed and cancelled, and the overview sho
     assert.equal(await button('Cancel backfill').count(), 0);
 });
 
+test('the overview shows the first walk of a tracked type', async () => {
+    await psql(`create table notes (id int primary key); insert into notes values (1), (2); analyze notes;
+                select rowbell.publish('notes'), rowbell.declare_type('note.saved');
+                select rowbell.set_type_source('note.saved', '{"from": "notes", "columns": [], "track": true}');
+                select rowbell.set_subscription_state('tracked.notes', 'paused')`);
+    await open('');
+    await has('#trackers', 'note.saved');
+    await has('#trackers', '0 of about 2 read');
+    await psql(`delete from rowbell.event_types where type = 'note.saved';
+                select rowbell.unpublish('notes'), rowbell.prune_orphans(); drop table notes`);
+});
+
 test('an endpoint names its customer, and leads to the list of that customer', async () => {
     await psql(`select rowbell.add_webhook('theirs', 'https://a.example/', '{posts.*}', scope => 'quiet');
                 select rowbell.set_subscription_customer('theirs', '<b>Acme</b>')`);
