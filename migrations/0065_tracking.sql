@@ -17,6 +17,7 @@ create table rowbell.trackers (
   walk_asked_at   timestamptz,
   walk_due_at     timestamptz,
   next_walk_seq   bigint,
+  moved_tenants   text[],
   rows_done       bigint not null default 0
 ) with (fillfactor = 20);
 

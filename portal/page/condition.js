@@ -59,7 +59,7 @@ function columnOf(parent, name, outer) {
 }
 
 /**
- * Returns the columns of an object event's member `object`, and those of the single rows that it joins.
+ * Returns the columns of an object event's `object` or `previous`, and those of the single rows that it joins.
  * @param {string} parent @param {string} name @param {Schema[]} outer @returns {Column[]}
  */
 function fieldsOf(parent, name, outer) {
@@ -79,7 +79,10 @@ function columnsOf(types) {
       ? ["new", "old"].filter(has).flatMap((side) => type.columns.map((name) => ({
         ...columnOf(`$.${side}`, name, memberOf(data, side)),
         changed: side === "new" && has("changed") ? `$.changed[*] == ${JSON.stringify(name)}` : undefined })))
-      : names.flatMap((name) => name === "object" ? fieldsOf("$", name, data) : columnOf("$", name, data));
+      : names.flatMap((name) => ["object", "previous"].includes(name) ? fieldsOf("$", name, data)
+        : name === "changed" && has("previous")
+          ? { ...columnOf("$", name, data), choices: [...new Set(namesOf(memberOf(data, "previous")))] }
+          : columnOf("$", name, data));
     for (const it of found) columns.set(it.path, { ...it, changed: it.changed ?? columns.get(it.path)?.changed });
   }
   return [...columns.values()];

@@ -201,7 +201,8 @@ begin
     return 0;   -- the next step starts again
   end if;
   plan := rowbell.backfill_plan(target, tracker);
-  stops := not rowbell.backfill_is_ready(tracker, plan);
+  stops := not rowbell.backfill_is_ready(tracker, plan)
+           or tracker.moved_tenants is not null and (target.scope = any (tracker.moved_tenants)) is not false;
   for copy in select * from rowbell.backfill_copies(walk.tracker_id, target.scope, walk.after_key, page)
                where not stops loop
     -- A copy of a former shape gets its new members without an event, so a read must wait for them.

@@ -61,6 +61,20 @@ begin
                                and t.typname !~ 'money');   -- which capture writes in another way
 end $$;
 
+-- Returns the schema of each of the root's columns. A tracked type reads them as it reads those of joins.
+create or replace function rowbell.field_schemas(declared rowbell.object_types, options jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (
+    select coalesce(jsonb_object_agg(field, rowbell.column_schema(a.attrelid, a.attnum, case
+             when declared.source ? 'track' then rowbell.joined_value_schema(a.atttypid, a.atttypmod, options)
+             else rowbell.value_schema(a.atttypid, a.atttypmod, options) end)), '{}')
+      from rowbell.published_named(declared.source ->> 'from') p
+     cross join jsonb_array_elements_text(declared.settings -> 'fields') as field
+      join pg_attribute a on a.attrelid = p.relation and a.attname = rowbell.included_column(p, field)
+     where declared.source ? 'track' or field = any (rowbell.included_names(p)));
+end $$;
+
 -- Returns the schema and an example of an object type's data. As for a row event, the data has one of two forms: the
 -- whole object, or the member `omitted` and a part of it.
 create or replace function rowbell.object_contract(
@@ -71,29 +85,30 @@ declare
   options constant jsonb :=
     jsonb_strip_nulls(jsonb_build_object('numbers', target.settings -> 'numbers', 'utc', stored.settings -> 'utc'));
   joined  constant record := rowbell.joined_members(stored.settings, 1, options);
-  context constant jsonb := rowbell.context_members(target);
+  extras  jsonb := rowbell.context_members(target);
   address constant jsonb := jsonb_build_object(
     'key', '{"type": "string", "examples": ["rowbell-test"]}'::jsonb,
-    'op', jsonb_build_object('type', 'string', 'enum', rowbell.object_operations(stored)),
+    'op', jsonb_build_object('type', 'string', 'enum', rowbell.object_event_ops(stored)),
     'version', rowbell.version_schema());
   columns jsonb;
   whole   jsonb;
 begin
-  target.id := 0;   -- every subscription gets the type's columns, whatever it includes
-  target.settings := options || jsonb_build_object('include', stored.settings -> 'fields');
-  columns := rowbell.column_schemas(target, rowbell.published_named(stored.source ->> 'from'));
-  columns := columns || rowbell.computed_schemas(stored, options - 'utc');
+  columns := rowbell.field_schemas(stored, options) || rowbell.computed_schemas(stored, options - 'utc');
   whole := jsonb_build_object('object', rowbell.schema_object(columns || joined.schemas));
+  if rowbell.object_has_changes(stored) then
+    extras := extras || jsonb_build_object('changed', '{"type": "array", "items": {"type": "string"}}'::jsonb,
+                                           'previous', (whole -> 'object') - 'required');
+  end if;
   schema := rowbell.schema_union(
-    rowbell.schema_object(address || whole, context || '{"omitted": {"not": {}}}'),
+    rowbell.schema_object(address || whole, extras || '{"omitted": {"not": {}}}'),
     rowbell.schema_object(address || (whole #- '{object,required}')
-                          || '{"omitted": {"type": "array", "items": {"type": "string"}}}', context));
+                          || '{"omitted": {"type": "array", "items": {"type": "string"}}}', extras));
 
   example := rowbell.schema_example(
     rowbell.schema_object(address || jsonb_build_object('object', rowbell.schema_object(columns))));
-  if example ->> 'op' = 'delete' and joined.examples <> '{}' then
+  if example ->> 'op' = 'delete' and joined.examples <> '{}' and not stored.source ? 'track' then
     example := example || jsonb_build_object('omitted', array(select jsonb_object_keys(joined.examples)));
   else
-    example := jsonb_set(example, '{object}', example -> 'object' || joined.examples);
+    example := rowbell.object_sample(stored, jsonb_set(example, '{object}', example -> 'object' || joined.examples));
   end if;
 end $$;

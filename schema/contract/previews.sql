@@ -83,7 +83,7 @@ begin
     when target.scope is not null and (rowbell.scope_tenant(scope) in (target.scope, '*')) is not true
       then format('%s gets only the scope %L, and the row has the scope %L', subscription, target.scope, scope) end);
   if target.settings ->> 'numbers' = 'strings' then
-    data := jsonb_set(data, '{object}', rowbell.numbers_as_strings(data -> 'object'));
+    data := rowbell.document_numbers_as_strings(data);
   end if;
   event.scope := scope;
   event.subject := format('%s/%s', (rowbell.object_type_named(type)).source ->> 'from', data ->> 'key');

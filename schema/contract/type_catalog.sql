@@ -34,6 +34,7 @@ declare
      where has_function_privilege(caller, adder::oid, 'execute'));
   may_backfill  constant boolean :=
     case when target.id is null then may_subscribe else exists (select from rowbell.backfill_tables(target)) end;
+  may_get_end   constant boolean := may_backfill or exists (select from rowbell.backfill_types(target));
 begin
   return query
     select t.type, k.kind, k.table_name, t.description, t.webhook or k.kind = 'backfill'
@@ -49,7 +50,8 @@ begin
      where (k.kind not in ('row', 'object') or k.kind = 'object' and (target.scope is null or o.source ? 'scope')
             or k.table_name in (select p.name from rowbell.contract_tables(target) p))
        and (patterns is null or exists (select from unnest(patterns) p where rowbell.type_matches(p, t.type)))
-       and case when k.kind = 'backfill' then may_backfill
+       and case when t.type = 'rowbell.backfill.done' then may_get_end
+                when k.kind = 'backfill' then may_backfill
                 when target.id is null then t.webhook and may_subscribe or rowbell.may_manage(caller, t.owner)
                 when k.kind = 'alert' and (target.scope is not null or target.own_alerts)   -- alerts have no scope
                   then rowbell.watches(target, t.type)

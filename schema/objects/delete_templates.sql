@@ -1,5 +1,5 @@
 -- The event of a delete has no joins, so a template that reads one poisons its job. These functions tell that when the
--- template or the type is saved.
+-- template or the type is saved. The deletes of a tracked type are whole.
 
 -- True if a condition leaves out all deletes by comparing $.op. It only reads the text, because a
 -- customer's condition may be slow to run. It is false if a negation or another alternative may let a delete in.
@@ -22,7 +22,8 @@ declare
     '{"key": "1", "op": "delete"}'
     || rowbell.object_document(rowbell.object_members(declared.settings), jsonb_object(fields, fields), '');
 begin
-  if not rowbell.object_takes(declared, 'delete') or rowbell.condition_rejects_deletes(target.condition) then
+  if declared.source ? 'track' or not rowbell.object_takes(declared, 'delete')
+     or rowbell.condition_rejects_deletes(target.condition) then
     return null;
   end if;
   return format('a delete of type %s has no joins, so its job will be poisoned: ', type)

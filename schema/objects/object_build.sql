@@ -108,6 +108,17 @@ begin atomic
 end;
 
 -- HELPER for operator.
+-- Completes the data of an example or a preview. The update of a tracked type pretends that its first member has
+-- changed. The former value is the present one, which is sure to fit the schema.
+create or replace function rowbell.object_sample(declared rowbell.object_types, data jsonb) returns jsonb
+language sql stable
+return data || coalesce((
+  select jsonb_build_object('changed', array[m.key], 'previous', jsonb_build_object(m.key, m.value))
+    from jsonb_each(data -> 'object') m where (declared).source ? 'track' and data ->> 'op' = 'update'
+   order by ((declared).source -> 'becomes' ? m.key) is not true, m.key <> (declared).settings #>> '{fields,0}', m.key
+   limit 1), '{}');
+
+-- HELPER for operator.
 -- Returns the scope and the data that an event of an object type would have for a row as it is now, whatever the
 -- condition says. Returns no row if that row does not exist. `op` defaults to update, or else to the type's first.
 create or replace function rowbell.object_preview(type text, key text, op text default null)
@@ -117,7 +128,7 @@ declare
   declared constant rowbell.object_types := (
     select o from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id
      where t.type = object_preview.type);
-  ops      constant text[] := rowbell.object_operations(declared);
+  ops      constant text[] := rowbell.object_event_ops(declared);
   plan     rowbell.object_plan;
   reader   rowbell.subscriptions;
   change   rowbell.object_change;
@@ -144,8 +155,9 @@ begin
     perform rowbell.refuse('rowbell', change.problem);
     continue when change.object is null;
     change.object := rowbell.object_zoned(declared, change.object);
-    return query values (change.scope, jsonb_build_object('key', key, 'op', op) || rowbell.object_document(
-      plan.members, rowbell.object_cut(change.object, rowbell.object_most_bytes()),
-      '0000000000000000-0000-0000000000'));
+    return query values (change.scope, rowbell.object_sample(
+      declared, jsonb_build_object('key', key, 'op', op) || rowbell.object_document(
+        plan.members, rowbell.object_cut(change.object, rowbell.object_most_bytes()),
+        '0000000000000000-0000-0000000000')));
   end loop;
 end $$;

@@ -78,6 +78,12 @@ create or replace function rowbell.object_operations(declared rowbell.object_typ
 language sql immutable
 return array(select op from unnest('{create,update,delete}'::text[]) as op where rowbell.object_takes(declared, op));
 
+-- HELPER for operator.
+-- Returns the values of `op` in a type's events: these operations, and that of a backfill.
+create or replace function rowbell.object_event_ops(declared rowbell.object_types) returns text[]
+language sql immutable
+return rowbell.object_operations(declared) || case when rowbell.object_has_reads(declared) then '{read}'::text[] end;
+
 -- HELPER for dispatcher, operator.
 -- True if a change of a child alone makes an event of this type.
 create or replace function rowbell.object_follows_children(declared rowbell.object_types) returns boolean

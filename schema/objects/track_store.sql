@@ -166,6 +166,7 @@ set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cach
 declare
   tracker constant int := (plan.reader).id;
   today   constant bigint := rowbell.track_shape(plan);
+  state   constant rowbell.trackers := (select t from rowbell.trackers t where t.subscription_id = tracker);
   types   rowbell.object_types[];
   nth     int := 0;
   root    rowbell.due_roots;
@@ -191,6 +192,9 @@ begin
     present.object := rowbell.object_zoned(plan.declared, present.object);
     if (copy.object, copy.scope) is not distinct from (present.object, present.scope) then
       continue when present.problem is null and copy.failed_seq is null and coalesce(copy.shape, today) = today;
+    elsif rowbell.scope_tenant(coalesce(present.scope, copy.scope)) = any (state.moved_tenants)
+          and root.first_seq = state.walk_seq and (copy.object is null or present.object is null) then
+      null;   -- see trackers_follow_move
     elsif sends and present.problem is null then
       types := coalesce(types, rowbell.track_types(tracker));
       sent := rowbell.track_send(plan, types, root, copy, present);

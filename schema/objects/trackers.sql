@@ -103,6 +103,23 @@ begin
    where t.subscription_id = tracker and not found;
 end $$;
 
+-- Gives each tracker with tenants a walk for one whose rows have come or left without being captured. Otherwise the
+-- source's next walk would send deletes of them all, and the target would miss their real deletes.
+create or replace function rowbell.trackers_follow_move(tenant text) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  tracker int;
+begin
+  for tracker in
+      update rowbell.trackers t set moved_tenants = array_remove(t.moved_tenants, tenant) || tenant
+       where t.subscription_id in (select o.subscription_id from rowbell.built_types() o
+                                    where (rowbell.published_named(rowbell.object_scope_table(o))).scope is not null)
+      returning t.subscription_id loop
+    perform rowbell.track_walk_ask(tracker, 0, '0');
+    perform rowbell.tracker_wake(tracker);
+  end loop;
+end $$;
+
 -- Lets a tracker begin. The former builders of its types end here: see rowbell.object_version.
 create or replace function rowbell.tracker_begin(tracker int) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -126,7 +143,8 @@ begin
   end if;
   update rowbell.trackers t
      set walk_phase = null, walk_key = null, walk_seq = null, walk_asked_at = null, walk_due_at = null,
-         next_walk_seq = null, rows_done = t.rows_done + passed
+         next_walk_seq = null, rows_done = t.rows_done + passed,
+         moved_tenants = case when t.next_walk_seq is not null then t.moved_tenants end
    where t.subscription_id = tracker.subscription_id;
   perform rowbell.tracker_begin(tracker.subscription_id) where tracker.begun_at is null;
   perform rowbell.track_walk_ask(tracker.subscription_id, tracker.next_walk_seq, settle)

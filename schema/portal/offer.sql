@@ -88,6 +88,19 @@ begin atomic
    limit 1;
 end;
 
+-- True if a name in an endpoint's condition, as in $.changed[*] == "body", can only mean a member of a tracked object.
+-- A pattern might match a table later, so the endpoint must name each of its types.
+create or replace function rowbell.offer_names_member(endpoint rowbell.subscriptions, member text) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (endpoint.settings -> 'include' ? member) is not true and not exists (
+    select from rowbell.condition_reads(endpoint.condition) r where r.name = member and r.side <> 'changed') and (
+    select bool_and(t.id is not null and t.published_id is null)
+           and bool_or(rowbell.object_has_changes(o) and member = any (rowbell.object_all_members(o)))
+      from unnest(endpoint.types) as wanted left join rowbell.event_types t on t.type = wanted
+      left join rowbell.object_types o on o.type_id = t.id) is true;
+end $$;
+
 -- Ends the request if an endpoint gets, or filters by, anything that the link does not offer.
 create or replace function rowbell.offer_check(link rowbell.portal_links, endpoint rowbell.subscriptions) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -96,7 +109,8 @@ begin
      from unnest(endpoint.types) as wanted where not rowbell.offer_covers(link, wanted);
   perform rowbell.portal_refuse('not_offered', format('The column %s is not on offer.', to_json(wanted)),
                                 case when endpoint.settings -> 'include' ? wanted then 'include' else 'condition' end)
-     from unnest(rowbell.values_columns(endpoint)) as wanted where wanted <> all (link.columns);
+     from unnest(rowbell.values_columns(endpoint)) as wanted
+    where wanted <> all (link.columns) and not rowbell.offer_names_member(endpoint, wanted);
 end $$;
 
 -- Ends the request if an endpoint still has to send events that the link does not offer: a new URL would get them. If
@@ -137,7 +151,8 @@ begin
            || array(select c.name from rowbell.offer_columns(link) c);
   perform rowbell.portal_refuse('invalid', format('None of the chosen event types has the column %s.', to_json(added)),
                                 case when wanted.settings -> 'include' ? added then 'include' else 'condition' end)
-     from unnest(rowbell.values_columns(wanted)) as added where added <> all (known);
+     from unnest(rowbell.values_columns(wanted)) as added
+    where added <> all (known) and not rowbell.offer_names_member(wanted, added);
 end $$;
 
 -- Ends the request if a new condition could read more than is on offer, or could never be true.

@@ -72,6 +72,7 @@ begin
   if of_object then
     path := regexp_replace(path, '^\.data(?=\.)', '');
     return case when path ~ '^\.(?:object|op|key|version|omitted|context|traceparent|old|changed|table)\M'
+                     or path ^@ '.previous.'
                 then '$' || path else '$.object' || regexp_replace(path, '^\.new(?=\.)', '') end;
   elsif tables = '{}' then
     return '$' || path;

@@ -12,6 +12,11 @@ language sql immutable
 return (declared).source ? 'track' and coalesce((declared).source -> 'operations' ?| case
          when (declared).source ? 'becomes' then '{create}'::text[] else '{create,update}' end, true);
 
+-- True if some events of this type have `changed` and `previous`.
+create or replace function rowbell.object_has_changes(declared rowbell.object_types) returns boolean
+language sql immutable
+return (declared).source ? 'track' and coalesce((declared).source -> 'operations' ? 'update', true);
+
 -- Returns the object types that a subscription asks for and may get. It need not be stored.
 --   in_scope  false if the subscription has a scope and the type's events have none, so that it gets none of them
 create or replace function rowbell.subscribed_objects(target rowbell.subscriptions)
@@ -47,13 +52,18 @@ declare
   is_open boolean;
   member  text;
 begin
-  if names[1] <> 'object' then
+  if names[1] in ('changed', 'previous') and not rowbell.object_has_changes(declared) then
+    return false;
+  elsif names[1] = 'changed' then
+    return names[2] is null;
+  elsif names[1] not in ('object', 'previous') then
     return names[1] in ('key', 'op', 'version', 'omitted') or has_context and names[1] in ('context', 'traceparent');
   end if;
   foreach member in array names[2:] loop
     exit when is_open or names[1] is null or member is null or member = any (members);
     select n.id, n.columns, n.through into node, members, is_open
-      from rowbell.join_nodes(declared.settings) n where n.parent = node and n.field = member;
+      from rowbell.join_nodes(declared.settings) n where n.parent = node and n.field = member
+       and (node = 1 and declared.settings -> 'unsent' ? member) is not true;
     if not found then
       return false;
     end if;
@@ -67,6 +77,9 @@ create or replace function rowbell.object_comparison_fault(
   target rowbell.subscriptions, declared rowbell.object_types, path text, sign text, other text, reader name,
   out fault text, out hint text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  field constant text[] := regexp_match(path, '^([$][.]"(?:object|previous)")[.]"([^"]*)"');
+  root  rowbell.published := rowbell.published_named(declared.source ->> 'from');
 begin
   if not rowbell.object_has_path(declared, path, target.settings @> '{"context": true}') then
     fault := 'has no such member';
@@ -74,14 +87,19 @@ begin
                      'A member of the object is written as in $.object.total.');
   elsif path = '$."op"' and sign = '==' and other ^@ '"' then
     fault := case when not coalesce(declared.source -> 'operations', '["create", "update", "delete"]') @> other::jsonb
+                       and not (other = '"read"' and rowbell.object_has_reads(declared))
                   then 'never has that op' end;
-  elsif not other ^@ '$'
-        and (path = '$."key"' or declared.settings -> 'fields' ? substring(path, '^[$][.]"object"[.]"([^"]*)"')) then
+  elsif path ^@ '$."changed"' and sign = '==' and other ^@ '"' then
+    select 'has no such member', '`changed` names the top-level members of the object.' into fault, hint
+     where not rowbell.object_has_path(declared, '$."object".' || other, false);
+  elsif not other ^@ '$' and (path = '$."key"' or declared.settings -> 'fields' ? field[2]) then
     -- The key and the columns of the root look as they do in the root's own events.
+    root.include := root.include || case when declared.source ? 'track' then field[2:]::name[] end;
     target.condition := concat_ws(' ', substring(target.condition::text, '^strict'),
-                                  regexp_replace(path, '^[$][.]"object"', '$."new"'), sign, other)::jsonpath;
-    select 'never has such a value there', replace(c.hint, '$."new"', '$."object"') into fault, hint
-      from rowbell.comparison_faults(target, rowbell.published_named(declared.source ->> 'from'), reader) c
+                                  regexp_replace(path, '^[$][.]"(object|previous)"', '$."new"'),
+                                  sign, other)::jsonpath;
+    select 'never has such a value there', replace(c.hint, '$."new"', coalesce(field[1], '')) into fault, hint
+      from rowbell.comparison_faults(target, root, reader) c
      where c.fault is not null;
   end if;
 end $$;
@@ -114,6 +132,6 @@ begin
          format('its condition has %s, but %s', c.written, min('type ' || o.type || ' ' || f.fault)), min(f.hint)
     from rowbell.condition_comparisons(target.condition) c cross join rowbell.subscribed_objects(target) o
    cross join rowbell.object_comparison_fault(target, o.declared, c.path, c.sign, c.other, reader) f
-   where only_rows is null or only_rows and c.path ^@ '$."object"'
+   where only_rows is null or only_rows and c.path ~ '^[$][.]"(object|previous)"'
    group by c.written having bool_and(f.fault is not null);
 end $$;

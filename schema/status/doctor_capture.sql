@@ -95,7 +95,9 @@ begin
      and f.relation not in (select c.relation from covered c)
   union all
   select 'source is not restored', 'type', d.type, 'it was loaded from a dump without data, and makes no events',
-         rowbell.remedy_of(sql => rowbell.source_command(d.type, d.source))
+         rowbell.remedy_of(sql => concat((select rowbell.source_command(l.type, l.source) || '; '
+                                            from rowbell.dumped_sources l where l.type = d.source ->> 'of'),
+                                         rowbell.source_command(d.type, d.source)))
     from rowbell.dumped_sources d
   union all
   select 'tenant is not published', 'table', t.relation::text, format('its changes make no events, unlike those of %s', t.model),

@@ -93,10 +93,51 @@ begin
   end if;
 end $$;
 
+-- True while a tracker may have yet to read a root for these events. The event of a root, or of a child that has the
+-- root's key, does not wait for earlier changes of other roots. The roots of other events are not known here, so they
+-- wait for all earlier changes. A tracker that is paused or has stopped does not count, like a held job.
+create or replace function rowbell.tracker_is_open(builder int, seqs bigint[]) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  tracker  constant rowbell.trackers := (select t from rowbell.trackers t where t.subscription_id = builder);
+  declared constant rowbell.object_types := (rowbell.track_types(builder))[1];
+  root     constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
+  changes  record;
+begin
+  if tracker.begun_at is null or tracker.problem is not null
+     or (select s.state <> 'active' from rowbell.subscriptions s where s.id = builder) then
+    return false;
+  end if;
+  with joined as materialized (
+    select (rowbell.published_named(n.name)).id, bool_and(n.parent = 1 and rowbell.link_is_key(root, n.ours)) as has_key
+      from rowbell.join_nodes(declared.settings) n where n.id > 1 group by n.name)
+  select min(e.seq) as first_seq, max(e.seq) as last_seq, bool_or(e.key is null) as has_bulk,
+         bool_or(not j.has_key) as has_search, count(j.id) > 0 as has_joined, array_agg(e.key) as keys
+    into changes
+    from unnest(seqs) as job cross join lateral (select * from rowbell.events x where x.seq = job offset 0) e
+    left join joined j on j.id = (select t.published_id from rowbell.event_types t where t.id = e.type_id);
+  if changes.has_bulk then
+    return rowbell.tracker_has_work(builder, changes.last_seq, with_failed => false);
+  end if;
+  return (array[tracker.walk_seq, tracker.next_walk_seq] && seqs)
+      or case when changes.has_joined
+              then exists (select from rowbell.due_roots d
+                            where d.subscription_id = builder and d.first_seq <= changes.last_seq
+                              and (changes.has_search or d.last_seq >= changes.first_seq))
+              else exists (select from unnest(changes.keys) as k
+                            where (select d.first_seq <= changes.last_seq from rowbell.due_roots d
+                                    where d.ctid = (select s.at from rowbell.due_root_stored(builder, k) s))) end
+      or exists (select from rowbell.jobs j   -- see track_choose
+                  where j.subscription_id = builder and j.event_seq > changes.first_seq
+                    and (select (e.data #> '{causes,0}')::bigint <= changes.last_seq
+                                and (changes.has_search or (e.data #> '{causes,1}')::bigint >= changes.first_seq)
+                           from rowbell.events e where e.seq = j.event_seq));
+end $$;
+
 -- PUBLIC for record, gateway, operator.
 -- The status of a receipt's transaction, or of the one event whose id is given. state: in_progress, committed, aborted, or unknown
 -- (neither a receipt of this installation nor a visible event; or a receipt from another cluster, whose events are not here).
--- fanned_out: no event is pending. indexed: also, no index job is open.
+-- fanned_out: no event is pending. indexed: also, no index job is open, and trackers have read the roots.
 -- Counts up to 1,000 jobs per lane, of the first 10,000 events. Held, poisoned and cancelled jobs do not count.
 -- first_seq: the seq of the first event, or NULL.
 create or replace function rowbell.receipt_status(token text)
@@ -150,8 +191,11 @@ begin
         limit 1000) as few
     union all   -- the job of a joined table ends before the jobs of its parents
     select 'index'
-      from (select q.subscription_id, min(q.seq) as first, max(q.seq) as last from jobs q where q.kind = 'index' group by q.subscription_id) i
-     where case when (select s.settings ? 'joined' from rowbell.subscriptions s where s.id = i.subscription_id)
+      from (select q.subscription_id, min(q.seq) as first, max(q.seq) as last, array_agg(q.seq) as seqs
+              from jobs q where q.kind = 'index' group by q.subscription_id) i
+     where case when (select true from rowbell.trackers t where t.subscription_id = i.subscription_id)
+                then rowbell.tracker_is_open(i.subscription_id, i.seqs)
+                when (select s.settings ? 'joined' from rowbell.subscriptions s where s.id = i.subscription_id)
                 then rowbell.join_is_open(i.subscription_id, i.first, i.last) end)
   select * into events, pending, poisoned, first_seq, webhook, index, sse
     from (select count(*), count(*) filter (where m.fanned_out_at is null and m.poisoned_at is null),

@@ -10,6 +10,7 @@ begin
   perform rowbell.tenant_commit_durably();
   delete from rowbell.tenant_departures d where d.scope = stored and d.target <> to_target;
   insert into rowbell.tenant_departures (scope, name, target) values (stored, tenant, to_target) on conflict do nothing;
+  perform rowbell.trackers_follow_move(stored);
   delete from rowbell.portal_links l where l.scope = stored;
   return (select d.move from rowbell.tenant_departures d where d.scope = stored);
 end $$;
@@ -29,8 +30,11 @@ begin
      from rowbell.events_seq_seq q where q.last_value < source_seq + margin;
   insert into rowbell.tenant_arrivals as a (scope, source, name, move) values (stored, from_source, tenant, of_move)
     on conflict (scope, source) do update set move = of_move, received = '{}' where a.move <> of_move;
-  -- A scope that comes back takes over its old copies.
-  delete from rowbell.tenant_departures d where d.scope = stored and found;
+  if found then
+    -- A scope that comes back takes over its old copies.
+    delete from rowbell.tenant_departures d where d.scope = stored;
+    perform rowbell.trackers_follow_move(stored);
+  end if;
 end $$;
 
 -- Ends a move in the source, which has carried these subscriptions. Returns the old copies and their undelivered jobs.
@@ -65,7 +69,11 @@ begin
                          union all
                          select j.event_seq from rowbell.job_states j
                           where j.subscription_id = any (builders) and j.state <> 'cancelled') waiting
-                  cross join lateral (select * from rowbell.events v where v.seq = waiting.event_seq limit 1) e) e
+                  cross join lateral (select * from rowbell.events v where v.seq = waiting.event_seq limit 1) e
+                  where (e.op is not null and e.data -> 'keys' = '[]') is not true   -- a tracker's tick
+                 union all
+                 select stored, null from rowbell.due_roots d
+                  where d.subscription_id = any (builders) and d.tenant in (stored, '')) e
      where rowbell.scope_tenant(e.scope) = stored or e.scope is null and e.type_id = any (source_types));
   -- After a restore to another server, the stored transaction may lie in the future.
   update rowbell.tenant_departures d

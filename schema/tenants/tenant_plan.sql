@@ -25,6 +25,7 @@ begin
       'has_news', exists (select from timers)
                   or exists (select from own o where (o.seal_id = any (departure.carried)) is not true),
       'backfills', array(select o.name from own o join rowbell.backfills b on b.subscription_id = o.id),
+      'has_trackers', exists (select from rowbell.trackers),
       'timer_groups', array(select to_jsonb(t) from timers t),
       'timers', (select coalesce(sum(t.count), 0) from timers t where t.zone is null),
       'schedules', (select coalesce(sum(t.count), 0) from timers t where t.zone is not null),
@@ -118,6 +119,10 @@ begin
       select 'nothing in the target shows that ROWBELL_TARGET_SECRET_KEY is its key: keep the key until the '
              'subscriptions deliver there'
        where key_ids <> '{}' and rowbell.key_in_use(null) is null and key_is_running is null
+      union all
+      select 'tracked types must be idle before the rows move, and must have copied them in the target before the '
+             'scope writes there: see docs/reference/tracking.md#moving-a-tenant'
+       where survey -> 'has_trackers' = 'true' and not is_repeat
       union all
       select 'undelivered events are sent from here, and may arrive after newer ones from the target'
       union all

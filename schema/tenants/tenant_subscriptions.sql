@@ -17,7 +17,9 @@ return (
            where c.name = any (rowbell.included_names(t.publication))
           union all
           select format('the objects of type %s with the source %s', o.type,
-                        rowbell.type_source_options((o.declared).type_id)),
+                        concat_ws(' and ', rowbell.type_source_options((o.declared).type_id),
+                                  rowbell.type_source_options(
+                                    (rowbell.object_type_named((o.declared).source ->> 'of')).type_id))),
                  'give the type that source there, with a scope'
             from rowbell.subscribed_objects(subscription) o where o.in_scope
           union all

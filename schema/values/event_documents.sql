@@ -47,6 +47,13 @@ language sql stable
 return coalesce(case when rowbell.may_have_document(event) then rowbell.cause_time((event).seq) end,
                 (event).occurred_at);
 
+-- Applies `numbers: strings` to the data of an object event. Its context stays as the application wrote it.
+create or replace function rowbell.document_numbers_as_strings(data jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return data || rowbell.numbers_as_strings(data - 'context');
+end $$;
+
 -- Returns why a subscription may not have documents with these sources, or NULL if it may. The result depends only on
 -- its owner and on changed_by (subscribe/borrowed_rights.sql).
 create or replace function rowbell.document_denied(target rowbell.subscriptions, sources jsonb) returns text

@@ -37,7 +37,7 @@ begin
       data := rowbell.numbers_as_strings(data - '{context}'::text[]) || (data - '{table,key,op,old,new}'::text[]);
       printed := null;
     elsif not of_table and row_version is not null and settings ->> 'numbers' = 'strings' then
-      data := jsonb_set(data, '{object}', rowbell.numbers_as_strings(data -> 'object'));
+      data := rowbell.document_numbers_as_strings(data);
     end if;
     return next;
   end loop;

@@ -43,4 +43,8 @@ test('markers', async t => {
   await playCases(OBJECT_CASES);
   await t.test('markers: none in an object reaches a login that could not SELECT it', () => playStories(t, site,
     SEEDS.slice(0, Math.ceil(SEEDS.length / 3)).map(seed => [seed, { hasObjects: true, hasTemplates: seed % 4 === 0 }])));
+
+  await site.trackObjects();
+  await t.test('markers: none in a tracked object reaches a login that could not SELECT it', () => playStories(t, site,
+    SEEDS.slice(0, Math.ceil(SEEDS.length / 15)).map(seed => [seed, { hasObjects: true }])));
 });

@@ -83,6 +83,14 @@ begin
   end loop;
 end $$;
 
+-- Takes the first walk of each tracker.
+create function harness.baselines() returns void language plpgsql as $$
+begin
+  perform rowbell.tracker_advance(t.subscription_id) from rowbell.trackers t, generate_series(1, 4);
+  perform set_config('rowbell.index_turn', '', true);
+  assert (select bool_and(t.begun_at is not null) from rowbell.trackers t);
+end $$;
+
 -- Takes a subscription's backfill as far as its first rows.
 create function harness.backfill(subscription text) returns void language plpgsql as $$
 begin

@@ -106,10 +106,18 @@ export async function openSite(t) {
     await client.query('reset session authorization; commit');
   }
 
+  async function trackObjects() {
+    await client.query('begin');
+    const types = await as('admin', 'select type, source from rowbell.structure_sources()');
+    for (const { type, source } of types) await as('hr', call('set_type_source', type, { ...source, track: true }));
+    await as('admin', 'select harness.baselines()');
+    await client.query('reset session authorization; commit');
+  }
+
   await client.query(`begin; ${INSTALLATION}`);
   await as('hr', SETUP);
   await as('admin', 'select harness.fan_out()');
   await as('dispatcher', 'select harness.index()');
   await client.query('reset session authorization; commit');
-  return { attempt, as, undone, addObjects };
+  return { attempt, as, undone, addObjects, trackObjects };
 }

@@ -105,6 +105,27 @@ export const OBJECT_CASES = {
     assert.match(await shown(as, 'op', 'job_body', 'feed', seq), /zqslipsqz.*zqbonusqz/);
   },
 
+  async 'the copy of a tracked type keeps the rights of its columns, in previous, a delete and a backfill'(as) {
+    const source = { from: 'bonus', track: true, columns: ['title'], join: ['slips.secret'] };
+    await as('hr', call('set_type_source', 'bonus.granted', source));
+    await as('admin', 'select harness.baselines()');
+    await assert.rejects(as('op', call('backfill', 'feed')), NO_MEMBER);
+    await assert.rejects(as('rival', call('declare_type', 'spy.saw') + call('set_type_source', 'spy.saw', { of: 'bonus.granted' })),
+      /another owner|permission denied/);
+    for (const login of ['op', 'relay', 'dispatcher', 'rival']) {
+      await assert.rejects(as(login, 'table rowbell.tracked_copies'), { code: '42501' }, login);
+    }
+    for (const [write, expected] of [["update slips set secret = 'other'", /"previous.*zqslipsqz/],
+      ["update slips set secret = 'zqslipsqz'", SHOWN], ['delete from slips; delete from bonus', /"delete.*zqslipsqz/]]) {
+      await as('hr', write);
+      await as('admin', WORK);
+      const seq = await seqOf(as);
+      assert.match(await shown(as, 'hr', 'job_body', 'feed', seq), expected);
+      assert.match(await shown(as, 'op', 'job_body', 'feed', seq), /"body":null/);
+      assert.doesNotMatch(JSON.stringify(await as('relay', 'table rowbell.events')), SHOWN);
+    }
+  },
+
   async 'an object stays in its scope'(as) {
     await as('hr', call('set_webhook', 'feed', { scope: 'b' }));
     assert.match((await claim(as, 'feed'))[0], /^the event is from before/);
