@@ -957,7 +957,7 @@ create table rowbell.trackers (
   walk_asked_at   timestamptz,                          -- When the walk was first asked for.
   walk_due_at     timestamptz,                          -- When it may begin.
   next_walk_seq   bigint,                               -- As walk_seq, for a walk that must follow.
-  moved_tenants   text[],                               -- Tenants that have come or left. The walk sends none of their creates and deletes.
+  moved_tenants   text[],                               -- Tenants that came or left. The walk sends no create or delete of theirs.
   rows_done       bigint not null default 0             -- How many roots its last walk has read.
 ) with (fillfactor = 20);
 

@@ -63,10 +63,9 @@ end $$;
 
 -- Returns the tracker of a walk, its root, and the text that backfill_shape has for a table. All are NULL if the
 -- subscription no longer gets the objects. A type can get another tracker, and a tracker's type another name.
-create or replace function rowbell.backfill_tracker(
-  target rowbell.subscriptions, walk rowbell.index_walks,
-  out tracker rowbell.trackers, out root rowbell.published, out shape text)
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+create or replace function rowbell.backfill_tracker(target rowbell.subscriptions, walk rowbell.index_walks)
+returns table (tracker rowbell.trackers, root rowbell.published, shape text)
+language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 declare
   chosen record;
 begin
@@ -82,6 +81,7 @@ begin
     shape := jsonb_build_array(chosen.id, extract(epoch from tracker.begun_at), tracker.shape, chosen.types,
                                target.scope, target.condition::text)::text;
   end if;
+  return next;
 end $$;
 
 -- Returns at most `most` copies of a tenant, or of all for NULL, that follow a key.
@@ -183,12 +183,12 @@ declare
   room     int := 2097152;
   walk     rowbell.index_walks := rowbell.backfill_reading(subscription);
   target   constant rowbell.subscriptions := (select s from rowbell.subscriptions s where s.id = subscription);
-  source   constant record := rowbell.backfill_tracker(target, walk);
-  tracker  constant rowbell.trackers := source.tracker;
   types    constant rowbell.object_types[] := array(
     select t.declared from rowbell.backfill_types(target) t where t.tracker = walk.tracker_id order by t.place);
   page     constant int := case when (types[1]).source ?| '{condition,becomes}' then most_looked
                                 else least(most + 1, most_looked) end;
+  source   record;
+  tracker  rowbell.trackers;
   plan     rowbell.object_plan;
   copy     rowbell.tracked_copies;
   recorded record;
@@ -197,6 +197,8 @@ declare
   looked   int := 0;
   stops    boolean;
 begin
+  select * into source from rowbell.backfill_tracker(target, walk);
+  tracker := source.tracker;
   if walk.shape is distinct from source.shape then
     return 0;   -- the next step starts again
   end if;

@@ -148,7 +148,7 @@ begin
      where t.id = walk.published_id and cardinality(t.key) > 0;
     shape := case when found then rowbell.backfill_shape(target, publication) end;
   else
-    tracked := rowbell.backfill_tracker(target, walk);
+    select * into tracked from rowbell.backfill_tracker(target, walk);
     publication := tracked.root;
     shape := tracked.shape;
     walk.tracker_id := coalesce((tracked.tracker).subscription_id, walk.tracker_id);

@@ -145,7 +145,7 @@ begin
       ('trackers', 'walk_asked_at', 'When the walk was first asked for.'),
       ('trackers', 'walk_due_at', 'When it may begin.'),
       ('trackers', 'next_walk_seq', 'As walk_seq, for a walk that must follow.'),
-      ('trackers', 'moved_tenants', 'Tenants that have come or left. The walk sends none of their creates and deletes.'),
+      ('trackers', 'moved_tenants', 'Tenants that came or left. The walk sends no create or delete of theirs.'),
       ('trackers', 'rows_done', 'How many roots its last walk has read.'),
 
       ('tracked_copies', null, 'The last object of each root of a tracker. Only functions read it.'),

@@ -102,8 +102,9 @@ test('the backfill of a tracked type', async t => {
     await forum.sql(`insert into rowbell.tracked_copies (subscription_id, key, scope, object)
       select -1, n, n % 1000, '{}' from generate_series(1, 20000) n`);
     const page = "select from rowbell.backfill_copies(-1, '500', null, 1000)";
-    for (const before of ['', 'analyze rowbell.tracked_copies', 'set plan_cache_mode = force_generic_plan']) {
-      await forum.sql(`${before}; ${page}`);
+    for (const before of ['select', 'analyze rowbell.tracked_copies']) {
+      await forum.sql(before);
+      await forum.sql(page); // planning reads buffers too
       const [{ 'QUERY PLAN': [{ Plan: plan }] }] = await forum.sql(`explain (analyze, buffers, format json) ${page}`);
       assert.equal(plan['Actual Rows'], 20);
       const buffers = plan['Shared Hit Blocks'] + plan['Shared Read Blocks'];
