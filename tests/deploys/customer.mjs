@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { until } from '../docs/world.mjs';
 import { OBJECT_TYPE } from './objects.mjs';
+import { TRACKED_TYPES } from './tracked.mjs';
 
 // Returns the endpoint's id, a repair, a check that takes the bodies which the tenant's own webhook has got, and its end.
 export async function addCustomer(site) {
@@ -38,7 +39,7 @@ export async function addCustomer(site) {
     }
     assert.deepEqual(listed, new Set(got.keys()));
     const { data: types } = await call('list_types', {});
-    assert.doesNotMatch(JSON.stringify(types.filter(({ type }) => type !== OBJECT_TYPE)), /"(total|card)"/);
+    assert.doesNotMatch(JSON.stringify(types.filter(({ type }) => ![OBJECT_TYPE, ...TRACKED_TYPES].includes(type))), /"(total|card)"/);
   }
 
   // The receiver asks to be disabled. Its owner's worker hears of that, and no stranger's.

@@ -2,6 +2,7 @@
 // Receivers know each column by its first name, and `columns` gives its present one.
 import { YEARLY } from '../support/calendar.mjs';
 import { OBJECT_TYPE, PAID_TYPE } from './objects.mjs';
+import { TRACKED_TYPES } from './tracked.mjs';
 
 const PARTITIONS = `partition by range (id);
   create table orders_low partition of orders for values from (0) to (100);
@@ -38,7 +39,7 @@ const LEGACY = {
   type_header: 'X-Legacy-Event',
 };
 
-export function fileOf({ columns, name: published, hook, formerHook, keepsNames, hasLostTotal, hasObjects }, site) {
+export function fileOf({ columns, name: published, hook, formerHook, keepsNames, hasLostTotal, hasObjects, isTracked }, site) {
   const types = [`${published}.*`], values = ['status', 'total', 'note'].filter(name => columns[name]);
   const entry = name => ((keepsNames || (hasLostTotal && name === 'total')) && name !== columns[name] ? `${name}=${columns[name]}` : columns[name]);
   const webhook = path => ({ kind: 'webhook', url: site.hooks + path, allow_http: true, secret: '${SECRET}', scope: 'a', backfill: true,
@@ -67,6 +68,13 @@ export function fileOf({ columns, name: published, hook, formerHook, keepsNames,
     file.types[PAID_TYPE] = { webhook: true, from: published, becomes: { status: 'paid' }, columns: ['id'] };
     file.types[OBJECT_TYPE] = { webhook: true, from: published, columns: ['status', 'total'], join: ['customers.name', 'lines[order_id].sku'] };
     file.subscriptions.objects = { ...webhook('/objects'), types: [OBJECT_TYPE, PAID_TYPE], include: undefined, backfill: undefined };
+  }
+  if (isTracked) {
+    const [saved, removed] = TRACKED_TYPES;
+    file.types[saved] = { webhook: true, from: published, track: true, columns: ['status', 'total'], join: ['customers.name'],
+      operations: ['create', 'update'] };
+    file.types[removed] = { webhook: true, of: saved, operations: ['delete'] };
+    file.subscriptions.tracked = { ...webhook('/tracked'), types: TRACKED_TYPES, include: undefined };
   }
   return file;
 }

@@ -9,6 +9,7 @@
 //   - each tenant's topic has its own rows, and a worker that is down has only the latest run of a schedule.
 // With an odd seed, orders has `net` and an object type (objects.mjs). A migration may poison the jobs that build its
 // documents, and they must succeed after the apply.
+// Unless 3 divides the seed, orders has a tracked type, whose receiver needs no backfill but its first (tracked.mjs).
 // At the end the customer's endpoint is disabled, and only its owner is told.
 // A seed fixes the deploys. The timing of writers and processes differs from run to run.
 import assert from 'node:assert/strict';
@@ -19,6 +20,7 @@ import { copyOf, valuesOf } from './copies.mjs';
 import { addCustomer } from './customer.mjs';
 import { checkObjects, UNCOMMITTED } from './objects.mjs';
 import { fileOf, FIRST, LEGACY_PATH, MIGRATIONS, tablesOf } from './release.mjs';
+import { checkTracked } from './tracked.mjs';
 
 const DEPLOYS = 3;
 const PATIENCE = 3; // minutes
@@ -48,6 +50,7 @@ export class Story {
     this.writerDice = [new Dice(~seed), new Dice(seed + 0x10000)];
     this.pageDice = new Dice(seed + 0x20000);
     this.#release.hasObjects = seed % 2 === 1;
+    this.#release.isTracked = seed % 3 !== 0;
   }
 
   async play() {
@@ -216,7 +219,7 @@ export class Story {
   }
 
   async #check(poisons) {
-    const { site } = this, { columns, hook, hasObjects } = this.#release;
+    const { site } = this, { columns, hook, hasObjects, isTracked } = this.#release;
     await this.#look();
     await this.#settle();
     await this.#follow("problem = 'copy is out of date'");
@@ -231,6 +234,7 @@ export class Story {
     if ((await this.#copyOfTenant('a')).isStale || (await this.#copyOfTenant('b')).isStale) await this.#backfill('tenants');
     await this.#checkPaid(ofTenant.filter(row => row.status === 'paid'), poisons);
 
+    if (isTracked) checkTracked(this.#got('/tracked'), ofTenant);
     assert.deepEqual({ webhook: copyOf(this.#got('/copy')).rows }, { webhook: valuesOf(ofTenant, ['status', 'total']) });
     assert.deepEqual({ batched: copyOf(this.#got('/batched')).rows }, { batched: valuesOf(ofTenant, ['status', 'total']) });
     assert.deepEqual({ legacy: copyOf(this.#got(LEGACY_PATH)).rows },
@@ -254,7 +258,8 @@ export class Story {
     assert.deepEqual([...fired.values()].sort(), this.#timers.sort());
     assert.deepEqual(await site.admin('select subject from rowbell.timers'), [{ subject: hook }]);
     assert.deepEqual((await site.admin("select name from rowbell.subscriptions where kind = 'webhook'")).map(({ name }) => name).sort(),
-      [hook, 'batched', 'legacy', 'paid', 'shaped', this.#customer.endpoint, ...hasObjects ? ['objects'] : []].sort());
+      [hook, 'batched', 'legacy', 'paid', 'shaped', this.#customer.endpoint, ...hasObjects ? ['objects'] : [],
+        ...isTracked ? ['tracked'] : []].sort());
     assert.deepEqual(this.#got('/shaped').filter(({ order }) => order === ''), []);
     assert.deepEqual(await site.admin("select name from rowbell.subscription_health where name = 'shaped' and last_failure_at is not null"), []);
     await this.#customer.check(this.#got('/copy'));
