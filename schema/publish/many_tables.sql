@@ -81,32 +81,29 @@ begin atomic
 end;
 
 -- INTERNAL for everybody. Public functions call it with their caller's rights.
--- Reports patterns and exclusions that matched no table. Such a pattern is an error, because it is probably misspelt.
--- Such an exclusion is a warning, because it may name a table that only some databases have.
-create or replace function rowbell.tell_unmatched(patterns text[], exclusions text[]) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+-- Returns the tables of tables_matching as an array. A pattern that matches nothing is an error, because it is probably
+-- misspelt. Such an exclusion is a warning, because it may name a table that only some databases have. It needs the
+-- caller's search_path, so every name is qualified.
+create or replace function rowbell.tables_chosen(patterns text[], exclusions text[]) returns regclass[]
+language plpgsql as $$
+declare
+  unmatched pg_catalog.text;
 begin
-  if patterns <> '{}' then
-    raise exception 'rowbell: no table matches %', array_to_string(patterns, ', ') using errcode = 'undefined_table',
+  select pg_catalog.string_agg(p, ', ') into unmatched from pg_catalog.unnest(patterns) as p
+   where not exists (select from rowbell.pattern_matches(array[p])) having pg_catalog.bool_or(true);
+  if found then
+    raise exception 'rowbell: no table matches %', unmatched using errcode = 'undefined_table',
       hint = 'Put the schema before a table that is not on the search_path. '
              'Views, partitions and children never match.';
-  elsif exclusions <> '{}' then
-    raise warning 'rowbell: the exclusion of % matches none of the tables', array_to_string(exclusions, ', ');
   end if;
+  select pg_catalog.string_agg(e, ', ') into unmatched from pg_catalog.unnest(exclusions) as e
+   where (select pg_catalog.count(*) from rowbell.pattern_matches(patterns, array[e]))
+         operator(pg_catalog.=) (select pg_catalog.count(*) from rowbell.pattern_matches(patterns));
+  if unmatched is not null then
+    raise warning 'rowbell: the exclusion of % matches none of the tables', unmatched;
+  end if;
+  return array(select rowbell.tables_matching(patterns, exclusions));
 end $$;
-
--- INTERNAL for everybody. Public functions call it with their caller's rights.
--- Returns the tables of tables_matching as an array, after it has reported patterns and exclusions that match nothing.
-create or replace function rowbell.tables_chosen(patterns text[], exclusions text[]) returns regclass[]
-language sql
-begin atomic
-  select rowbell.tell_unmatched(
-    array(select p from unnest(patterns) as p where not exists (select from rowbell.pattern_matches(array[p]))),
-    array(select e from unnest(exclusions) as e
-           where (select count(*) from rowbell.pattern_matches(patterns, array[e]))
-                 = (select count(*) from rowbell.pattern_matches(patterns))));
-  select array(select rowbell.tables_matching(patterns, exclusions));
-end;
 
 -- INTERNAL for everybody. Public functions call it with their caller's rights.
 -- Publishes one of many tables, and returns published, changed or unchanged. A table that is published already keeps
