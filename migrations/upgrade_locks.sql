@@ -44,7 +44,7 @@ begin
       ('heartbeats',         'access exclusive',    61,   1),
       ('join_steps',         'access exclusive',    39,   1),
       ('history',            'access exclusive',    40,   1),
-      ('index_walks',        'access exclusive',    33,   1),
+      ('index_walks',        'access exclusive',    65,   1),
       ('routes',             'access exclusive',    32,   1),
       ('attempts',           'access exclusive',    28,   1),
       ('subscription_state', 'access exclusive',    50,   1),

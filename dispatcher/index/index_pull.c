@@ -4,7 +4,7 @@
 #include "dispatcher/sql.h"
 #include <stdlib.h>
 
-enum { COLUMN_BUILT, COLUMN_HAS_MORE, COLUMN_NEEDS_CLAIM, COLUMN_BUSY, COLUMN_ENTRIES, COLUMN_HINTS };
+enum { COLUMN_BUILT, COLUMN_HAS_MORE, COLUMN_NEEDS_CLAIM, COLUMN_BUSY, COLUMN_ENTRIES, COLUMN_HINTS, COLUMN_DUE_MS };
 
 void index_pull_finish(struct index_pull *pull, struct pull_result result) {
     pull->done(pull->done_arg, &result);
@@ -36,6 +36,7 @@ static void on_built(void *arg, const struct db_reply *reply, const struct error
                                                  .has_more = db_bool(row, 0, COLUMN_HAS_MORE),
                                                  .needs_claim = db_bool(row, 0, COLUMN_NEEDS_CLAIM),
                                                  .after_ms = busy ? index_queue_note_busy(pull->queue, busy) : 0,
+                                                 .due_ms = db_int(row, 0, COLUMN_DUE_MS),
                                                  .entries = db_int64(row, 0, COLUMN_ENTRIES)});
 }
 

@@ -60,6 +60,9 @@ void pull_end(struct lane *lane, struct queue *queue, const struct pull_result *
     } else if (result->done > 0 && result->done < queue->claim.slots) {
         pace(lane, queue, took_ms);
     }
+    if (result->due_ms > 0) {
+        lane_schedule(lane, STORE_PROMOTE, (uint64_t)result->due_ms);
+    }
     queue_pause(queue, lane->now_ms + result->after_ms);
     queue_claim_answered(queue, &(struct scan_cost){.entries = result->entries}, pull.began_ms, lane->now_ms);
     queue_return_slot(queue, pull.version, 0, pull.began_ms, lane->now_ms); // this frees a removed queue

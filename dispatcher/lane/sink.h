@@ -84,6 +84,7 @@ struct pull_result {
     bool has_more;     // some were postponed
     bool needs_claim;  // some have failed, or are not new
     uint64_t after_ms; // the queue waits for this long
+    int due_ms;        // if above 0, it has left a waiting job that is due then
     int64_t entries;   // as in struct scan_cost
 };
 

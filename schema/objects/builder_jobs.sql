@@ -75,9 +75,11 @@ end $$;
 --   busy      why they must wait for a lock or a relay
 --   entries   the entries of indexes that finding them has read, by queue_entries_read
 --   hints     for build_announce; NULL if there are none
+--   due_ms    until a tracker's tick is due, if that waits
 create or replace function rowbell.build_next(
   builder int, most int, lowest bigint,
-  out built int, out has_more boolean, out needs_claim boolean, out busy text, out entries bigint, out hints text[])
+  out built int, out has_more boolean, out needs_claim boolean, out busy text, out entries bigint, out hints text[],
+  out due_ms int)
 language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 declare
   before constant bigint := rowbell.queue_entries_read();
@@ -96,6 +98,9 @@ begin
       needs_claim := needs_claim or job.state = '55000';
       busy := case when job.state = '55006' then job.problem end;
     end loop;
+    due_ms := (select ceil(1000 * date_part('epoch', least(due - clock_timestamp(), '1 hour')))
+                 from rowbell.trackers t cross join least(t.due_at, t.walk_due_at) as due
+                where t.subscription_id = builder and due > clock_timestamp());
     hints := nullif(current_setting('rowbell.held_hints'), '{}')::text[];
   end if;
   built := cardinality(done);

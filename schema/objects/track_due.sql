@@ -277,6 +277,8 @@ begin
      and (select e.occurred_at from rowbell.events e where e.seq = tracker.tick_seq) > now() - renewal then
     return true;
   end if;
-  perform rowbell.track_tick(builder, case when due > now() + renewal then now() + renewal else due end, seqs);
+  -- Roots that come to rest one after another share a tick.
+  due := case when due > clock_timestamp() then least(due + settle / 10, now() + renewal) else due end;
+  perform rowbell.track_tick(builder, due, seqs);
   return false;
 end $$;
