@@ -127,7 +127,7 @@ begin
 end $$;
 
 -- Gives a root that cannot be read a poisoned job, which operators list and requeue as any other. Returns its seq if
--- it is new. The copy stays as it is.
+-- it is new, as after another error. The copy stays as it is.
 create or replace function rowbell.track_fail(
   plan rowbell.object_plan, root rowbell.due_roots, copy rowbell.tracked_copies, problem text)
 returns bigint
@@ -138,9 +138,12 @@ declare
   job     bigint;
 begin
   if (select w.state = 'poisoned' from rowbell.jobs_waiting w
-       where w.subscription_id = tracker and w.event_seq = copy.failed_seq) then
+       where w.subscription_id = tracker and w.event_seq = copy.failed_seq)
+     and (select a.error = message from rowbell.attempts_stored a
+           where a.event_seq = copy.failed_seq and a.subscription_id = tracker and a.error is not null limit 1) then
     return null;
   end if;
+  delete from rowbell.jobs_waiting w where w.subscription_id = tracker and w.event_seq = copy.failed_seq;
   job := rowbell.track_job_event(tracker, array[root.key], root.first_seq, root.last_seq, copy.scope);
   insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, last_class)
     values (tracker, job, 'poisoned', 1, 'rejected');

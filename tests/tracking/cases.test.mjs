@@ -116,7 +116,7 @@ test('an error of the whole type is never a delete, and loses nothing', async t 
 
 test('a root that fails is a poisoned job, and stops no other', async t => {
   const forum = await openForum(t);
-  await forum.set({ columns: [], join: [], compute: { share: '6 / new.n' } });
+  await forum.set({ columns: [], join: [], compute: { share: '6 / (new.n + new.n - new.n)' } });
   await forum.gets({});
   await forum.sql('update comments set n = 2 * (id - 1); insert into comments (id, n, hidden) values (3, 0, true)');
   assert.deepEqual(await types(forum), ['comment.saved update 2']);
@@ -126,6 +126,9 @@ test('a root that fails is a poisoned job, and stops no other', async t => {
     assert.deepEqual(await forum.poisoned(), ['tracked.comments: type comment.saved: compute share: division by zero']);
   }
   assert.equal((await forum.alerts('rowbell.job.poisoned'))[0].subscription, 'tracked.comments');
+  await forum.sql('update comments set n = 2e9 where id = 1');
+  await forum.settled();
+  assert.deepEqual((await forum.poisoned()).map(error => /out of range/.test(error)), [true]);
   await forum.sql('update comments set n = 3 where id = 1');
   await forum.gets({ a: [updated(1, { share: 6 }, { share: 2 })] });
 });
