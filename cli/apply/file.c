@@ -12,6 +12,10 @@
 static bool read_keys(struct reading *reading, const char *place, json_object *map, json_object *json);
 
 static bool unknown_key(struct reading *reading, const struct file_keys *keys, const char *place, const char *typed) {
+    if (strcmp(place, "types") == 0 && (strcmp(typed, "where") == 0 || strcmp(typed, "settle") == 0)) {
+        error_set(reading->error, ERROR_USAGE, "%s is a key of track: write track: {%s: ...}", typed, typed);
+        return false;
+    }
     struct buffer all = {0};
     const char *nearest = file_keys_nearest(keys, typed);
     for (int i = 0; i < keys->count; i++) {

@@ -34,6 +34,8 @@ declare
   most_nodes constant int := 20;
   tree       jsonb := jsonb_build_array(jsonb_build_object('id', 1, 'name', root.name));
   path       text;
+  is_scope   boolean;
+  place      text;
   step       record;
   origin     rowbell.published;
   goal       rowbell.published;
@@ -45,6 +47,8 @@ declare
   known      jsonb;
 begin
   foreach path in array paths loop
+    is_scope := starts_with(path, '$scope=');   -- the key `scope` of a type (object_settings)
+    place := case when is_scope then 'scope ' || substr(path, length('$scope=') + 1) else 'join ' || path end;
     origin := root;
     parent_id := 1;
     for step in select * from rowbell.join_path(path) loop
@@ -63,10 +67,13 @@ begin
         select jsonb_build_array(c.node), c.problem into nodes, problem
           from rowbell.join_by_column(origin, goal, step.outward, step.inward, step.type_column, step.type) c;
       end if;
-      perform rowbell.refuse('rowbell.' || called, 'join ' || path || ': ' || case
+      perform rowbell.refuse('rowbell.' || called, place || ': ' || case
         when goal.relation is null then
           concat('no table is published as ', step.name, rowbell.unpublished_advice(step.name))
         when problem is not null then problem
+        when nodes is null and is_scope then
+          format('no foreign key connects %1$s and %2$s: write %2$s(COLUMN) if a column of %1$s refers to %2$s. '
+                 'A type with `track` can also name the tables between them', origin.name, goal.name)
         when nodes is null then
           format('no foreign key or join table connects %1$s and %2$s: write %2$s[COLUMN] if a column of %2$s refers '
                  'to %1$s, or %2$s(COLUMN) if a column of %1$s refers to %2$s', origin.name, goal.name)
@@ -83,7 +90,7 @@ begin
             'id', jsonb_array_length(tree) + 1, 'parent', parent_id, 'columns', '[]'::jsonb);
           tree := tree || known;
         end if;
-        perform rowbell.refuse('rowbell.' || called, 'join ' || path || ': ' || case
+        perform rowbell.refuse('rowbell.' || called, place || ': ' || case
           when known - '{id,parent,columns}'::text[] <> node then
             format('the field %s is taken by another join: name this one, as in other=%s', step.field, step.name)
           when jsonb_array_length(tree) > most_nodes + 1 then

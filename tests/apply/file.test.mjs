@@ -63,6 +63,7 @@ test('file: a mistake is named with its line and its cause', HANG, async t => {
     [FILE.replace('tenant', '"a\\0b"'), /:3: .*NUL/],
     [FILE.replace(' tenant', ''), /:3: posts: scope: the value is missing/],
     [FILE.replace('scope', 'scop'), /:3: posts: there is no key scop for tables: the nearest is scope/],
+    ['types:\n  post.saved: {from: posts, settle: 2s}', /:2: post.saved: settle is a key of track/],
     [FILE.replace('tables', 'tabels'), /:1: .*the nearest is tables/],
     [FILE.replace('soft_delete', 'scope'), /:4: scope is there twice, first in line 3/],
     [FILE.replace('soft_delete', 'Scope'), /:4: posts: scope is given twice/],
