@@ -1,4 +1,5 @@
--- Work that Rowbell makes for one subscription: walks and repairs of an index, and the rows of a backfill.
+-- Work that Rowbell makes for one subscription: walks and repairs of an index, the rows of a backfill, and the jobs
+-- that a tracker gives itself.
 
 -- Records events that no relay sees, because they are stored as fanned out to `target`.
 -- The arrays have an element for each event. Returns the seqs, ascending and in the order of the arrays.
@@ -30,4 +31,13 @@ begin
     perform rowbell.jobs_announce(target, seqs[1]);
   end if;
   return seqs;
+end $$;
+
+-- Gives such an event a job that waits until run_at. If that is NULL, the job has failed its attempt, and is poisoned.
+create or replace function rowbell.queue_direct_later(subscription int, seq bigint, run_at timestamptz) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, last_class)
+    values (subscription, seq, case when run_at is null then 'poisoned' else 'waiting' end, run_at,
+            (run_at is null)::int, case when run_at is null then 'rejected' end);
 end $$;

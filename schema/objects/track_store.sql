@@ -145,8 +145,7 @@ begin
   end if;
   delete from rowbell.jobs_waiting w where w.subscription_id = tracker and w.event_seq = copy.failed_seq;
   job := rowbell.track_job_event(tracker, array[root.key], root.first_seq, root.last_seq, copy.scope);
-  insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, last_class)
-    values (tracker, job, 'poisoned', 1, 'rejected');
+  perform rowbell.queue_direct_later(tracker, job, run_at => null);
   insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class, error)
     values (tracker, job, 1, statement_timestamp(), 'rejected', message);
   insert into rowbell.tracked_copies (subscription_id, key, failed_seq) values (tracker, root.key, job)

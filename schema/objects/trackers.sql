@@ -80,7 +80,7 @@ begin
   if due <= clock_timestamp() then
     perform rowbell.queue_direct(s, array[tick]) from rowbell.subscriptions s where s.id = tracker;
   else
-    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at) values (tracker, tick, 'waiting', due);
+    perform rowbell.queue_direct_later(tracker, tick, due);
   end if;
 end $$;
 

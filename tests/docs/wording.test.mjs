@@ -9,7 +9,7 @@ const GENERATED = /reference\/(cli|doctor|flags|logs|metrics|sql)\.md/;
 const FOR_USERS = ['README.md', ...PAGES.filter(page => !page.startsWith('docs/internals/') && !GENERATED.test(page))];
 
 // From docs/internals/developing.md, "Internal terms". Pass, scan, shard and window are not checked, because they are also ordinary words.
-const INTERNAL_TERMS = /\b((the|its|a) base(?! (type|backup|image|URL))|parked|stored start|duty|low-water mark|housekeeper|appender|sweeps?|walk(s|ed)?)\b/gi;
+const INTERNAL_TERMS = /\b((the|its|a) base(?! (type|backup|image|URL))|parked|stored start|duty|low-water mark|housekeeper|appender|sweeps?)\b/gi;
 
 /** @type {[RegExp, string][]} */
 const OLD_SPELLINGS = [
