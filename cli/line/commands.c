@@ -398,7 +398,8 @@ static const struct command_option type_declare_options[] = {
     FLAG("example", "JSON|FILE", "data for documents and test events; null removes it"),
 #define SOURCE_OPTION(key, type, name, argument, help) FLAG(name, argument, help, .section = "Object events"),
 #include "common/rules/source_options.def"
-    FLAG("unset", "FLAG,FLAG", "restore the default of condition, join, ...; from ends the building of its events"),
+    FLAG("unset", "FLAG,FLAG", "restore the default of condition, join, ...; from ends the building of its events",
+         .section = "Changes"),
     ALLOW_DELETES_OPTION,
     NO_WALK_WAIT_OPTION,
     {0},
