@@ -218,7 +218,7 @@ begin
       foreach step in array steps loop
         reason := case when clock_timestamp() > give_up then 'there are too many' end;
         exit when reason is not null;
-        if rowbell.plan_leader_is_refused(step, tried) then
+        if rowbell.plan_leader_is_refused(step, tried || steps) then
           is_refused := true;
         elsif not is_refused or step.object in ('table', 'type') then   -- the others could fail only as a consequence
           step := rowbell.rehearse_step(step);

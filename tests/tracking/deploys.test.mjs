@@ -15,6 +15,8 @@ const DONE = FILE.replace('operations: [update, delete]', 'becomes: {state: done
 test('deploy: a plan names the costs and all faults, and an export has what was written', HANG, async t => {
   const p = await repository(t);
   p.sql('analyze comments');
+  await p.refuses(DONE.replace('columns:', 'colums:'), /^(?![^]*not a tracked type)[^]*colums/);
+  await p.refuses(DONE.replace('where:', 'wher:'), /^(?![^]*not a tracked type)[^]*no key 'wher'/);
   const { out } = await p.apply(DONE.replace('files.name', 'files.name, cards.title'));
   assert.match(out, /copy of each object: about \d+ bytes for 2 rows[^]*shared join cards[^]*states in between can be missed/);
   assert.doesNotMatch(out, /shared join (files|boards)/);
