@@ -63,11 +63,12 @@ end $$;
 
 -- Returns the tracker of a walk, its root, and the text that backfill_shape has for a table. All are NULL if the
 -- subscription no longer gets the objects. A type can get another tracker, and a tracker's type another name.
-create or replace function rowbell.backfill_tracker(target rowbell.subscriptions, walk rowbell.index_walks)
-returns table (tracker rowbell.trackers, root rowbell.published, shape text)
-language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
+create or replace function rowbell.backfill_tracker(
+  target rowbell.subscriptions, walk rowbell.index_walks, out tracker_id int, out root text, out shape text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  chosen record;
+  chosen  record;
+  stored  rowbell.trackers;
 begin
   select t.tracker as id, min((t.declared).source ->> 'from') as root_name,
          jsonb_agg(jsonb_build_array(t.type, rowbell.object_operations(t.declared),
@@ -76,12 +77,12 @@ begin
    group by t.tracker having t.tracker = walk.tracker_id or bool_or(t.type = walk.name)
    order by bool_or(t.type = walk.name) desc limit 1;
   if found then
-    tracker := (select t from rowbell.trackers t where t.subscription_id = chosen.id);
-    root := rowbell.published_named(chosen.root_name);
-    shape := jsonb_build_array(chosen.id, extract(epoch from tracker.begun_at), tracker.shape, chosen.types,
+    tracker_id := chosen.id;
+    stored := (select t from rowbell.trackers t where t.subscription_id = chosen.id);
+    root := chosen.root_name;
+    shape := jsonb_build_array(chosen.id, extract(epoch from stored.begun_at), stored.shape, chosen.types,
                                target.scope, target.condition::text)::text;
   end if;
-  return next;
 end $$;
 
 -- Returns at most `most` copies of a tenant, or of all for NULL, that follow a key.
@@ -197,7 +198,8 @@ declare
   looked   int := 0;
   stops    boolean;
 begin
-  select * into source from rowbell.backfill_tracker(target, walk);
+  select b.shape, (select t from rowbell.trackers t where t.subscription_id = b.tracker_id) as tracker
+    into source from rowbell.backfill_tracker(target, walk) b;
   tracker := source.tracker;
   if walk.shape is distinct from source.shape then
     return 0;   -- the next step starts again

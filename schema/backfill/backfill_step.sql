@@ -149,9 +149,9 @@ begin
     shape := case when found then rowbell.backfill_shape(target, publication) end;
   else
     select * into tracked from rowbell.backfill_tracker(target, walk);
-    publication := tracked.root;
+    publication := rowbell.published_named(tracked.root);
     shape := tracked.shape;
-    walk.tracker_id := coalesce((tracked.tracker).subscription_id, walk.tracker_id);
+    walk.tracker_id := coalesce(tracked.tracker_id, walk.tracker_id);
   end if;
   if shape is null then   -- the table was unpublished, or the subscription no longer gets it
     update rowbell.index_walks o
