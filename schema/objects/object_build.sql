@@ -63,7 +63,7 @@ begin
     if rowbell.index_turn_length() is null then
       return query select * from rowbell.track_test_batch(plans[1], seqs);
     else
-      return query select unnest(rowbell.track_batch(plans[1], seqs, fans_out, most => 200)), 'later', null;
+      return query select unnest(rowbell.track_batch(plans[1], seqs, fans_out)), 'later', null;
     end if;
     return;
   end if;

@@ -63,12 +63,15 @@ end $$;
 
 -- HELPER for dispatcher, operator.
 -- Does some jobs of a tracker, its next due roots and a page of its walk. Returns the jobs that must come again.
--- fans_out: the jobs are pulled (builder_jobs.sql).
-create or replace function rowbell.track_batch(plan rowbell.object_plan, seqs bigint[], fans_out boolean, most int)
+--   fans_out    the jobs are pulled (builder_jobs.sql)
+--   page_roots  is small for a dispatcher, because its other builders wait for each page
+create or replace function rowbell.track_batch(
+  plan rowbell.object_plan, seqs bigint[], fans_out boolean, page_roots int default 50)
 returns bigint[]
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   few     constant int := 20;
+  most    int := 200;
   jobs    constant record := rowbell.track_follow(plan, seqs, locks => true);
   tracker rowbell.trackers := (select t from rowbell.trackers t where t.subscription_id = (plan.reader).id);
   roots   rowbell.due_roots[] := jobs.roots;
@@ -104,7 +107,7 @@ begin
       end if;
     end if;
     if tracker.walk_due_at <= statement_timestamp() and not rowbell.compute_has_used(0.5) then
-      page := rowbell.track_walk(plan, tracker, most, fans_out);
+      page := rowbell.track_walk(plan, tracker, page_roots, fans_out);
     end if;
   exception when others then
     if rowbell.error_spares_no_table(sqlstate) or sqlstate in ('55006', '55P03') then
@@ -124,7 +127,7 @@ create or replace function rowbell.tracker_advance(tracker int) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off set plan_cache_mode = force_generic_plan as $$
 begin
   perform set_config('rowbell.index_turn', '500 ms', true);
-  perform rowbell.track_batch(p, '{}', fans_out => false, most => 2000)
+  perform rowbell.track_batch(p, '{}', fans_out => false, page_roots => 2000)
      from unnest(rowbell.builder_plans(tracker, null)) p;
   return true;
 exception when object_in_use or lock_not_available then
