@@ -230,7 +230,8 @@ test('a root settles, but not for ever', async t => {
 
 test('a tenant overtakes the import of another, and the change of its shared row', async t => {
   const forum = await openForum(t);
-  await forum.sql("select rowbell.remove_subscription('a')");
+  await forum.sql(`select rowbell.remove_subscription('a'); ${saved({ track: true })}`);
+  await forum.gets({});
   for (const [write, key] of [['insert into comments select generate_series(11, 6010)', 3], ["update users set name = 'amy' where id = 1", 4]]) {
     const [{ seq }] = await forum.sql('select max(seq) as seq from rowbell.events');
     const other = await forum.connect();
@@ -239,6 +240,9 @@ test('a tenant overtakes the import of another, and the change of its shared row
     await forum.sql(`insert into comments values (${key}, 2, 2)`);
     await forum.untilNone('the relay is done', 'select from rowbell.events where fanned_out_at is null');
     await other('commit');
+    for (const events of [2000, 4000]) { // each wait has its own time limit
+      await forum.untilNone(`${events} events`, `select from rowbell.events where seq > ${seq} and data ? 'op' having count(*) < ${events}`);
+    }
     await forum.gets({ b: [created(key, BOB)] });
     const scopes = (await forum.sql(`select scope from rowbell.events where seq > ${seq} and data ? 'op' order by seq`)).map(row => row.scope);
     assert.equal(scopes.length, 5998 + key);
