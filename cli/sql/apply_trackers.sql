@@ -4,4 +4,4 @@
 --   @type     the name of a type, or NULL
 --   @removes  also remove some copies of types that have ended
 -- Rows: those of the function. Locks: with @removes, those of the housekeeper's chore.
-select * from rowbell.apply_trackers_as(@file, @type, @removes::boolean);
+select * from rowbell.trackers_awaited(@file, @type, @removes::boolean);

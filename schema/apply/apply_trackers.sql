@@ -38,7 +38,7 @@ end $$;
 -- INTERNAL for everybody. It answers only for what the caller may change.
 -- Returns the trackers that have not begun, of the types of a file or of one type. With `removes`, it first removes
 -- copies, and returns a row with the state `removed` while there are some. Commit after each call.
-create or replace function rowbell.apply_trackers_as(
+create or replace function rowbell.trackers_awaited(
   file_name text, type_name text, removes boolean, ticket text default rowbell.caller_ticket())
 returns table (id int, name text, types text, state text, rows_done bigint, rows_total bigint, problem text,
                has_dispatcher boolean)
