@@ -9,7 +9,7 @@ const jobStates = {
 const attemptClasses = {
   "delivered": "good", "dns": "warn", "connect": "warn", "tls": "warn", "timeout": "warn", "http_4xx": "bad",
   "http_5xx": "warn", "rejected": "bad", "lost": "warn", "egress_denied": "bad", "condition": "bad", "aborted": "",
-  "failed": "warn", "superseded": "", "expired": "",
+  "failed": "warn", "superseded": "", "expired": "", "erased": "",
 };
 // end
 

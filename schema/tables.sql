@@ -999,6 +999,12 @@ create table rowbell.due_roots (
 create index due_roots_tenant on rowbell.due_roots (subscription_id, tenant, due_at);
 create index due_roots_time on rowbell.due_roots (subscription_id, due_at);
 
+-- The events whose values were erased. No replay or retry sends them.
+create table rowbell.erased_events (
+  event_seq bigint primary key,                         -- The event, with which the row is pruned.
+  erased_at timestamptz not null default now()          -- When it was erased.
+);
+
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (
   name            text primary key,                     -- The name of the file, without its extension.
@@ -1115,4 +1121,24 @@ create type rowbell.compute_input as (
   new     jsonb,                                        -- As in object_change.
   old     jsonb,                                        -- As in object_change.
   scope   text                                          -- The tenant whose rows it may read; empty for none.
+);
+
+-- What rowbell.erase_events knows between two steps: see schema/erasure/erase_phases.sql.
+create type rowbell.erasure as (
+  scope         text,                                   -- The tenant, as rowbell.scope_of stores it; NULL for any.
+  subject       text,                                   -- The subject; NULL for any.
+  is_forced     boolean,                                -- Whether it also cancels undelivered deletes.
+  began_at      timestamptz,                            -- When it began.
+  phases        text[],                                 -- The present phase and those after it; empty at the end.
+  before_seq    bigint,                                 -- The phase continues below this seq; NULL at its beginning.
+  lowest_seq    bigint,                                 -- The oldest event that it has counted.
+  waiting_since timestamptz,                            -- Since when the step has waited for a lock or a tracker.
+  tenants       text[],                                 -- Some tenants of its events.
+  unscoped      int[],                                  -- The types that have events with values, but without a scope.
+  abandoned     int[],                                  -- The trackers that lose their copies and jobs of these roots.
+  events        bigint,                                 -- How many events it has counted, or after the confirmation erased.
+  jobs          bigint,                                 -- How many open jobs they had.
+  running       bigint,                                 -- How many of these jobs were being sent.
+  deletes       bigint,                                 -- How many of these jobs were deletes.
+  named_deletes text[]                                  -- The first of those, for a message.
 );

@@ -18,7 +18,7 @@ test_programs = {}
 test_scripts = {}
 foreach folder : ['applications', 'apply', 'archive', 'backfill', 'batches', 'broker', 'browser', 'browsers',
                   'capture', 'cli', 'client', 'common', 'console', 'contract',
-                  'deliveries', 'deploys', 'dispatcher', 'docs', 'examples', 'frameworks', 'fuzz', 'gateway', 'guest',
+                  'deliveries', 'deploys', 'dispatcher', 'docs', 'erasure', 'examples', 'frameworks', 'fuzz', 'gateway', 'guest',
                   'hosted', 'hostile', 'import', 'index', 'markers', 'migrate', 'net', 'oauth', 'objects', 'package',
                   'portal', 'python', 'reconcile', 'relay', 'restore', 'serve', 'sim',
                   'status', 'support', 'surface', 'templates', 'tenants', 'timers', 'tracking', 'unit',

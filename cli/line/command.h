@@ -87,6 +87,7 @@ bool run_tenant_move(struct cli *cli, struct error *ret_error);
 bool run_event_list(struct cli *cli, struct error *ret_error);
 bool run_event_show(struct cli *cli, struct error *ret_error);
 bool run_event_cancel(struct cli *cli, struct error *ret_error);
+bool run_event_erase(struct cli *cli, struct error *ret_error);
 bool run_attempt_list(struct cli *cli, struct error *ret_error);
 bool run_attempt_errors(struct cli *cli, struct error *ret_error);
 bool run_job_show(struct cli *cli, struct error *ret_error);

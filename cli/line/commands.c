@@ -238,6 +238,15 @@ static const struct command_option poisoned_events_options[] = {
     {0},
 };
 
+static const struct command_option event_erase_options[] = {
+    FLAG("scope", "SCOPE", "the events of this tenant"),
+    FLAG("subject", "SUBJECT", "the events of this subject, such as users/42"),
+    FLAG("force", NULL, "also cancel deletes that are not delivered yet"),
+    FLAG("dry-run", NULL, "print the count without changing anything"),
+    FLAG("yes", NULL, "do not ask for confirmation; needed without a terminal"),
+    {0},
+};
+
 static const struct command_option job_list_options[] = {
     DELIVERY_OPTIONS("jobs of events", "this subscription"),
     FLAG("state", "STATE,...", "only these states", job_state_names),
@@ -565,6 +574,8 @@ const struct command commands[] = {
     {"event requeue", "[IDS]", 0, 1, "Queue poisoned events again", poisoned_events_options, run_requeue_events},
     {"event cancel", "[IDS]", 0, 1, "Cancel poisoned events; webhooks, brokers, workers and indexes skip them",
      poisoned_events_options, run_event_cancel},
+    {"event erase", "", 0, 0, "Erase the stored values of a scope or a subject, and cancel their jobs",
+     event_erase_options, run_event_erase},
     {"job list", "[NAME]", 0, 1, "List jobs that are not delivered yet", job_list_options, run_job_list},
     {"job count", "[NAME]", 0, 1, "Count the jobs in each state, up to 100,000", job_count_options, run_job_count},
     {"job show", "SUBSCRIPTION EVENT", 2, 2, "Show one job with its attempts and their errors", job_show_options,

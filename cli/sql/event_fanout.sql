@@ -35,6 +35,7 @@ select coalesce(s.name, '#' || f.id) as subscription, s.kind,
             when j.state = 'poisoned' and j.last_class = 'condition' then 'the condition could not be evaluated'
               || coalesce(': ' || rowbell.condition_lacks(s.id, e.seq), '')
             when j.state = 'cancelled' and j.last_class = 'expired' then 'it expired before it was delivered'
+            when j.last_class = 'erased' then 'the event was erased before it was delivered'
             when w.blocked then 'it waits for an earlier event of its subject'
             when j.state in ('ready', 'waiting', 'held') and s.state <> 'active' then 'the subscription is ' || s.state
             when j.state = 'held' then 'it waits to be released'

@@ -13,6 +13,7 @@ select e.seq, rowbell.event_id(e.occurred_at, e.seq) as id, t.type, e.subject, e
                  or (select rowbell.event_is_covered(v) from rowbell.events v where v.seq = e.fanout_via[1])
               then 'its transaction made no net change: it created and deleted the row, or changed no watched column'
             else format('event %s has the net change of this row and transaction', e.fanout_via[1]) end as covered,
-       e.fanned_out_at, e.fanout_attempts, e.retry_at, e.poisoned_at, e.last_error
+       e.fanned_out_at, e.fanout_attempts, e.retry_at, e.poisoned_at, e.last_error,
+       rowbell.erased_at(e.seq)
   from wanted w join rowbell.events e on e.seq = w.seq join rowbell.event_types t on t.id = e.type_id
  where @event ~ '^[0-9]+$' or rowbell.event_id(e.occurred_at, e.seq)::text = lower(@event);

@@ -7,6 +7,7 @@
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
 #include "cli/line/result_json.h"
+#include "cli/line/question.h"
 #include "cli/sql.h"
 #include "cli/subscription/bulk.h"
 #include "cli/subscription/option_list.h"
@@ -17,8 +18,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
-#include <unistd.h>
 
 // Lists the selected subscriptions with their customers. A full page has a cursor, so the last page may be empty.
 static bool list_selected(struct cli *cli, struct error *ret_error) {
@@ -130,15 +129,9 @@ bool run_subscription_set_owner(struct cli *cli, struct error *ret_error) {
 
 // Asks only on a terminal, so scripts need no flag.
 static bool confirm_removal(const struct cli *cli, struct error *ret_error) {
-    if (option_given(cli, "yes") || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
-        return true;
-    }
-    fprintf(stderr, "Remove subscription %s with its secrets and undelivered jobs? This cannot be undone. [y/N] ",
-            cli->arguments[0]);
-    char answer[16];
-    bool yes =
-        fgets(answer, sizeof answer, stdin) && (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0);
-    return yes || error_set(ret_error, ERROR_CANCELLED, "subscription %s was not removed", cli->arguments[0]);
+    return option_given(cli, "yes") || !question_can_be_asked() ||
+           question_ask("Remove subscription %s with its secrets and undelivered jobs?", cli->arguments[0]) ||
+           error_set(ret_error, ERROR_CANCELLED, "subscription %s was not removed", cli->arguments[0]);
 }
 
 bool run_subscription_remove(struct cli *cli, struct error *ret_error) {

@@ -63,6 +63,7 @@ begin
   delete from rowbell.events e where e.seq <> all (walks);
   get diagnostics cleared = row_count;
   delete from rowbell.event_values;
+  delete from rowbell.erased_events;
   delete from rowbell.steps;
   delete from rowbell.join_steps;
   delete from rowbell.objects_made;

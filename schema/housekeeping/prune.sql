@@ -8,7 +8,8 @@ declare
   orphans tid[];
 begin
   foreach part in array
-      '{event_values, answers, join_steps, objects_made, schedule_runs, rewrites, expiry_restarts}'::name[] loop
+      '{event_values, answers, join_steps, objects_made, schedule_runs, rewrites, expiry_restarts,
+        erased_events}'::name[] loop
     execute format($sql$
       select array(select k.ctid from rowbell.%I k
                     where k.event_seq > $1 and k.event_seq <= $2

@@ -124,6 +124,8 @@ begin
     hidden := 'only webhooks, brokers and workers get a body';
   elsif event.seq is null then
     hidden := format('the event has not gone to %s, or was pruned with its values', target.name);
+  elsif rowbell.erased_at(seq) is not null then
+    hidden := 'the event was erased';
   else
     select * into sent from rowbell.values_delivered(target, array[seq]);
     if sent.denied is not null then

@@ -91,43 +91,51 @@ begin
   return cardinality(subjects);
 end $$;
 
+-- Cancels those of these events that are not fanned out. The caller has locked them. Only the subscriptions in `spared`
+-- get jobs, and must have no condition. The jobs that the events have blocked continue.
+create or replace function rowbell.cancel_pending(seqs bigint[], spared int[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  cancelled rowbell.events[];
+begin
+  -- A covered step must stay a part of its net change, which the stream gets instead. The fold of a survivor may be
+  -- what has failed.
+  perform rowbell.net_fold(array_agg(e.ctid), array_agg(e.seq)) from rowbell.events e
+    where e.seq = any (seqs) and e.fanned_out_at is null
+      and (coalesce(e.poisoned_at, e.retry_at) is null
+           or (select p.is_covered from rowbell.net_place(e.xact, e.subject, e.key, e.scope, e.seq) p));
+  with marked as (
+    update rowbell.events e
+       set fanned_out_at = now(), poisoned_at = coalesce(e.poisoned_at, now()),
+           fanout = array(select r.subscription_id from rowbell.routes_matching(e.type_id, e.scope) r
+                           where r.subscription_id = any (spared))
+     where e.seq = any (seqs) and e.fanned_out_at is null
+    returning e)
+  select array_agg(m.e) into cancelled from marked m;
+  if cancelled is null then
+    return;
+  end if;
+  delete from rowbell.events_set_aside a where a.event_seq = any (seqs);
+  insert into rowbell.jobs (subscription_id, event_seq) select unnest(e.fanout), e.seq from unnest(cancelled) e;
+  perform rowbell.jobs_unblock(s.id, array_agg(rowbell.order_key(e.subject, e.scope, s.order_by_scope)))
+     from rowbell.subscriptions s cross join unnest(cancelled) e
+    where s.ordered and (e.retry_at is not null or e.poisoned_at < now()) group by s.id;
+  perform rowbell.jobs_announce_requeue(null);
+  perform rowbell.notify(:CHANNEL_FANNED, string_agg(e.seq::text, ' ')) from unnest(cancelled) e;
+end $$;
+
 -- PUBLIC for operator.
 -- Cancels a poisoned event. Webhooks and indexes do not get it, and jobs that it blocked continue. The stream still
 -- gets it, because the stream must be complete (G5). The event stays visible until it is pruned, and rowbell.replay can
 -- still deliver it. Returns false if the event does not exist or is not poisoned.
 create or replace function rowbell.cancel_event(seq bigint) returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-#variable_conflict use_variable
-declare
-  of_subject text;
-  of_scope   text;
-  streams    int[];
 begin
-  -- A covered step must stay a part of its net change, which the stream gets instead.
-  perform rowbell.net_fold(array[e.ctid], array[e.seq])
-     from (select k.ctid, k.* from rowbell.events k where k.seq = cancel_event.seq for no key update) e
-    where e.poisoned_at is not null and e.fanned_out_at is null
-      and (select p.is_covered from rowbell.net_place(e.xact, e.subject, e.key, e.scope, e.seq) p);
-  if found then
-    return true;
-  end if;
-  update rowbell.events e
-     set fanned_out_at = now(),
-         fanout = array(select r.subscription_id
-                          from rowbell.routes r join rowbell.subscriptions s on s.id = r.subscription_id
-                         where s.kind = 'sse' and r.type_id = e.type_id
-                           and (r.scope is null or r.scope = split_part(coalesce(e.scope, ''), chr(31), 1)
-                                or e.scope = '*'))
-   where e.seq = cancel_event.seq and e.poisoned_at is not null and e.fanned_out_at is null
-  returning e.subject, e.scope, e.fanout into of_subject, of_scope, streams;
+  perform from rowbell.events e
+    where e.seq = cancel_event.seq and e.poisoned_at is not null and e.fanned_out_at is null for no key update;
   if not found then
     return false;
   end if;
-  delete from rowbell.events_set_aside a where a.event_seq = cancel_event.seq;
-  insert into rowbell.jobs (subscription_id, event_seq) select s, seq from unnest(streams) as s;
-  perform rowbell.jobs_unblock(s.id, array[rowbell.order_key(of_subject, of_scope, s.order_by_scope)])
-     from rowbell.subscriptions s where s.ordered;
-  perform rowbell.jobs_announce_requeue(null);
-  perform rowbell.notify(:CHANNEL_FANNED, seq::text);
+  perform rowbell.cancel_pending(array[seq], array(select t.subscription_id from rowbell.streams t));
   return true;
 end $$;

@@ -100,6 +100,7 @@ begin
                              (select t.type from rowbell.event_types t where t.id = l.type_id), l.key, l.op)),
                              target.condition) is not distinct from 'true' end)
     into last_seq, looked_at, wanted from looked l;
+  wanted := rowbell.events_unerased(wanted);
   if on_values then   -- in batches of a relay's size, because the values of a batch are held at once
     wanted := array(select v.seq from generate_series(1, cardinality(wanted), 200) as first
                      cross join rowbell.condition_verdicts(target.id, wanted[first:first + 199]) v
@@ -126,6 +127,7 @@ begin
   -- Lock the events first. The next statement then sees the jobs of a concurrent replay or retry, and makes no second
   -- job for an event (G3).
   perform from rowbell.events e where e.seq = any (seqs) order by e.seq for no key update;
+  seqs := rowbell.events_unerased(seqs);   -- an erasure may have had the locks
   with chosen as materialized (
     select e.seq, rowbell.order_key(e.subject, e.scope, target.order_by_scope) as subject, a.attempts,
            case when target.id = any (e.fanout) then a.attempts + 1 else 0 end as uncounted,

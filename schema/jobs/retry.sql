@@ -26,7 +26,9 @@ declare
 begin
   perform rowbell.refuse('rowbell.retry_job', 'stream entries cannot be sent again') where target.kind = 'sse';
   select * into was from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq for update;
-  if found and was.blocked then
+  if found and was.last_class = 'erased' then
+    perform rowbell.refuse_erased('rowbell.retry_job', seq);
+  elsif found and was.blocked then
     raise exception 'rowbell.retry_job: it waits for an earlier job of its subject, %',
       quote_literal(split_part(was.subject, chr(31), 1))
       using errcode = 'object_not_in_prerequisite_state', hint = 'Retry or cancel that one.';
@@ -51,6 +53,7 @@ begin
   if not found then
     return null;
   end if;
+  perform rowbell.refuse_erased('rowbell.retry_job', seq);
   insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted)
     select target.id, seq, 'waiting', now(), a.attempts, a.attempts + 1
       from (select coalesce(max(a.attempt), 0) as attempts

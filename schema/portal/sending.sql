@@ -68,7 +68,7 @@ begin
   perform rowbell.endpoint_check_not_copied(endpoint);
   perform rowbell.endpoint_check_active(endpoint)
     where (select rowbell.event_is_test(e) from rowbell.events e where e.seq = seq) is not true;
-  perform rowbell.portal_refuse('conflict', gone) where event is null;
+  perform rowbell.portal_refuse('conflict', gone) where event is null or rowbell.erased_at(seq) is not null;
   perform rowbell.portal_refuse('conflict', case
             when w.blocked then 'The event waits for an earlier one of its subject. Retry that one.'
             when w.state = 'cancelled' and (w.last_class in ('aborted', 'expired')) is not true

@@ -102,7 +102,7 @@ export async function openSite(t) {
       await admin(`select rowbell.remove_subscription(name) from rowbell.subscriptions where kind <> 'sse'`);
       await admin('select rowbell.unpublish(relation) from rowbell.published_tables(); drop table if exists orders, customers, lines');
       await admin('select rowbell.cancel_timer(id) from rowbell.timers');
-      await redis('del', stream, ...['a', 'b', '--all', '--none'].map(scope => `${stream}.${scope}`));
+      await redis('del', stream, ...['a', 'b', 'c', '--all', '--none'].map(scope => `${stream}.${scope}`));
       requests.length = 0;
       customer.isGone = false;
     },

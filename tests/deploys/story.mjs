@@ -10,6 +10,7 @@
 // With an odd seed, orders has `net` and an object type (objects.mjs). A migration may poison the jobs that build its
 // documents, and they must succeed after the apply.
 // Unless 3 divides the seed, orders has a tracked type, whose receiver needs no backfill but its first (tracked.mjs).
+// Then a third tenant is erased beside the writers, and the others notice nothing.
 // At the end the customer's endpoint is disabled, and only its owner is told.
 // A seed fixes the deploys. The timing of writers and processes differs from run to run.
 import assert from 'node:assert/strict';
@@ -77,7 +78,23 @@ export class Story {
       undo = { release: this.#release, statements: migrations.map(({ down = [] }) => down).reverse().flat() };
       await this.#deploy({ release, statements: migrations.flatMap(({ up = [] }) => up) });
     }
+    await this.#eraseTenant();
     await this.#customer.leave();
+  }
+
+  async #eraseTenant() {
+    const { site } = this, { id, tenant, status } = this.#release.columns;
+    const kept = `select from rowbell.event_values v where v::text ~ 'forget me'
+      union all select from rowbell.tracked_copies c where c::text ~ 'forget me'`;
+    this.trace.push('-- the tenant c comes, leaves and is erased');
+    for (const sql of [`insert into orders (${id}, ${tenant}, ${status}) values (0, 'c', 'forget me')`, `delete from orders where ${id} = 0`]) {
+      await this.#besideWriters(site.deploy(sql));
+      await this.#settle();
+    }
+    assert.notDeepEqual(await site.admin(kept), []);
+    await this.#besideWriters(site.admin("call rowbell.erase_events('c')"));
+    await this.#check(false);
+    assert.deepEqual(await site.admin(kept), []);
   }
 
   async #deploy({ release, statements }) {

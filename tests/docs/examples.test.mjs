@@ -22,6 +22,7 @@ const OTHER_PAGES = {
   'saas.md': 'tests/examples',
   'docker.md': 'tests/compose/application.test.mjs',
   'backfill.md': 'tests/docs/backfill.test.mjs',
+  'erasing.md': 'tests/erasure',
   'batches.md': 'tests/batches',
   'timers.md': 'tests/docs/timers.test.mjs',
   'tracking.md': 'tests/docs/tracking.test.mjs',

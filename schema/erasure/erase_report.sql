@@ -1,0 +1,64 @@
+-- Says what an erasure does, and what it cannot reach. docs/reference/erasure.md lists the kinds.
+
+-- Returns the places that may still have values of the scope or the subject. `names` is NULL for one that always may.
+create or replace function rowbell.erasure_remains(erasure rowbell.erasure)
+returns table (kind text, names text[], detail text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  table_name constant text := (select p.name from rowbell.published p
+                                where erasure.subject ^@ (p.name || '/') order by length(p.name) desc limit 1);
+begin
+  return query
+    select r.kind, r.names, r.detail from (values
+      ('unscoped',
+       array(select distinct case when t.type ^@ 'rowbell.' then 'rowbell.*'
+                                  when t.published_id is null then t.type
+                                  else regexp_replace(t.type, '[^.]*$', '*') end
+               from rowbell.event_types t where t.id = any (erasure.unscoped) order by 1),
+       'Events of these types have values but no scope. Erase each by its subject, or wait for --keep-events.'),
+      ('related',
+       array(select distinct case when n.name = table_name then t.type else n.name || '.*' end
+               from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id
+              cross join rowbell.join_nodes(o.settings) n
+              where n.name = table_name or o.source ->> 'from' = table_name order by 1),
+       'Events of these types have other subjects, but their rows are joined with this one. Erase them too.'),
+      ('copies',
+       array(select distinct t.type
+               from rowbell.erasure_trackers(erasure) k
+               join rowbell.built_types() o on o.subscription_id = k.id join rowbell.event_types t on t.id = o.type_id
+              where (erasure.phases = '{}' or k.id <> all (erasure.abandoned))
+                and exists (select from rowbell.erasure_copies(k.id, erasure.scope, k.key)) order by 1),
+       'These tracked types have copies of rows that still exist. Delete the rows, and erase again.'),
+      ('documents',
+       array(select s.name from rowbell.subscriptions s
+              where s.kind || '' = 'index' and rowbell.kind_of(s) = 'index' and (s.scope <> erasure.scope) is not true
+              order by 1),
+       'These indexes keep the document of a row until its delete is delivered.'),
+      ('timers',
+       array(select distinct t.type from rowbell.timers t
+              where (erasure.scope is null or t.turn = hashtextextended(erasure.scope, 0) and t.scope = erasure.scope)
+                and (erasure.subject is null or t.subject = erasure.subject) order by 1),
+       'Timers or schedules of these types have data, and will record it. Cancel them: see rowbell timer list.'),
+      ('subscriptions',
+       array(select s.name from rowbell.subscriptions s
+              where s.scope = erasure.scope and erasure.subject is null order by 1),
+       'These subscriptions of the scope have URLs and secrets. Remove them. The portal keeps requests for a day.'),
+      ('answers', null,
+       case when erasure.subject is null
+            then 'Answers to pruned events stay until --keep-attempts, unless their subscription has this scope.'
+            else 'Answers to pruned events stay until --keep-attempts.' end),
+      ('addresses', null, 'The type, scope, subject and key of each event stay until --keep-events and --keep-stream.'),
+      ('outside', null,
+       'Receivers, backups, archived WAL and logs keep their copies. So do the database''s files, until vacuum.'))
+      as r (kind, names, detail)
+     where r.names is distinct from '{}';
+end $$;
+
+-- Returns the result of rowbell.erase_events.
+create or replace function rowbell.erasure_report(erasure rowbell.erasure) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return jsonb_build_object(
+    'events', erasure.events, 'jobs', erasure.jobs, 'running', erasure.running, 'deletes', erasure.deletes,
+    'remains', array(select to_jsonb(r) from rowbell.erasure_remains(erasure) r));
+end $$;
