@@ -1,7 +1,7 @@
 # A production setup: any number of each process, and one proxy. Only the proxy is published, on loopback.
 #   docker compose up --build --scale relay=2 --scale dispatcher=3 --scale gateway=2 --scale portal=2
 # Only PostgreSQL holds durable data. The service `setup` generates all passwords and keys at the first start
-# and gives each service only its own (docs/setup/compose.md).
+# and gives each service only its own (packaging/compose.md).
 x-hardened: &hardened
   # The user ID in the postgres and redis images, so that these services can read their secrets.
   user: "999:999"

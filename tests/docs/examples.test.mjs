@@ -19,7 +19,7 @@ const OTHER_PAGES = {
   'customer-webhooks.md': 'tests/frameworks/paths.test.mjs',
   'jobs.md': 'tests/frameworks/paths.test.mjs',
   'live-pages.md': 'tests/frameworks/paths.test.mjs',
-  'saas.md': 'tests/examples',
+  'examples/saas/README.md': 'tests/examples',
   'docker.md': 'tests/compose/application.test.mjs',
   'backfill.md': 'tests/docs/backfill.test.mjs',
   'batches.md': 'tests/batches',
@@ -86,7 +86,7 @@ testEachLogin('docs: every example runs', async (t, login) => {
   for (const role of ['app', 'app_owner', 'alice', 'gateway_login']) psql(`${login.roles ? reader : superuser}/postgres`, `create role ${role}`);
 
   const failures = [];
-  for (const page of [...GUIDES, 'docs/reference/job-errors.md'].filter(guide => !OTHER_PAGES[basename(guide)])) {
+  for (const page of [...GUIDES, 'docs/reference/job-errors.md'].filter(guide => !OTHER_PAGES[guide] && !OTHER_PAGES[basename(guide)])) {
     const text = readFileSync(root + page, 'utf8');
     const examples = [...text.matchAll(/^```(sh|sql)\n(.*?)^```/gms)]
       .filter(([block]) => !Object.keys(OTHER_BLOCKS).some(words => block.includes(words)))

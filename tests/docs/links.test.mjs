@@ -1,7 +1,7 @@
 // Links, anchors and repository paths in Markdown files must exist.
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { test } from 'node:test';
 import { RELEASES } from '../upgrade/releases.mjs';
 import { PAGES } from './pages.mjs';
@@ -52,7 +52,7 @@ test('every page and section that a source file cites exists', () => {
 
 test('the index of docs/ links every page', () => {
   const index = prose('docs/README.md').split('## All pages')[1];
-  assert.deepEqual(PAGES.filter(page => page !== 'docs/README.md' && !index.includes(`](${page.slice('docs/'.length)})`)), []);
+  assert.deepEqual(PAGES.filter(page => page !== 'docs/README.md' && !index.includes(`](${relative('docs', page)})`)), []);
 });
 
 test('the map of tests/ names every folder, and no other', () => {

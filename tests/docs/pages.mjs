@@ -5,7 +5,8 @@ const pagesIn = folder => readdirSync(new URL(`../../${folder}`, import.meta.url
   .flatMap(entry => entry.isDirectory() ? pagesIn(`${folder}/${entry.name}`) : `${folder}/${entry.name}`)
   .filter(path => path.endsWith('.md'));
 
-export const PAGES = pagesIn('docs');
+// Two guides lie beside the files that they describe.
+export const PAGES = [...pagesIn('docs'), 'examples/saas/README.md', 'packaging/compose.md'];
 export const GUIDES = PAGES.filter(page => !/^docs\/(reference|internals)\//.test(page));
 
 export const blocksOf = (text, language) =>

@@ -1,4 +1,4 @@
-// examples/saas, set up by the commands of docs/start/saas.md in one shell. Only the login and the ports are replaced.
+// examples/saas, set up by the commands of its README in one shell. Only the login and the ports are replaced.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ const HANG = { timeout: 900_000 };
 const ports = { 3000: await freePort(), 4000: await freePort(), 8080: await freePort(), 8090: await freePort() };
 const withPorts = text => text.replace(/\b(3000|4000|8080|8090)\b/g, port => ports[port]);
 const [LOGIN, CREATE, DEPLOY, START, TENANTS, ENDPOINT, WRITE, SEARCH, GONE, REMOVE, ...OTHERS] =
-  blocks('docs/start/saas.md', 'sh').map(withPorts);
+  blocks('examples/saas/README.md', 'sh').map(withPorts);
 const IDLE = `select not exists (select from rowbell.job_states)
                  and not exists (select from rowbell.events where fanned_out_at is null)`;
 
@@ -99,7 +99,7 @@ function webhooks(output, tenant) {
   return [...new Set(events.map(summary))].sort();
 }
 
-test('docs/start/saas.md: a tenant gets only its own webhooks, results and changes, and its reminder', HANG, async t => {
+test('examples/saas/README.md: a tenant gets only its own webhooks, results and changes, and its reminder', HANG, async t => {
   assert.deepEqual(OTHERS, [], 'each block is run here');
   const shell = terminal(t), { run } = shell, { port, password } = new URL(server);
   const sql = statement => psql(`${server}/saas`, statement);
@@ -130,7 +130,7 @@ test('docs/start/saas.md: a tenant gets only its own webhooks, results and chang
   await refuses('api nobody /stream-access', /error: 401/);
   await refuses(asApplication("select search_tasks('order')"), /no tenant is set/);
   await refuses(asApplication(`select rowbell.add_webhook('w', 'https://127.0.0.1:${ports[4000]}/', '{tasks.*}', 'acme',
-    jsonb_build_object('include', array['title']))`), /see docs\/start\/saas.md, "Values under row security"/);
+    jsonb_build_object('include', array['title']))`), /see docs\/setup\/row-security\.md/);
 
   // A stream keeps its order, so a page that has these last changes would also have any earlier, foreign one.
   await run(`psql "$DATABASE_URL" -c 'delete from tasks'`);
