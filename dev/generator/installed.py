@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from database import Row, query, rows
 
 FUNCTIONS = """
-  select f.proname as name, f.prosecdef as runs_as_owner, d.kind, d.part, coalesce(d.audience, '{}') as audience
-    from pg_proc f left join (select distinct name, kind, part, audience from rowbell.function_table()) d on d.name = f.proname
+  select f.proname as name, f.prosecdef as runs_as_owner, d.kind, coalesce(d.audience, '{}') as audience
+    from pg_proc f left join (select distinct name, kind, audience from rowbell.function_table()) d on d.name = f.proname
    where f.pronamespace = 'rowbell'::regnamespace order by f.proname"""
 RELATIONS = "select relkind as kind from pg_class where relnamespace = 'rowbell'::regnamespace"
 # What each role may do beyond what every login may.
@@ -67,27 +67,15 @@ def trigger_cells(trigger: Row) -> tuple[str, ...]:
             "Rowbell's owner" if trigger["runs_as_owner"] else "the writer")
 
 
-def names_by(heading: str, functions: Iterable[tuple[str, str]]) -> str:
-    """A table with one line for each label. `functions` has pairs of a label and a name."""
-    names: dict[str, list[str]] = {}
-    for label, name in functions:
-        names.setdefault(label, []).append(f"`{name}`")
-    return table(f"{heading} | functions", ((label, ", ".join(names[label])) for label in sorted(names)))
-
-
 def render(url: str, page: str) -> str:
     """It publishes tables and rolls them back, which uses their ids up."""
     functions = rows(url, FUNCTIONS)
-    as_owner = [f for f in functions if f["runs_as_owner"] and f["audience"]]
     parts = {
         "objects": objects(rows(url, RELATIONS), functions),
         "triggers": table("trigger | on which tables | fires | for each | runs as",
                           map(trigger_cells, json.loads(query(url, TRIGGERS).splitlines()[-1]))),
         "roles": table("group | functions | of them as the owner | tables and views read | written",
                        ((f"`{r['name']}`", r["executes"], r["as_owner"], r["reads"], r["writes"]) for r in rows(url, ROLES))),
-        "functions of everybody": names_by("part", ((f["part"], f["name"]) for f in as_owner if f["audience"] == ["everybody"])),
-        "functions of groups": names_by("groups", ((", ".join(f["audience"]), f["name"])
-                                                   for f in as_owner if f["audience"] != ["everybody"])),
     }
     for name, part in parts.items():
         before, mark, rest = page.partition(f"<!-- generated: {name} -->\n")

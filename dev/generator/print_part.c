@@ -166,13 +166,6 @@ static void codes_markdown(struct buffer *text, const void *rows) {
     }
 }
 
-static void token_errors_markdown(struct buffer *text, const void *rows) {
-    buffer_text(text, "| `token_error` | the portal says |\n|---|---|\n");
-    for (const struct code_row *row = rows; row->name; row++) {
-        buffer_format(text, "| `%s` | %s |\n", row->name, row->words);
-    }
-}
-
 static void codes_sql(struct buffer *text, const void *rows) {
     const char *separator = "";
     for (const struct code_row *row = rows; row->name; row++) {
@@ -337,7 +330,6 @@ static const struct part {
     {"keys of a table", yaml_parts_keys, "tables"},
     {"keys of a type", yaml_parts_keys, "types"},
     {"keys of a subscription", yaml_parts_keys, "worker"},
-    {"keys that are options", yaml_parts_options, NULL},
     {"keys of a schedule", yaml_parts_keys, "schedules"},
     {"kinds", kinds_markdown, NULL},
     {"generated from common/rules/options.def", option_parts_table, NULL},
@@ -364,7 +356,6 @@ static const struct part {
     {"attempt classes", states_markdown, attempt_classes},
     {"attempt codes", codes_markdown, attempt_codes},
     {"generated from common/rules/attempt_codes.def", codes_sql, attempt_codes},
-    {"token errors", token_errors_markdown, token_errors},
     {"generated from common/rules/token_errors.def", codes_sql, token_errors},
     {"event types", types_markdown, event_types},
     {"generated from common/rules/settings.h", retry_sql, NULL},

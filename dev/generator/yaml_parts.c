@@ -44,33 +44,3 @@ void yaml_parts_keys(struct buffer *text, const void *place) {
         }
     }
 }
-
-static unsigned kinds_with(const char *name) {
-    unsigned kinds = 0;
-    for (const char *const *kind = option_kinds; *kind; kind++) {
-        struct file_keys keys;
-        file_keys_init(&keys, *kind);
-        for (const struct file_key *key = keys.keys; key < keys.keys + keys.count; key++) {
-            kinds |= !key->is_hidden && strcmp(key->name, name) == 0 ? option_kind_find(*kind) : 0;
-        }
-    }
-    return kinds;
-}
-
-void yaml_parts_options(struct buffer *text, const void *rows) {
-    buffer_text(text, "| key | value | kinds |\n|---|---|---|\n");
-    unsigned written = 0;
-    for (const char *const *kind = option_kinds; *kind; kind++) {
-        struct file_keys keys;
-        file_keys_init(&keys, *kind);
-        for (const struct file_key *key = keys.keys; key < keys.keys + keys.count; key++) {
-            unsigned kinds = kinds_with(key->name);
-            if (!key->is_hidden && is_option(key) && !(kinds & written)) {
-                buffer_format(text, "| `%s` | %s | ", key->name, form_of(key));
-                option_kinds_write(kinds, text);
-                buffer_text(text, " |\n");
-            }
-        }
-        written |= option_kind_find(*kind);
-    }
-}

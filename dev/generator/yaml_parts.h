@@ -4,5 +4,3 @@
 
 // The keys of one place of file_keys_init, with their meanings. For a kind, those that all subscriptions have.
 void yaml_parts_keys(struct buffer *text, const void *place);
-// The keys that are options of subscriptions, with their kinds. docs/reference/options.md has their meanings.
-void yaml_parts_options(struct buffer *text, const void *rows);

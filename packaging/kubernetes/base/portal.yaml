@@ -1,6 +1,6 @@
 # The portal runs only if your overlay asks for it:
 #   replicas: [{name: rowbell-portal, count: 2}]
-# Its Secret holds the DATABASE_URL of a login without rights, and never the sealing key (docs/setup/installing.md#the-portal).
+# Its Secret holds the DATABASE_URL of a login without rights, and never the sealing key (docs/setup/production.md#the-portal).
 apiVersion: apps/v1
 kind: Deployment
 metadata:
