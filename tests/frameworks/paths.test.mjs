@@ -40,8 +40,14 @@ test('webhooks for customers: Django', HANG, async t => {
   const dev = app.start(`export ROWBELL_LISTEN=127.0.0.1:0\n${app.take('sh')}`), pay = app.take('sh');
   await dev.prints(/inbox: .* http:/);
   app.sh(pay);
-  const sent = JSON.parse((await dev.prints(/signature verified: (.*)\n/))[1]), printed = JSON.parse(app.take('json'));
+  const inbox = async part => JSON.parse((await dev.prints(new RegExp(`signature verified: (.*${part}.*)\n`)))[1]);
+  const sent = await inbox('"order.paid"'), printed = JSON.parse(app.take('json'));
   assert.deepEqual(sent, { ...printed, id: sent.id, timestamp: sent.timestamp, data: { ...printed.data, version: sent.data.version } });
+  assert.deepEqual((await inbox('"order.changed"')).data.object, { status: 'paid', total: 69, lines: [{ sku: 'anvil' }] });
+  app.sql('update shop_order set total = 75');
+  const { type, data: { changed, previous } } = await inbox('"previous"');
+  const [promised] = readFileSync(`${root}docs/start/customer-webhooks.md`, 'utf8').match(/(?<=`)"changed":.*?(?=`)/);
+  assert.deepEqual({ type, changed, previous }, { type: 'order.changed', ...JSON.parse(`{${promised}}`) });
   await dev.stop();
   app.follow('shop/views.py');
   const leave = app.take('sql');
@@ -53,8 +59,8 @@ test('webhooks for customers: Django', HANG, async t => {
   await deploy(app, `${PORTAL.replace('host/app', address)}ROWBELL_ALLOW_EGRESS=127.0.0.1`, () => app.sql(blocks(PRODUCTION, 'sql')[0]));
   const secrets = {}, received = new Set();
   const receiver = createServer(async (request, response) => {
-    const { data } = new Webhook(secrets[request.url]).verify(await text(request), request.headers);
-    received.add(`${request.url} ${data.key} ${data.object.total}`);
+    const { type, data } = new Webhook(secrets[request.url]).verify(await text(request), request.headers);
+    received.add(`${request.url} ${type} ${data.key} ${data.object.total}`);
     response.end();
   }).listen(0, '127.0.0.1');
   await once(receiver, 'listening');
@@ -65,7 +71,7 @@ test('webhooks for customers: Django', HANG, async t => {
 client = Client(HTTP_HOST="localhost"); client.force_login(User.objects.get(username="${user}")); print(client.get("/webhooks").url)'`);
     const response = await fetch(new URL('api/v1/endpoints', link), { method: 'POST',
       headers: { authorization: `Bearer ${link.match(/rbp_\w+/)}`, connection: 'close' },
-      body: JSON.stringify({ url: `http://127.0.0.1:${receiver.address().port}/${user}`, types: ['order.paid'] }) });
+      body: JSON.stringify({ url: `http://127.0.0.1:${receiver.address().port}/${user}`, types: ['order.paid', 'order.changed'] }) });
     assert.equal(response.status, 201);
     secrets[`/${user}`] = (await response.json()).secret;
   }
@@ -75,11 +81,11 @@ client = Client(HTTP_HOST="localhost"); client.force_login(User.objects.get(user
   const rename = 'alter table shop_order rename total to amount; alter table shop_line rename sku to code';
   app.sql(rename);
   app.edit('rowbell.yaml', /name: orders(.*?)name: lines/s,
-    'include: [total=amount]\n    name: orders$1include: [sku=code]\n    name: lines');
+    'include: [total=amount]\n    name: orders$1include: [sku=code], name: lines');
   app.sh('rowbell apply --migrate --no-roles');
   app.sql(`insert into shop_order (account_id, status, amount) values (2, 'paid', 5)`);
-  await until('all is sent', () => received.size >= 2 && app.sql('select count(*) from rowbell.job_states') === '0');
-  assert.deepEqual([...received].sort(), ['/a 1 69', '/b 2 5']);
+  await until('all is sent', () => received.size >= 4 && app.sql('select count(*) from rowbell.job_states') === '0');
+  assert.deepEqual([...received].sort(), ['/a order.changed 1 69', '/a order.paid 1 69', '/b order.changed 2 5', '/b order.paid 2 5']);
   app.sql(leave);
   assert.equal(app.sql('select customer from rowbell.subscriptions where customer is not null'), '2');
 
@@ -93,7 +99,7 @@ client = Client(HTTP_HOST="localhost"); client.force_login(User.objects.get(user
   app.edit('rowbell.yaml', /^types:(.*?)lines\.sku/ms, '  tags: {}\n  order_tags: {}\n$&, tags.name');
   app.sh('rowbell apply --migrate --no-roles');
   assert.deepEqual(JSON.parse(app.sh('rowbell subscription preview --type order.paid --key 1 2>/dev/null')).data.object,
-    { total: 69, lines: [{ sku: 'anvil' }], tags: [{ name: 'gift' }] });
+    { id: 'ord_1', total: 69, lines: [{ sku: 'anvil' }], tags: [{ name: 'gift' }] });
 });
 
 test('jobs after a commit: Drizzle', HANG, async t => {
