@@ -10,6 +10,7 @@ create table rowbell.erased_events (
 create type rowbell.erasure as (
   scope         text,
   subject       text,
+  row_subject   text,
   is_forced     boolean,
   began_at      timestamptz,
   phases        text[],

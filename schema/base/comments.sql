@@ -564,6 +564,7 @@ begin
       ('erasure', null, 'What rowbell.erase_events knows between two steps: see schema/erasure/erase_phases.sql.'),
       ('erasure', 'scope', 'The tenant, as rowbell.scope_of stores it; NULL for any.'),
       ('erasure', 'subject', 'The subject; NULL for any.'),
+      ('erasure', 'row_subject', 'The same as row events spell it, with a percent-encoded key.'),
       ('erasure', 'is_forced', 'Whether it also cancels undelivered deletes.'),
       ('erasure', 'began_at', 'When it began.'),
       ('erasure', 'phases', 'The present phase and those after it; empty at the end.'),

@@ -5,8 +5,7 @@ create or replace function rowbell.erasure_remains(erasure rowbell.erasure)
 returns table (kind text, names text[], detail text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  table_name constant text := (select p.name from rowbell.published p
-                                where erasure.subject ^@ (p.name || '/') order by length(p.name) desc limit 1);
+  table_name constant text := rowbell.subject_table(erasure.subject);
 begin
   return query
     select r.kind, r.names, r.detail from (values
@@ -37,7 +36,7 @@ begin
       ('timers',
        array(select distinct t.type from rowbell.timers t
               where (erasure.scope is null or t.turn = hashtextextended(erasure.scope, 0) and t.scope = erasure.scope)
-                and (erasure.subject is null or t.subject = erasure.subject) order by 1),
+                and (erasure.subject is null or t.subject in (erasure.subject, erasure.row_subject)) order by 1),
        'Timers or schedules of these types have data, and will record it. Cancel them: see rowbell timer list.'),
       ('subscriptions',
        array(select s.name from rowbell.subscriptions s

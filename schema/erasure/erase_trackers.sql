@@ -7,12 +7,11 @@ create or replace function rowbell.erasure_trackers(erasure rowbell.erasure)
 returns table (id int, root text, key text)
 language sql stable
 begin atomic
-  select distinct o.subscription_id, root, substr((erasure).subject, length(root) + 2)
+  select distinct o.subscription_id, root, substr((erasure).row_subject, length(root) + 2)
     from rowbell.built_types() o cross join concat(o.source ->> 'from') as root
    where o.source ? 'track'
      and ((erasure).scope is null or (rowbell.published_named(rowbell.object_scope_table(o))).scope is not null)
-     and ((erasure).subject is null
-          or (erasure).subject ^@ (root || '/') and (erasure).subject <> root || '/' || rowbell.track_witness());
+     and ((erasure).subject is null or (erasure).row_subject ^@ (root || '/'));
 end;
 
 -- Returns a tracker's copies of one root, or else of one tenant. The planner inlines it.

@@ -18,7 +18,7 @@ begin
     select e.seq from rowbell.events e
      where e.seq >= coalesce(reached, lowest) and e.seq < before
        and (erasure.scope is null or rowbell.scope_tenant(e.scope) = erasure.scope)
-       and (erasure.subject is null or e.subject = erasure.subject)
+       and (erasure.subject is null or e.subject in (erasure.subject, erasure.row_subject))
      order by e.seq desc limit most);
   reached := coalesce(seqs[most], reached);
   seqs := rowbell.events_unerased(seqs);
@@ -114,7 +114,8 @@ begin
               from rowbell.events e
              where erasure.scope is not null and coalesce(rowbell.scope_tenant(e.scope), '*') = '*'
                and e.seq >= coalesce(step.reached, 0) and e.seq < coalesce(erasure.before_seq, 9223372036854775807)
-               and (erasure.subject is null or e.subject = erasure.subject) and e.type_id <> all (erasure.unscoped)
+               and (erasure.subject is null or e.subject in (erasure.subject, erasure.row_subject))
+               and e.type_id <> all (erasure.unscoped)
              group by e.type_id) l
      where l.has_data or exists (select from rowbell.event_values v where v.event_seq = any (l.seqs)));
   erasure.before_seq := step.reached;

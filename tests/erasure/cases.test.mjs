@@ -114,6 +114,17 @@ test('no replay, retry or requeue sends an erased event, and its mark is pruned 
   assert.deepEqual(await shop.sql('select * from rowbell.erased_events'), []);
 });
 
+test('a subject is found with and without the encoding of its key', async t => {
+  const shop = await openShop(t);
+  await shop.sql(`create table users (email text, site int, name text, primary key (email, site));
+    select rowbell.publish_table('users', '{"include": ["name"]}');
+    insert into users values ('änn''s@example.com', 1, 'MARK-ann'), ('bob@example.com', 1, 'MARK-bob'), ('eve@example.com', 1, 'MARK-eve');
+    select rowbell.record('mail.sent', 'users/änn''s@example.com/1', '{"to": "MARK-ann"}')`);
+  assert.deepEqual(["users/änn's@example.com/1", 'users/bob%40example.com/1', 'users/', 'users/%']
+    .map(subject => shop.erase('--subject', subject).events), [2, 1, 0, 0]);
+  assert.deepEqual(shop.dumped(''), { event_values: ['MARK-eve'] });
+});
+
 test('a replay that has waited for an erasure makes no job', async t => {
   const shop = await shopWithOrders(t), eraser = await shop.connect(), watcher = await shop.connect();
   await eraser(`begin; do $$ declare e rowbell.erasure := rowbell.erasure_new('acme', null, false);

@@ -1,7 +1,7 @@
 // The recipe of docs/operations/erasing.md, while the processes run.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { blocks } from '../docs/world.mjs';
+import { blocks, until } from '../docs/world.mjs';
 import { namesOf, openShop } from './shop.mjs';
 
 const GUIDE = 'docs/operations/erasing.md';
@@ -24,7 +24,7 @@ test('docs/operations/erasing.md: a dump keeps only what the command names, and 
   sh('rowbell job cancel --scope acme --subscription audit; rowbell job cancel mailer --all');
   await sql(`update rowbell.events set fanned_out_at = fanned_out_at - interval '8 days'`);
   sh('rowbell prune; rowbell subscription resume audit; rowbell subscription resume mailer');
-  assert.deepEqual(await shop.column(`select seq from rowbell.events where subject = 'orders/1'`), []);
+  await until('they are pruned', async () => (await sql(`select from rowbell.events where subject = 'orders/1'`)).length === 0);
 
   shop.statuses.audit = 400;
   for (const [id, tenant] of [[7, 'acme'], [8, 'next']]) {

@@ -17,7 +17,7 @@ const TABLES = `create table orders (id int primary key, tenant text, email text
   select rowbell.set_type_source('order.saved', '{"from": "orders", "columns": ["email"], "join": ["lines.sku"]}'),
          rowbell.set_type_source('order.tracked', '{"from": "orders", "columns": ["email"], "track": true}'),
          rowbell.add_index('search', '{orders.*}', options => '{"target": "postgres", "columns": ["email"]}'),
-         rowbell.add_worker('mailer', '{mail.sent}')`;
+         rowbell.add_worker('mailer', '{mail.sent}', options => '{"retry": [3600000]}')`;
 
 const SHARED_BYTES = 300; // a batch's answer of this length is stored once
 

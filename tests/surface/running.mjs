@@ -174,6 +174,7 @@ async function changingCommands({ command }, database, seq) {
   await command('subscription pause', ['hook']);
   for (const label of ['job cancel', 'job retry']) await command(label, ['hook', seq]);
   for (const label of ['job cancel --all', 'job retry --all', 'event cancel --all']) await command(label);
+  await command('event erase', ['--scope', 'nobody', '--yes']);
   for (const label of ['requeue jobs', 'requeue events', 'job requeue', 'event requeue']) await command(label, ['--all']);
   for (const label of ['replay', 'subscription replay']) await command(label, ['hook', '--since', '1h']);
   for (const label of ['backfill', 'backfill start']) await command(label, ['hook', '--no-wait']);

@@ -25,6 +25,10 @@ create function above_dead() returns json return span(unit(2), 92233720368547758
 -- Those of cli/sql/filter.sql, for a step that examines 200 rows and selects 20.
 create function step(subscription int, state text, after text, dry_run boolean) returns text
   return format('20, 200, %L, %s array[%L], null, null, %s, %L', subscription, repeat('null, ', 10), state, after, dry_run);
+-- A forced erasure in one of its phases.
+create function erasure_at(phase text, scope text) returns text
+  return quote_literal(jsonb_populate_record(rowbell.erasure_new(scope, null, true), jsonb_build_object(
+    'phases', array[phase], 'abandoned', '{}', 'lowest_seq', 0, 'before_seq', unit(8))));
 
 create view cases (statement, work, reads, arguments) as values
   ('relay_asleep', 1, 0, ''),
@@ -201,6 +205,9 @@ create view cases (statement, work, reads, arguments) as values
   ('cli/sql/index_verify_keys.sql', 20, 300, $$'search', 'posts', null, 'documents', '1', null, 20$$),
   ('cli/sql/index_verify_compare.sql', 20, 25000 + dead(), $$'search', 'posts', null, 'rows', seqs(2), null, unit(10)$$),
   ('cli/sql/index_verify_repair.sql', 40, 300, $$'search', 'posts', seqs(2)$$),
+  ('cli/sql/erase_step.sql', 1, 45000 + subscriptions(), erasure_at('count', '1')),
+  ('cli/sql/erase_step.sql', 400, 45000, erasure_at('events', '1')),
+  ('cli/sql/erase_step.sql', 1, 12000 + subscriptions(), erasure_at('answers', '1')),
   ('cli/sql/timer_find.sql', 1, 20, $$'1', 'one', null$$),
   ('cli/sql/tenant_timers.sql', 1, 2100 + dead(), $$'one'$$),
   ($$select rowbell.timers_release(gen_random_uuid(), jsonb_object_agg(t.id, t.xmin::text))
