@@ -29,6 +29,6 @@ const statement = `
 
 export function schemaLines(database) {
   // A function is documented if the reference of SQL functions has its signature.
-  const documented = captures(readSources(['docs'], /(^|\/)sql\.md$/), /^rowbell\.(\w+)\(/gm);
+  const documented = captures(readSources(['docs'], /(^|\/)sql\.md$/), /^(?:call )?rowbell\.(\w+)\(/gm);
   return database.sql(statement, [documented, queried, named, roles]);
 }
