@@ -108,8 +108,9 @@ static bool begin(struct cli *cli, PGresult **ret_step, struct error *ret_error)
         return true;
     }
     if (strcmp(ret_error->sqlstate, "42501") == 0) { // the usual advice is to become an operator
-        error_set(ret_error, ret_error->code, "only the owner of the schema rowbell may erase events: use the login "
-                                              "that runs rowbell migrate");
+        error_set(ret_error, ret_error->code,
+                  "only the owner of the schema rowbell may erase events: use the login "
+                  "that runs rowbell migrate");
     }
     return false;
 }

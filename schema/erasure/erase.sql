@@ -10,18 +10,16 @@ begin
   if erasure.waiting_since is not null then
     perform pg_sleep(0.1);
   end if;
-  case erasure.phases[1]
-    when 'trackers' then return rowbell.erase_await_trackers(erasure);
-    when 'count' then return rowbell.erase_count(erasure);
-    when 'confirm' then
-      return rowbell.erasure_next_phase(
-        jsonb_populate_record(erasure, '{"events": 0, "jobs": 0, "running": 0, "deletes": 0}'));
-    when 'copies' then return rowbell.erase_copies(erasure);
-    when 'events' then return rowbell.erase_some(erasure, coalesce(erasure.lowest_seq, 9223372036854775807));
+  return case erasure.phases[1]
+    when 'trackers' then rowbell.erase_await_trackers(erasure)
+    when 'count' then rowbell.erase_count(erasure)
+    when 'confirm' then rowbell.erasure_next_phase(
+      jsonb_populate_record(erasure, '{"events": 0, "jobs": 0, "running": 0, "deletes": 0}'))
+    when 'copies' then rowbell.erase_copies(erasure)
+    when 'events' then rowbell.erase_some(erasure, coalesce(erasure.lowest_seq, 9223372036854775807))
     -- A builder's transaction may have begun before the erasure.
-    when 'recent' then return rowbell.erase_some(erasure, rowbell.seq_before(erasure.began_at - interval '1 minute'));
-    when 'answers' then return rowbell.erase_old_answers(erasure);
-  end case;
+    when 'recent' then rowbell.erase_some(erasure, rowbell.seq_before(erasure.began_at - interval '1 minute'))
+    when 'answers' then rowbell.erase_old_answers(erasure) end;
 exception when lock_not_available or deadlock_detected then
   erasure.waiting_since := coalesce(erasure.waiting_since, clock_timestamp());
   if clock_timestamp() > erasure.waiting_since + interval '2 minutes' then

@@ -45,7 +45,8 @@ begin
             or rowbell.may_have_document(e) and e.data ->> 'op' = 'delete') is true
       from rowbell.events e
      cross join lateral (
-       select id, (select j.state from rowbell.job_states j where j.subscription_id = id and j.event_seq = e.seq limit 1)
+       select id, (select j.state from rowbell.job_states j
+                    where j.subscription_id = id and j.event_seq = e.seq limit 1)
          from unnest(e.fanout) as id
        union all
        select r.subscription_id, 'pending' from rowbell.routes_matching(e.type_id, e.scope) r
