@@ -597,7 +597,7 @@ create table rowbell.answers (
   published_ids   int[] not null,                       -- The tables whose values the subscription got then.
   columns         text[] not null,                      -- The columns that it had included until then. A reader needs the right to them.
   answer          text,                                 -- The beginning of the text; NULL if it is in shared_answers.
-  sources         jsonb[],                              -- Those of the objects that it may quote. A reader needs the right to them.
+  sources         jsonb[],                              -- Those of the objects that it may quote, as references to source_notes.
   primary key (event_seq, subscription_id, started_at)
 );
 
@@ -998,6 +998,14 @@ create table rowbell.due_roots (
 );
 create index due_roots_tenant on rowbell.due_roots (subscription_id, tenant, due_at);
 create index due_roots_time on rowbell.due_roots (subscription_id, due_at);
+
+-- The columns whose rights objects and kept answers have. No row is ever deleted.
+create table rowbell.source_notes (
+  noted_by xid8 not null default pg_current_xact_id(),  -- The transaction, so that the first writers of a note do not wait for each other.
+  digest   text not null,                               -- The SHA-256 of sources, in base64. Objects and answers store this.
+  sources  jsonb not null,                              -- See schema/rows/source_rights.sql.
+  primary key (digest, noted_by)
+);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

@@ -172,7 +172,8 @@ begin
   insert into rowbell.event_values (event_seq, new)
     values (seq, array[rowbell.object_document(plan.members, side.object, case
                          when copy.event_seq > version_mark then rowbell.row_version(copy.event_seq, 1, 1)
-                         else rowbell.row_version(version_mark, 0, 0) end), kept.sources, to_jsonb(now())]);
+                         else rowbell.row_version(version_mark, 0, 0) end),
+                       rowbell.sources_note(kept.sources), to_jsonb(now())]);
 end $$;
 
 -- INTERNAL for dispatcher.

@@ -100,7 +100,8 @@ begin
   insert into rowbell.event_values (event_seq, new, context, traceparent)
     values (recorded.seq,
             array[rowbell.object_document(members, built.object, rowbell.object_version(
-                    declared, coalesce(reserved, recorded.seq), built.op)) || more, sources, to_jsonb(caused_at)],
+                    declared, coalesce(reserved, recorded.seq), built.op)) || more,
+                  rowbell.sources_note(sources), to_jsonb(caused_at)],
             context, traceparent);
   if built.is_cut then   -- for doctor
     perform rowbell.object_note(declared.subscription_id, declared.type_id, built.seq, 'cut', recorded.seq,

@@ -78,12 +78,18 @@ begin
 end $$;
 
 -- Returns why a role may not read a document with these sources, or NULL if it may. It names each closed table.
-create or replace function rowbell.sources_denied(reader name, sources jsonb) returns text
-language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+-- `given` is the sources themselves, as in a plan and in rows from before schema 66, or a reference (source_notes.sql).
+-- The function is not strict, because unknown sources must deny.
+create or replace function rowbell.sources_denied(reader name, given jsonb) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
+  sources constant jsonb := case jsonb_typeof(given) when 'string' then rowbell.sources_noted(given) else given end;
   reasons text[];
   reason  text;
 begin
+  if sources is null then
+    return 'the note of the source columns is missing from rowbell.source_notes';
+  end if;
   for nth in 0 .. jsonb_array_length(sources -> 'tables') - 1 loop
     reason := rowbell.source_denied(reader, sources ->> 'reader', (sources -> 'catalog')::int,
                                     sources -> 'tables' -> nth);

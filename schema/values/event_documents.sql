@@ -1,6 +1,6 @@
 -- The documents of object events. Such an event is a domain event whose `data` has only the root's key and op, because
 -- operators and relays read that. Its row of event_values has new = array[document, sources, time of the cause];
--- rows/source_rights.sql explains the sources. No other domain event has `new`.
+-- the sources are a reference (rows/source_notes.sql). No other domain event has `new`.
 --
 -- The event decides whether a job has a document, and never the type or the subscription: both may have changed since.
 
@@ -12,7 +12,7 @@ language sql stable
 return case when (event).op is null and (event).key is null and pg_column_size((event).data) <= 8192
             then (event).data ?& '{op,key}' else false end;
 
--- Returns the sources of an event's document, or no row if it has none. The planner inlines it.
+-- Returns the sources of an event's document as they are stored, or no row if it has none. The planner inlines it.
 create or replace function rowbell.event_sources(seq bigint) returns table (sources jsonb)
 language sql stable
 begin atomic
@@ -59,12 +59,14 @@ end $$;
 create or replace function rowbell.document_denied(target rowbell.subscriptions, sources jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  denied  constant text := rowbell.sources_denied(target.owner, sources);
+  denied  text;
   changer name;
 begin
   if target.owner is null then
     return 'the subscription is gone';
-  elsif denied is not null then
+  end if;
+  denied := rowbell.sources_denied(target.owner, sources);
+  if denied is not null then
     return 'the subscription''s owner needs the right to the object''s columns, and ' || denied;
   end if;
   foreach changer in array coalesce(target.changed_by, '{}') loop

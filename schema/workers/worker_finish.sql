@@ -72,7 +72,8 @@ begin
   update rowbell.answers a
      set sources = array(select unnest(a.sources)
                          union
-                         select s from rowbell.subscribed_objects(worker) o, rowbell.type_sources(o.declared) as s
+                         select rowbell.sources_note(s)
+                           from rowbell.subscribed_objects(worker) o, rowbell.type_sources(o.declared) as s
                           where o.in_scope and rowbell.sources_denied(worker.owner, s) is null)
    where a.event_seq = job.event_seq and a.subscription_id = worker.id
      and a.started_at = to_timestamp(job.lease_token / 1e6);

@@ -22,6 +22,12 @@ test_scripts += {
   'object_migrations-e2e': {'sources': files('migrations.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
   'compute-e2e': {'sources': files('compute.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
   'warm-e2e': {'sources': files('warm.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
+  'source_notes-integration': {
+    'sql_only': true,
+    'sources': files('notes.test.mjs'),
+    'suites': ['objects', 'long'],
+    'needs': ['npm'],
+  },
   'object_subscribers-integration': {
     'sql_only': true,
     'sources': files('subscribing.test.mjs'),
