@@ -9,7 +9,8 @@ select greatest(e.oldest_due_seconds::bigint, j.oldest_due_seconds, t.oldest_due
        coalesce((select l.position from rowbell.stream_log l where l.stream_id = 1 order by l.position desc limit 1),
                 (select s.off_position from rowbell.streams s where s.id = 1)) as stream_position,
        (select max(m.version) from rowbell.migrations m) as schema_version,
-       (select sum(g.expected_bytes)::bigint from rowbell.growth g) as expected_bytes,
+       (select sum(coalesce(z.expected_bytes, z.bytes))::bigint from rowbell.table_sizes() z
+        having count(z.expected_bytes) > 0) as expected_bytes,
        rowbell.environment_mark() as environment
   from rowbell.event_backlog(100000) e, rowbell.timer_backlog(100000) t,
        (select sum(b.ready) as ready, sum(b.waiting) as waiting, sum(b.held) as held, sum(b.poisoned) as poisoned,

@@ -27,23 +27,24 @@ end;
 create or replace function rowbell.doctor_growth() returns setof rowbell.finding
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
-  with large as (
-    select g.*, pg_total_relation_size(to_regclass('rowbell.' || g.name)) as bytes
-      from rowbell.growth g where g.expected_bytes > 0)
+  with parts as (
+    select z.pruned_with, justify_hours(max(z.keep_ms) * interval '1 millisecond') as kept, sum(z.bytes) as bytes,
+           sum(coalesce(z.expected_bytes, z.bytes)) as expected_bytes
+      from rowbell.table_sizes() z group by z.pruned_with)
   select 'will grow', null, 'rowbell',
          format('from %s to %s at the present rate: %s',
-                pg_size_pretty(sum(l.bytes)), pg_size_pretty(sum(l.expected_bytes)),
-                string_agg(format('%s %s in %s', l.name, pg_size_pretty(l.expected_bytes),
-                                  justify_hours(l.keep_ms * interval '1 millisecond')),
-                           ', ' order by l.expected_bytes desc)),
+                pg_size_pretty(sum(p.bytes)), pg_size_pretty(sum(p.expected_bytes)),
+                string_agg(concat_ws(' ', coalesce(p.pruned_with, 'other tables'), pg_size_pretty(p.expected_bytes),
+                                     'in ' || p.kept),
+                           ', ' order by p.expected_bytes desc)),
          rowbell.remedy_of(shell => 'sudo editor /etc/rowbell/dispatcher.env')
-    from large l having sum(l.expected_bytes - l.bytes) > pg_size_bytes('10 GB')
+    from parts p having sum(p.expected_bytes - p.bytes) > pg_size_bytes('10 GB')
   union all
   select 'attempts are not batched', null, 'rowbell.attempts',
-         format('they will take %s', pg_size_pretty(l.expected_bytes)),
+         format('they will take %s', pg_size_pretty(g.expected_bytes)),
          rowbell.remedy_of(sql => 'update rowbell.installation set batch_attempts = true')
-    from large l, rowbell.installation i
-   where l.name = 'attempts_stored' and l.expected_bytes > pg_size_bytes('1 GB') and not i.batch_attempts
+    from rowbell.growth g, rowbell.installation i
+   where g.name = 'attempts_stored' and g.expected_bytes > pg_size_bytes('1 GB') and not i.batch_attempts
   union all
   select distinct 'attempts are missed', null, o.identity,
          'it was made on the table rowbell.attempts, which is now attempts_stored and has batches',

@@ -157,7 +157,7 @@ START_TEST(figures_survive_jumps_of_the_sequence_and_other_statistics) {
                   "update rowbell.growth set sampled_at = now() - interval '1 min';"
                   "select rowbell.sample_growth('events', 1000)");
     ck_assert_str_eq(sql_text(conn, "select max(events_per_second) from rowbell.history"), "15");
-    ck_assert_int_le(sql_int(conn, "select rows_per_second::bigint from rowbell.growth"), 15);
+    ck_assert_int_le(sql_int(conn, "select max(rows_per_second)::bigint from rowbell.growth"), 15);
 
     PGconn *admin = fixture_admin();
     sql_run(admin, "analyze rowbell.events; select pg_stat_reset()");

@@ -394,6 +394,53 @@ START_TEST(the_remedies_for_keys_and_owners_run_as_printed) {
 }
 END_TEST
 
+START_TEST(each_table_has_one_stated_bound) {
+    fixture_database();
+    const char *faulty = sql_text(
+        fixture_connect(),
+        "select coalesce(string_agg(name, ', '), '') from ("
+        "  select name from rowbell.table_bounds() b"
+        "    full join (select relname::text from pg_class"
+        "                where relnamespace = 'rowbell'::regnamespace and relkind in ('r', 'p')) c (name) using (name)"
+        "   group by name having (count(b.bound), count(c.name)) <> (1, 1)) f");
+    ck_assert_msg(!*faulty, "schema/housekeeping/table_bounds.sql must list each table once, and no other: %s", faulty);
+}
+END_TEST
+
+// Ten minutes pass, and the retention is 14,400 times as long.
+static void sample_growth(PGconn *conn) {
+    sql_run(conn,
+            "update rowbell.growth set first_at = now() - interval '10 min', sampled_at = now() - interval '10 min';"
+            "select rowbell.sample_growth(t, 8640000000) from unnest('{events,attempts_stored,stream_log}'::text[]) t");
+}
+
+START_TEST(the_forecast_and_doctor_count_every_table) {
+    PGconn *conn = with_webhook();
+    sample_growth(conn);
+    sql_run(conn, "insert into rowbell.answers select i, 2, now(), '{}', '{}', repeat('a', 300)"
+                  "  from generate_series(1, 5000) i;"
+                  "insert into rowbell.endpoint_attempts select now(), i, 2, 1, false from generate_series(1, 20000) i;"
+                  "insert into rowbell.tracked_copies (subscription_id, key, object)"
+                  "  select 2, i, to_jsonb(repeat('a', 900)) from generate_series(1, 3000) i;"
+                  "analyze rowbell.answers, rowbell.endpoint_attempts, rowbell.tracked_copies");
+    sql_wait(conn, HANG_MS,
+             "select pg_stat_get_tuples_inserted('rowbell.answers'::regclass) > 0"
+             "   and pg_stat_get_tuples_inserted('rowbell.endpoint_attempts'::regclass) > 0");
+    sample_growth(conn);
+    ck_assert_str_eq(sql_text(conn,
+                              "select string_agg(name, ' ' order by name) from rowbell.table_sizes()"
+                              " where expected_bytes / pg_total_relation_size(relation) between 12000 and 16000"),
+                     "answers endpoint_attempts");
+    ck_assert_str_eq(finding(conn, "will grow", "(detail ~ 'events [0-9]+ GB .* other tables [0-9]{4} kB')::text"), "true");
+
+    // The mean rate of an idle table ends at 0, and not in an underflow.
+    sql_run(conn, "update rowbell.growth set rows_per_second = 1e-13, first_at = now() - interval '2 years',"
+                  "                          sampled_at = now() - interval '1 min' where name = 'rewrites';"
+                  "select rowbell.sample_growth('events', 1000)");
+    ck_assert_str_eq(sql_text(conn, "select rows_per_second from rowbell.growth where name = 'rewrites'"), "0");
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "status", 300);
     tcase_add_test(tcase, only_healthy_subscriptions_have_due_jobs);
@@ -411,6 +458,8 @@ static void add_tests(Suite *suite) {
     add_long_loop_test(tcase, a_remedy_publishes_with_all_options, 0, 3);
     add_long_test(tcase, doctor_sees_slots_bloat_and_the_snapshots_of_other_roles);
     add_long_test(tcase, the_remedies_for_keys_and_owners_run_as_printed);
+    add_long_test(tcase, each_table_has_one_stated_bound);
+    add_long_test(tcase, the_forecast_and_doctor_count_every_table);
 }
 
 int main(void) {
