@@ -1,6 +1,6 @@
 -- The sources of an object (source_rights.sql) are often larger than the object, and the same for all objects of a
 -- type. So rowbell.source_notes has them once, and objects and kept answers store a *reference*: the SHA-256 of the
--- sources, as a JSON string. Unlike a serial number, it cannot come to mean other sources after a restore or a failover.
+-- sources, as a JSON string. Unlike a serial number, it cannot name other sources after a restore or a failover.
 --
 -- A note is never deleted, because an open transaction may be about to name it. A type gets a new note only when its
 -- owner, tables or columns change, or in a restored database.

@@ -427,11 +427,11 @@ START_TEST(the_forecast_and_doctor_count_every_table) {
              "select pg_stat_get_tuples_inserted('rowbell.answers'::regclass) > 0"
              "   and pg_stat_get_tuples_inserted('rowbell.endpoint_attempts'::regclass) > 0");
     sample_growth(conn);
-    ck_assert_str_eq(sql_text(conn,
-                              "select string_agg(name, ' ' order by name) from rowbell.table_sizes()"
-                              " where expected_bytes / pg_total_relation_size(relation) between 12000 and 16000"),
+    ck_assert_str_eq(sql_text(conn, "select string_agg(name, ' ' order by name) from rowbell.table_sizes()"
+                                    " where expected_bytes / pg_total_relation_size(relation) between 12000 and 16000"),
                      "answers endpoint_attempts");
-    ck_assert_str_eq(finding(conn, "will grow", "(detail ~ 'events [0-9]+ GB .* other tables [0-9]{4} kB')::text"), "true");
+    ck_assert_str_eq(finding(conn, "will grow", "(detail ~ 'events [0-9]+ GB .* other tables [0-9]{4} kB')::text"),
+                     "true");
 
     // The mean rate of an idle table ends at 0, and not in an underflow.
     sql_run(conn, "update rowbell.growth set rows_per_second = 1e-13, first_at = now() - interval '2 years',"
