@@ -330,7 +330,7 @@ START_TEST(plans_that_are_lost_while_a_table_is_open_poison_no_job) {
     sql_run(conn, "alter function rowbell.table_lock rename to table_lock_itself;"
                   "create function rowbell.table_lock(publication rowbell.published) returns text language plpgsql as "
                   "'begin discard plans; return rowbell.table_lock_itself(publication); end';"
-                  "grant execute on function rowbell.table_lock to public");
+                  "grant execute on function rowbell.table_lock, rowbell.table_lock_itself to public");
     sql_run(conn, "begin;" PAY(1) "update lines set sku = 'nail' where id = 2;"
                                   "select rowbell.make_jobs(current_database()); commit");
     ck_assert_str_eq(shop_events(),
