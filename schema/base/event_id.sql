@@ -24,23 +24,28 @@ begin
 end $$;
 
 -- INTERNAL for operator.
--- Returns a seq below all events of transactions that began at the given time or later, by bisection over events_pkey. An event takes
--- its seq before its occurred_at, so an event with an earlier time took its seq earlier, unless the clock was set back. A late
--- occurred_at only makes the result lower. If times rise with seq, the result is at most 200 too low.
+-- Returns a seq below all events of transactions that began at the given time or later. An event takes its seq before its
+-- occurred_at, so an event with an earlier time took its seq earlier, unless the clock was set back. A late occurred_at only makes
+-- the result lower. If times rise with seq, the result is at most 200 too low.
+-- It searches events_pkey backwards in doubling steps, and then bisects. A probe among the old seqs would read the entries of all
+-- pruned events that vacuum has not removed yet.
 -- The plan is generic, because planning each probe would read the end of the index again, including its dead entries.
 create or replace function rowbell.seq_before(moment timestamptz) returns bigint
 language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 declare
   low   bigint := 0;
   high  bigint := coalesce(pg_sequence_last_value('rowbell.events_seq_seq'), 0) + 1;
+  step  bigint := 100;
   probe record;
 begin
   while high - low > 200 loop
-    select e.seq, e.occurred_at into probe from rowbell.events e where e.seq >= low + (high - low) / 2 order by e.seq limit 1;
-    if probe.seq < high and probe.occurred_at < moment then
+    step := least(2 * step, (high - low) / 2);
+    select e.seq, e.occurred_at into probe from rowbell.events e
+     where e.seq >= high - step and e.seq < high order by e.seq limit 1;
+    if probe.occurred_at < moment then
       low := probe.seq;
     else
-      high := low + (high - low) / 2;
+      high := high - step;
     end if;
   end loop;
   return low;
