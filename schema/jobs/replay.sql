@@ -65,12 +65,22 @@ begin
     first_seq := rowbell.seq_before(since) + 1;
   end if;
 
-  with looked as materialized (
+  -- Most events are other tenants', so the routes are read once and tested first. It is the relay's rule
+  -- (relay/sql/fan_out.sql).
+  with own_routes as materialized (select r.type_id, r.scope from rowbell.routes r where r.subscription_id = target.id),
+  looked as materialized (
+    select e.ctid as at, e.seq,
+           e.type_id in (select r.type_id from own_routes r where r.scope is null)
+           or (e.type_id, split_part(coalesce(e.scope, ''), chr(31), 1))
+              in (select r.type_id, r.scope from own_routes r where r.scope is not null)
+           or e.scope = '*' and e.type_id in (select r.type_id from own_routes r) as is_routed
+      from rowbell.events e where e.seq between first_seq and end_seq order by e.seq limit least(most, 10000)),
+  routed as materialized (
     select e.seq, e.type_id, e.scope, e.key, e.op, e.subject, e.data, e.occurred_at, e.fanned_out_at, e.fanout,
            rowbell.event_kind(e) as kind, rowbell.net_is_partial(e) as is_partial,
            rowbell.may_have_document(e) and rowbell.event_is_read(e) as is_read
-      from rowbell.events e where e.seq between first_seq and end_seq order by e.seq limit least(most, 10000))
-  select max(l.seq), count(*),
+      from rowbell.events e where e.ctid = any (array(select k.at from looked k where k.is_routed)))
+  select (select max(k.seq) from looked k), (select count(*) from looked),
          array_agg(l.seq order by l.seq) filter (
            where l.fanned_out_at is not null and l.occurred_at >= since and (until is null or l.occurred_at < until)
              and (not target.id = any (l.fanout) or again and not rowbell.job_exists(target.id, l.seq))
@@ -88,18 +98,13 @@ begin
              and (target.kind = 'index'
                   or l.type_id in (select t.id from rowbell.event_types t
                                     where t.published_id is null or rowbell.route_wanted(target, t)))
-             -- The relay's rule (relay/sql/fan_out.sql).
-             and exists (select from rowbell.routes r
-                          where r.type_id = l.type_id and r.subscription_id = target.id
-                            and (r.scope is null or r.scope = split_part(coalesce(l.scope, ''), chr(31), 1)
-                                 or l.scope = '*'))
              and (l.kind <> 'collection' or not exists (select from rowbell.ddl_skips(array[target.id], array[l.seq])))
              and not l.is_partial
              and case when target.condition is null or on_values then true
                       else rowbell.condition_alone(coalesce(l.data, rowbell.event_address(
                              (select t.type from rowbell.event_types t where t.id = l.type_id), l.key, l.op)),
                              target.condition) is not distinct from 'true' end)
-    into last_seq, looked_at, wanted from looked l;
+    into last_seq, looked_at, wanted from routed l;
   if on_values then   -- in batches of a relay's size, because the values of a batch are held at once
     wanted := array(select v.seq from generate_series(1, cardinality(wanted), 200) as first
                      cross join rowbell.condition_verdicts(target.id, wanted[first:first + 199]) v
