@@ -64,6 +64,7 @@ table_migrations = [
   '0063_builders.sql',
   '0064_compute.sql',
   '0065_tracking.sql',
+  '0067_age.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

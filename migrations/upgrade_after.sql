@@ -100,6 +100,8 @@ begin
                      (65, 'index_read_rows', 'track_store'), (65, 'index_read_rows', 'track_close'),
                      (65, 'backfill_queue', 'backfill_queue_objects'),
                      (65, 'doctor', 'tracker_states'),
+                     (67, 'prune_attempts_after', 'prune_expired_events'),
+                     (67, 'prune_attempts_after', 'prune_kept_events'),
                      (56, 'condition_put_aside', 'turns_give_all'), (56, 'hold_jobs', 'turns_give_all'),
                      (56, 'prune_orphans', 'turns_tend'), (59, 'hold_jobs', 'keys_missing'),
                      (57, 'hold_jobs', 'environment_join'), (57, 'hold_jobs', 'environment_check'),

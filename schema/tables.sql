@@ -112,6 +112,7 @@ create table rowbell.events (
   last_error      text                                  -- Why its fan-out failed last.
 );
 create index events_claim on rowbell.events (seq) where fanned_out_at is null and poisoned_at is null and retry_at is null;
+create index events_subject on rowbell.events ("left"(subject, 100) collate "C") where fanned_out_at is not null and subject is not null;
 
 -- Who gets which events, and how.
 create table rowbell.subscriptions (
@@ -263,7 +264,7 @@ create table rowbell.attempts_stored (
   withheld            boolean                           -- Whether the answer of a failure was left out, as it may quote row values.
 );
 create index attempts_event on rowbell.attempts_stored (event_seq, subscription_id);
-create index attempts_started on rowbell.attempts_stored using brin (started_at) with (autosummarize='on');
+create index attempts_time on rowbell.attempts_stored using brin (started_at timestamptz_minmax_multi_ops) with (autosummarize='on');
 alter table rowbell.attempts_stored replica identity full;
 
 -- The stream that gateways serve. Its row has the id 1.
@@ -998,6 +999,14 @@ create table rowbell.due_roots (
 );
 create index due_roots_tenant on rowbell.due_roots (subscription_id, tenant, due_at);
 create index due_roots_time on rowbell.due_roots (subscription_id, due_at);
+
+-- Where the housekeeper is among the expired events, so that the next one continues there. At most one row.
+create table rowbell.pruning (
+  only_row      boolean default true primary key check (only_row),
+                                                        -- Always true.
+  passed_seq    bigint not null,                        -- Each event up to here was pruned, or had to be kept.
+  revisited_seq bigint not null default 0               -- How far the present round through the kept events has come.
+);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

@@ -716,6 +716,12 @@ begin
       ('housekeeping', 'failures', 'How many there were.'),
       ('housekeeping', 'error', 'The last error.'),
 
+      ('pruning', null,
+       'Where the housekeeper is among the expired events, so that the next one continues there. At most one row.'),
+      ('pruning', 'only_row', 'Always true.'),
+      ('pruning', 'passed_seq', 'Each event up to here was pruned, or had to be kept.'),
+      ('pruning', 'revisited_seq', 'How far the present round through the kept events has come.'),
+
       ('alerts_pending', null,
        'Poisoned jobs that no alert has reported yet. Processes only append, so they never wait for each other.'),
       ('alerts_pending', 'subscription_id', 'The subscription of the jobs.'),

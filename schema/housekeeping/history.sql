@@ -3,7 +3,7 @@
 
 -- Summarizes at most `most` attempts that ended in the last minute: a row for each subscription, and the total, whose
 -- subscription_id is NULL. The index knows only when they started, so an attempt that ran for more than a minute may be
--- missed. Index: attempts_started (BRIN).
+-- missed. Index: attempts_time (BRIN).
 create or replace function rowbell.recent_outcomes(most int)
 returns table (subscription_id int, delivered bigint, failed bigint, p99_ms real)
 language sql stable set search_path = pg_catalog, pg_temp set enable_bitmapscan = on set enable_seqscan = off

@@ -125,9 +125,49 @@ begin
   return next;
 end $$;
 
+-- INTERNAL for dispatcher.
+-- One step of the housekeeper through the events that have expired since its last step. It passes each event once, and
+-- leaves those that must stay to prune_kept_events. wait_ms: the time until the next step; NULL if none is needed.
+create or replace function rowbell.prune_expired_events(
+  older_ms bigint, most int default 1000, out pruned bigint, out wait_ms int)
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  reached bigint;
+begin
+  select * into pruned, reached
+    from rowbell.prune_events(older_ms, coalesce((select p.passed_seq from rowbell.pruning p), 0), most);
+  if reached is not null then
+    insert into rowbell.pruning (passed_seq) values (reached) on conflict (only_row) do update set passed_seq = reached;
+    wait_ms := 0;
+  end if;
+end $$;
+
+-- INTERNAL for dispatcher.
+-- One step of a round through the events that prune_expired_events has left. It asks for a millisecond of rest for each
+-- event that stays. So kept events are read at 1,000 a second, and those that have become free go at full speed.
+create or replace function rowbell.prune_kept_events(
+  older_ms bigint, most int default 1000, out pruned bigint, out wait_ms int)
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  place   constant rowbell.pruning := (select p from rowbell.pruning p);
+  reached bigint;
+begin
+  pruned := 0;
+  if place.passed_seq is null then
+    return;
+  end if;
+  select * into pruned, reached from rowbell.prune_events(older_ms, place.revisited_seq, most);
+  if reached < place.passed_seq then
+    wait_ms := most - pruned;
+  else
+    reached := 0;
+  end if;
+  update rowbell.pruning p set revisited_seq = reached where p.revisited_seq <> reached;
+end $$;
+
 -- INTERNAL for dispatcher, operator.
 -- Deletes at most `most` rows of attempts that are past their retention, and returns the number of attempts. It uses
--- the BRIN index attempts_started. A BRIN range keeps its old minimum when its pages are reused, so this may read the
+-- the BRIN index attempts_time. A BRIN range keeps its old times when its pages are reused, so this may read the
 -- whole table. It is for `rowbell prune`; the housekeeper calls prune_attempts_after.
 create or replace function rowbell.prune_attempts(older_ms bigint, most int default 5000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp set enable_bitmapscan = on set enable_seqscan = off

@@ -197,6 +197,19 @@ START_TEST(a_chore_that_fails_is_in_doctor_and_metrics_until_it_succeeds) {
 }
 END_TEST
 
+// An early chore never ends. The kept event lies behind the place where the last housekeeper has stopped.
+START_TEST(a_chore_with_much_to_do_starves_no_other) {
+    PGconn *conn = fresh();
+    sql_run(conn, "create or replace function rowbell.alert_pending(most int default 1000) returns bigint return most;"
+                  "insert into posts values (1);"
+                  "update rowbell.events set occurred_at = '2000-01-01', fanned_out_at = '2000-01-01';"
+                  "insert into rowbell.pruning (passed_seq) select seq from rowbell.events");
+    struct daemon *daemon = start(webhook_only);
+    wait_failing_since(daemon, "rows_backfilled", 0); // the last chore has run
+    daemon_wait_log(daemon, "event=kept_events_pruned process=rowbell-dispatcher count=1", WAIT_MS);
+}
+END_TEST
+
 START_TEST(many_paused_jobs_are_held_in_steps) {
     PGconn *conn = fresh();
     queue(conn, webhook(conn, "w", receiver_start(), ""), 4000);
@@ -260,6 +273,7 @@ END_TEST
 void housekeeping_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "housekeeping", 60);
     add_long_test(tcase, the_resume_at_a_rate_holds_the_whole_backlog_first);
+    add_long_test(tcase, a_chore_with_much_to_do_starves_no_other);
     add_long_test(tcase, many_paused_jobs_are_held_in_steps);
     tcase_add_test(tcase, retention_takes_what_is_done_and_nothing_else);
     add_long_test(tcase, status_and_doctor_forecast_the_size_from_rate_and_retention);

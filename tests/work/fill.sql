@@ -34,6 +34,7 @@ insert into rowbell.events (occurred_at, xact, type_id, scope, key, op, subject,
          case when n in (8, 9) then at end, case when n = 8 then at end
     from generate_series(1, 10) n, units(n, n) i, lateral (select now() - case n when 1 then interval '40 d' else '1 h' end as at) a;
 update rowbell.events set fanout = array(select id from rowbell.subscriptions) where seq = unit(7);   -- one for all
+insert into rowbell.pruning (passed_seq) values (100);
 insert into rowbell.events_set_aside select i, 'posts/' || i, case when i > unit(8) then now() - interval '1 h' end from units(8, 9) i;
 
 insert into rowbell.jobs select s, i from generate_series(1, 4) s, units(2, 3) i;
