@@ -18,6 +18,7 @@ struct relay_pass {
     int64_t events;      // fanned out
     int64_t jobs;        // queued as ready
     int64_t poisoned;    // jobs that were poisoned because their condition failed
+    bool own_poisoned;   // one of them is not a customer's
     int64_t put_aside;   // conditions of relay_conditions.aside that the database has recorded
     double oldest_age_s; // time since the oldest event of the batch was captured
     struct low_water_claim claim;

@@ -231,7 +231,8 @@ static enum job_stage judge(struct lane *lane, struct job *job, const struct att
         return JOB_UNSENT;
     }
     metric_add(METRIC_ATTEMPTS, lane->options.name, attempt_class_name(outcome->class), 1);
-    metric_add(METRIC_OWN_ATTEMPTS, lane->options.name, attempt_class_name(outcome->class), !job->version->customer);
+    metric_add(METRIC_OWN_ATTEMPTS, lane->options.name, attempt_class_name(outcome->class),
+               !job->version->subscription.customer);
     if (outcome->code && strcmp(outcome->code, CODE_UNROUTED) == 0) {
         metric_add(METRIC_MESSAGES_UNROUTED, NULL, NULL, 1);
     }

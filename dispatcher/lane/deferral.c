@@ -12,7 +12,7 @@ enum {
 };
 
 unsigned deferral_most_ms(const struct lane *lane, const struct subscription_version *version) {
-    return version->customer ? lane->options.customer_defer_ms : lane->options.defer_ms;
+    return version->subscription.customer ? lane->options.customer_defer_ms : lane->options.defer_ms;
 }
 
 // False if somebody waits for the end: the next job of its subject, its own retry, or an operator.

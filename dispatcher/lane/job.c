@@ -155,11 +155,19 @@ static void keep_outcome(struct job *job, const struct attempt_outcome *outcome)
                                             &end->outcome.guarded_answer, &end->outcome.error, NULL});
 }
 
+// As in schema/jobs/trouble.sql: a customer's trouble is its own, unless Rowbell has lost or refused the attempt.
+static bool is_customers_trouble(const struct job *job, const struct attempt_outcome *outcome) {
+    bool is_ours =
+        outcome->is_refused || outcome->class == CLASS_LOST || (outcome->class == CLASS_REJECTED && !outcome->status);
+    return job->version->subscription.customer && !is_ours;
+}
+
 void job_decide(struct job *job, const struct attempt_outcome *outcome, double unit) {
     static const enum job_fate final_fates[] = {
         [VERDICT_DELIVERED] = JOB_DELIVERED, [VERDICT_REJECTED] = JOB_POISONED, [VERDICT_ABORTED] = JOB_CANCELLED};
     struct job_end *end = &job->end;
     end->fate = outcome->verdict == VERDICT_RETRY ? fate_of_failure(job, outcome, unit) : final_fates[outcome->verdict];
+    end->of_customer = is_customers_trouble(job, outcome);
     end->pause_ms = outcome->pause_endpoint ? outcome->after_ms : 0;
     end->subject = job->version->subscription.ordered ? job_order_key(job) : NULL;
     keep_outcome(job, outcome);

@@ -15,6 +15,7 @@ struct subscription {
     char *state; // "active"
     bool ordered, order_by_scope;
     bool of_operator; // it is a broker whose owner is an operator
+    int64_t customer; // as in struct subscription_change
     char *settings;   // JSON text; each sink reads its own keys
     char **secrets;   // newest first, as stored ("plain:whsec_...")
     int secret_count;

@@ -50,6 +50,7 @@ struct subscription_version *subscription_version_new(const struct sink *sink,
                                                   .ordered = change->ordered,
                                                   .order_by_scope = change->order_by_scope,
                                                   .of_operator = change->of_operator,
+                                                  .customer = change->customer,
                                                   .settings = memory_copy_text(change->settings),
                                                   .owner = memory_copy_text(change->owner),
                                                   .scope = memory_copy_text(change->scope),
@@ -57,7 +58,6 @@ struct subscription_version *subscription_version_new(const struct sink *sink,
                                                   .source = memory_copy_text(change->source)};
     read_secrets(&version->subscription, change->secrets);
     version->row_version = memory_copy_text(change->version);
-    version->customer = change->customer;
     version->sink = sink;
     version->references = 1;
     version->active = strcmp(change->state, "active") == 0;

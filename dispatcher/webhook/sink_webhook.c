@@ -80,8 +80,11 @@ static bool webhook_prepare(void *arg, struct subscription *subscription, struct
         share_oauth(webhook, prepared);
     }
     if (settings && settings->secret_has_blanks) {
-        log_warn("secret_has_blanks", LOG_TEXT("name", subscription->name),
-                 LOG_TEXT("why", "a space, line end or byte order mark at its start or end is part of the secret"));
+        log_write(
+            subscription->customer ? LOG_DEBUG : LOG_WARN, "secret_has_blanks",
+            LOG_FIELDS(
+                LOG_TEXT("name", subscription->name),
+                LOG_TEXT("why", "a space, line end or byte order mark at its start or end is part of the secret")));
     }
     if (settings && settings->skipped_until_s > time(NULL)) {
         log_warn("old_secret_skipped", LOG_TEXT("name", subscription->name),

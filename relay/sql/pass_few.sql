@@ -9,7 +9,7 @@
 select c.claim_ms, pg_current_snapshot() as snapshot, coalesce(p.uncovered, cardinality(c.seqs)) as claimed,
        c.seqs[1] as lowest, c.seqs[cardinality(c.seqs)] as highest, p.events, p.jobs,
        date_part('epoch', clock_timestamp() - p.oldest) as oldest_age_s,
-       0 as poisoned, false as special, 0 as put_aside,
+       0 as poisoned, false as own_poisoned, false as special, 0 as put_aside,
        case when p.events > 0 then rowbell.timeline() end as timeline,
        case when p.events > 0 then rowbell.wal_inserted() end as lsn,
        false as folded,

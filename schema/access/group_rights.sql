@@ -37,7 +37,7 @@ begin atomic values
     on rowbell.events'),
   ('{relay}', 'insert, update, delete on rowbell.events_set_aside'),
   ('{relay}', 'insert on rowbell.jobs, rowbell.jobs_waiting'),
-  ('{relay}', 'select (order_by_scope, takes_turns) on rowbell.subscriptions'),
+  ('{relay}', 'select (order_by_scope, customer, takes_turns) on rowbell.subscriptions'),
   ('{relay}', 'select (event_seq) on rowbell.schedule_runs'),
   ('{relay, operator}', 'select (id, name, kind, state, types, scope, condition, condition_aside, "coalesce", ordered,
     created_at, owner) on rowbell.subscriptions'),

@@ -475,6 +475,19 @@ START_TEST(every_event_of_a_subject_reaches_who_does_not_coalesce) {
 }
 END_TEST
 
+START_TEST(a_customers_condition_without_a_result_is_a_detail_in_the_log) {
+    PGconn *conn = fresh();
+    sql_run(conn, "select rowbell.add_webhook(n, 'https://example.com/', '{thing.happened}', null, "
+                  "  jsonb_build_object('condition', '$.' || n)) from unnest('{theirs,ours}'::text[]) n;"
+                  "update rowbell.subscriptions set customer = 'acme' where name = 'theirs';"
+                  "select rowbell.record('thing.happened', 'a', '{\"ours\": true}')");
+    struct daemon *daemon = daemon_start("rowbell-relay", WITH("--log-level", "debug"));
+    daemon_wait_log(daemon, "level=debug event=job_poisoned", HANG_MS);
+    sql_run(conn, "select rowbell.record('thing.happened', 'b')");
+    daemon_wait_log(daemon, "level=error event=job_poisoned process=rowbell-relay class=condition jobs=2", HANG_MS);
+}
+END_TEST
+
 START_TEST(a_condition_decides_and_one_that_is_not_boolean_poisons_its_job_alone) {
     PGconn *conn = fresh();
     int64_t plain = webhook(conn, "plain", "{*}", "null");
@@ -703,6 +716,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, metrics_and_readiness_tell);
     add_long_test(tcase, a_failure_at_each_step_of_the_pass_leaves_all_or_nothing);
     add_long_test(tcase, every_event_of_a_subject_reaches_who_does_not_coalesce);
+    add_long_test(tcase, a_customers_condition_without_a_result_is_a_detail_in_the_log);
     tcase_add_test(tcase, a_condition_decides_and_one_that_is_not_boolean_poisons_its_job_alone);
     add_long_test(tcase, plain_events_and_those_with_a_condition_share_batches);
     add_long_test(tcase, a_condition_that_raises_an_error_leaves_the_others_jobs_and_poisons_nobody);

@@ -63,6 +63,34 @@ START_TEST(a_failure_is_tried_again_with_the_same_id) {
 }
 END_TEST
 
+START_TEST(what_only_a_customer_can_mend_is_a_detail_in_the_log) {
+    PGconn *conn = fresh();
+    struct receiver *receiver = receiver_start();
+    receiver_answer(receiver, 400, NULL, 0);
+    int rejecting = webhook(conn, "rejecting", receiver, ""), own = webhook(conn, "own", receiver, "");
+    int unusable = webhook(conn, "unusable", receiver, "");
+    // The host must mend the settings. The customer has chosen the blank in its secret.
+    sql_run(conn, "update rowbell.subscriptions set customer = 'acme', secrets = '{\"plain:blank \"}' "
+                  "where name in ('rejecting', 'unusable');"
+                  "update rowbell.subscriptions set settings = settings || '{\"url\": \"none\", \"retry\": [1]}' "
+                  "where name = 'unusable'");
+    const struct {
+        int id;
+        const char *level;
+    } lines[] = {{rejecting, "debug"}, {own, "error"}, {unusable, "error"}};
+    struct daemon *daemon = start(WITH("--allow-egress", "127.0.0.1", "--log-level", "debug"));
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        char line[200];
+        snprintf(line, sizeof line,
+                 "level=%s event=job_poisoned process=rowbell-dispatcher lane=webhook subscription_id=%d ",
+                 lines[i].level, lines[i].id);
+        queue(conn, lines[i].id, 1);
+        daemon_wait_log(daemon, line, WAIT_MS);
+    }
+    daemon_wait_log(daemon, "level=debug event=secret_has_blanks", WAIT_MS);
+}
+END_TEST
+
 START_TEST(the_last_failure_poisons) { // G4: never silently
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
@@ -177,6 +205,7 @@ void outcomes_tests(Suite *suite) {
     tcase_add_test(tcase, jobs_are_delivered_and_recorded);
     tcase_add_test(tcase, a_failure_is_tried_again_with_the_same_id);
     tcase_add_test(tcase, the_last_failure_poisons);
+    add_long_test(tcase, what_only_a_customer_can_mend_is_a_detail_in_the_log);
     tcase_add_test(tcase, a_refusal_poisons_at_once_and_410_disables);
     add_long_test(tcase, a_resend_never_reuses_a_number_nor_uses_up_a_retry);
     tcase_add_test(tcase, a_bad_subscription_poisons_only_its_own);
