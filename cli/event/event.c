@@ -7,7 +7,8 @@
 #include "common/db/db_row.h"
 
 bool run_event_list(struct cli *cli, struct error *ret_error) {
-    return scan_list(cli, &(struct scan){.step = &sql_event_list, .key_length = 1}, ret_error);
+    return scan_list(cli, &(struct scan){.step = &sql_event_list, .key_length = 1, .defaults.reads_history = true},
+                     ret_error);
 }
 
 static bool change_events(struct cli *cli, const struct db_statement *step, const char *verb, struct error *ret_error) {

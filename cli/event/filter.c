@@ -80,13 +80,14 @@ bool filter_check_single(struct cli *cli, const char *event, struct error *ret_e
 }
 
 static bool resolve(struct filter *filter, struct cli *cli, const char *subscription, const char *events,
-                    struct error *ret_error) {
+                    const char *subject, struct error *ret_error) {
     bool hides =
         option_find(cli, "internal") && !option_given(cli, "internal") && !subscription && !given_besides_time(cli);
     const char *types = patterns_array(cli, "type", &filter->types), *scope = option_value(cli, "scope");
-    if (!cli_query(cli, &sql_filter_resolve,
-                   DB_VALUES(subscription, events, types, scope, filter->since, filter->until, hides ? "t" : "f"),
-                   &filter->resolved, ret_error)) {
+    if (!cli_query(
+            cli, &sql_filter_resolve,
+            DB_VALUES(subscription, events, types, scope, filter->since, filter->until, hides ? "t" : "f", subject),
+            &filter->resolved, ret_error)) {
         return false;
     }
     for (int value = FILTER_SUBSCRIPTION_ID; value <= FILTER_HIGHEST_SEQ; value++) {
@@ -130,7 +131,8 @@ bool filter_init(struct filter *filter, struct cli *cli, const struct filter_def
            (cli->conn || cli_connect(cli, CONNECT_FOR_WORK, ret_error)) &&
            parameter_time_text(cli, "since", since, &filter->since, ret_error) &&
            parameter_time(cli, "until", &filter->until, ret_error) &&
-           resolve(filter, cli, subscription, events, ret_error) &&
+           resolve(filter, cli, subscription, events, defaults->reads_history ? values[FILTER_SUBJECT] : NULL,
+                   ret_error) &&
            (!is_change || !events || check_stored(cli, events, ret_error)); // a list also has attempts of pruned events
 }
 

@@ -33,6 +33,7 @@ struct filter_defaults {
     const char *since;                 // an age, used without --since, --until and --id
     const char *listed;                // one of the subscriptions that --subscription lists, used instead of the list
     bool leaves_subscription;          // the caller sets FILTER_SUBSCRIPTION_ID itself
+    bool reads_history;                // it would read all events or attempts, so --subject is turned into seqs
 };
 
 struct filter {

@@ -34,14 +34,17 @@ bool run_job_count(struct cli *cli, struct error *ret_error) {
 }
 
 bool run_attempt_list(struct cli *cli, struct error *ret_error) {
-    struct scan scan = {
-        .step = &sql_attempt_list, .uses_brin = true, .key_length = 4, .defaults.subscription = cli->arguments[0]};
+    struct scan scan = {.step = &sql_attempt_list,
+                        .uses_brin = true,
+                        .key_length = 4,
+                        .defaults = {.subscription = cli->arguments[0], .reads_history = true}};
     return scan_list(cli, &scan, ret_error);
 }
 
 bool run_attempt_errors(struct cli *cli, struct error *ret_error) {
-    struct scan scan = {
-        .step = &sql_attempt_errors, .uses_brin = true, .defaults = {.subscription = cli->arguments[0], .since = "1h"}};
+    struct scan scan = {.step = &sql_attempt_errors,
+                        .uses_brin = true,
+                        .defaults = {.subscription = cli->arguments[0], .since = "1h", .reads_history = true}};
     return scan_list(cli, &scan, ret_error);
 }
 

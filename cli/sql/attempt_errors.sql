@@ -1,7 +1,7 @@
 -- Failed attempts, grouped by subscription and error. It reads the whole period in one step.
 -- Parameters: as in filter.sql
 -- Rows: most frequent first, each with its newest event and that event's error text.
--- Locks: none. Indexes: attempts_started, attempts_event.
+-- Locks: none. Indexes: attempts_time, attempts_event.
 \ir filter.sql
 , groups as materialized (
   select a.subscription_id, a.class, rowbell.attempt_code(a.code, a.class, a.status, a.error) as code,

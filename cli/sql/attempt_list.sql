@@ -3,7 +3,7 @@
 -- Rows: newest first; if none is found, one with only the cursor. Locks: none.
 --
 -- attempts has no index in time order, because every delivery would pay for it. So a step sorts one period, which the
--- BRIN index attempts_started finds. The period grows while it has few matches, and shrinks when it has too many. The
+-- BRIN index attempts_time finds. The period grows while it has few matches, and shrinks when it has too many. The
 -- cursor is the last attempt's time (Unix microseconds), seq, subscription id and number, and then the length of the
 -- next period in microseconds.
 \ir filter.sql

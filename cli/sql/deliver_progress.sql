@@ -6,7 +6,7 @@
 -- relay, or if a builder has worked, which makes jobs for lanes that may have ended. No other index is ordered.
 -- The last column has the milliseconds until the resting roots and walks of trackers are all due, or NULL if there are
 -- none.
--- Locks: none. Indexes: events_claim, attempts_started.
+-- Locks: none. Indexes: events_claim, attempts_time.
 select clock_timestamp(),
        (select b.pending > 0 from rowbell.event_backlog(1) b) or exists (
          select from rowbell.attempts a join rowbell.subscriptions s on s.id = a.subscription_id

@@ -7,14 +7,16 @@
 --   @since          or NULL
 --   @until          or NULL
 --   @hide_own       whether to hide Rowbell's own events
--- One row: @subscription_id to @highest_seq of filter.sql. Locks: none. Index: events_pkey.
+--   @subject        if its seqs are wanted, or NULL
+-- One row: @subscription_id to @highest_seq of filter.sql. Locks: none. Indexes: events_pkey, events_subject.
 select (select s.id from rowbell.subscriptions s where s.name = @subscription::text) as subscription_id,
        case when @events::text[] is not null then array(
          select distinct case when v ~ '^[0-9]+$' then v::bigint
                               else (select e.seq from rowbell.events e
                                      where e.seq = rowbell.event_seq(v::uuid)
                                        and rowbell.event_id(e.occurred_at, e.seq) = v::uuid) end
-           from unnest(@events) as v) end as seqs,
+           from unnest(@events) as v)
+            when right(@subject::text, 1) <> '*' then rowbell.subject_seqs(@subject) end as seqs,
        case when @type_patterns::text[] is not null then array(
          select t.id from rowbell.event_types t
           where exists (select from unnest(@type_patterns) as p where rowbell.type_matches(p, t.type))) end as type_ids,

@@ -1,5 +1,5 @@
 -- A step of pruning.
 -- Parameters:
 --   @retention_ms
--- One row: the number deleted. Locks: the rows it deletes. Index: attempts_started.
+-- One row: the number deleted. Locks: the rows it deletes. Index: attempts_time.
 select rowbell.prune_attempts(@retention_ms::bigint);

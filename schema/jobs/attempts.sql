@@ -11,7 +11,7 @@ return coalesce(code, case when class = 'delivered' then null when status >= 300
 -- The latest attempts of the caller's subscriptions, newest first. The filters by subscription and class are optional. `until` leaves out
 -- attempts that began after that time.
 --
--- attempts has no index by subscription and time, because every delivery would pay for it. The BRIN index attempts_started finds the
+-- attempts has no index by subscription and time, because every delivery would pay for it. The BRIN index attempts_time finds the
 -- last minute, then the two before, then four, until there are enough rows. The search stops after about three seconds, so old attempts
 -- of a rarely used subscription may be left out.
 create or replace function rowbell.attempt_log(of_subscription text default null, of_class text default null, most int default 50,

@@ -24,6 +24,7 @@ begin atomic
             union all select * from rowbell.doctor_tracking()
             union all select * from rowbell.doctor_server()
             union all select * from rowbell.doctor_grants()
+            union all select * from rowbell.doctor_indexes()
             union all select * from rowbell.doctor_replication()
             union all select * from rowbell.doctor_growth()
             union all select * from rowbell.doctor_limits()) f
@@ -145,6 +146,8 @@ begin atomic
     ('will grow', '', 'notice', false, false, 'If the disk has no room for that, lower ROWBELL_KEEP_EVENTS, ROWBELL_KEEP_ATTEMPTS or ROWBELL_KEEP_STREAM, and restart the dispatchers.'),
     ('prepared transactions may fail', '', 'notice', false, false, 'Ignore this if no application uses two-phase commit.'),
     ('stream index is missing', '', 'notice', false, false, 'Run this as the owner of the schema, outside a transaction. It does not stop the stream.'),
+    ('table index is missing', '', 'notice', false, true, 'Run this as the owner of the schema, outside a transaction. It reads the whole table, but stops no writes. Then run `rowbell doctor` again.'),
+    ('table index is unused', '', 'notice', false, true, 'Unless a REINDEX is running, run this as the owner of the schema, outside a transaction.'),
     ('applied without triggers', '', 'critical', false, false, 'Publish the table where it is written. If this database will take over, keep it published and copy the schema rowbell too: see docs/operations/backup.md.'),
     ('half copied', '', 'critical', false, false, 'Do not switch over. Add missing tables to the publication; the server''s log says why a copy fails. See docs/operations/backup.md.'),
     ('process on a subscriber', '', 'critical', false, false, 'Start relays and dispatchers here only after the switch-over: see docs/operations/backup.md.'),

@@ -177,15 +177,6 @@ begin atomic
               else rowbell.remedy_of(command => '{subscription,list}') end
     from rowbell.failovers f where f.noticed_at > now() - interval '24 hours'
   union all
-  -- 0019_rows.sql does not build these on a large log. An interrupted build leaves an invalid index.
-  select 'stream index is missing', null, w.name, 'replays of single rows and of scope prefixes read more of the log',
-         rowbell.remedy_of(sql => format(case when i.indexrelid is null then 'create index concurrently %I on rowbell.stream_log %s'
-                                              else 'reindex index concurrently rowbell.%I' end, w.name, w.definition))
-    from (values ('stream_log_subject', $$((name || '/' || coalesce(key, '')) collate "C", (position + 0))$$),
-                 ('stream_log_tenant', '(split_part(scope, chr(31), 1), (position + 0)) where strpos(scope, chr(31)) > 0')) as w (name, definition)
-    left join pg_index i on i.indexrelid = to_regclass('rowbell.' || w.name)
-   where i.indisvalid is not true
-  union all
   -- A busy queue always has dead rows between two runs of autovacuum.
   select 'bloat', 'table', t.relid::regclass::text,
          format('%s dead and %s live rows, and no vacuum for an hour', t.n_dead_tup, rowbell.live_rows(t.relid)),

@@ -3,6 +3,7 @@
 static void add_tests(Suite *suite) {
     statements_tests(suite);
     functions_tests(suite);
+    history_tests(suite);
     order_mark_tests(suite);
     locks_tests(suite);
     pass_tests(suite);

@@ -6,6 +6,7 @@ test_programs += {'work-integration': {
     'main.c',
     'world.c',
     'test_functions.c',
+    'test_history.c',
     'test_locks.c',
     'test_order_mark.c',
     'test_pass.c',

@@ -15,6 +15,7 @@ void read_sql(struct buffer *sql, const char *folder, const char *name);
 
 void statements_tests(Suite *suite);
 void functions_tests(Suite *suite);
+void history_tests(Suite *suite);
 void order_mark_tests(Suite *suite);
 void locks_tests(Suite *suite);
 void pass_tests(Suite *suite);

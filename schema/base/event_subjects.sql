@@ -1,0 +1,32 @@
+-- Finds the events of one subject without reading the others.
+
+-- HELPER for operator.
+-- Returns the seqs of a subject's events, or NULL if the caller must search all events. That is so if the index
+-- events_subject is missing, if the subject has more than `most` events, or if very many events are not fanned out.
+-- The index has only the events that are.
+create or replace function rowbell.subject_seqs(of_subject text, most int default 1000) returns bigint[]
+language plpgsql stable strict set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+declare
+  most_unmarked constant int := 20000;
+begin
+  if not exists (select from pg_index i where i.indexrelid = to_regclass('rowbell.events_subject') and i.indisvalid) then
+    return null;
+  end if;
+  return (
+    with marked as materialized (
+      select e.seq, e.subject from rowbell.events e
+       where left(e.subject, 100) collate "C" = left(of_subject, 100)
+         and e.fanned_out_at is not null and e.subject is not null limit most + 1),
+    unmarked as materialized (
+      (select e.seq, e.subject from rowbell.events e
+        where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null order by e.seq)
+      union all
+      select a.event_seq, (select e.subject from rowbell.events e where e.seq = a.event_seq)
+        from rowbell.events_set_aside a
+      limit most_unmarked),
+    found as (select k.seq from (table marked union table unmarked) k where k.subject = of_subject)
+    select array(select f.seq from found f order by f.seq)
+     where (select count(*) from marked) <= most and (select count(*) from unmarked) < most_unmarked
+       and (select count(*) from found) <= most);
+end $$;
