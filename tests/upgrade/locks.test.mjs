@@ -50,7 +50,7 @@ test('an upgrade takes every lock that stops a reader or writer before it change
   }
 });
 
-// The tables that grow with traffic get 400 pages each. Before schema 35, migrations index those below 64 MB.
+// The tables that grow with traffic get 8,000 rows each, on many pages. Before schema 35, migrations index those below 64 MB.
 test('an upgrade reads no large table', LONG, async t => {
   for (const release of RELEASES.filter(({ schema }) => schema >= SINCE.features)) {
     await t.test(release.commit, release === LAST ? {} : SLOW, async t => {
@@ -62,15 +62,15 @@ test('an upgrade reads no large table', LONG, async t => {
       const fill = Object.entries(keys).map(([table, key]) => `
         alter table rowbell.${table} set (fillfactor = 10);
         insert into rowbell.${table} overriding system value
-          select copy.* from (select * from rowbell.${table} limit 1) one, generate_series(1, 400 * 20) n,
+          select copy.* from (select one from rowbell.${table} one limit 1) first, generate_series(1, 8000) n,
                  jsonb_populate_record(one, jsonb_build_object('${key}', -n)) copy;`);
       await shop.sql('postgres', `${fill.join('')} analyze`);
       const script = await shop.rowbell('admin', `${migrateLine(shop)} --print`);
       const read = await printed(shop, `${script.slice(0, script.indexOf(COMMIT))}
         select 'read: ' || relname from pg_class
-         where relnamespace = 'rowbell'::regnamespace and relname = any ('{${Object.keys(keys)}}')
-           and (relpages < 400 or pg_stat_get_xact_blocks_fetched(oid) > 100);`);
-      assert.deepEqual(read.match(/^read: .*/gm), null);
+         where relnamespace = 'rowbell'::regnamespace and reltuples >= 8000 and pg_stat_get_xact_tuples_returned(oid) > 4000;
+        select 'large: ' || count(*) from pg_class where relname = any ('{${Object.keys(keys)}}') and reltuples >= 8000;`);
+      assert.deepEqual(read.match(/^(read|large): .*/gm), [`large: ${Object.keys(keys).length}`]);
     });
   }
 });

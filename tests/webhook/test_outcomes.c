@@ -67,8 +67,8 @@ START_TEST(what_only_a_customer_can_mend_is_a_detail_in_the_log) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     receiver_answer(receiver, 400, NULL, 0);
-    int rejecting = webhook(conn, "rejecting", receiver, ""), own = webhook(conn, "own", receiver, "");
-    int unusable = webhook(conn, "unusable", receiver, "");
+    int rejecting = webhook(conn, "rejecting", receiver, ", \"signature\": \"body\"");
+    int own = webhook(conn, "own", receiver, ""), unusable = webhook(conn, "unusable", receiver, "");
     // The host must mend the settings. The customer has chosen the blank in its secret.
     sql_run(conn, "update rowbell.subscriptions set customer = 'acme', secrets = '{\"plain:blank \"}' "
                   "where name in ('rejecting', 'unusable');"
