@@ -10,7 +10,7 @@ set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
   most_unmarked constant int := 20000;
 begin
-  if not exists (select from pg_index i where i.indexrelid = to_regclass('rowbell.events_subject') and i.indisvalid) then
+  if (select i.indisvalid from pg_index i where i.indexrelid = to_regclass('rowbell.events_subject')) is not true then
     return null;
   end if;
   return (

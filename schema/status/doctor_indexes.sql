@@ -23,9 +23,9 @@ begin atomic
      'using brin (started_at timestamptz_minmax_multi_ops) with (autosummarize = on)',
      '64 MB', 'attempts_started', 'a search by time also reads all newer attempts')),
   present as (
-    select w.*, i.indisvalid as is_valid
+    select w.*, w.relation = 'stream_log' as of_stream, i.indisvalid as is_valid
       from wanted w left join pg_index i on i.indexrelid = to_regclass('rowbell.' || w.name))
-  select case when p.relation = 'stream_log' then 'stream index is missing' else 'table index is missing' end,
+  select case when p.of_stream then 'stream index is missing' else 'table index is missing' end,
          null, p.name, concat(p.effect, case when not p.is_valid then '; its build is running, or has failed' end),
          rowbell.remedy_of(sql => case
            when p.is_valid is null

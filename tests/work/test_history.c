@@ -91,6 +91,10 @@ START_TEST(a_subject_is_found_by_its_index_and_without_it) {
                   "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class) "
                   "select 1, seq, 1, fanned_out_at, 'http_5xx' from rowbell.events "
                   "where key in ('7', '8') and fanned_out_at is not null");
+    ck_assert_str_eq(listed("orders/7"), "3 1");
+    ck_assert_str_eq(listed("orders/999*"), "11 0");
+    ck_assert_str_eq(listed("orders/0"), "0 0");
+    sql_wait(conn, HANG_MS, "select pg_stat_get_numscans('rowbell.events_subject'::regclass) >= 4");
     for (int seems_empty = 0; seems_empty <= 1; seems_empty++) {
         sql_run(conn, "analyze rowbell.events");
         if (seems_empty) {
@@ -100,10 +104,6 @@ START_TEST(a_subject_is_found_by_its_index_and_without_it) {
         assert_blocks(conn, "select cardinality(rowbell.subject_seqs(text || 1)) from long", "1", 60);
     }
     ck_assert_str_eq(sql_text(conn, "select rowbell.subject_seqs('orders/7', most => 2) is null"), "t");
-    ck_assert_str_eq(listed("orders/7"), "3 1");
-    ck_assert_str_eq(listed("orders/999*"), "11 0");
-    ck_assert_str_eq(listed("orders/0"), "0 0");
-    sql_wait(conn, HANG_MS, "select pg_stat_get_numscans('rowbell.events_subject'::regclass) > 0");
     sql_run(conn, "drop index rowbell.events_subject");
     ck_assert_str_eq(sql_text(conn, "select rowbell.subject_seqs('orders/7') is null"), "t");
     ck_assert_str_eq(listed("orders/7"), "3 1");
