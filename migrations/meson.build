@@ -65,6 +65,7 @@ table_migrations = [
   '0064_compute.sql',
   '0065_tracking.sql',
   '0066_source_notes.sql',
+  '0067_age.sql',
   '0068_erasure.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()

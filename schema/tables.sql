@@ -112,6 +112,7 @@ create table rowbell.events (
   last_error      text                                  -- Why its fan-out failed last.
 );
 create index events_claim on rowbell.events (seq) where fanned_out_at is null and poisoned_at is null and retry_at is null;
+create index events_subject on rowbell.events ("left"(subject, 100) collate "C") where fanned_out_at is not null and subject is not null;
 
 -- Who gets which events, and how.
 create table rowbell.subscriptions (
@@ -263,7 +264,7 @@ create table rowbell.attempts_stored (
   withheld            boolean                           -- Whether the answer of a failure was left out, as it may quote row values.
 );
 create index attempts_event on rowbell.attempts_stored (event_seq, subscription_id);
-create index attempts_started on rowbell.attempts_stored using brin (started_at) with (autosummarize='on');
+create index attempts_time on rowbell.attempts_stored using brin (started_at timestamptz_minmax_multi_ops) with (autosummarize='on');
 alter table rowbell.attempts_stored replica identity full;
 
 -- The stream that gateways serve. Its row has the id 1.
@@ -1007,6 +1008,20 @@ create table rowbell.source_notes (
   primary key (digest, noted_by)
 );
 
+-- Where the housekeeper is among the expired events, so that the next one continues there. At most one row.
+create table rowbell.pruning (
+  only_row      boolean default true primary key check (only_row),
+                                                        -- Always true.
+  passed_seq    bigint not null,                        -- Each event up to here was pruned, or had to be kept.
+  revisited_seq bigint not null default 0               -- How far the present round through the kept events has come.
+);
+
+-- The events whose values were erased. No replay or retry sends them.
+create table rowbell.erased_events (
+  event_seq bigint primary key,                         -- The event, with which the row is pruned.
+  erased_at timestamptz not null default now()          -- When it was erased.
+);
+
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (
   name            text primary key,                     -- The name of the file, without its extension.
@@ -1123,4 +1138,25 @@ create type rowbell.compute_input as (
   new     jsonb,                                        -- As in object_change.
   old     jsonb,                                        -- As in object_change.
   scope   text                                          -- The tenant whose rows it may read; empty for none.
+);
+
+-- What rowbell.erase_events knows between two steps: see schema/erasure/erase_phases.sql.
+create type rowbell.erasure as (
+  scope         text,                                   -- The tenant, as rowbell.scope_of stores it; NULL for any.
+  subject       text,                                   -- The subject; NULL for any.
+  row_subject   text,                                   -- The same as row events spell it, with a percent-encoded key.
+  is_forced     boolean,                                -- Whether it also cancels undelivered deletes.
+  began_at      timestamptz,                            -- When it began.
+  phases        text[],                                 -- The present phase and those after it; empty at the end.
+  before_seq    bigint,                                 -- The phase continues below this seq; NULL at its beginning.
+  lowest_seq    bigint,                                 -- The oldest event that it has counted.
+  waiting_since timestamptz,                            -- Since when the step has waited for a lock or a tracker.
+  tenants       text[],                                 -- Some tenants of its events.
+  unscoped      int[],                                  -- The types that have events with values, but without a scope.
+  abandoned     int[],                                  -- The trackers that lose their copies and jobs of these roots.
+  events        bigint,                                 -- How many events it has counted, or after the confirmation erased.
+  jobs          bigint,                                 -- How many open jobs they had.
+  running       bigint,                                 -- How many of these jobs were being sent.
+  deletes       bigint,                                 -- How many of these jobs were deletes.
+  named_deletes text[]                                  -- The first of those, for a message.
 );

@@ -1,5 +1,5 @@
--- What keeps each of Rowbell's tables from growing for ever. The forecast, status and doctor take their tables from
--- here, and tests/status fails for a table that is not listed.
+-- What keeps each of Rowbell's tables from growing for ever. Pruning, the forecast, status and doctor take their tables
+-- from here, and tests/status fails for a table that is not listed.
 
 -- HELPER for operator.
 -- Returns each table with its bound. A table that a retention bounds also has:
@@ -34,9 +34,10 @@ begin atomic
     ('the application''s rows and timers', '{search, timers, tracked_copies}'),
     ('the configuration', '{capture_made, copied_subscriptions, document_sources, dumped_sources, environment,
                             event_types, expiries, fair_queues, file_patterns, growth, housekeeping, index_walks,
-                            installation, left_over, managed, object_types, outages, permits, publish_defaults,
-                            published, routes, sealing_deferred, stream_keys, streams, subscription_state,
-                            subscriptions, trackers, trusted_roles, type_schemas, unpublished, worker_slots}'),
+                            installation, left_over, managed, object_types, outages, permits, pruning,
+                            publish_defaults, published, routes, sealing_deferred, stream_keys, streams,
+                            subscription_state, subscriptions, trackers, trusted_roles, type_schemas, unpublished,
+                            worker_slots}'),
     ('the number of deploys, new secrets and tenant moves',
      '{migrations, sealed_destinations, source_notes, tenant_arrivals, tenant_departures, timer_releases,
        tracked_shapes}')) as t (bound, names);
