@@ -70,10 +70,12 @@ begin
        from (select k.*, lag(k.token, 1, '') over o as before, lead(k.token) over o as after,
                     lower(lead(k.token, 3, '') over o) as cast_to
                from rowbell.compute_tokens(member ->> 'text') k window o as (order by k.place)) w),
-    (select format('a change of table %1$s would make no event: publish it, and add it to `join`. A join with this '
-                   'name is followed and not sent, as in %2$s=%1$s.id',
-                   t ->> 'name', replace(member ->> 'name', 'rowbell_where', 'where'))
+    (select format('a change of table %1$s would make no event: %2$sadd it to `join`. A join with this '
+                   'name is followed and not sent, as in %3$s=%4$s.id',
+                   t ->> 'name', case when p.name is null then 'publish it, and ' end,
+                   replace(member ->> 'name', 'rowbell_where', 'where'), coalesce(p.name, t ->> 'name'))
        from jsonb_array_elements(member -> 'tables') as t
+       left join rowbell.published_tables() p on p.relation = rowbell.compute_relation(t)
       where not exists (select from rowbell.join_nodes(settings) n
                          where (rowbell.published_named(n.name)).relation = rowbell.compute_relation(t)) limit 1));
 end $$;
