@@ -1151,8 +1151,9 @@ create type rowbell.erasure as (
   before_seq    bigint,                                 -- The phase continues below this seq; NULL at its beginning.
   lowest_seq    bigint,                                 -- The oldest event that it has counted.
   waiting_since timestamptz,                            -- Since when the step has waited for a lock or a tracker.
+  has_events    boolean,                                -- Whether the count has found an event, also one that was erased before.
   tenants       text[],                                 -- Some tenants of its events.
-  unscoped      int[],                                  -- The types that have events with values, but without a scope.
+  unscoped      text[],                                 -- The names of the values that events without a scope have.
   abandoned     int[],                                  -- The trackers that lose their copies and jobs of these roots.
   events        bigint,                                 -- How many events it has counted, or after the confirmation erased.
   jobs          bigint,                                 -- How many open jobs they had.

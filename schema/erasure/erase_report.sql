@@ -9,18 +9,15 @@ declare
 begin
   return query
     select r.kind, r.names, r.detail from (values
-      ('unscoped',
-       array(select distinct case when t.type ^@ 'rowbell.' then 'rowbell.*'
-                                  when t.published_id is null then t.type
-                                  else regexp_replace(t.type, '[^.]*$', '*') end
-               from rowbell.event_types t where t.id = any (erasure.unscoped) order by 1),
-       'Events of these types have values but no scope. Erase each by its subject, or wait for --keep-events.'),
+      ('unscoped', erasure.unscoped,
+       'Events without a scope have these values. If one is personal, erase by subject, or wait for --keep-events.'),
       ('related',
-       array(select distinct case when n.name = table_name then t.type else n.name || '.*' end
+       array(select distinct unnest(case when n.name = table_name then array[t.type] else array(
+                      select n.name || '.' || unnest(rowbell.included_names(rowbell.published_named(n.name)))) end)
                from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id
               cross join rowbell.join_nodes(o.settings) n
               where n.name = table_name or o.source ->> 'from' = table_name order by 1),
-       'Events of these types have other subjects, but their rows are joined with this one. Erase them too.'),
+       'The events of joined rows have these objects or values. If one is personal, erase those subjects too.'),
       ('copies',
        array(select distinct t.type
                from rowbell.erasure_trackers(erasure) k
@@ -41,7 +38,9 @@ begin
       ('subscriptions',
        array(select s.name from rowbell.subscriptions s
               where s.scope = erasure.scope and erasure.subject is null order by 1),
-       'These subscriptions of the scope have URLs and secrets. Remove them. The portal keeps requests for a day.'),
+       'These subscriptions of the scope have URLs and secrets. Remove them.'),
+      ('requests', case when not exists (select from rowbell.portal_requests) then '{}'::text[] end,
+       'The portal keeps each change of an endpoint, with its URL and description, for a day.'),
       ('answers', null,
        case when erasure.subject is null
             then 'Answers to pruned events stay until --keep-attempts, unless their subscription has this scope.'

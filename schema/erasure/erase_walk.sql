@@ -4,9 +4,9 @@
 -- otherwise be sent with their values.
 
 -- Returns the next events of an erasure, at most `most`, and the seq that it has reached with them. That seq is NULL at
--- the end of the walk.
+-- the end of the walk. `has_events` also counts the events that are erased already.
 create or replace function rowbell.erasure_next_events(
-  erasure rowbell.erasure, lowest bigint, most int, out seqs bigint[], out reached bigint)
+  erasure rowbell.erasure, lowest bigint, most int, out seqs bigint[], out reached bigint, out has_events boolean)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   most_read constant int := 10000;
@@ -21,6 +21,7 @@ begin
        and (erasure.subject is null or e.subject in (erasure.subject, erasure.row_subject))
      order by e.seq desc limit most);
   reached := coalesce(seqs[most], reached);
+  has_events := seqs <> '{}';
   seqs := rowbell.events_unerased(seqs);
 end $$;
 
@@ -60,7 +61,7 @@ end $$;
 create or replace function rowbell.erasure_counted(erasure rowbell.erasure, seqs bigint[]) returns rowbell.erasure
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  most_named constant int := 5;
+  most_named constant int := 3;
   open       record;
 begin
   select count(*) as jobs, count(*) filter (where j.state = 'running') as running,
@@ -95,33 +96,53 @@ begin
       array_to_string(erasure.named_deletes, ', ')
         || case when erasure.deletes > cardinality(erasure.named_deletes) then ' and more' else '' end
       using errcode = 'object_not_in_prerequisite_state',
-            hint = 'Deliver them first: see rowbell job list. To cancel them, give --force, or force => true in SQL.';
+            hint = 'Wait or repair: see rowbell job list. Cancel a lost receiver''s jobs with rowbell job cancel, '
+                   'or all with --force (force => true in SQL).';
   end if;
 end $$;
 
--- Counts some events, and notes the types of those that have values but no scope.
+-- Names the values of the events without a scope in a range of seqs, which an erasure of a scope cannot attribute:
+-- `lines.sku` for a column, `lines (context)`, the type of a recorded or an object event, and `rowbell.*` for alerts.
+create or replace function rowbell.erasure_unscoped(erasure rowbell.erasure, lowest bigint) returns setof text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select unnest(case when t.type ^@ 'rowbell.' then '{rowbell.*}'
+                       when k.op is null then case when k.has_data then array[t.type] end
+                       else array(select rowbell.event_table(t.type, k.op) || part
+                                    from (select '.' || unnest(k.names)
+                                          union all
+                                          select ' (context)' where k.has_context) as parts (part)) end)
+      from (select distinct e.type_id, e.op, rowbell.values_names(v.stored) as names,
+                   (v.stored).context is not null as has_context,
+                   e.data <> '{}' and rowbell.erased_at(e.seq) is null or (v.stored).context is not null as has_data
+              from rowbell.events e left join lateral (
+                select x from rowbell.event_values x where x.event_seq = e.seq offset 0) as v (stored) on true
+             where e.seq >= lowest and e.seq < coalesce(erasure.before_seq, 9223372036854775807)
+               and coalesce(rowbell.scope_tenant(e.scope), '*') = '*'
+               and (erasure.subject is null or e.subject in (erasure.subject, erasure.row_subject))) k
+     cross join lateral (select y.type from rowbell.event_types y where y.id = k.type_id offset 0) t;
+end $$;
+
+-- Counts some events.
 create or replace function rowbell.erase_count(erasure rowbell.erasure) returns rowbell.erasure
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   step constant record := rowbell.erasure_next_events(erasure, 0, 2000);
 begin
   erasure := rowbell.erasure_counted(erasure, step.seqs);
+  erasure.has_events := erasure.has_events or step.has_events;
   erasure.lowest_seq := least(erasure.lowest_seq, step.seqs[1]);
-  erasure.unscoped := erasure.unscoped || array(
-    select l.type_id
-      from (select e.type_id, array_agg(e.seq) as seqs,
-                   bool_or(rowbell.event_kind(e) = 'domain' and e.data <> '{}'
-                           and not rowbell.may_have_document(e)) as has_data
-              from rowbell.events e
-             where erasure.scope is not null and coalesce(rowbell.scope_tenant(e.scope), '*') = '*'
-               and e.seq >= coalesce(step.reached, 0) and e.seq < coalesce(erasure.before_seq, 9223372036854775807)
-               and (erasure.subject is null or e.subject in (erasure.subject, erasure.row_subject))
-               and e.type_id <> all (erasure.unscoped)
-             group by e.type_id) l
-     where l.has_data or exists (select from rowbell.event_values v where v.event_seq = any (l.seqs)));
+  if erasure.scope is not null then
+    erasure.unscoped := array(select unnest(erasure.unscoped)
+                              union select rowbell.erasure_unscoped(erasure, coalesce(step.reached, 0)) order by 1);
+  end if;
   erasure.before_seq := step.reached;
   if step.reached is not null then
     return erasure;
+  elsif erasure.has_events is not true then
+    raise warning 'rowbell.erase_events: no stored event has %. Check the spelling with rowbell event list',
+      concat_ws(' and ', 'the subject ' || quote_literal(erasure.subject), 'the scope ' || quote_literal(erasure.scope));
   end if;
   perform rowbell.erasure_check(erasure);
   return rowbell.erasure_next_phase(erasure);

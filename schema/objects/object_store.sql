@@ -267,5 +267,5 @@ begin atomic
        where x.seq = (select m.mark from rowbell.objects_made m
                        where (m.xact, m.subscription_id, m.type_id, m.change)
                            = ('0', o.subscription_id, o.type_id, 'cut')) offset 0) e
-   where e.occurred_at > now() - interval '1 day';
+   where e.occurred_at > now() - interval '1 day' and rowbell.erased_at(e.seq) is null;
 end;

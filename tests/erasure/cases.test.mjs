@@ -46,6 +46,7 @@ test('it refuses patterns, a subject of several tenants, other logins, and a scr
   refused(shop, ['--yes', '--force', '--subject', 'users/5'], 1, /several scopes, such as 'acme', 'next'.*give the scope/);
   refused(shop, ['--scope', 'acme'], 2, /nothing was erased: add --yes/);
   refused(shop, ['--scope', 'acme', '--dry-run', '--yes'], 0, /^$/);
+  refused(shop, ['--yes', '--scope', 'next', '--subject', 'orders/1'], 0, /no stored event has the subject 'orders.1' and the scope 'next'/);
   assert.throws(() => shop.sh(`echo n | script -qec 'rowbell event erase --scope acme' /dev/null`),
     ({ stdout }) => stdout.includes('nothing was erased'));
 
@@ -58,6 +59,7 @@ test('it refuses patterns, a subject of several tenants, other logins, and a scr
   const [{ events }] = await shop.column(`call rowbell.erase_events('acme', 'users/5', dry_run => true)`);
   assert.deepEqual([events, shop.erase('--subject', 'users/5', '--scope', 'acme').events], [1, 1]);
   assert.deepEqual(shop.dumped('\\w+-user'), { events: ['MARK-next-user'] });
+  refused(shop, ['--yes', '--scope', 'acme', '--subject', 'users/5'], 0, /^$/);
   const [seq] = await shop.column('select event_seq from rowbell.erased_events');
   const shown = JSON.parse(shop.run('event', 'show', seq, '--json', '--database-url', operator).stdout);
   assert.deepEqual([shown.state, shown.subject, shown.data, Boolean(shown.erased_at)], ['cancelled', 'users/5', {}, true]);
@@ -88,7 +90,7 @@ test('no replay, retry or requeue sends an erased event, and its mark is pruned 
   const [mail] = await shop.column(`select seq from rowbell.events where data ->> 'to' = 'MARK-acme-mail-1'`);
   await shop.addWebhook('newcomer', 'orders.*,order.*,mail.sent', null, VALUES);
   const result = shop.erase('--subject', 'orders/1');
-  assert.deepEqual(namesOf(result), { related: ['lines.*'], copies: ['order.tracked'], documents: ['search'] });
+  assert.deepEqual(namesOf(result), { related: ['lines.order_id', 'lines.sku'], copies: ['order.tracked'], documents: ['search'] });
   assert.deepEqual(leftOf(shop, 'acme'), LIVE);
 
   for (const name of ['billing', 'mailer']) assert.match(shop.run('job', 'retry', name, mail).stderr, /event \d+ was erased/);
@@ -123,6 +125,16 @@ test('a subject is found with and without the encoding of its key', async t => {
   assert.deepEqual(["users/änn's@example.com/1", 'users/bob%40example.com/1', 'users/', 'users/%']
     .map(subject => shop.erase('--subject', subject).events), [2, 1, 0, 0]);
   assert.deepEqual(shop.dumped(''), { event_values: ['MARK-eve'] });
+});
+
+test('doctor forgets an object that was too large', async t => {
+  const shop = await openShop(t), findings = `select from rowbell.doctor() where problem = 'object is too large'`;
+  await shop.sql(`update rowbell.installation set event_bytes = 1024; insert into orders values (1, 'acme', repeat('x', 2000))`);
+  shop.start();
+  await shop.settled();
+  assert.notDeepEqual(await shop.sql(findings), []);
+  shop.erase('--scope', 'acme');
+  assert.deepEqual(await shop.sql(findings), []);
 });
 
 test('a replay that has waited for an erasure makes no job', async t => {

@@ -44,7 +44,7 @@ test('docs/operations/erasing.md: a dump keeps only what the command names, and 
   await sql(leave);
   await shop.settled();
   const counted = shop.erase('--scope', 'acme', '--dry-run');
-  assert.deepEqual(namesOf(counted).unscoped, ['lines.*', 'rowbell.*']);
+  assert.deepEqual(namesOf(counted).unscoped, ['lines.order_id', 'lines.sku', 'rowbell.*']);
   assert.deepEqual(namesOf(counted).subscriptions, ['acme-erp']);
   const terminal = sh(`echo y | script -qec '${erase}' /dev/null`).replaceAll('\r', '');
   for (const line of blocks(GUIDE, 'text')[0].trim().split('\n').slice(1)) {
