@@ -28,11 +28,11 @@ create or replace view rowbell.subscription_health as
   select s.id, s.name, s.kind, s.state, s.types, s.scope, st.failing_since, st.last_success_at, st.last_failure_at, st.last_error,
          (select count(*) from (select from rowbell.jobs j where j.subscription_id = s.id limit 100000) as few) as jobs_open,
          (select count(*) from (select from rowbell.jobs_waiting w where w.subscription_id = s.id and w.state = 'waiting'
-                                 limit 100000) as few) as jobs_waiting,
+                                   and q.has_jobs limit 100000) as few) as jobs_waiting,
          (select count(*) from (select from rowbell.jobs_waiting w where w.subscription_id = s.id and w.state = 'held'
-                                 limit 100000) as few) as jobs_held,
+                                   and q.has_jobs limit 100000) as few) as jobs_held,
          (select count(*) from (select from rowbell.jobs_waiting w where w.subscription_id = s.id and w.state = 'poisoned'
-                                 limit 100000) as few) as jobs_poisoned,
+                                   and q.has_jobs limit 100000) as few) as jobs_poisoned,
          s.owner, s.condition, s.ordered, s."coalesce", s.created_at,
          -- The values of headers may be credentials.
          s.settings
@@ -44,7 +44,11 @@ create or replace view rowbell.subscription_health as
                  from unnest(rowbell.secret_settings()) key where s.settings ? key) as settings,
          s.customer,
          coalesce((select x.expired from rowbell.expiries x where x.subscription_id = s.id), 0) as jobs_expired
-    from rowbell.subscriptions s left join rowbell.subscription_state st on st.subscription_id = s.id;
+    from rowbell.subscriptions s left join rowbell.subscription_state st on st.subscription_id = s.id
+   -- If few subscriptions have such jobs, the planner counts a state by reading all of its jobs, for each subscription.
+   -- One probe spares the others that. The array and the order force the primary key.
+   cross join lateral (select (select true from rowbell.jobs_waiting k where k.subscription_id = any (array[s.id])
+                                order by k.subscription_id desc limit 1) as has_jobs) q;
 
 -- INTERNAL for operator.
 -- The settings of a subscription: complete if the caller may read the column, otherwise redacted as in the view. Runs with the caller's
