@@ -27,16 +27,18 @@ begin
   return disabled;
 end $$;
 
--- True if a subscription has an undelivered event that is neither an alert nor a test.
+-- True if a subscription has an undelivered event that is neither an alert nor a test. It looks at the newest
+-- first, because expired jobs fill the front of a queue. The array and the order force the primary key.
 create or replace function rowbell.misses_events(subscription int) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
 begin
   return exists (
     select from (select j.event_seq from rowbell.jobs j where j.subscription_id = subscription
                  union all
-                 select w.event_seq from rowbell.jobs_waiting w
-                  where w.subscription_id = subscription and w.state <> 'cancelled') job
+                 (select w.event_seq from rowbell.jobs_waiting w
+                   where w.subscription_id = any (array[subscription]) and w.state <> 'cancelled'
+                   order by w.subscription_id desc, w.event_seq desc)) job
      where (select not (t.type ^@ 'rowbell.' and t.webhook or t.type = 'rowbell.test') from rowbell.event_types t
              where t.id = (select e.type_id from rowbell.events e where e.seq = job.event_seq)));
 end $$;
