@@ -10,7 +10,7 @@
    order by w.state limit @step_rows / 5
 ),
 range as not materialized (
-  select greatest(f.after, array[coalesce(f.subscription_id, 0)::bigint, 0]) as after,
+  select greatest(f.after, array[coalesce(f.subscription_id, 0)::bigint, f.lowest_seq - 1]) as after,
          coalesce(f.subscription_id, 2147483647) as last_id,
          coalesce(f.states <@ '{held,poisoned,cancelled}', false)
            and (select count(*) from rare) < f.step_rows / 5 as all_rare
