@@ -92,7 +92,10 @@ begin atomic
                            when c.class = 'http_4xx' and b.last_error is not null and exists (
                              select from (select w.event_seq from rowbell.jobs_waiting w
                                            where w.subscription_id = b.id order by w.event_seq desc limit 10) j
-                               join rowbell.attempts_stored a on a.event_seq = j.event_seq and a.subscription_id = b.id
+                              -- offset 0: to plan a join, PostgreSQL would read the pruned end of the index.
+                              cross join lateral (select * from rowbell.attempts_stored k
+                                                   where k.event_seq = j.event_seq and k.subscription_id = b.id
+                                                  offset 0) a
                               where a.error = b.last_error and a.status in (401, 403)) then 'credentials'
                            when c.class in ('http_4xx', 'rejected') then 'rejected' else '' end),
          c.jobs::bigint, ': ' || c.class, b.of_customer
