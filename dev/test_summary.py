@@ -51,6 +51,8 @@ def note_tap(program, text, ended_well):
         reasons[program, name] = " ".join(lines[-1:] + error.split())[:200]
     for name, milliseconds in re.findall(r"^(?:not )?ok \d+ - (.*)\n  ---\n  duration_ms: ([\d.]+)", text, re.M):
         times.append((float(milliseconds) / 1000, f"{program} {name}"))
+    for line in re.findall(r"^\s*# SHOW (.*)$", text, re.M):  # a diagnostic that is worth reading also after a success
+        print(line)
     if bad:
         show(program, "".join(re.findall(r"^\s*not ok .*\n(?:\s+---\n(?:.*\n)*?\s+\.\.\.\n)?", text, re.M)) or text)
     return counts.get("pass", 0), bad

@@ -16,7 +16,7 @@
 #   variables  of its environment, as NAME=VALUE
 test_programs = {}
 test_scripts = {}
-foreach folder : ['applications', 'apply', 'archive', 'backfill', 'batches', 'broker', 'browser', 'browsers',
+foreach folder : ['age', 'applications', 'apply', 'archive', 'backfill', 'batches', 'broker', 'browser', 'browsers',
                   'capture', 'cli', 'client', 'common', 'console', 'contract',
                   'deliveries', 'deploys', 'dispatcher', 'docs', 'examples', 'frameworks', 'fuzz', 'gateway', 'guest',
                   'hosted', 'hostile', 'import', 'index', 'markers', 'migrate', 'net', 'oauth', 'objects', 'package',

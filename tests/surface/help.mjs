@@ -20,7 +20,7 @@ function* flagLines(program, help) {
 }
 
 // In the tree of --help, the commands of a group are indented below its name.
-function commandsOf(help) {
+export function commandsOf(help) {
   const rows = [...help.match(/^Commands:\n(.*?)\n\n/ms)[1].matchAll(/^( +)([a-z-]+(?: [a-z-]+(?= ))*)(.*)/gm)];
   let group;
   return rows.flatMap(([, indent, words, rest]) => {

@@ -151,8 +151,8 @@ export class Installation {
 }
 
 // Reads the stream until `enough` is true of its messages: { id, event, data }.
-export async function readStream(gateway, headers, enough) {
-  const response = await fetch(`http://${gateway}/events?table=posts`, { headers, signal: AbortSignal.timeout(60_000) });
+export async function readStream(gateway, headers, enough, table = 'posts') {
+  const response = await fetch(`http://${gateway}/events?table=${table}`, { headers, signal: AbortSignal.timeout(60_000) });
   assert.equal(response.status, 200);
   let text = '';
   for await (const part of response.body.pipeThrough(new TextDecoderStream())) {
