@@ -7,7 +7,8 @@
     where (f.states <@ '{poisoned,retrying}') is not true
       and (f.states is distinct from '{pending}'
            or e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null)
-      and e.seq between f.lowest_seq and least(f.highest_seq, f.after[1] - 1)
+      -- The subquery hides the bound from the planner, which would read the pruned end of the index to estimate it.
+      and e.seq between (select k.lowest_seq from filter k) and least(f.highest_seq, f.after[1] - 1)
       and (f.seqs is null or e.seq = any (f.seqs))
     order by e.seq desc limit @step_rows)
   union all
