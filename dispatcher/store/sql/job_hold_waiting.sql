@@ -7,7 +7,7 @@ with found as materialized (
   select s.id, s.most, l.*
     from unnest(@subscription_ids::int[], @most_jobs::int[], @after_seqs::bigint[]) s(id, most, after_seq)
    cross join lateral (
-     select k.ctid as at, k.event_seq
+     select k.ctid as at, k.event_seq, k.state
        from rowbell.jobs_waiting k
       where (k.subscription_id, k.event_seq) > (s.id, s.after_seq) and k.subscription_id <= s.id
         and (select x.state <> 'active' from rowbell.subscriptions x where x.id = s.id)
@@ -20,6 +20,7 @@ held as (
      set state = 'held', run_at = null
    where w.ctid = any(array(
            select k.ctid from rowbell.jobs_waiting k
-            where k.ctid = any(array(select f.at from found f)) and k.state || '' = 'waiting' for update skip locked))
+            where k.ctid = any(array(select f.at from found f where f.state = 'waiting'))
+              and k.state || '' = 'waiting' for update skip locked))
 )
 select f.id, f.most, max(f.event_seq) from found f group by f.id, f.most having count(*) = f.most;
