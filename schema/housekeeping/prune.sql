@@ -21,20 +21,28 @@ begin
   end loop;
 end $$;
 
+-- Deletes some steps whose events were deleted by hand. It reads the pruned end of their index, so only the first step
+-- of a round calls it.
+create or replace function rowbell.prune_orphan_steps() returns void
+language plpgsql set enable_seqscan = off set enable_bitmapscan = off as $$
+declare
+  oldest constant bigint := (select s.seq from rowbell.steps s order by s.xact limit 1);
+begin
+  if oldest is not null and not exists (select from rowbell.events e where e.seq = oldest) then
+    delete from rowbell.steps d where d.ctid = any (array(
+      select o.ctid from (select s.ctid, s.seq from rowbell.steps s order by s.xact limit 10000) o
+       where (select true from rowbell.events e where e.seq = o.seq) is null));
+  end if;
+end $$;
+
 -- Deletes the steps of expired events, and returns the events that may go too. It keeps what a fold has yet to read
 -- (values/net_fold.sql): a covered event while its survivor waits, and a collection event while its transaction does.
 create or replace function rowbell.prune_steps(expired tid[]) returns tid[]
 language plpgsql set enable_seqscan = off set enable_bitmapscan = off set enable_hashjoin = off
 set enable_mergejoin = off as $$
-declare
-  oldest constant bigint := (select s.seq from rowbell.steps s order by s.xact limit 1);
 begin
-  if oldest is null then
+  if (select true from rowbell.steps s order by s.xact desc limit 1) is null then
     return expired;
-  elsif not exists (select from rowbell.events e where e.seq = oldest) then   -- events were deleted by hand
-    delete from rowbell.steps d where d.ctid = any (array(
-      select o.ctid from (select s.ctid, s.seq from rowbell.steps s order by s.xact limit 10000) o
-       where (select true from rowbell.events e where e.seq = o.seq) is null));
   end if;
   with looked as materialized (
     select e.ctid as at, e.xact, e.key, case when rowbell.event_is_covered(e) then e.fanout_via[1] end as survivor,
@@ -121,6 +129,7 @@ begin
          case when count(*) = most then max(l.seq) else 9223372036854775807 end
     into expired, last_seq, highest from looked l;
   perform rowbell.parents_note_pruning(expired);
+  perform rowbell.prune_orphan_steps() where after_seq = 0;
   pruned := rowbell.prune_rows('events', rowbell.prune_steps(expired));
   perform rowbell.prune_event_parts(after_seq, highest, 10::bigint * most);
   return next;
