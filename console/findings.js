@@ -70,7 +70,7 @@ export function findings(all) {
   const theirs = all.filter((it) => it.of_customers);
   return [
     problems(all.filter((it) => !it.of_customers)),
-    theirs.length > 0 && section("For customers to mend", make("div", { id: "customer-notices" }, list(theirs))),
+    theirs.length > 0 && section("For customers to fix", make("div", { id: "customer-notices" }, list(theirs))),
   ];
 }
 

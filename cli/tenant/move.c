@@ -315,7 +315,7 @@ static bool plan_and_move(struct move *move, bool dry_run, struct error *ret_err
     if (!move->prints) {
         output_json(json_object_get(report));
     }
-    return !is_refused || error_set(ret_error, ERROR_REFUSED, "nothing was changed: mend the problems of the plan");
+    return !is_refused || error_set(ret_error, ERROR_REFUSED, "nothing was changed: fix the problems of the plan");
 }
 
 bool run_tenant_move(struct cli *cli, struct error *ret_error) {

@@ -142,7 +142,8 @@ begin
     return erasure;
   elsif erasure.has_events is not true then
     raise warning 'rowbell.erase_events: no stored event has %. Check the spelling with rowbell event list',
-      concat_ws(' and ', 'the subject ' || quote_literal(erasure.subject), 'the scope ' || quote_literal(erasure.scope));
+      concat_ws(' and ', 'the subject ' || quote_literal(erasure.subject),
+                'the scope ' || quote_literal(erasure.scope));
   end if;
   perform rowbell.erasure_check(erasure);
   return rowbell.erasure_next_phase(erasure);

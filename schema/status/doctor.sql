@@ -66,7 +66,7 @@ begin atomic
     ('poisoned', 'doubt', 'warning', false, false, 'Each job''s error says why its event was not built. If the tenant is in doubt, end the job with `rowbell job cancel`. Otherwise fix the cause, and run `rowbell job requeue --subscription {names}`.'),
     ('poisoned', 'condition', 'warning', true, false, 'The condition {quote} had no result for these events. Correct it with `rowbell subscription set`, and then run `rowbell job requeue --matching --subscription {names} --class condition`.'),
     ('poisoned', 'member', 'warning', false, false, 'The condition {quote} had no result for these events. This command skips every event in which that member is not true.'),
-    ('poisoned', 'values', 'warning', false, false, 'The condition had no result for these events; the error says if a row value was missing, and why. Once that or the condition is mended, `rowbell job requeue --matching --subscription {names} --class condition` sends those that match. If the values are lost, `rowbell job cancel` gives the jobs up, and `rowbell backfill start` sends the rows that match now.'),
+    ('poisoned', 'values', 'warning', false, false, 'The condition had no result for these events; the error says if a row value was missing, and why. Once that or the condition is fixed, `rowbell job requeue --matching --subscription {names} --class condition` sends those that match. If the values are lost, `rowbell job cancel` gives the jobs up, and `rowbell backfill start` sends the rows that match now.'),
     ('poisoned', 'events', 'warning', false, false, 'First fix the cause, or skip an event with `rowbell event cancel ID`.{quote}'),
     ('backfill is stuck', '', 'warning', false, false, 'It continues when the cause is fixed: see docs/delivery/backfill.md.'),
     ('condition put aside', '', 'warning', true, false, 'Set another condition, resume the subscription, and then run `rowbell job requeue --matching --subscription {names}`: see docs/delivery/conditions.md.'),
@@ -138,7 +138,7 @@ begin atomic
     ('long worker transaction', '', 'warning', false, false, 'Other workers cannot take its jobs. Commit the fetch before long work: see docs/delivery/workers.md.'),
     ('old prepared transaction', '', 'warning', false, false, 'It blocks vacuum. First ask its transaction manager whether it must be committed instead.'),
     ('inactive replication slot', '', 'warning', false, false, 'It can fill the disk. Rowbell uses no slots. Drop it only if its consumer will not return.'),
-    ('failover', '', 'notice', false, false, 'Rebuild the copies that receivers keep, with `rowbell backfill start`: see docs/operations/failover.md. Indexes and pages mend themselves. This notice ends after a day.'),
+    ('failover', '', 'notice', false, false, 'Rebuild the copies that receivers keep, with `rowbell backfill start`: see docs/operations/failover.md. Indexes and pages repair themselves. This notice ends after a day.'),
     ('failover', 'none', 'notice', false, true, 'There is nothing to do. This notice ends after a day.'),
     ('bloat', '', 'warning', false, false, 'Check that autovacuum is on. Run this as the owner of the database.'),
     ('attempts are missed', '', 'warning', false, false, 'Better: create it again on the view rowbell.attempts. That also shows it the batches that exist.'),
@@ -164,7 +164,7 @@ begin atomic
     left join defined d on d.problem = f.problem and d.variant = f.remedies[1].variant
    cross join lateral (
      select case when f.of_customers then 'notice' else coalesce(d.severity, 'warning') end as severity,
-            case when f.of_customers then 'This is usually for the customer to mend, so it does not count as a problem.' else d.advice end as advice) v
+            case when f.of_customers then 'This is usually for the customer to fix, so it does not count as a problem.' else d.advice end as advice) v
    cross join rowbell.remedies_worded(
      f.remedies, f.file, d.advises_options,
      replace(replace(replace(v.advice, '{names}', coalesce(rowbell.names_listed(f.names), 'NAME,...')), '{name}', coalesce(f.names[1], '')),
@@ -184,7 +184,7 @@ end;
 -- The problems of this installation that the database can see, one row each, the worst first. `rowbell doctor` prints them.
 --   severity  critical: writes fail, changes are missed, or delivery has stopped for everyone
 --             warning: some work is late or waits for an operator
---             notice: everything is delivered, or only a customer can mend it
+--             notice: everything is delivered, or only a customer can fix it
 --   remedy    a complete command: for a shell if it starts with `rowbell` or `sudo`, otherwise SQL. Where only a person can decide, it
 --             shows what the decision needs.
 --             Neither it nor the advice sends an event that a condition might exclude.

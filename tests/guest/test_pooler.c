@@ -114,6 +114,7 @@ static const struct {
     {{"event", "show", "1"}, 0},
     {{"event", "cancel", "2"}, 0},
     {{"event", "cancel", "2"}, 1},
+    {{"event", "erase", "--subject", "posts/0", "--yes"}, 0},
     {{"job", "list"}, 0},
     {{"job", "count"}, 0},
     {{"event", "show", "1", "--body"}, 0},
