@@ -6,11 +6,13 @@ create or replace function rowbell.erase_step(erasure rowbell.erasure) returns r
 language plpgsql set search_path = pg_catalog, pg_temp set lock_timeout = '100ms'
 set enable_seqscan = off set enable_bitmapscan = off set enable_hashjoin = off set enable_mergejoin = off
 set jit = off as $$
+declare
+  after rowbell.erasure;
 begin
   if erasure.waiting_since is not null then
     perform pg_sleep(0.1);
   end if;
-  return case erasure.phases[1]
+  after := case erasure.phases[1]
     when 'trackers' then rowbell.erase_await_trackers(erasure)
     when 'count' then rowbell.erase_count(erasure)
     when 'confirm' then rowbell.erasure_next_phase(
@@ -20,6 +22,8 @@ begin
     -- A builder's transaction may have begun before the erasure.
     when 'recent' then rowbell.erase_some(erasure, rowbell.seq_before(erasure.began_at - interval '1 minute'))
     when 'answers' then rowbell.erase_old_answers(erasure) end;
+  after.waiting_since := case when after.phases[1] = 'trackers' then after.waiting_since end;
+  return after;
 exception when lock_not_available or deadlock_detected then
   erasure.waiting_since := coalesce(erasure.waiting_since, clock_timestamp());
   if clock_timestamp() > erasure.waiting_since + interval '2 minutes' then

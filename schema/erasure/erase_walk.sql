@@ -107,13 +107,14 @@ create or replace function rowbell.erasure_unscoped(erasure rowbell.erasure, low
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    select unnest(case when t.type ^@ 'rowbell.' then '{rowbell.*}'
-                       when k.op is null then case when k.has_data then array[t.type] end
-                       else array(select rowbell.event_table(t.type, k.op) || part
-                                    from (select '.' || unnest(k.names)
-                                          union all
-                                          select ' (context)' where k.has_context) as parts (part)) end)
+    select unnest(case when table_name is not null
+                         then array(select table_name || '.' || unnest(k.names)
+                                    union all
+                                    select table_name || ' (context)' where k.has_context)
+                       when t.type ^@ 'rowbell.' then '{rowbell.*}'
+                       when k.has_data then array[t.type] end)
       from (select distinct e.type_id, e.op, rowbell.values_names(v.stored) as names,
+                   case when rowbell.event_kind(e) = 'backfill' then e.data ->> 'table' end as read_table,
                    (v.stored).context is not null as has_context,
                    e.data <> '{}' and rowbell.erased_at(e.seq) is null or (v.stored).context is not null as has_data
               from rowbell.events e left join lateral (
@@ -121,7 +122,8 @@ begin
              where e.seq >= lowest and e.seq < coalesce(erasure.before_seq, 9223372036854775807)
                and coalesce(rowbell.scope_tenant(e.scope), '*') = '*'
                and (erasure.subject is null or e.subject in (erasure.subject, erasure.row_subject))) k
-     cross join lateral (select y.type from rowbell.event_types y where y.id = k.type_id offset 0) t;
+     cross join lateral (select y.type from rowbell.event_types y where y.id = k.type_id offset 0) t
+     cross join coalesce(rowbell.event_table(t.type, k.op), k.read_table) as table_name;
 end $$;
 
 -- Counts some events.
@@ -197,6 +199,5 @@ begin
     insert into rowbell.erased_events (event_seq) select unnest(step.seqs) on conflict do nothing;
   end if;
   erasure.before_seq := step.reached;
-  erasure.waiting_since := null;
   return case when step.reached is null then rowbell.erasure_next_phase(erasure) else erasure end;
 end $$;

@@ -159,8 +159,6 @@ for (const [state, prepare] of Object.entries({
     const shop = await shopWithOrders(t);
     await shop.order(3, 'new');
     await shop.order(4, 'next');
-    // The lines have no scope, so their jobs would read the order.
-    await shop.sql('delete from rowbell.events where subject = $$lines/3$$');
     await prepare(shop);
     assert.equal(shop.erase('--scope', 'new').events, 3);
     shop.start();
