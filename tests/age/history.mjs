@@ -76,6 +76,9 @@ export async function makeHistory(shop, size) {
       ${readFileSync(new URL('history.sql', import.meta.url), 'utf8')}`);
     const all = await shop.value('select count(*)::int from rowbell.events');
     await shop.rowbell('app', pruneLine(size));
+    // Doctor learns the retention from the housekeeper, who notes it at most every 30 s.
+    await shop.sql('app', `insert into rowbell.growth values ('events', ${retentionMs(size)}, now(), now(), 0, 0)
+      on conflict (name) do update set keep_ms = excluded.keep_ms`);
     await shop.psql('postgres', MARK_DEAD_ENTRIES);
     const [{ left, kept }] = await shop.sql('app', `select count(*)::int as left,
       count(*) filter (where occurred_at < now() - interval '${retentionMs(size)} ms')::int as kept from rowbell.events`);
