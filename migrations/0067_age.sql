@@ -19,7 +19,7 @@ begin
   if pg_relation_size('rowbell.attempts_stored') <= pg_size_bytes('1 MB') then
     create index attempts_time on rowbell.attempts_stored using brin (started_at timestamptz_minmax_multi_ops)
       with (autosummarize = on);
-    drop index rowbell.attempts_started;
+    drop index if exists rowbell.attempts_started;
   end if;
 end $$;
 

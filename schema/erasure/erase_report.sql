@@ -1,5 +1,28 @@
 -- Says what an erasure does, and what it cannot reach. docs/reference/erasure.md lists the kinds.
 
+-- Names the values that these events have: `lines.sku` for a column, `lines (context)`, the type of a recorded or an
+-- object event, and `rowbell.*` for alerts.
+create or replace function rowbell.stored_value_names(seqs bigint[]) returns setof text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select unnest(case when table_name is not null
+                         then array(select table_name || '.' || unnest(k.names)
+                                    union all
+                                    select table_name || ' (context)' where k.has_context)
+                       when t.type ^@ 'rowbell.' then '{rowbell.*}'
+                       when k.has_data then array[t.type] end)
+      from (select distinct e.type_id, e.op, rowbell.values_names(v.stored) as names,
+                   case when rowbell.event_kind(e) = 'backfill' then e.data ->> 'table' end as read_table,
+                   (v.stored).context is not null as has_context,
+                   e.data <> '{}' and rowbell.erased_at(e.seq) is null or (v.stored).context is not null as has_data
+              from rowbell.events e left join lateral (
+                select x from rowbell.event_values x where x.event_seq = e.seq offset 0) as v (stored) on true
+             where e.seq = any (seqs)) k
+     cross join lateral (select y.type from rowbell.event_types y where y.id = k.type_id offset 0) t
+     cross join coalesce(rowbell.event_table(t.type, k.op), k.read_table) as table_name;
+end $$;
+
 -- Returns the places that may still have values of the scope or the subject. `names` is NULL for one that always may.
 create or replace function rowbell.erasure_remains(erasure rowbell.erasure)
 returns table (kind text, names text[], detail text)

@@ -127,6 +127,24 @@ test('a subject is found with and without the encoding of its key', async t => {
   assert.deepEqual(shop.dumped(''), { event_values: ['MARK-eve'] });
 });
 
+test('a subject among many events is found by its index, and also without that', async t => {
+  const shop = await openShop(t);
+  const record = subject => shop.sql(`select rowbell.record('mail.sent', '${subject}', '{"to": "MARK-${subject}"}')`);
+  const steps = async subject => (await shop.sql(`with recursive walk (erasure) as (
+      select rowbell.erasure_new(null, '${subject}', false)
+      union all select rowbell.erase_step(erasure) from walk where (erasure).phases[1] <> 'confirm')
+    select from walk where (erasure).phases[1] = 'count'`)).length;
+  for (const subject of ['ann', 'bob']) await record(subject);
+  await shop.sql(`insert into rowbell.events (type_id, subject, data, fanned_out_at, fanout)
+    select id, 'other', '{}', now(), '{}' from rowbell.event_types, generate_series(1, 12000) where type = 'mail.sent'`);
+  shop.sh('rowbell-relay --once');
+  for (const subject of ['ann', 'bob']) await record(subject);
+  assert.deepEqual([await steps('ann'), shop.erase('--subject', 'ann').events], [1, 2]);
+  await shop.sql('drop index rowbell.events_subject');
+  assert.deepEqual([await steps('bob'), shop.erase('--subject', 'bob').events], [2, 2]);
+  assert.deepEqual(shop.dumped(''), {});
+});
+
 test('doctor forgets an object that was too large', async t => {
   const shop = await openShop(t), findings = `select from rowbell.doctor() where problem = 'object is too large'`;
   await shop.sql(`update rowbell.installation set event_bytes = 1024; insert into orders values (1, 'acme', repeat('x', 2000))`);
