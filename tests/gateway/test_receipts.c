@@ -407,7 +407,7 @@ END_TEST
 START_TEST(an_upgrade_keeps_the_grants_on_functions) {
     PGconn *conn = fresh();
     const char *out, *err;
-    sql_run(conn, "grant execute on all functions in schema rowbell to pg_monitor;"
+    sql_run(conn, "grant execute on all routines in schema rowbell to pg_monitor;"
                   "update rowbell.migrations set checksum = 'other' where name = 'functions/receipt'");
     const char *const arguments[] = {"migrate", "--verbose", fixture_has_roles() ? NULL : "--no-roles", NULL};
     ck_assert_int_eq(program_run("rowbell", arguments, &out, &err), 0);
