@@ -1,6 +1,9 @@
 -- Drops the schema and the capture triggers, in three steps of the caller's transaction. No rows.
--- Locks: ACCESS EXCLUSIVE on the published tables, then on ours.
+-- Locks: advisory lock LOCK_PUBLICATION; ACCESS EXCLUSIVE on the published tables, then on ours.
 -- Writers lock in the same order, which avoids deadlocks.
+
+-- Otherwise an unpublish could drop a function between our listing and dropping it.
+select pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
 
 -- Half of the work needs no table's lock, so it comes first: the functions that nothing depends on.
 -- Our event triggers go before them, because they would call those functions.

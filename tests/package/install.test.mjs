@@ -74,6 +74,16 @@ test('install: uninstall drops most functions before it locks a table, and has e
   assert.equal(sql(`select unlocked, posts from seen where tag = 'DROP SCHEMA'`), '0|t');
 });
 
+test('install: no table is unpublished while uninstall drops the functions that it has listed', { ...HANG, ...LONG }, t => {
+  const { sql, run } = world(t, { migrated: true });
+  const [, lock] = readFileSync(`${root}/common/rules/locks.h`, 'utf8').match(/LOCK_PUBLICATION (\w+)/);
+  sql(`select rowbell.publish('posts'); create table seen (is_locked boolean); grant insert on seen to public;
+       ${hook('ddl_command_start', `insert into public.seen select exists (select from pg_locks
+         where pid = pg_backend_pid() and locktype = 'advisory' and classid = ${Number(lock)})`)}`);
+  run('rowbell schema uninstall --yes', 0, /was removed/);
+  assert.equal(sql('select bool_and(is_locked) from seen'), 't');
+});
+
 test('install: uninstall does not keep writers waiting while it takes one lock after another', { ...HANG, ...LONG }, async t => {
   const { sql, start } = world(t, { migrated: true });
   sql(`select rowbell.publish('posts'); ${hook('ddl_command_end', `perform pg_sleep(0.3) where ${POSTS_LOCKED}`)}`);
