@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 GROUPS = ("app", "record", "publish", "subscribe", "index", "relay", "dispatcher", "gateway", "operator")
 DEFINITION = re.compile(r"""^(?P<comment>(?:--.*\n)*)
-    create\ or\ replace\ (?:function|procedure)\ rowbell\.(?P<name>\w+)
+    create\ or\ replace\ (?P<routine>function|procedure)\ rowbell\.(?P<name>\w+)
     (?P<head>(?s:.*?)) \b(?:as\s+[$']|return\s|begin\ atomic)""", re.M | re.X)
 MARK = re.compile(r"^-- (?:PUBLIC|INTERNAL|HELPER)\b", re.M)
 DECLARATION = re.compile(r"-- (?P<kind>[A-Z]+)(?: for (?P<audience>\w+(?:, \w+)*)\.(?P<reason> .+)?)?")
@@ -68,13 +68,15 @@ def catalog_spelling(parameter: str) -> str:
     return re.sub(r"\w+(?=(\[\])?$)", lambda word: TYPE_NAMES.get(word[0], word[0]), bare)
 
 
-def read_signature(head: str) -> tuple[str, int]:
+def read_signature(routine: str, head: str) -> tuple[str, int]:
     """The parameters and the result, as in "(seq bigint, most integer) setof text", and the number of defaults."""
     # Comments and the texts of defaults may hold commas and parentheses.
     code = re.sub(r"--.*|('[^']*')", lambda skipped: "''" if skipped[1] else "", head).replace('"', "")
     parameters, rest = read_list(" ".join(code.split()))
     outputs = [parameter.split(" ", 2)[2] for parameter in parameters if parameter.startswith(("out ", "inout "))]
-    if rest.startswith("returns table"):
+    if routine == "procedure":  # it has no result, even with an inout parameter
+        result = ""
+    elif rest.startswith("returns table"):
         columns, _ = read_list(rest[rest.index("("):])
         result = f"table({', '.join(map(catalog_spelling, columns))})"
     elif declared := re.match(r"returns (.+?) language ", rest):
@@ -111,7 +113,8 @@ def read_function(definition: re.Match[str], part: str) -> Function:
         summary = re.split(r"(?<=\.) ", prose)[0]
         if not summary:
             raise ValueError("a PUBLIC function needs a sentence for the catalog")
-    return Function(definition["name"], kind, part, "{" + ",".join(audience) + "}", summary, *read_signature(definition["head"]))
+    return Function(definition["name"], kind, part, "{" + ",".join(audience) + "}", summary,
+                    *read_signature(definition["routine"], definition["head"]))
 
 
 def read_file(path: Path) -> Iterator[Function]:
