@@ -154,7 +154,7 @@ for (const kind of new Set(loads.map((load) => load.kind))) {
 const slowLoads = loads.filter((load) => load.slowCommits);
 printLoads('for an order', loads.filter((load) => !load.slowCommits), {
     rate: 'orders/s', postgres: 'PostgreSQL µs', writer: 'of writers', relay: 'of relay', dispatcher: 'of dispatcher',
-    processes: 'processes µs', p50: 'p50 ms', p99: 'p99 ms', orders: 'orders',
+    processes: 'processes µs', wal: 'WAL bytes', p50: 'p50 ms', p99: 'p99 ms', orders: 'orders',
 });
 printLoads('with slow commits', slowLoads, {
     rate: 'orders/s', writerP50: 'writer p50 ms', writerP90: 'writer p90 ms', writerP99: 'writer p99 ms',

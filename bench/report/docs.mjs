@@ -1,27 +1,26 @@
 // Puts the recorded figures into the docs, between <!-- bench:NAME --> and <!-- /bench -->, and draws the charts.
 import { readFileSync } from 'node:fs';
 import { endpointsChart, paceChart, peersChart } from './charts.mjs';
-import { COLUMNS, ENDPOINTS, HEADLINE, TABLES, costsByEndpoints, costsByPace, peerRatios } from './figures.mjs';
+import { COLUMNS, ENDPOINTS, TABLES, costsByEndpoints, costsByPace, peerRatios } from './figures.mjs';
 import { machineOf } from './records.mjs';
 
 /** @typedef {import('./records.mjs').Results} Results */
-/** @typedef {import('./figures.mjs').Figure} Figure */
 
 const DOCUMENTS = ['README.md', 'docs/reference/performance.md'];
 const SECTION = /(<!-- bench:(\w+) -->\n).*?(<!-- \/bench -->)/gs;
 
-/** @type {(figures: Figure[], results: Results) => {run: string, what: string, result: string}[]} */
-const recorded = (figures, results) => figures.filter(([run]) => results[run])
-    .map(([run, what, ...cells]) => ({ run, what, result: cells.map((cell) => cell(results[run].output)).join(' | ') }));
-
-/** @type {(figures: Figure[], results: Results, columns?: string[]) => string} */
-function table(figures, results, columns = ['result']) {
-    const rows = recorded(figures, results).map(({ run, what, result }) => `| ${what} | ${result} | \`${run}\` |`);
-    return [`| what | ${columns.join(' | ')} | run |`, `|---|${'---:|'.repeat(columns.length)}---|`, ...rows].join('\n');
+/** The headline leaves the names of its runs to the page on performance. @type {(name: string, results: Results) => string} */
+function table(name, results) {
+    const columns = COLUMNS[name] ?? ['result'];
+    const rows = [
+        ['what', ...columns, 'run'],
+        ...TABLES[name].filter(([run]) => results[run])
+            .map(([run, what, ...cells]) => [what, ...cells.map((cell) => cell(results[run].output)), `\`${run}\``]),
+    ];
+    const namesRuns = name !== 'headline';
+    const [heading, ...body] = rows.map((row) => `| ${(namesRuns ? row : row.slice(0, -1)).join(' | ')} |`);
+    return [heading, `|---|${'---:|'.repeat(columns.length)}${namesRuns ? '---|' : ''}`, ...body].join('\n');
 }
-
-/** @param {Results} results */
-const headline = (results) => recorded(HEADLINE, results).map(({ what, result }) => `- ${result} ${what}`).join('\n');
 
 /** A release has one version and one machine (records.mjs). Between releases, each exception is named. @param {Results} results */
 function machines(results) {
@@ -44,10 +43,9 @@ function machines(results) {
 export function renderDocs(root, results) {
     /** @param {string} name */
     const section = (name) => {
-        if (name === 'headline') return headline(results);
         if (name === 'machines') return machines(results);
         if (!TABLES[name]) throw new Error(`there is no section bench:${name}; bench/report/figures.mjs has the tables`);
-        return table(TABLES[name], results, COLUMNS[name]);
+        return table(name, results);
     };
     const files = Object.fromEntries(DOCUMENTS.map((path) => [path,
         readFileSync(root + path, 'utf8').replace(SECTION, (_, opening, name, closing) => `${opening}\n${section(name)}\n\n${closing}`)]));

@@ -40,6 +40,8 @@ const microTime = (us) => time(us / 1000);
 const cell = (start, nth, show) => (output) => show(after(output, start, nth));
 /** @type {(name: string) => Cell} */
 const factor = (name) => cell(`ratio ${name}`, 0, times);
+/** For a ratio near 1. @type {(name: string) => Cell} */
+const exactFactor = (name) => cell(`ratio ${name}`, 0, (value) => `${value.toFixed(2)}×`);
 /** @type {(name: string) => Cell} */
 const share = (name) => cell(`ratio ${name}`, 0, percent);
 
@@ -68,6 +70,24 @@ export const ENDPOINTS = ['10', '100', '1,000', '10,000'];
 const CUSTOMERS = ['Rowbell \\| 1,000', 'Rowbell \\| 10', 'Rowbell \\| 10,000', 'graphile \\| 1,000'];
 /** @type {(table: string, nth: number, show: (value: number) => string) => Cell[]} */
 const customers = (table, nth, show) => CUSTOMERS.map((row) => cellIn(table, row, nth, show));
+
+/**
+ * Rowbell and then graphile-worker, under each of these loads of the run quiet.
+ * @type {(loads: string[], nth: number, show: (value: number) => string) => Cell[]}
+ */
+const senders = (loads, nth, show) =>
+    loads.flatMap((load) => ['Rowbell', 'graphile'].map((system) => cellIn('for an order', `${load} \\| ${system}`, nth, show)));
+/** @type {(nth: number, show: (value: number) => string) => Cell[]} */
+const quietAndBusy = (nth, show) => senders(['object', 'object_busy'], nth, show);
+
+/** The README repeats these. @type {Figure[]} */
+const HEADLINE = [
+    ['quiet', 'from commit to webhook, median', ...quietAndBusy(7, time)],
+    ['quiet', 'from commit to webhook, p99', ...quietAndBusy(8, time)],
+    ['quiet', "PostgreSQL's CPU time for an order", ...quietAndBusy(1, microTime)],
+    ['quiet', "the part of it in the application's own transaction", ...quietAndBusy(2, microTime)],
+    ['quiet', "the sender's CPU time for an order", ...quietAndBusy(5, microTime)],
+];
 
 /** @type {(nth: number, show: (value: number) => string) => Cell[]} */
 const ofEachTable = (nth, show) => ['plain', 'published', 'values'].map((table) => cell(table, nth, show));
@@ -133,8 +153,13 @@ export function costsByPace(output) {
     };
 }
 
+const ORDER_COLUMNS = ['20/s: Rowbell', '20/s: queue', '200/s: Rowbell', '200/s: queue'];
+
 /** The headings of the tables that have several cells in a row. @type {Record<string, string[]>} */
 export const COLUMNS = {
+    headline: ORDER_COLUMNS,
+    order: ORDER_COLUMNS,
+    other_orders: ['Rowbell', 'queue'],
     tenants: ['1,000 endpoints', '10 endpoints', '10,000 endpoints', 'graphile-worker, 1,000 endpoints'],
     first_write: ['not published', 'published', 'with values'],
     ordinary: ['20 commits/s', '200 commits/s', '1,000 commits/s'],
@@ -145,6 +170,15 @@ export const COLUMNS = {
 
 /** @type {Record<string, Figure[]>} */
 export const TABLES = {
+    headline: HEADLINE,
+    order: [...HEADLINE, ['quiet', 'WAL for an order', ...quietAndBusy(6, unit(' bytes'))]],
+    other_orders: [
+        ['quiet', '2 orders a second: from commit to webhook, median', ...senders(['object_lone'], 7, time)],
+        ['quiet', "2 orders a second: PostgreSQL's CPU time for an order", ...senders(['object_lone'], 1, microTime)],
+        ['quiet', 'orders a second at full speed', ...senders(['object_rate'], 0, round)],
+        ['quiet', '20 single rows a second: from commit to webhook, median', ...senders(['row'], 7, time)],
+        ['quiet', "20 single rows a second: PostgreSQL's CPU time for a row", ...senders(['row'], 1, microTime)],
+    ],
     tenants: [
         ['tenants', 'from commit to webhook, median', ...customers('for a commit', 7, time)],
         ['tenants', 'from commit to webhook, p99', ...customers('for a commit', 8, time)],
@@ -190,8 +224,11 @@ export const TABLES = {
         ['values', 'rate of a bulk UPDATE with five included columns, against capture without values', share('values_update_bulk')],
     ],
     objects: [
-        ['objects', "a writer's CPU time for an update with `net`, against without", (o) => `${ratio(o, 'net_writer').toFixed(2)}×`],
-        ['objects', "PostgreSQL's CPU time for an order with one object webhook", cell('order', 1, time)],
+        ['objects', "a writer's CPU time for an update with `net`, against without", exactFactor('net_writer')],
+        ['objects', "PostgreSQL's CPU time for an order whose lines are computed, against joined", exactFactor('compute_cpu')],
+        ['objects', "PostgreSQL's CPU time for a change of a tracked type, against an untracked one", exactFactor('track_cpu')],
+        ['objects', 'the same for a commit that changes no member of the object', exactFactor('track_touch')],
+        ['objects', "time of a tracked type's first walk over 100,000 orders", cell('long', 1, unit(' s'))],
         ['objects', 'time to write and deliver a transaction of a million rows', cell('large', 1, unit(' s'))],
     ],
     parts: [
@@ -200,7 +237,7 @@ export const TABLES = {
         ['https', 'webhooks in batches of 100 against single requests, if the receiver needs 20 ms', factor('webhook_batched')],
         ['worker', '`rowbell/worker` with prefetch', cell('rowbell 500', 0, unit(' jobs/s'))],
         ['worker', '`rowbell/worker` without prefetch', cell('rowbell 1', 0, unit(' jobs/s'))],
-        ['worker', 'the drain of 1,000 tenants with `--fair`, against without', (o) => `${ratio(o, 'worker_fair').toFixed(2)}×`],
+        ['worker', 'the drain of 1,000 tenants with `--fair`, against without', exactFactor('worker_fair')],
         ['sse_fanout', 'a gateway with 5,000 streams', cell('one rowbell', 0, unit(' frames/s'))],
         ['sse_idle', 'memory of an idle stream, without its socket', (o) => `${ratio(o, 'sse_idle_kib').toFixed(1)} KiB`],
         ['sse_idle', 'memory of an idle stream in Centrifugo', cell('centrifugo', 0, unit(' KiB'))],
@@ -208,10 +245,6 @@ export const TABLES = {
         ['backfill', 'a backfill of 100,000 rows with values, to a webhook', (o) => `${round(backfillRate(o))} rows/s`],
         ['timers', "longest delay from a timer's time to its fan-out, in an idle installation", cell('ratio timers_latest_ms', 0, time)],
         ['timers', 'rate at which 100,000 due timers fire', cell('ratio timers_per_second', 0, unit('/s'))],
-    ],
-    quiet: [
-        ['pace', 'from commit to webhook, median', cellIn('on a quiet day', 'Rowbell', 7, time)],
-        ['pace', "PostgreSQL's CPU time for a commit", cellIn('on a quiet day', 'Rowbell', 1, microTime)],
     ],
     debezium: [
         ['kafka', 'backlog: events per second, in order', ...connectors('drain', 0, round)],
@@ -231,17 +264,3 @@ export const TABLES = {
         ['held', 'p99 of ordered webhooks beside it', factor('held_ordered_p99')],
     ],
 };
-
-/** @type {Figure[]} */
-export const HEADLINE = [
-    ['tenants', 'from commit to webhook', (o) => {
-        const [[p50], [p99]] = [7, 8].map((nth) => customers('for a commit', nth, time));
-        return `**${p50(o)}** (median; p99 ${p99(o)})`;
-    }],
-    ['tenants', 'of an unpublished table', (o) => {
-        const [[cpuTime], [multiple]] = [customers('for a commit', 0, microTime), customers('for a commit', 1, times)];
-        return `**${cpuTime(o)}** of PostgreSQL's CPU time for a commit and its delivery, ${multiple(o)} that`;
-    }],
-    ['tenants', 'for the same with 10,000 customers', (o) => `**${customers('for a commit', 0, microTime)[2](o)}**`],
-    ['write_path', 'of the commit rate remains with capture, in another run with four writers at full speed', (o) => `**${share('write_path_4')(o)}**`],
-];

@@ -2,15 +2,19 @@
 
 // `command` is given to dev/bench; `smoke` is appended for a tiny run.
 export const RUNS = {
-    tenants: { command: 'tenants', smoke: '--seconds 1 --rounds 1 --idle-seconds 1 --quiet-seconds 1' },
+    quiet: { command: 'quiet --only object_lone,object,object_busy,object_rate,row --seconds 15', smoke: '--rounds 1 --seconds 1' },
+    tenants: { command: 'tenants --quiet-seconds 0', smoke: '--seconds 1 --rounds 1 --idle-seconds 1' },
     pace: {
-        command: 'tenants --endpoints 1000 --paces 0ms,10ms,20ms,100ms,200ms --idle-seconds 0',
-        smoke: '--seconds 1 --rounds 1 --quiet-seconds 1',
+        command: 'tenants --endpoints 1000 --paces 0ms,10ms,20ms,100ms,200ms --idle-seconds 0 --quiet-seconds 0',
+        smoke: '--seconds 1 --rounds 1',
     },
     write_path: { command: 'write_path --rounds 3', smoke: '--rounds 1 --seconds 1' },
     values: { command: 'values --only writes --rounds 3', smoke: '--rounds 1 --seconds 1' },
     first_write: { command: 'first_write', smoke: '--rounds 1 --tables 2' },
-    objects: { command: 'objects', smoke: '--rounds 1 --updates 200 --seconds 1 --documents 3 --rows 1000 --roots 1000' },
+    objects: {
+        command: 'objects --only writer,compute,transaction,track_cpu,track_touch,track_walk --roots 100000',
+        smoke: '--rounds 1 --updates 200 --seconds 1 --rows 1000 --roots 1000',
+    },
     ordinary: { command: 'ordinary', smoke: '--seconds 1' },
     path: { command: 'path --replicas 1,4 --seconds 45', smoke: '--seconds 3' },
     sse_latency: { command: 'sse_latency --pause 20', smoke: '--rounds 1 --count 20' },
