@@ -153,13 +153,13 @@ export function costsByPace(output) {
     };
 }
 
-const ORDER_COLUMNS = ['20/s: Rowbell', '20/s: queue', '200/s: Rowbell', '200/s: queue'];
+const ORDER_COLUMNS = ['20/s: Rowbell', '20/s: by hand', '200/s: Rowbell', '200/s: by hand'];
 
 /** The headings of the tables that have several cells in a row. @type {Record<string, string[]>} */
 export const COLUMNS = {
     headline: ORDER_COLUMNS,
     order: ORDER_COLUMNS,
-    other_orders: ['Rowbell', 'queue'],
+    other_orders: ['Rowbell', 'by hand'],
     tenants: ['1,000 endpoints', '10 endpoints', '10,000 endpoints', 'graphile-worker, 1,000 endpoints'],
     first_write: ['not published', 'published', 'with values'],
     ordinary: ['20 commits/s', '200 commits/s', '1,000 commits/s'],
