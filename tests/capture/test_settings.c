@@ -299,10 +299,10 @@ START_TEST(every_function_means_the_same) {
     fixture_database();
     PGconn *owner = fixture_connect();
     sql_run(owner, tables);
+    sql_run(owner, "select set_config(name, 'off', false) from pg_settings where name = 'escape_string_warning'");
     char sql[200];
     snprintf(sql, sizeof sql, "set %s", server_setting(owner, meanings[_i]));
     sql_run(owner, sql);
-    sql_run(owner, "select set_config(name, 'off', false) from pg_settings where name = 'escape_string_warning'");
     // A URL, a condition, names: what is right is taken, and what is wrong refused.
     static const char *const taken[] = {
         ("select rowbell.add_webhook('w', 'https://example.com/a?b=c', '{*}', all_scopes => true, options => "
