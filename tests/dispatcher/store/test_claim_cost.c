@@ -61,7 +61,7 @@ static void vacuum_fully(PGconn *conn, const char *table) {
 static const struct db_statement *const claims[] = {&sql_job_claim, &sql_job_claim_ordered};
 
 // Blocks that the dispatcher's own statement reads when it claims 16 of the jobs that are ready; nothing is kept of it.
-static int64_t claim_blocks(PGconn *conn, int which, int subscription, const char *plan_mode) {
+static int64_t claim_blocks_once(PGconn *conn, int which, int subscription, const char *plan_mode) {
     char sql[20000];
     snprintf(sql, sizeof sql, "prepare claim as %s", claims[which]->sql);
     sql_run(conn, sql);
@@ -80,6 +80,13 @@ static int64_t claim_blocks(PGconn *conn, int which, int subscription, const cha
     return plan_blocks(plan);
 }
 
+// DDL in any database can empty a busy session's caches. The next claim then reads the catalog too.
+static int64_t claim_blocks(PGconn *conn, int which, int subscription, const char *plan_mode) {
+    int64_t first = claim_blocks_once(conn, which, subscription, plan_mode);
+    int64_t second = claim_blocks_once(conn, which, subscription, plan_mode);
+    return first < second ? first : second;
+}
+
 // Jobs that are ready, and no dead version of their rows: the first claim would step over those. A vacuum that freezes
 // waits for a page that the background writer holds; another leaves its dead rows there.
 static void queue_vacuumed(PGconn *conn, int subscription, int count) {
@@ -92,8 +99,6 @@ static void queue_vacuumed(PGconn *conn, int subscription, int count) {
 // blocks touched, which neither the machine nor its load changes.
 START_TEST(field_15_delivered_rows_cost_the_claim_no_block) {
     enum { READY = 100, MODES = 2, STATISTICS = 3 };
-    // DDL in any database can empty a busy session's caches. A scan then counts the catalog's blocks too.
-    enum { CATALOG_BLOCKS = 100 };
     static const char *const modes[MODES] = {"force_custom_plan", "force_generic_plan"};
     // Of the small tables; of large ones whose queue is empty, as autovacuum may take them; of the large ones.
     static const char *const statistics[STATISTICS] = {"select 1", "analyze rowbell.events", "analyze"};
@@ -129,7 +134,7 @@ START_TEST(field_15_delivered_rows_cost_the_claim_no_block) {
             int64_t after = claim_blocks(conn, _i, subscription, modes[mode]);
             // The indexes are two levels deeper: that of jobs once, that of events for each job that is claimed, and
             // where their order counts for each that is ready. History is thousands of blocks.
-            ck_assert_msg(after <= before[mode] + 2 * (1 + (_i == 1 ? READY : 0) + 16) + CATALOG_BLOCKS,
+            ck_assert_msg(after <= before[mode] + 2 * (1 + (_i == 1 ? READY : 0) + 16),
                           "%s, %s, %s: %ld blocks, before that %ld", _i == 1 ? "ordered" : "unordered", modes[mode],
                           statistics[taken], (long)after, (long)before[mode]);
         }
