@@ -302,7 +302,14 @@ START_TEST(a_locked_event_holds_back_no_other) {
     } else {
         relay();
     }
-    sql_wait(conn, 60000, "select count(*) = 2 from rowbell.events where fanned_out_at is not null");
+    // A relay that waits gets past the event too: its pass times out, and it retries the events one by one.
+    char waits[200], passed_or_waits[300];
+    snprintf(waits, sizeof waits, "select count(*) from pg_locks where not granted and %d = any(pg_blocking_pids(pid))",
+             PQbackendPID(other));
+    snprintf(passed_or_waits, sizeof passed_or_waits,
+             "select count(*) = 2 or (%s) > 0 from rowbell.events where fanned_out_at is not null", waits);
+    sql_wait(conn, 60000, passed_or_waits);
+    ck_assert_int_eq(sql_int(conn, waits), 0);
     sql_run(other, "commit");
     sql_wait(conn, 60000, ALL_FANNED);
 }
