@@ -108,8 +108,9 @@ test('readiness: check gateway tries the callout and the JWK Set, and systemd st
   const callout = path => `ROWBELL_AUTH=callout ROWBELL_CALLOUT_TIMEOUT=30s ROWBELL_CALLOUT_URL=${url}/${path}`;
   const jwks = path => `ROWBELL_AUTH=jwt ROWBELL_JWT_AUDIENCE=app ROWBELL_JWT_JWKS=${url}/${path}`;
   const absent = 'ROWBELL_AUTH=callout ROWBELL_CALLOUT_URL=http://127.0.0.1:1/';
-  const [, beforeStart] = /^ExecStartPre=(.*)/m.exec(readFileSync(`${root}/packaging/systemd/process.service.in`, 'utf8'));
-  writeFileSync(`${app.folder}/unit`, beforeStart.replace('@BIN@', `${bin}/cli`).replace('@PROCESS@', 'gateway').replace('$$', '$'));
+  const unit = readFileSync(`${root}/packaging/systemd/process.service.in`, 'utf8');
+  const setting = name => new RegExp(`^${name}=(.*)`, 'm').exec(unit)[1].replace('@BIN@', `${bin}/cli`).replace('@PROCESS@', 'gateway');
+  writeFileSync(`${app.folder}/unit`, `${setting('ExecStartPre')} || test $? = ${setting('SuccessExitStatus')}`);
 
   app.run(`${absent} rowbell check gateway`, 4);
   app.run(`${absent} sh unit`, 1);

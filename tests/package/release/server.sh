@@ -47,6 +47,11 @@ wait $dev
 echo '== a wrong configuration is reported before the start'
 if systemctl start rowbell-gateway@1 2>/dev/null; then false; fi
 wait_for bash -c 'journalctl -t rowbell | grep -m 1 -e --auth'
+
+echo '== a gateway starts before the application that it calls'
+printf '%s\n' ROWBELL_AUTH=callout ROWBELL_CALLOUT_URL=http://127.0.0.1:1/ >/etc/rowbell/gateway-1.env
+systemctl restart rowbell-gateway@1
+wait_for bash -c 'journalctl -t rowbell | grep -m 1 -e --callout-url'
 echo ROWBELL_AUTH=none >/etc/rowbell/gateway-1.env
 systemctl restart rowbell-gateway@1
 
