@@ -304,8 +304,8 @@ START_TEST(a_locked_event_holds_back_no_other) {
     }
     // A relay that waits gets past the event too: its pass times out, and it retries the events one by one.
     char waits[200], passed_or_waits[300];
-    snprintf(waits, sizeof waits, "select count(*) from pg_locks where not granted and %d = any(pg_blocking_pids(pid))",
-             PQbackendPID(other));
+    snprintf(waits, sizeof waits, "select count(*) from pg_locks where not granted and transactionid = '%s'",
+             sql_text(other, "select pg_current_xact_id()::xid"));
     snprintf(passed_or_waits, sizeof passed_or_waits,
              "select count(*) = 2 or (%s) > 0 from rowbell.events where fanned_out_at is not null", waits);
     sql_wait(conn, 60000, passed_or_waits);
