@@ -7,7 +7,7 @@ test_programs += {'application_tests-integration': {
 }}
 
 test_scripts += {'apply-e2e': {
-  'sources': files('apply.test.mjs', 'file.test.mjs', 'objects.test.mjs'),
+  'sources': files('apply.test.mjs', 'objects.test.mjs'),
   'needs': ['npm'],
 }}
 
@@ -31,10 +31,11 @@ test_scripts += {'sealed_headers-e2e': {
 test_scripts += {'keys-e2e': {
   'sources': files('keys.test.mjs'),
   'needs': ['npm'],
+  'suites': ['long'],
 }}
 
 test_scripts += {'apply_features-e2e': {
-  'sources': files('backfill.test.mjs', 'databases.test.mjs', 'deploy.test.mjs', 'export.test.mjs',
+  'sources': files('backfill.test.mjs', 'databases.test.mjs', 'deploy.test.mjs', 'export.test.mjs', 'file.test.mjs',
                    'patterns.test.mjs', 'scopes.test.mjs', 'secrets.test.mjs', 'triggers.test.mjs', 'values.test.mjs'),
   'needs': ['npm'],
   'suites': ['apply', 'long'],

@@ -300,7 +300,7 @@ void backfill_tests(Suite *suite) {
     add_long_test(tests, it_starts_again_with_another_key_and_ends_with_the_publication);
     add_long_test(tests, odd_keys_partitions_and_tenant_schemas);
     add_long_test(tests, a_table_that_cannot_be_read_is_reported_and_delays_nobody);
-    add_sampled_loop_test(tests, webhooks_get_reads_in_each_format, 0, 4);
+    add_long_loop_test(tests, webhooks_get_reads_in_each_format, 0, 4);
     add_long_test(tests, progress_is_true_before_an_analyze_and_a_delivery);
     add_long_test(tests, lists_show_its_jobs_and_failures);
     add_long_test(tests, wrong_requests_are_explained);

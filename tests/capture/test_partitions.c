@@ -443,10 +443,10 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, what_is_not_followed_doctor_names);
     tcase_add_loop_test(tcase, what_was_detached_rings_no_more, 0, 2);
     add_long_loop_test(tcase, a_reused_oid_is_not_the_published_table, 0, 2);
-    tcase_add_test(tcase, a_detachment_that_is_broken_off);
+    add_long_test(tcase, a_detachment_that_is_broken_off);
     add_sampled_loop_test(tcase, a_merge_that_moves_a_row_is_told, 0, 2);
     tcase_add_test(tcase, the_index_follows);
-    tcase_add_test(tcase, a_partition_of_another_owner);
+    add_long_test(tcase, a_partition_of_another_owner);
     tcase_add_test(tcase, no_command_fails_because_of_us);
     add_long_loop_test(tcase, a_foreign_partition_is_written_as_before, 0, 3);
     add_long_test(tcase, a_foreign_child_is_written_as_before);

@@ -279,7 +279,7 @@ void operating_tests(Suite *suite) {
     tcase_add_test(tcase, test_status);
     add_long_test(tcase, test_status_watch);
     add_long_test(tcase, test_doctor);
-    tcase_add_loop_test(tcase, test_doctor_says_if_nothing_makes_events, 0, 2);
+    add_sampled_loop_test(tcase, test_doctor_says_if_nothing_makes_events, 0, 2);
     add_long_test(tcase, dev_passes_on_a_long_list);
     add_long_test(tcase, dev_avoids_a_busy_port_and_says_when_it_is_ready);
     add_long_test(tcase, a_long_command_shows_progress_only_on_a_terminal);

@@ -441,7 +441,7 @@ async function objectShop(t) {
   return site;
 }
 
-test('object events fit the schema of their columns and joins, and so do samples and previews', HANG, async t => {
+test('object events fit the schema of their columns and joins, and so do samples and previews', SLOW, async t => {
   const site = await objectShop(t);
   const webhooks = { plain: {}, shaped: { include: ['id'], numbers: 'strings', shapes: 'postgres', context: true } };
   for (const [name, options] of Object.entries(webhooks)) site.addWebhook(name, options);

@@ -431,7 +431,7 @@ static void add_tests(Suite *suite) {
     add_long_test(receipts, who_may_not_subscribe_learns_nothing);
     add_long_test(receipts, a_transaction_that_a_failover_took_back_is_aborted);
     add_long_test(receipts, the_gateway_ends_with_waiters);
-    tcase_add_test(receipts, one_event_is_waited_for_by_its_id);
+    add_long_test(receipts, one_event_is_waited_for_by_its_id);
     add_long_test(receipts, a_wait_that_cannot_succeed_says_so);
     add_long_test(receipts, a_commit_after_the_snapshot_is_not_reported_as_fanned_out);
     add_long_test(receipts, open_jobs_of_other_lanes_do_not_hide_an_index_job);

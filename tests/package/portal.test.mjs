@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { LONG } from '../support/long.mjs';
 import { bin, server, world } from './world.mjs';
 
 const HANG = { timeout: 300_000 };
@@ -16,7 +17,7 @@ async function assertLinkWorks(sql, url) {
   assert.equal((await session.json()).customer, 'acme');
 }
 
-test('start: dev runs the portal without the key, and the portal is never in its way', HANG, async t => {
+test('start: dev runs the portal without the key, and the portal is never in its way', { ...HANG, ...LONG }, async t => {
   const { sql, run, start } = world(t);
   run(INSTALL);
   const dev = start(`${WITH_KEY} rowbell dev`);

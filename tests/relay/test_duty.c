@@ -71,7 +71,7 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "duty", 120);
     add_sampled_loop_test(tcase, the_reserve_delivers_for_one_that_is_stuck_and_replaces_one_that_is_gone, 0, 2);
-    tcase_add_test(tcase, a_stranger_with_the_lock_only_slows_and_doctor_names_it);
+    add_long_test(tcase, a_stranger_with_the_lock_only_slows_and_doctor_names_it);
 }
 
 int main(void) {

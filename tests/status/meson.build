@@ -7,7 +7,7 @@ test_programs += {'status-integration': {
 
 test_programs += {'dropped-integration': {
   'sources': files('test_dropped.c'),
-  'suites': ['status'],
+  'suites': ['status', 'long'],
   'sql_only': true,
 }}
 
