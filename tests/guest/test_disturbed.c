@@ -447,13 +447,15 @@ static void add_tests(Suite *suite) {
     tcase_add_test(schema, row_security_under_a_running_relay_loses_no_event);
     add_long_loop_test(schema, row_security_is_an_error_in_every_function, 0,
                        sizeof hidden_from_functions / sizeof *hidden_from_functions);
-    tcase_add_test(schema, many_tables_and_the_owner_too);
-    EACH(schema, other_disturbances_are_named_and_the_remedy_helps, disturbances);
+    add_long_test(schema, many_tables_and_the_owner_too);
+    add_long_loop_test(schema, other_disturbances_are_named_and_the_remedy_helps, 0,
+                       sizeof disturbances / sizeof *disturbances);
     add_long_test(schema, an_event_trigger_that_secures_each_new_table_does_not_stop_us);
     EACH(schema, revoked_rights_are_named_and_come_back_by_migrate, revocations);
     add_long_test(schema, a_process_that_runs_says_what_it_may_not);
     TCase *writes = suite_case(suite, "writes", 120);
-    EACH(writes, a_login_that_is_read_only_is_told_where_that_was_set, read_only);
+    add_long_loop_test(writes, a_login_that_is_read_only_is_told_where_that_was_set, 0,
+                       sizeof read_only / sizeof *read_only);
     add_long_test(writes, a_standby_is_called_one);
     add_long_test(writes, a_failover_is_waited_for_and_said);
     add_long_test(writes, a_server_that_becomes_read_only_is_waited_for_and_said);

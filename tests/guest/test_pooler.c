@@ -490,16 +490,11 @@ START_TEST(a_frozen_dispatcher_behind_a_session_pooler_loses_its_shards) {
 END_TEST
 
 static void add_tests(Suite *suite) {
-    const TTest *const tests[] = {
-        every_command_is_among_them,
-        deliver_leaves_nothing,
-        a_pool_with_several_server_connections_is_found_out_too,
-        no_setting_is_left_if_a_transaction_pooler_passes_the_test,
-    };
     TCase *tcase = suite_case(suite, "pooler", 120);
-    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
-        tcase_add_test(tcase, tests[i]);
-    }
+    tcase_add_test(tcase, every_command_is_among_them);
+    add_long_test(tcase, deliver_leaves_nothing);
+    add_long_test(tcase, a_pool_with_several_server_connections_is_found_out_too);
+    add_long_test(tcase, no_setting_is_left_if_a_transaction_pooler_passes_the_test);
     add_sampled_loop_test(tcase, no_process_leaves_anything_on_a_pooled_connection, 0, 2);
     add_long_loop_test(tcase, poolers_behind_one_address_are_found_out, 1, 4);
     add_long_test(tcase, a_frozen_dispatcher_behind_a_session_pooler_loses_its_shards);
