@@ -101,7 +101,7 @@ test_programs += {'gateway-unit': {
 }}
 
 test_programs += {'relay-unit': {
-  'sources': files('relay/test_relay.c'),
+  'sources': files('relay/main.c', 'relay/store_fake.c', 'relay/test_blame.c', 'relay/test_cycle.c'),
   'links': [relay_dependency],
 }}
 test_programs += {'low_water-unit': {
