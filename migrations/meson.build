@@ -67,6 +67,7 @@ table_migrations = [
   '0066_source_notes.sql',
   '0067_age.sql',
   '0068_erasure.sql',
+  '0069_release.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

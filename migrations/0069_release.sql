@@ -1,0 +1,3 @@
+-- Begins 0.7.0. The processes of schema 58 are now refused.
+-- compatible_from: 68
+-- Runs once, as the schema's owner, in one transaction.
