@@ -42,7 +42,7 @@ test('every page and section that a source file cites exists', () => {
   const exempt = readFileSync('.ci/checkers/exempt', 'utf8').split('\n');
   const released = file => /^migrations\/\d+_/.test(file) && parseInt(file.split('/')[1], 10) <= RELEASES.at(-1).schema;
   const source = file => readFileSync(file, 'utf8').replace(/(^|\s)(\/\/|--|#) .*/gm, comment => exempt.includes(file) ? '' : comment);
-  const cited = [...files, '.ci/release'].filter(file => !/\.(md|png)$/.test(file) && !released(file))
+  const cited = [...files, '.ci/run', '.ci/release'].filter(file => !/\.(md|png)$/.test(file) && !released(file))
     .flatMap(file => [...source(file).matchAll(/(?<![\w.]\/)\b(docs\/[\w/-]+?(?:\.md|\/\d{4}(?!-)))\b(?:#([\w-]+)|, \\?"([\w ']+)\\?")?/g)]
       .map(([, page, anchor, heading]) => [file, page, anchor ?? (heading && anchorOf(heading))]));
   assert.ok(cited.some(([, , anchor]) => anchor));

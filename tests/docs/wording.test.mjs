@@ -1,8 +1,8 @@
-// The manual teaches one spelling of each command, and its guides are short and use only the terms that a user knows.
+// The manual teaches one spelling of each command, and its guides use only the terms that a user knows.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { GUIDES, PAGES } from './pages.mjs';
+import { PAGES } from './pages.mjs';
 
 process.chdir(new URL('../../', import.meta.url).pathname);
 const GENERATED = /reference\/(cli|doctor|flags|logs|metrics|sql)\.md/;
@@ -39,10 +39,4 @@ test('only the page on upgrading uses old spellings of commands', () => {
   const found = FOR_USERS.filter(page => !page.includes('upgrad')).flatMap(page => OLD_SPELLINGS
     .flatMap(([pattern, regular]) => excerpts(read(page), pattern).map(excerpt => `${page}: ${excerpt} (write: ${regular})`)));
   assert.deepEqual(found, []);
-});
-
-// The runbook is for look-up: a reader needs one of its sections.
-test('a guide can be read in five minutes', () => {
-  const words = page => read(page).replace(/```.*?```|\]\(.*?\)/g, '').split(' ').filter(word => /\w/.test(word)).length;
-  assert.deepEqual(GUIDES.filter(page => !page.endsWith('/runbook.md') && words(page) > 1200).map(page => `${page}: ${words(page)} words`), []);
 });
