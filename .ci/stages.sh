@@ -27,15 +27,6 @@ skip() {
     exit 0
 }
 
-# if_time_for PERCENT COMMAND...: for a stage that .ci/release repeats, and that takes this share of the time of the stages before it.
-# A share holds on a slow machine as on a fast one.
-if_time_for() {
-    local minutes=64
-    [ $(((EPOCHSECONDS - stages_began) * (100 + $1) / 100)) -lt $((minutes * 60)) ] ||
-        skip "it would end after $minutes minutes; run it by its name"
-    "${@:2}"
-}
-
 # The stages use the newest PostgreSQL that Debian offers, because that is what a new user gets. If an older one is installed, the
 # newest is unpacked beside it, so that no running server is upgraded.
 use_debians_newest_postgresql() {
@@ -231,16 +222,16 @@ stages_report() {
 }
 
 usage() {
-    echo "$0 [--resume] [WORD...]: runs all stages, or those whose name has one of the words"
+    echo "$0 [--resume] [WORD...]: runs all stages, or those whose name has one of the words; a whole name means only that stage"
     echo '  --resume  not those that have passed on the same tree, that is, on the same content of all files'
-    echo "$0 --list: names the stages${more_help:-}"
+    echo "$0 --list [WORD...]: names these stages${more_help:-}"
 }
 
 # stages_run ARGUMENT...
 stages_run() {
-    local index word phase tree resume=no words=() chosen=()
+    local index word around phase tree list=no resume=no words=() chosen=()
     case ${1:-} in
-    --list) printf '%s\n' "${names[@]}" && return ;;
+    --list) list=yes && shift ;;
     --stage) # from stage_run
         set -e
         eval "$2"
@@ -253,9 +244,14 @@ stages_run() {
     done
     for word in "${words[@]:-}"; do
         grep -qF -e "$word" < <(printf '%s\n' "${names[@]}") || die "no stage has '$word' in its name; $0 --list shows them" 2
-        for index in "${!names[@]}"; do [[ ${names[index]} != *"$word"* ]] || chosen[index]=$index; done
+        around='*'
+        ! grep -qxF -e "$word" < <(printf '%s\n' "${names[@]}") || around=
+        for index in "${!names[@]}"; do [[ ${names[index]} != $around"$word"$around ]] || chosen[index]=$index; done
     done
-    export stages_began=$EPOCHSECONDS
+    if [ $list = yes ]; then
+        for index in "${chosen[@]}"; do echo "${names[index]}"; done
+        return
+    fi
     mkdir -p "$logs"
     exec 5>"$logs.lock"
     flock -n 5 || die "$0 runs already in this checkout" 2

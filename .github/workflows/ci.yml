@@ -1,16 +1,22 @@
-# Runs each stage of .ci/run as a job of its own.
+# Runs each stage of .ci/run as a job of its own. Once a week it runs instead the stages of .ci/release that try other
+# versions of PostgreSQL, logins, systems, browsers and brokers.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 3 * * 1'
+
+env:
+  SCRIPT: ${{ github.event_name == 'schedule' && 'release' || 'run' }}
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
@@ -23,7 +29,9 @@ jobs:
       - id: list
         shell: bash
         run: |
-          names=$(.ci/run --list | jq --raw-input . | jq --slurp --compact-output .)
+          words=()
+          [ "$SCRIPT" = run ] || words=(PostgreSQL login Debian cluster WebKit RabbitMQ kafka sqs engines)
+          names=$(".ci/$SCRIPT" --list "${words[@]}" | jq --raw-input . | jq --slurp --compact-output .)
           echo "names=$names" >>"$GITHUB_OUTPUT"
 
   stage:
@@ -45,19 +53,19 @@ jobs:
         with:
           fetch-depth: 0 # the suite upgrade builds earlier releases, and clang-tidy compares with the last one
           persist-credentials: false
-      # For PostgreSQL 14 and 18.
+      # For other versions of PostgreSQL, and the search engines.
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: |
           git config --global --add safe.directory "$PWD"
-          .ci/run "$STAGE"
+          ".ci/$SCRIPT" "$STAGE"
         env:
           STAGE: ${{ matrix.stage }}
       - if: failure()
         uses: actions/upload-artifact@v6
         with:
           name: logs-${{ strategy.job-index }}
-          path: .rowbell/ci/run/*.log
+          path: .rowbell/ci/*/*.log
           include-hidden-files: true
