@@ -140,6 +140,12 @@ static void on_source_entry(void *arg, const struct stream_entry *entry) {
     stream_offer(gateway->core.stream, entry);
 }
 
+static void on_source_lag(void *arg, double seconds) {
+    struct gateway *gateway = arg;
+    metric_set(METRIC_STREAM_LAG, NULL, NULL, seconds);
+    subscribers_set_lag(gateway->core.subscribers, seconds);
+}
+
 static void on_stream_ready(void *arg) {
     struct gateway *gateway = arg;
     log_info("stream_ready", LOG_INT("position", ring_head(gateway->core.ring)),
@@ -237,7 +243,7 @@ static void start_core(struct gateway *gateway) {
         .source = source, .on_ready = on_stream_ready, .outage_grace_ms = (uint64_t)config->outage_grace_ms};
     core_init(&gateway->core, (size_t)config->ring, &options);
     source.start(source.feed, &(struct stream_listener){gateway, on_source_up, on_source_down, on_source_change,
-                                                        on_source_news, on_source_entry});
+                                                        on_source_news, on_source_entry, on_source_lag});
 }
 
 static bool start(struct gateway *gateway, struct error *ret_error) {

@@ -92,6 +92,7 @@ begin
                      (50, 'condition_alone', 'ddl_cause'), (50, 'condition_alone', 'ddl_skips'),
                      (52, 'follow_failover', 'follow_database'), (55, 'condition_put_aside', 'net_fold'),
                      (53, 'hold_jobs', 'stream_open'), (53, 'heartbeat', 'stream_start'),
+                     (69, 'heartbeat', 'stream_lag'),
                      (54, 'index_read_rows', 'object_links'), (54, 'index_read_rows', 'object_changes'),
                      (54, 'index_read_rows', 'objects_store'), (63, 'index_read_rows', 'object_plans'),
                      (64, 'index_read_rows', 'compute_note_slow'), (64, 'index_read_rows', 'compute_departed'),
@@ -112,7 +113,7 @@ begin
                      (41, 'housekeeping_result', 'sealing_due'), (41, 'housekeeping_result', 'sealing_store')) as n (version, known, added)
         join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a
        where a.grantee not in (0, f.proowner) and current_setting('rowbell.upgraded_from')::int < n.version loop
-    continue when needed.added = 'stream_start'   -- of the processes, only a gateway reads receipts
+    continue when needed.added in ('stream_start', 'stream_lag')   -- of the processes, only a gateway reads receipts
                   and not has_function_privilege(needed.grantee::oid, 'rowbell.receipt_status(text)', 'execute');
     execute format('grant execute on function rowbell.%I to %s', needed.added, needed.grantee);
     if needed.added = 'tests_claim' then

@@ -5,9 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char frame_heartbeat[] = ":\n\n";
-const char frame_ping[] = "event: ping\ndata: {}\n\n";
-
 static void append_member(struct buffer *buffer, const char *name, const char *value) {
     buffer_text(buffer, name);
     buffer_json_string(buffer, value, strlen(value));
@@ -83,9 +80,32 @@ void frame_append_retry(struct buffer *buffer, unsigned long retry_ms) {
     buffer_format(buffer, "retry: %lu\n\n", retry_ms);
 }
 
-void frame_append_position(struct buffer *buffer, int64_t position) {
-    buffer_text(buffer, "event: ping\ndata: {}\n");
+static void append_lag(struct buffer *buffer, const char *field, unsigned behind_seconds) {
+    buffer_format(buffer, "%s: {\"behind_seconds\":%u}\n", field, behind_seconds);
+}
+
+static void append_ping(struct buffer *buffer, unsigned behind_seconds) {
+    if (behind_seconds > 0) {
+        append_lag(buffer, "event: ping\ndata", behind_seconds);
+    } else {
+        buffer_text(buffer, "event: ping\ndata: {}\n");
+    }
+}
+
+void frame_append_position(struct buffer *buffer, int64_t position, unsigned behind_seconds) {
+    append_ping(buffer, behind_seconds);
     frame_append_id(buffer, position);
+}
+
+void frame_append_heartbeat(struct buffer *buffer, bool as_ping, unsigned behind_seconds) {
+    if (as_ping) {
+        append_ping(buffer, behind_seconds);
+    } else if (behind_seconds > 0) {
+        append_lag(buffer, "", behind_seconds);
+    } else {
+        buffer_text(buffer, ":\n");
+    }
+    buffer_text(buffer, "\n");
 }
 
 void frame_append_reset(struct buffer *buffer, int64_t position, const char *reason) {

@@ -6,6 +6,7 @@
 #include "common/base/buffer.h"
 #include "common/redis/stream_message.h"
 #include "gateway/auth/subject.h"
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -27,10 +28,10 @@ void frame_free(struct frame *frame);
 void frame_append_opening(struct buffer *buffer, unsigned long retry_ms); // retry and a comment, so that onopen fires
 void frame_append_retry(struct buffer *buffer, unsigned long retry_ms);   // before we close
 // Moves Last-Event-ID with a `ping` event. Some clients (npm eventsource 3 and 4) ignore a block that has only an id.
-void frame_append_position(struct buffer *buffer, int64_t position);
+void frame_append_position(struct buffer *buffer, int64_t position, unsigned behind_seconds);
 void frame_append_id(struct buffer *buffer, int64_t position); // moves it without an event, in the other clients
 void frame_append_reset(struct buffer *buffer, int64_t position, const char *reason);
 
-// Without an id: a heartbeat says nothing about the position.
-extern const char frame_heartbeat[];
-extern const char frame_ping[];
+// A `ping` event or a comment. It has no id, because it says nothing about the position. Here and above, behind_seconds
+// is 0 unless the stream is behind.
+void frame_append_heartbeat(struct buffer *buffer, bool as_ping, unsigned behind_seconds);

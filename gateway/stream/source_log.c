@@ -16,6 +16,7 @@
 #include "common/db/db_row.h"
 #include "common/rules/channels.h"
 #include "gateway/sql.h"
+#include "gateway/stream/lag_probe.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,6 +31,7 @@ struct source_log {
     struct db_conn *follow;
     struct readers *readers;
     struct heartbeat heartbeat;
+    struct lag_probe lag;
     int start_calls; // since a read last found entries
 };
 
@@ -52,8 +54,9 @@ static void on_notify_requested(void *arg, const struct db_reply *reply, const s
 }
 
 static void on_follow_up(void *arg, struct db_conn *conn) {
-    const struct source_log *source = arg;
+    struct source_log *source = arg;
     db_query(conn, &sql_presence, 0, NULL, READ_DEADLINE_MS, NULL, NULL);
+    lag_probe_ask(&source->lag); // before the first read, so that the first client is told
     if (source->needs_notify) {
         db_query(conn, &sql_request_notify, 0, NULL, READ_DEADLINE_MS, on_notify_requested, arg);
     } else {
@@ -87,6 +90,7 @@ static void feed_start(void *arg, const struct stream_listener *listener) {
                                                    .on_notify = on_notify,
                                                });
     heartbeat_start(&source->heartbeat, source->loop, source->follow, "rowbell-gateway");
+    lag_probe_init(&source->lag, source->loop, source->follow, &source->listener);
 }
 
 static bool feed_is_up(void *arg) {
@@ -98,6 +102,7 @@ static void feed_close(void *arg) {
     struct source_log *source = arg;
     struct closing *closing = closing_begin(free, source, NULL, NULL);
     heartbeat_close(&source->heartbeat, closing);
+    lag_probe_close(&source->lag, closing);
     db_conn_close(source->follow, closing_done, closing_add(closing));
     closing_done(closing);
 }

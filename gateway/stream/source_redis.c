@@ -183,6 +183,11 @@ static void on_log_news(void *arg, int64_t newest) {
     source->listener.on_news(source->listener.arg, newest);
 }
 
+static void on_log_lag(void *arg, double seconds) {
+    struct source_redis *source = arg;
+    source->listener.on_lag(source->listener.arg, seconds);
+}
+
 static void feed_start(void *arg, const struct stream_listener *listener) {
     struct source_redis *source = arg;
     source->listener = *listener;
@@ -192,6 +197,7 @@ static void feed_start(void *arg, const struct stream_listener *listener) {
                                             .on_down = on_log_down,
                                             .on_change = on_log_change,
                                             .on_news = on_log_news,
+                                            .on_lag = on_log_lag,
                                         });
 }
 

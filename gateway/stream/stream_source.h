@@ -19,6 +19,7 @@ struct stream_listener {
     void (*on_change)(void *arg);               // pushes began or ended, or a failed read may work now
     void (*on_news)(void *arg, int64_t newest); // a hint that the log reaches this position
     void (*on_entry)(void *arg, const struct stream_entry *entry);
+    void (*on_lag)(void *arg, double seconds); // the age of the oldest committed change that the log lacks
 };
 
 // Pointers are borrowed during the call.

@@ -79,7 +79,11 @@ void subscriber_advance_id(struct subscriber *subscriber, int64_t position) {
     }
     struct buffer text = {0};
     // Without ?ping=1, a page takes a ping for the sign to fetch its data.
-    (subscriber->ping ? frame_append_position : frame_append_id)(&text, MAX(position, subscriber->position));
+    if (subscriber->ping) {
+        frame_append_position(&text, MAX(position, subscriber->position), subscriber->shared->behind_seconds);
+    } else {
+        frame_append_id(&text, MAX(position, subscriber->position));
+    }
     subscriber_send(subscriber, text.bytes, text.length);
     buffer_free(&text);
 }
@@ -297,9 +301,12 @@ static void subscriber_resume(struct subscriber *subscriber, int64_t position) {
 
 void subscriber_start(struct subscriber *subscriber, struct buffer *head, struct resume_ask ask) {
     const struct ring *ring = subscriber->shared->ring;
+    unsigned behind_seconds = subscriber->shared->behind_seconds;
     frame_append_opening(head, subscriber->shared->retry_ms);
     if (ask.kind == RESUME_ASK_FRESH) {
-        frame_append_position(head, ring_head(ring));
+        frame_append_position(head, ring_head(ring), behind_seconds);
+    } else if (behind_seconds > 0) {
+        frame_append_heartbeat(head, subscriber->ping, behind_seconds);
     }
     if (!subscriber_send(subscriber, head->bytes, head->length)) {
         return;

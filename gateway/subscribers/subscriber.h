@@ -44,6 +44,7 @@ struct subscriber_shared {
     struct subscriber_port port;
     uint64_t retry_ms;
     size_t buffer, max_replay;
+    unsigned behind_seconds; // 0 unless the stream is behind
     const struct ring *ring;
     struct replay *replay;
     struct buffer batch; // the frames of the current flush in one piece, which is faster to send than many

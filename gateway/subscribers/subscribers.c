@@ -2,12 +2,12 @@
 #include "common/base/backoff.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/rules/stream.h"
 #include "gateway/metrics.h"
 #include "gateway/subscribers/outage.h"
 #include "gateway/subscribers/row_index.h"
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
 #include <utlist.h>
 
@@ -235,6 +235,32 @@ void subscribers_rewound(struct subscribers *subscribers, int64_t held, enum res
 
 // ---- time
 
+static void send_heartbeat(struct subscriber *subscriber) {
+    static struct buffer text; // kept from call to call
+    buffer_clear(&text);
+    frame_append_heartbeat(&text, subscriber->ping, subscriber->shared->behind_seconds);
+    subscriber_send(subscriber, text.bytes, text.length);
+}
+
+void subscribers_set_lag(struct subscribers *subscribers, double seconds) {
+    bool was_behind = subscribers->shared.behind_seconds > 0, is_behind = seconds > STREAM_BEHIND_SECONDS;
+    subscribers->shared.behind_seconds = is_behind ? (unsigned)MIN(seconds + 0.5, INT32_MAX) : 0;
+    if (is_behind == was_behind) {
+        return;
+    }
+    if (is_behind) {
+        log_warn("stream_behind", LOG_INT("seconds", subscribers->shared.behind_seconds));
+    } else {
+        log_info("stream_caught_up");
+    }
+    struct subscriber *subscriber, *following;
+    DL_FOREACH_SAFE(subscribers->list, subscriber, following) {
+        if (subscriber->ping) {
+            send_heartbeat(subscriber);
+        }
+    }
+}
+
 static void send_heartbeats(struct subscribers *subscribers, uint64_t now) {
     struct subscriber *subscriber;
     // The count bounds the loop, because each subscriber moves to the end of the same list.
@@ -244,8 +270,7 @@ static void send_heartbeats(struct subscribers *subscribers, uint64_t now) {
         subscriber->heartbeat_due_ms = now + subscribers->options.heartbeat_ms;
         DL_APPEND(subscribers->list, subscriber);
         if (subscriber->held_writes == 0) {
-            const char *text = subscriber->ping ? frame_ping : frame_heartbeat;
-            subscriber_send(subscriber, text, strlen(text));
+            send_heartbeat(subscriber);
         }
     }
 }
@@ -353,7 +378,7 @@ static void append_retry(void *set, struct buffer *text) {
 void subscribers_append_refusal(struct subscribers *subscribers, struct buffer *text, bool with_position) {
     append_retry(subscribers, text);
     if (with_position) {
-        frame_append_position(text, ring_head(subscribers->shared.ring));
+        frame_append_position(text, ring_head(subscribers->shared.ring), subscribers->shared.behind_seconds);
     }
 }
 

@@ -36,6 +36,10 @@ void subscribers_tick(struct subscribers *subscribers, uint64_t now_ms);
 void subscribers_drain(struct subscribers *subscribers, uint64_t now_ms, uint64_t window_ms);
 size_t drain_quota(size_t left, uint64_t left_ms); // how many one step disconnects: an equal share, rounded up
 
+// Takes the stream's lag. Above STREAM_BEHIND_SECONDS, pings and heartbeats name it. Subscribers that asked for pings
+// get one at once when that begins or ends.
+void subscribers_set_lag(struct subscribers *subscribers, double seconds);
+
 // During an outage (outage.h), the subscribers are disconnected as in a drain, and none may be opened.
 void subscribers_set_outage(struct subscribers *subscribers, bool on, uint64_t now_ms);
 bool subscribers_have_outage(const struct subscribers *subscribers);

@@ -43,6 +43,7 @@ test_programs += {'stream-e2e': {
     'stream/test_copies.c',
     'stream/test_failover.c',
     'stream/test_field.c',
+    'stream/test_lag.c',
     'stream/test_position.c',
     'stream/test_property.c',
     'stream/test_switch.c',

@@ -7,6 +7,7 @@ static void add_tests(Suite *suite) {
     copy_tests(suite);
     property_tests(suite);
     switch_tests(suite);
+    lag_tests(suite);
 }
 
 int main(void) {

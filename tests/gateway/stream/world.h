@@ -54,6 +54,7 @@ void watcher_free(struct watcher *watcher);
 void copy_tests(Suite *suite);
 void failover_tests(Suite *suite);
 void field_tests(Suite *suite);
+void lag_tests(Suite *suite);
 void position_tests(Suite *suite);
 void property_tests(Suite *suite);
 void switch_tests(Suite *suite);

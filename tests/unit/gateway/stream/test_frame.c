@@ -51,14 +51,16 @@ START_TEST(opening_position_reset_and_heartbeats) {
     struct buffer buffer = {0};
     frame_append_opening(&buffer, 3000);
     check_appended(&buffer, "retry: 3000\n: rowbell\n\n");
-    frame_append_position(&buffer, 41);
+    frame_append_position(&buffer, 41, 0);
     check_appended(&buffer, "event: ping\ndata: {}\nid: 41\n\n");
     frame_append_reset(&buffer, 42, "history_expired");
     check_appended(&buffer, "event: reset\ndata: {\"reason\":\"history_expired\"}\nid: 42\n\n");
     frame_append_retry(&buffer, 1234);
     check_appended(&buffer, "retry: 1234\n\n");
-    ck_assert_str_eq(frame_heartbeat, ":\n\n");
-    ck_assert_str_eq(frame_ping, "event: ping\ndata: {}\n\n");
+    frame_append_heartbeat(&buffer, false, 0);
+    check_appended(&buffer, ":\n\n");
+    frame_append_heartbeat(&buffer, true, 0);
+    check_appended(&buffer, "event: ping\ndata: {}\n\n");
 }
 END_TEST
 
