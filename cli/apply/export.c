@@ -122,14 +122,14 @@ static json_object *export_document(json_object *document) {
 // The database can hold more than one file may.
 static void warn_if_unreadable(const struct buffer *text) {
     struct error problem = {0};
-    json_object *tree = NULL;
+    struct yaml_tree tree = {0};
     if (text->length > YAML_BYTES_MOST) {
         fprintf(stderr, "rowbell: apply cannot read this export: it has more than %d MiB: split it\n",
                 YAML_BYTES_MOST >> 20);
-    } else if (!(tree = yaml_tree_read(text->bytes, text->length, &problem))) {
+    } else if (!yaml_tree_read(&tree, text->bytes, text->length, &problem)) {
         fprintf(stderr, "rowbell: apply cannot read this export: line %s\n", problem.text);
     }
-    json_object_put(tree);
+    yaml_tree_close(&tree);
 }
 
 bool run_export(struct cli *cli, struct error *ret_error) {

@@ -227,21 +227,22 @@ bool file_parse(struct file *file, const char *path, const char *bytes, size_t l
                           .lines = json_object_new_object(),
                           .faults = json_object_new_array()};
     struct error problem = {0};
-    json_object *tree = yaml_tree_read(bytes, length, &problem);
-    if (!tree) {
+    struct yaml_tree tree;
+    if (!yaml_tree_read(&tree, bytes, length, &problem)) {
+        yaml_tree_close(&tree);
         return error_set(ret_error, problem.code, "%s:%s", path, problem.text);
     }
     struct reading reading = {.path = path,
                               .expansion = &file->expansion,
                               .lines = file->lines,
                               .faults = file->faults,
-                              .line = yaml_tree_line(tree),
+                              .line = yaml_tree_line(tree.root),
                               .error = &problem};
     file->is_read =
-        json_object_is_type(tree, json_type_object)
-            ? read_keys(&reading, "", tree, file->document)
+        json_object_is_type(tree.root, json_type_object)
+            ? read_keys(&reading, "", tree.root, file->document)
             : error_set(&problem, ERROR_USAGE, "expected the keys tables, types, subscriptions and schedules");
-    json_object_put(tree);
+    yaml_tree_close(&tree);
     if (!file->is_read) {
         note_fault(&reading);
     }

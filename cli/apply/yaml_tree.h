@@ -9,8 +9,15 @@
 // An alias counts as all the nodes, bytes and levels that it stands for.
 enum { YAML_BYTES_MOST = 4 << 20, YAML_NODES_MOST = 200000, YAML_DEPTH_MOST = 100, YAML_DIRECTIVES_MOST = 100 };
 
-// Returns an owned tree, or NULL. The error (ERROR_USAGE) starts with "LINE: ", and quotes no value.
-json_object *yaml_tree_read(const char *bytes, size_t length, struct error *ret_error);
+struct yaml_tree {
+    json_object *root;  // view
+    json_object *nodes; // owned: a list of all nodes
+};
+
+// The error (ERROR_USAGE) starts with "LINE: ", and quotes no value. Close the tree in any case.
+bool yaml_tree_read(struct yaml_tree *tree, const char *bytes, size_t length, struct error *ret_error);
+// A node that the caller has kept with json_object_get lives on, but has no line and no style any more.
+void yaml_tree_close(struct yaml_tree *tree);
 int yaml_tree_line(json_object *node);      // of a member, that of its key
 bool yaml_tree_is_empty(json_object *node); // nothing, ~ or null, without quotes
 bool yaml_tree_is_null(json_object *node);  // only ~ or null, which nobody types by accident

@@ -38,16 +38,17 @@ static bool may_open_a_file(json_object *node) {
 FUZZ_TARGET(yaml) {
     char *copy = input_copy(bytes, length);
     struct error error = {0};
-    json_object *tree = yaml_tree_read(copy, length, &error);
-    require(tree || (error.code == ERROR_USAGE && isdigit((unsigned char)error.text[0])));
-    if (tree && !may_open_a_file(tree)) {
+    struct yaml_tree tree, again;
+    bool is_read = yaml_tree_read(&tree, copy, length, &error);
+    require(is_read || (error.code == ERROR_USAGE && isdigit((unsigned char)error.text[0])));
+    if (is_read && !may_open_a_file(tree.root)) {
         struct file file;
         if (file_parse(&file, "f", copy, length, &error)) {
             struct buffer text = {0};
             yaml_tree_write(file.document, &text);
-            json_object *again = yaml_tree_read(text.bytes, text.length, &error);
-            require(again && json_object_object_length(again) == json_object_object_length(file.document));
-            json_object_put(again);
+            require(yaml_tree_read(&again, text.bytes, text.length, &error));
+            require(json_object_object_length(again.root) == json_object_object_length(file.document));
+            yaml_tree_close(&again);
             buffer_free(&text);
         } else {
             require(error.code == ERROR_USAGE && strncmp(error.text, "f:", 2) == 0 &&
@@ -55,7 +56,7 @@ FUZZ_TARGET(yaml) {
         }
         file_close(&file);
     }
-    json_object_put(tree);
+    yaml_tree_close(&tree);
     free(copy);
     return 0;
 }
