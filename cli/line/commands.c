@@ -120,8 +120,8 @@ static const struct command_option rotate_secret_options[] = {
 #define OUTBOUND_OPTIONS                                                                                               \
     FLAG("allow-egress", "CIDR", "private addresses that the dispatchers may reach, instead of ROWBELL_ALLOW_EGRESS",  \
          .section = "Connecting as the dispatchers do"),                                                               \
-        FLAG("ca-file", "FILE", "the certificate authorities that the dispatchers use (PEM)"),                         \
-        FLAG("ca-only", NULL, "trust only --ca-file, not the system's authorities"),                                   \
+        FLAG("ca-file", "FILE", "the certificate authorities of the dispatchers (PEM), instead of ROWBELL_CA_FILE"),   \
+        FLAG("ca-only", NULL, "trust only --ca-file, not the system's authorities, as ROWBELL_CA_ONLY does"),          \
         FLAG("proxy", "URL", "the HTTP proxy of the dispatchers, instead of ROWBELL_PROXY"),                           \
         FLAG("proxy-bypass", "HOST", "what they reach without it, instead of ROWBELL_PROXY_BYPASS"),                   \
         FLAG("proxy-resolves", NULL,                                                                                   \

@@ -38,7 +38,7 @@ struct engine_reader *engine_reader_new(const struct cli *cli, const struct engi
         return NULL;
     }
     uv_loop_init(&reader->loop);
-    reader->client = outbound_client_new(cli, &reader->loop, &reader->outbound);
+    reader->client = outbound_client_new(&reader->loop, &reader->outbound);
     return reader;
 }
 

@@ -31,21 +31,30 @@ static bool read_dns_servers(struct error *ret_error) {
     return ok;
 }
 
-// Replaces the flag's value by the path that the TLS library gets.
-static bool open_authorities(const struct cli *cli, struct error *ret_error) {
-    const struct command_option *option = option_find(cli, "ca-file");
-    for (struct given_option *given = cli->given; given < cli->given + cli->given_count; given++) {
-        char *path = NULL;
-        if (given->option != option) {
-            continue;
-        }
-        if (!pem_authorities_open(given->value, &path, ret_error)) {
-            return error_wrap(ret_error, "--ca-file");
-        }
-        free(given->value);
-        given->value = path;
+// True if the flag is given, or its variable says yes.
+static bool switch_read(const struct cli *cli, const char *flag, bool *ret_on, struct error *ret_error) {
+    char name[VARIABLE_SIZE], *variable = NULL;
+    *ret_on = option_given(cli, flag);
+    bool ok = *ret_on ||
+              (variables_read(flag, 0, &variable, name, ret_error) &&
+               (!variable || config_parse_boolean(variable, ret_on, ret_error) || error_wrap(ret_error, "%s", name)));
+    free(variable);
+    return ok;
+}
+
+static bool authorities_read(const struct cli *cli, struct outbound *outbound, struct error *ret_error) {
+    char name[VARIABLE_SIZE] = "--ca-file", *variable = NULL;
+    bool ok = switch_read(cli, "ca-only", &outbound->ca_only, ret_error) &&
+              (option_given(cli, "ca-file") ||
+               variables_read("ca-file", flags_traits("ca-file", NULL), &variable, name, ret_error));
+    const char *path = variable ? variable : option_value(cli, "ca-file");
+    if (ok && outbound->ca_only && !(path && *path)) {
+        ok = error_set(ret_error, ERROR_USAGE, "--ca-only needs --ca-file, the authorities to trust");
     }
-    return true;
+    ok =
+        ok && (!path || pem_authorities_open(path, &outbound->ca_file, ret_error) || error_wrap(ret_error, "%s", name));
+    free(variable);
+    return ok;
 }
 
 static bool egress_read(const struct cli *cli, struct egress_policy *ret_egress, struct error *ret_error) {
@@ -69,13 +78,11 @@ static bool egress_read(const struct cli *cli, struct egress_policy *ret_egress,
 }
 
 static bool proxy_read(const struct cli *cli, struct http_proxy *ret_proxy, struct error *ret_error) {
-    char name[VARIABLE_SIZE], *url = NULL, *resolving = NULL, *bypassed = NULL;
-    bool resolves = option_given(cli, "proxy-resolves");
+    char name[VARIABLE_SIZE], *url = NULL, *bypassed = NULL;
+    bool resolves = false;
     bool ok = (option_given(cli, "proxy") || variables_read("proxy", FLAG_SECRET, &url, name, ret_error)) &&
               variables_read("proxy-bypass", FLAG_JOINED, &bypassed, name, ret_error) &&
-              variables_read("proxy-resolves", 0, &resolving, name, ret_error) &&
-              (resolves || !resolving || config_parse_boolean(resolving, &resolves, ret_error) ||
-               error_wrap(ret_error, "%s", name));
+              switch_read(cli, "proxy-resolves", &resolves, ret_error);
     struct buffer list = {0};
     const char *bypass =
         option_given(cli, "proxy-bypass") || !bypassed ? parameter_list(cli, "proxy-bypass", &list) : bypassed;
@@ -83,7 +90,6 @@ static bool proxy_read(const struct cli *cli, struct http_proxy *ret_proxy, stru
                                resolves, ret_error);
     buffer_free(&list);
     free(url);
-    free(resolving);
     free(bypassed);
     if (ok && http_proxy_ignored_variable(ret_proxy)) {
         fprintf(stderr, "rowbell: %s is ignored: for a proxy, give --proxy or set ROWBELL_PROXY\n",
@@ -104,16 +110,13 @@ const char *outbound_flag_given(const struct cli *cli) {
 }
 
 bool outbound_read(const struct cli *cli, struct outbound *ret_outbound, struct error *ret_error) {
-    const char *ca_file = option_value(cli, "ca-file");
-    if (option_given(cli, "ca-only") && !(ca_file && *ca_file)) {
-        return error_set(ret_error, ERROR_USAGE, "--ca-only needs --ca-file, the authorities to trust");
-    }
-    return read_dns_servers(ret_error) && open_authorities(cli, ret_error) &&
+    return read_dns_servers(ret_error) && authorities_read(cli, ret_outbound, ret_error) &&
            egress_read(cli, &ret_outbound->egress, ret_error) && proxy_read(cli, &ret_outbound->proxy, ret_error);
 }
 
 void outbound_close(struct outbound *outbound) {
     egress_policy_close(&outbound->egress);
+    free(outbound->ca_file);
 }
 
 bool outbound_check_environment(struct cli *cli, const char *subscription, struct error *ret_error) {
@@ -126,11 +129,11 @@ bool outbound_check_environment(struct cli *cli, const char *subscription, struc
     return ok;
 }
 
-struct http_client *outbound_client_new(const struct cli *cli, uv_loop_t *loop, const struct outbound *outbound) {
+struct http_client *outbound_client_new(uv_loop_t *loop, const struct outbound *outbound) {
     log_init("rowbell", LOG_ERROR, LOG_LOGFMT); // the command reports a failing proxy in its own words
     return http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell/" ROWBELL_VERSION,
                                                                .egress = &outbound->egress,
-                                                               .ca_file = option_value(cli, "ca-file"),
-                                                               .ca_only = option_given(cli, "ca-only"),
+                                                               .ca_file = outbound->ca_file,
+                                                               .ca_only = outbound->ca_only,
                                                                .proxy = &outbound->proxy});
 }

@@ -7,15 +7,17 @@
 struct outbound {
     struct egress_policy egress;
     struct http_proxy proxy;
+    char *ca_file; // owned, or NULL: the path that the TLS library gets
+    bool ca_only;
 };
 
 // Returns the name of one of these flags that was given, or NULL.
 const char *outbound_flag_given(const struct cli *cli);
-// Applies ROWBELL_DNS_SERVERS, and reads --allow-egress and the proxy's flags, or else their variables. Close
-// *ret_outbound in any case.
+// Applies ROWBELL_DNS_SERVERS, and reads these flags, or else their variables. *ret_outbound must be zeroed before.
+// Close it in any case.
 bool outbound_read(const struct cli *cli, struct outbound *ret_outbound, struct error *ret_error);
 void outbound_close(struct outbound *outbound);
 // Fails if the database, or this subscription, belongs to another environment than ROWBELL_ENVIRONMENT.
 bool outbound_check_environment(struct cli *cli, const char *subscription, struct error *ret_error);
 // Returns an owned client, which keeps outbound.
-struct http_client *outbound_client_new(const struct cli *cli, uv_loop_t *loop, const struct outbound *outbound);
+struct http_client *outbound_client_new(uv_loop_t *loop, const struct outbound *outbound);

@@ -87,8 +87,7 @@ static bool read_broker(struct test *test, const PGresult *row, const char *secr
     struct broker_stored stored = {PQgetvalue(row, 0, 1), secret, PQgetvalue(row, 0, 6),
                                    PQgetvalue(row, 0, PQfnumber(row, "source")),
                                    db_bool(row, 0, PQfnumber(row, "of_operator"))};
-    struct broker_rules rules = {&test->outbound->egress, option_value(test->cli, "ca-file"),
-                                 option_given(test->cli, "ca-only")};
+    struct broker_rules rules = {&test->outbound->egress, test->outbound->ca_file, test->outbound->ca_only};
     return broker_target_init(&test->broker, &stored, test->keys, &rules, ret_error) &&
            broker_is_built(test->broker.url.kind, ret_error);
 }
@@ -257,9 +256,10 @@ static void on_answer(void *arg, const struct http_outcome *http) {
     }
     if (test->https) {
         step(test, true, "tls", "verified against %s in %.0f ms%s",
-             test->settings.values.ca             ? "its own authorities"
-             : option_given(test->cli, "ca-only") ? "--ca-file"
-                                                  : "the system's authorities",
+             test->settings.values.ca  ? "its own authorities"
+             : test->outbound->ca_only ? "--ca-file"
+             : test->outbound->ca_file ? "--ca-file and the system's authorities"
+                                       : "the system's authorities",
              http->tls_ms, test->settings.values.client_certificate ? ", with a client certificate" : "");
     }
     if (http->status == 0) {
@@ -298,7 +298,7 @@ static void use_sample(const struct test *test, struct webhook_event *event) {
 }
 
 static void send_event(struct test *test, const PGresult *row) {
-    struct http_client *client = outbound_client_new(test->cli, &test->loop, test->outbound);
+    struct http_client *client = outbound_client_new(&test->loop, test->outbound);
     struct buffer headers = {0}, data = {0};
     struct webhook_event event = test_event(test, row, &data);
     use_sample(test, &event);

@@ -261,6 +261,22 @@ START_TEST(the_file_of_the_system_counts_beside_a_private_one) {
 }
 END_TEST
 
+START_TEST(the_test_of_a_subscription_reads_the_variables_of_authorities) {
+    static struct tls_server server;
+    tls_server_start(&server, "IP:127.0.0.1");
+    webhooks(fresh(), "w", 1, text("https://127.0.0.1:%d", server.port), "");
+    setenv("ROWBELL_ALLOW_EGRESS", "127.0.0.1", 1);
+    setenv("ROWBELL_CA_ONLY", "yes", 1);
+    expect_run("rowbell", WITH("subscription", "test", "w1"), 2, "needs --ca-file");
+    setenv("ROWBELL_CA_FILE", server.ca_file, 1);
+    expect_run("rowbell", WITH("subscription", "test", "w1"), 0, "verified against --ca-file in");
+    setenv("ROWBELL_CA_FILE", "/no/such/file", 1);
+    expect_run("rowbell", WITH("subscription", "test", "w1"), 2, "ROWBELL_CA_FILE: ");
+    expect_run("rowbell", WITH("subscription", "test", "w1", "--ca-file", server.ca_file), 0, "verified");
+    tls_server_stop(&server);
+}
+END_TEST
+
 // _i: only the private authority is trusted.
 START_TEST(a_private_authority_can_be_the_only_one) {
     own_system_authorities();
@@ -326,6 +342,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, proxy_variables_are_ignored_aloud);
     add_long_test(tcase, bad_outbound_settings_stop_the_start);
     add_long_loop_test(tcase, a_private_authority_can_be_the_only_one, 0, 2);
+    add_long_test(tcase, the_test_of_a_subscription_reads_the_variables_of_authorities);
     add_long_test(tcase, the_file_of_the_system_counts_beside_a_private_one);
 }
 
