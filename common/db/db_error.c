@@ -91,6 +91,17 @@ static bool refuses_password(const char *sqlstate, const char *line) {
     return has_prefix(sqlstate, "28P01") || memmem(line, strcspn(line, "\n"), words, strlen(words));
 }
 
+#define OAUTH_ADVICE "; Rowbell cannot log in with OAuth, so let pg_hba.conf take a password or a certificate"
+
+// libpq itself gives up these logins, so they have no SQLSTATE.
+static const struct {
+    const char *words, *advice;
+} unmet_logins[] = {
+    {"no password supplied", ""},
+    {"OAuth", OAUTH_ADVICE},
+    {"none of the server's SASL authentication mechanisms", OAUTH_ADVICE}, // OAuth, for a libpq before 18
+};
+
 // libpq reports the SQLSTATE of a refused connection only inside its text, and only with PQERRORS_VERBOSE:
 //   connection to server at "127.0.0.1", port 5432 failed: FATAL:  28P01: password authentication failed for user "a"
 //   LOCATION:  auth_failed, auth.c:330
@@ -119,7 +130,13 @@ void db_error_from_conn(const PGconn *conn, struct error *ret_error) {
     }
     if (!best_state) {
         best = best && *best != '\n' ? best : "no reason given";
-        error_set(ret_error, ERROR_CONNECT, "%.*s", (int)strcspn(best, "\n"), best);
+        size_t length = strcspn(best, "\n");
+        error_set(ret_error, ERROR_CONNECT, "%.*s", (int)length, best);
+        for (size_t i = 0; i < sizeof unmet_logins / sizeof *unmet_logins; i++) {
+            if (memmem(best, length, unmet_logins[i].words, strlen(unmet_logins[i].words))) {
+                error_set(ret_error, ERROR_AUTH, "%.*s%s", (int)length, best, unmet_logins[i].advice);
+            }
+        }
         return;
     }
     char sqlstate[6] = "";

@@ -1,4 +1,6 @@
 #include "common/db/db_url.h"
+#include "common/base/buffer.h"
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,6 +49,67 @@ void url_strange_parameters(const char *url, bool (*is_known)(void *arg, const c
     }
 }
 
+// ---- parameters of ORMs
+
+// These say only how an ORM uses its own connections. python/rowbell/urls.py has the same list.
+static const char *const ignored_parameters[] = {
+    "pool=*",
+    "pool_*=*",
+    "connection_limit=*",
+    "max_connection_lifetime=*",
+    "max_idle_connection_lifetime=*",
+    "socket_timeout=*",
+    "statement_cache_size=*",
+    "pgbouncer=*",
+    "schema=public",
+};
+
+static bool is_ignored(const char *parameter, size_t length) {
+    char text[2 * NAME_BYTES];
+    snprintf(text, sizeof text, "%.*s", (int)length, parameter);
+    for (size_t i = 0; i < sizeof ignored_parameters / sizeof *ignored_parameters; i++) {
+        if (fnmatch(ignored_parameters[i], text, 0) == 0) {
+            return !memchr(parameter, '@', length); // or else it may be the end of a password
+        }
+    }
+    return false;
+}
+
+// Returns the question mark at which libpq begins the query, or NULL. One in a password does not count.
+static const char *query_mark(const char *url) {
+    if (strncmp(url, "postgres://", 11) != 0 && strncmp(url, "postgresql://", 13) != 0) {
+        return NULL;
+    }
+    const char *start = strstr(url, "//") + 2, *login_end = start + strcspn(start, "@/");
+    return strchr(*login_end == '@' ? login_end : start, '?');
+}
+
+static void copy_without_ignored(const char *url, struct buffer *out) {
+    const char *mark = query_mark(url), *separator = "?";
+    buffer_append(out, url, mark ? (size_t)(mark - url) : strlen(url));
+    for (const char *at = mark; at && *at;) {
+        size_t length = strcspn(++at, "&");
+        if (!is_ignored(at, length)) {
+            buffer_format(out, "%s%.*s", separator, (int)length, at);
+            separator = "&";
+        }
+        at += length;
+    }
+}
+
+// Removing one of these would change what the URL means.
+static const struct {
+    const char *name, *advice;
+} replaced_parameters[] = {
+    {"schema", "for another schema than public, write options=-csearch_path%3DNAME"},
+    {"sslaccept", "for strict, write sslmode=verify-full and sslrootcert=FILE; any other value can be removed"},
+    {"sslidentity", "give the client's certificate as sslcert=FILE and sslkey=FILE, in PEM"},
+};
+
+static bool is_other_than(void *arg, const char *name, const char *value) {
+    return strcmp(name, arg) != 0;
+}
+
 // ---- libpq parameters
 
 const char *db_url_value(const PQconninfoOption *options, const char *keyword) {
@@ -73,6 +136,15 @@ static bool is_libpqs(void *arg, const char *name, const char *value) {
 // libpq's own message may quote a piece of the URL, so it is not used.
 static bool unreadable(const char *url, struct error *ret_error) {
     char names[200];
+    for (size_t i = 0; i < sizeof replaced_parameters / sizeof *replaced_parameters; i++) {
+        url_strange_parameters(url, is_other_than, (void *)replaced_parameters[i].name, names, sizeof names);
+        if (*names) {
+            return error_set(
+                ret_error, ERROR_USAGE,
+                "the database URL has the parameter %s, which PostgreSQL's client library does not know: %s",
+                replaced_parameters[i].name, replaced_parameters[i].advice);
+        }
+    }
     PQconninfoOption *known = PQconndefaults();
     url_strange_parameters(url, is_libpqs, known, names, sizeof names);
     PQconninfoFree(known);
@@ -117,9 +189,12 @@ static bool sslmode_is_good(const char *mode, struct error *ret_error) {
 }
 
 PQconninfoOption *db_url_read(const char *url, struct error *ret_error) {
-    PQconninfoOption *options = PQconninfoParse(url ? url : "", NULL);
-    if (!options) {
-        unreadable(url ? url : "", ret_error);
+    struct buffer plain = {0};
+    copy_without_ignored(url ? url : "", &plain);
+    PQconninfoOption *options = PQconninfoParse(buffer_cstr(&plain), NULL);
+    bool is_read = options || unreadable(buffer_cstr(&plain), ret_error);
+    buffer_free(&plain);
+    if (!is_read) {
         return NULL;
     }
     bool good = ports_are_good(db_url_value(options, "port")) ||

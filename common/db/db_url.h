@@ -5,7 +5,7 @@
 #include "common/base/error.h"
 #include <libpq-fe.h>
 
-// The parameters of the URL, to be freed by PQconninfoFree; NULL: ERROR_USAGE.
+// The parameters of the URL, to be freed by PQconninfoFree; NULL: ERROR_USAGE. Those of an ORM's pool are ignored.
 PQconninfoOption *db_url_read(const char *url, struct error *ret_error);
 bool db_url_check(const char *url, struct error *ret_error);
 const char *db_url_value(const PQconninfoOption *options, const char *keyword); // view; NULL: absent or empty

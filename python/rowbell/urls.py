@@ -18,6 +18,13 @@ Url = str | SqlAlchemyUrl | Callable[[], str | SqlAlchemyUrl]
 DRIVER = re.compile(r"^postgres(?:ql)?\+\w+://")
 ASYNCPG_CACHE = re.compile(r"(?<=[?&])(?:prepared_)?statement_cache_size=\d+&?")
 ASYNCPG_SSL = re.compile(r"(?<=[?&])ssl=(?!true)")
+# These say only how an ORM uses its own connections. common/db/db_url.c has the same list.
+OF_AN_ORM = re.compile(
+    r"(?:pool(?:_\w+)?|connection_limit|max_(?:idle_)?connection_lifetime|socket_timeout|statement_cache_size"
+    r"|pgbouncer)=[^@]*|schema=public"
+)
+# As in libpq, a question mark in the password does not begin the query.
+QUERY = re.compile(r"(postgres(?:ql)?://(?:[^@/]*@)?[^?]*\?)(.*)", re.DOTALL)
 SLASH_IN_PASSWORD = re.compile(r"\w+://[^/@]*:[^/]*/[^?]*@[^?]*[:/]")
 PASSWORD = re.compile(
     r"(://[^\s:/]*:)(?!\d+/)\S{1,4096}(?=@)|(password=)(?:'(?:\\.|[^'\\])*'|[^\s&\"]+)", re.IGNORECASE
@@ -34,8 +41,14 @@ def _is_misread(settings: dict[str, Any]) -> bool:
     return bool(re.match("[^/].*@", host) or re.search(r"[^\d, ]", port) or any(map(PASSWORD.search, [host, *names])))
 
 
+def _without_ignored(text: str) -> str:
+    if not (parts := QUERY.match(text)):
+        return text
+    return parts[1] + "&".join(part for part in parts[2].split("&") if not OF_AN_ORM.fullmatch(part))
+
+
 def settings_of(url: Url) -> dict[str, Any]:
-    """Takes what libpq does, and SQLAlchemy's forms, such as postgresql+asyncpg://host/shop?ssl=require."""
+    """Takes what libpq does, and the forms of Prisma and SQLAlchemy, such as postgresql+asyncpg://h/d?ssl=require."""
     given = url() if callable(url) else url
     text = given.render_as_string(hide_password=False) if hasattr(given, "render_as_string") else given
     if not isinstance(text, str):
@@ -43,7 +56,7 @@ def settings_of(url: Url) -> dict[str, Any]:
     if DRIVER.match(text):
         text = ASYNCPG_SSL.sub("sslmode=", ASYNCPG_CACHE.sub("", DRIVER.sub("postgresql://", text)))
     with suppress(psycopg.Error, UnicodeError):  # these quote the text, so they must not become the context of ours
-        settings = conninfo_to_dict(text)
+        settings = conninfo_to_dict(_without_ignored(text))
         if not SLASH_IN_PASSWORD.match(text) and not _is_misread(settings):
             return settings
     raise InvalidUrl(

@@ -399,8 +399,8 @@ END_TEST
 static const struct {
     const char *query, *says;
 } queries[] = {
-    {"schema=public", "a parameter that PostgreSQL's client library does not know: schema."},
-    {"pgbouncer=true&connection_limit=5&sslmode=disable", "client library does not know: pgbouncer, connection_limit."},
+    {"schema=shop", "the parameter schema, which PostgreSQL's client library does not know"},
+    {"encoding=utf8&connection_limit=5&timeout=5", "client library does not know: encoding, timeout."},
     {"pgbouncer", "client library does not know: pgbouncer."},
     {"sslmode=no-verify", "sslmode=no-verify, which PostgreSQL's client library does not know"},
     {"ssl=false", "client library does not know: ssl."},
@@ -424,6 +424,21 @@ START_TEST(a_parameter_of_another_tool_is_named) {
     unsetenv("DIRECT_DATABASE_URL");
     expect_text(err, queries[_i].says);
     ck_assert_ptr_null(strstr(err, "hunter2"));
+}
+END_TEST
+
+START_TEST(prismas_url_works) {
+    set_up();
+    char url[400];
+    snprintf(url, sizeof url, "%s%cschema=public&connection_limit=5&pool_timeout=10", database_url,
+             strchr(database_url, '?') ? '&' : '?');
+    expect_status(RUN("migrate", "--database-url", url), 0);
+    setenv("DIRECT_DATABASE_URL", url, 1);
+    ck_assert_int_eq(ONCE("rowbell-relay", url), 0);
+    ck_assert_int_eq(ONCE("rowbell-dispatcher", url), 0);
+    ck_assert_int_eq(
+        program_run("rowbell-gateway", WITH("--check", "--auth", "none", "--database-url", url), &out, &err), 0);
+    unsetenv("DIRECT_DATABASE_URL");
 }
 END_TEST
 
@@ -461,6 +476,7 @@ static void add_tests(Suite *suite) {
     add_long_test(writes, a_server_that_becomes_read_only_is_waited_for_and_said);
     TCase *urls = suite_case(suite, "urls", 60);
     EACH(urls, a_parameter_of_another_tool_is_named, queries);
+    add_long_test(urls, prismas_url_works);
     tcase_add_test(urls, a_parameter_of_a_redis_url_is_named);
 }
 

@@ -287,6 +287,15 @@ def test_urls_of_sqlalchemy_are_read_and_no_error_quotes_one():
         assert "Hidden" not in "".join(traceback.format_exception(raised.value)) and not raised.value.__context__
 
 
+def test_urls_of_prisma_are_read_unless_a_parameter_changes_their_meaning():
+    for query in "schema=public", "pgbouncer=true&connection_limit=1&pool_timeout=0&max_idle_connection_lifetime=9&":
+        assert urls.settings_of(f"postgresql://u:a?pool=1&b@h/d?{query}") == {"user": "u", "password": "a?pool=1&b", "host": "h", "dbname": "d"}
+    assert urls.settings_of("postgres://h?pool=5&sslmode=require&schema=public") == {"host": "h", "sslmode": "require"}
+    for query in "schema=publications", "schema=public&sslaccept=strict":
+        with pytest.raises(urls.InvalidUrl):
+            urls.settings_of(f"postgresql://h/d?{query}")
+
+
 def test_the_statements_that_end_a_transaction_are_found():
     for ending, texts in json.loads((Path(__file__).parent / "../worker/endings.json").read_text()).items():
         assert [text for text in texts if (sql_text.ending_in(text) or "none") != ending] == []

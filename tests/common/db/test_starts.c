@@ -24,6 +24,9 @@ START_TEST(start_tells_why_it_failed) {
     char url[300];
     snprintf(url, sizeof url, "postgres://%s:hunter2@%s:%s/%s", PQuser(pg), PQhost(pg), PQport(pg), PQdb(pg));
     assert_first_down(url, ERROR_AUTH, "password authentication failed");
+    snprintf(url, sizeof url, "postgres://%s@%s:%s/%s?passfile=/no/such/file", PQuser(pg), PQhost(pg), PQport(pg),
+             PQdb(pg));
+    assert_first_down(url, ERROR_AUTH, "no password supplied");
     snprintf(url, sizeof url, "postgres://%s:%s@%s:%s/no_such_database", PQuser(pg), PQpass(pg), PQhost(pg),
              PQport(pg));
     assert_first_down(url, ERROR_AUTH, "\"no_such_database\" does not exist");

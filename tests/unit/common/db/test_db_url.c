@@ -2,20 +2,24 @@
 #include "common/db/db_url.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
+#include <stdio.h>
 #include <string.h>
 
 START_TEST(parameters_that_libpq_does_not_know_are_named) {
     static const struct {
         const char *url, *says;
     } cases[] = {
-        {"postgres://u:hunter2@h/d?schema=public", "know: schema. It is of another tool: remove it"},
-        {"postgresql://h/d?sslmode=require&pgbouncer=true&connection_limit=5",
-         "know: pgbouncer, connection_limit. They"},
+        {"postgres://u:hunter2@h/d?encoding=utf8", "know: encoding. It is of another tool: remove it"},
+        {"postgresql://h/d?sslmode=require&a=1&connection_limit=5&b=2", "know: a, b. They"},
+        {"postgres://u:hunter2@h/d?schema=publications", "write options=-csearch_path%3DNAME"},
+        {"postgres://h/d?schema=public&sslaccept=strict", "write sslmode=verify-full"},
+        {"postgres://h/d?sslidentity=me.p12&sslpassword=hunter2", "sslcert=FILE and sslkey=FILE"},
         {"postgres://h/d?pool-size=5&x.y=1", "know: pool-size, x.y."},
         {"postgres://h/d?sslmode=no-verify", "sslmode=no-verify, which"},
-        {"postgres://h/d?schema=a%zz", "know: schema."},
+        {"postgres://h/d?schema=a%zz", "the parameter schema,"},
         // These could be a piece of a password, or of whatever stands between.
         {"postgres://u:hunter2/x?hunter2=y@h/d", "malformed"},
+        {"postgres://u:1/x?pool=hunter2@h/d", "malformed"},
         {"postgres://u:1/x?sslmode=hunter2@h/d", "sslmode=..., which"},
         {"postgres://h/d?sslmode=hunter2 hunter2", "sslmode=..., which"},
         {"postgres://h/d?hunter2 x=1", "malformed"},
@@ -53,8 +57,31 @@ START_TEST(what_libpq_takes_is_taken) {
 }
 END_TEST
 
+START_TEST(parameters_of_an_orms_pool_are_ignored) {
+    static const char *const queries[] = {
+        "schema=public&sslmode=require",
+        "sslmode=require&schema=public",
+        "pgbouncer=true&connection_limit=1&sslmode=require&pool_timeout=0&socket_timeout=5&statement_cache_size=0",
+        "max_connection_lifetime=60&max_idle_connection_lifetime=9&pool=5&pool_max_conns=4&sslmode=require&",
+        "application_name=me@home&schema=public&sslmode=require",
+    };
+    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+        char url[200];
+        snprintf(url, sizeof url, "postgresql://u:a?pool=1&pool=2&b@h/d?%s", queries[i]);
+        struct error error = {0};
+        PQconninfoOption *options = db_url_read(url, &error);
+        ck_assert_msg(options, "%s: %s", url, error.text);
+        ck_assert_pstr_eq(db_url_value(options, "password"), "a?pool=1&pool=2&b");
+        ck_assert_pstr_eq(db_url_value(options, "dbname"), "d");
+        ck_assert_pstr_eq(db_url_value(options, "sslmode"), "require");
+        PQconninfoFree(options);
+    }
+}
+END_TEST
+
 void db_url_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "db_url", 10);
     tcase_add_test(tcase, parameters_that_libpq_does_not_know_are_named);
     tcase_add_test(tcase, what_libpq_takes_is_taken);
+    tcase_add_test(tcase, parameters_of_an_orms_pool_are_ignored);
 }
