@@ -122,6 +122,9 @@ declare
   step      constant text := case when inward is null then '%s(%s:%s=%s)' else '%s[%s:%s=%s]' end;
 begin
   problem := case
+    when exists (select from pg_attribute a where a.attrelid = referring.relation and a.attname = missing::name
+                                              and a.attgenerated = 'v') then
+      rowbell.column_absence(referring.relation, missing)
     when missing is not null then
       format('table %1$s has no column %2$I: %3$s[COLUMN] names a column of %3$s or a join table, '
              'and %3$s(COLUMN) a column of %4$s', referring.name, missing, goal.name, origin.name)

@@ -36,7 +36,7 @@ begin
     when publication.capture <> 'rows'
       then format('the events of table %s name no row: %s', publication.name,
                   rowbell.table_option_advice(publication, 'capture: rows', '--capture rows'))
-    when lost is not null then format('table %s has no column %I', publication.relation, lost)
+    when lost is not null then rowbell.column_absence(publication.relation, lost)
     when included is not null or not is_net
       then format('table %s %s: %s', publication.name,
                   case when is_net then 'does not include ' || array_to_string(lacks, ', ')

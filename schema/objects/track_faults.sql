@@ -86,7 +86,7 @@ create or replace function rowbell.track_faults(declared rowbell.object_types, r
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return array(
-    select format('table %s has no column %I', root.relation, c)
+    select rowbell.column_absence(root.relation, c)
       from unnest(rowbell.object_captured_columns(rowbell.object_reader(declared), root)) as c
      where rowbell.included_column(root, c) is null
     union all

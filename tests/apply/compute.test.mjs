@@ -79,3 +79,13 @@ test('compute: a dispatcher of 0.5.0 is refused, and doctor names one that start
   await p.refuses(file({ id: 'new.id' }), /upgrade the dispatchers first: process 1 on old/);
   assert.match((await p.run('doctor')).out, /compute has no time limit.*process 1 on old/);
 });
+
+test('a virtual column is refused with its cause', HANG, async t => {
+  const p = await project(t, SHOP, { roles: false });
+  if (Number(p.sql('show server_version_num')) < 180000) return t.skip('needs PostgreSQL 18');
+  p.sql('alter table orders add odd int generated always as (id % 2); alter table lines add ref int generated always as (order_id)');
+  for (const keys of [{ columns: ['odd'] }, { compute: { twice: 'new.odd * 2' } }, { becomes: { odd: 1 } }, { track: true, columns: ['odd'] },
+    { track: { where: 'new.odd = 1' } }, { join: ['lines[ref].sku'] }]) {
+    await p.refuses(file({ id: 'new.id' }, { lines: { scope: 'tenant' } }, keys), /column (odd|ref) of table \S+ is a virtual generated column/);
+  }
+});
