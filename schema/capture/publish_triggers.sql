@@ -2,6 +2,7 @@
 
 -- INTERNAL for everybody. Public functions call it with their caller's rights.
 -- Returns every table whose statements must be captured: the published table, its partitions and its children.
+-- The chunks of a hypertable are not among them.
 create or replace function rowbell.publish_relations(root oid) returns setof oid
 language sql stable
 begin atomic
@@ -9,7 +10,9 @@ begin atomic
     select root as relation
     union select i.inhrelid from pg_inherits i join tree t on i.inhparent = t.relation where not i.inhdetachpending)
   select t.relation from tree t   -- a join would read all of pg_class
-   where (select c.relkind in ('r', 'p') and c.relpersistence <> 't' from pg_class c where c.oid = t.relation);
+   where (select c.relkind in ('r', 'p') and c.relpersistence <> 't'
+                 and (c.oid = root or c.relnamespace::regnamespace::text <> :CHUNK_SCHEMA)
+            from pg_class c where c.oid = t.relation);
 end;
 
 -- Returns the tables whose rows Citus keeps in shards, and those shards. Statements on them pass our triggers by.
@@ -51,7 +54,10 @@ begin
     select i.inhparent as oid from pg_inherits i join pg_foreign_table f on f.ftrelid = i.inhrelid
     union select i.inhparent from over_foreign o join pg_inherits i on i.inhrelid = o.oid),
   targets as (
-    select r as oid, exists (select from pg_inherits i where i.inhparent = r) as has_children,
+    select r as oid,
+           exists (select from pg_inherits i
+                    where i.inhparent = r and (select c.relnamespace::regnamespace::text <> :CHUNK_SCHEMA
+                                                 from pg_class c where c.oid = i.inhrelid)) as has_children,
            capture = 'collection' or r in (select o.oid from over_foreign o) as blind
       from rowbell.publish_relations(root) as r)
   select t.oid::regclass, w.name,

@@ -100,7 +100,7 @@ begin atomic
 end;
 
 -- INTERNAL for everybody. Public functions call it with their caller's rights.
--- The OIDs and names of a table's descendants, including foreign tables.
+-- The OIDs and names of a table's descendants, including foreign tables, but not the chunks of a hypertable.
 create or replace function rowbell.published_parts(root oid) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -113,7 +113,7 @@ begin
       union select i.inhrelid from pg_inherits i join below b on i.inhparent = b.inhrelid where not i.inhdetachpending)
     select coalesce(jsonb_object_agg(c.oid::bigint, format('%I.%I', n.nspname, c.relname)), '{}')
       from below b join pg_class c on c.oid = b.inhrelid join pg_namespace n on n.oid = c.relnamespace
-     where c.relkind in ('r', 'p', 'f') and c.relpersistence <> 't');
+     where c.relkind in ('r', 'p', 'f') and c.relpersistence <> 't' and n.nspname <> :CHUNK_SCHEMA);
 end $$;
 
 -- The descendants that were added (create) or removed (delete) since the last report. Compares names if the stored OIDs are not valid.

@@ -70,6 +70,28 @@ begin
   having bool_and(not pg_index_column_has_property(i.indexrelid, 1, 'orderable'));
 end $$;
 
+-- Warns of what makes no events in a hypertable of TimescaleDB. Refuses one whose chunks capture would not recognize.
+create or replace function rowbell.publish_check_hypertable(relation regclass) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  chunk_schema name;
+begin
+  if exists (select from pg_extension e where e.extname = 'timescaledb') then   -- else anybody may own that schema
+    execute format('select h.associated_schema_name from %s h, pg_identify_object($1, $2, 0) o '
+                   'where (quote_ident(h.schema_name), quote_ident(h.table_name)) = (o.schema, o.name)',
+                   to_regclass('_timescaledb_catalog.hypertable'))
+      into chunk_schema using 'pg_class'::regclass, relation;
+  end if;
+  if chunk_schema <> :CHUNK_SCHEMA then
+    raise exception 'rowbell.publish: hypertable % keeps its chunks in schema %, and not in %',
+      relation, quote_ident(chunk_schema), :CHUNK_SCHEMA
+      using errcode = 'feature_not_supported', hint = 'Create it without associated_schema_name.';
+  elsif chunk_schema is not null then
+    raise warning 'rowbell.publish: table % is a hypertable: drop_chunks, retention policies and statements that name '
+                  'a chunk make no events', relation;
+  end if;
+end $$;
+
 -- Warns of the drawbacks of a table when it is first published.
 create or replace function rowbell.publish_warn_rare(was rowbell.published, wanted rowbell.published) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -79,7 +101,7 @@ begin
   if was.id is not null then
     return;
   end if;
-  perform rowbell.publish_warn_framework(wanted.relation);
+  perform rowbell.publish_warn_framework(wanted.relation), rowbell.publish_check_hypertable(wanted.relation);
   for drawback in select * from rowbell.table_drawbacks(wanted) loop
     raise warning 'rowbell.publish: table %: %. Run: %', drawback.relation, drawback.detail, drawback.sql;
   end loop;

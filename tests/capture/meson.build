@@ -80,6 +80,12 @@ test_scripts += {'citus-e2e': {
   'needs': ['npm'],
 }}
 
+test_scripts += {'timescale-e2e': {
+  'sources': files('timescale.test.mjs'),
+  'suites': ['capture', 'long'],
+  'needs': ['npm'],
+}}
+
 test_scripts += {'drift-e2e': {
   'sql_only': true,
   'sources': files('drift/drift.test.mjs'),
