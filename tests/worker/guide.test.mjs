@@ -60,14 +60,26 @@ testEachLogin('documented_workers: each example works, and survives a closed con
   assert.match(outputs[1], /welcome b@example.com/);
 
   signUp(GOOD, '{}');
-  q.sql(examples('sql')[0]);
+  const [loop, inOneTransaction] = examples('sql');
+  q.sql(inOneTransaction);
   assert.equal(await q.value(ATTEMPTS), 'delivered failed');
+  q.sql(`delete from rowbell.attempts; delete from rowbell.jobs_waiting`);
+
+  writeFileSync(`${cwd}/worker.sql`, loop);
+  const looping = q.start('psql', ['-X', q.url, '-f', 'worker.sql'], { cwd });
+  const LOOPS = `select count(*)::int from pg_stat_activity where datname = current_database() and query ^@ 'do $$'`;
+  await q.untilIs(`${LOOPS} and wait_event = 'PgSleep'`, 1);
+  signUp('{}', GOOD);
+  await q.untilIs(ATTEMPTS, 'failed delivered');
+  assert.match(await q.value(ERRORS), /null value in column "email"/);
+  looping.kill('SIGKILL');
+  await q.untilIs(LOOPS, 0);
 
   writeFileSync(`${cwd}/package.json`, '{"type": "module"}');
   writeFileSync(`${cwd}/handlers.js`, `export const handlers = ${exactlyOnce.match(/\{\n.*\}/s)[0]};`);
   const tested = q.start(...inNode(inTest), { cwd });
   assert.equal(await tested.ended, 0, tested.output);
-  assert.equal(q.sql('select count(*) from greetings'), '3');
+  assert.equal(q.sql('select count(*) from greetings'), '4');
 });
 
 test('snooze_health: a postponed job is no failure, and hides none', HANG, async t => {
