@@ -1,4 +1,5 @@
 #include "common/webhook/token_rule.h"
+#include <stddef.h>
 #include <sys/param.h>
 
 enum {
