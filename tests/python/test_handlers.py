@@ -289,7 +289,8 @@ def test_urls_of_sqlalchemy_are_read_and_no_error_quotes_one():
 
 def test_urls_of_prisma_are_read_unless_a_parameter_changes_their_meaning():
     for query in "schema=public", "pgbouncer=true&connection_limit=1&pool_timeout=0&max_idle_connection_lifetime=9&":
-        assert urls.settings_of(f"postgresql://u:a?pool=1&b@h/d?{query}") == {"user": "u", "password": "a?pool=1&b", "host": "h", "dbname": "d"}
+        settings = urls.settings_of(f"postgresql://u:a?pool=1&b@h/d?{query}")
+        assert settings == {"user": "u", "password": "a?pool=1&b", "host": "h", "dbname": "d"}
     assert urls.settings_of("postgres://h?pool=5&sslmode=require&schema=public") == {"host": "h", "sslmode": "require"}
     for query in "schema=publications", "schema=public&sslaccept=strict":
         with pytest.raises(urls.InvalidUrl):
