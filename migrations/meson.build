@@ -68,6 +68,7 @@ table_migrations = [
   '0067_age.sql',
   '0068_erasure.sql',
   '0069_release.sql',
+  '0070_stranded_changes.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

@@ -32,6 +32,8 @@ begin
       ('object_types',       'share row exclusive', null, 2),
       ('dumped_sources',     'share row exclusive', null, 2),
       ('heartbeats',         'share row exclusive', null, 2),
+      ('events_set_aside',   'share row exclusive', null, 2),
+      ('jobs_waiting',       'share row exclusive', null, 2),
     -- The last table migration that takes each lock. Those that the application's writes need come last.
       ('caller_key',         'access exclusive',    43,   1),
       ('portal_links',       'access exclusive',    43,   1),   -- a request must wait before it makes a ticket
@@ -51,7 +53,6 @@ begin
       ('expiries',           'access exclusive',    50,   1),
       ('streams',            'access exclusive',    53,   1),
       ('events_set_aside',   'access exclusive',    21,   1),
-      ('jobs_waiting',       'share',               21,   1),
       ('stream_log',         'share',               19,   1),
       ('search',             'access exclusive',    15,   1),
       ('timers',             'access exclusive',    40,   3),

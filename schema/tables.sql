@@ -1022,6 +1022,15 @@ create table rowbell.erased_events (
   erased_at timestamptz not null default now()          -- When it was erased.
 );
 
+-- The changes that a failure keeps from the stream, until live pages have been told.
+create table rowbell.stranded_changes (
+  id          bigint generated always as identity primary key,
+                                                        -- The order in which they are handled.
+  event_seq   bigint not null,                          -- The event.
+  builder     int,                                      -- The subscription whose job is stuck; NULL if the event itself is poisoned.
+  needs_reset boolean not null default false            -- Whether its root or tenant is unknown, so that it waits for the next reset.
+);
+
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (
   name            text primary key,                     -- The name of the file, without its extension.

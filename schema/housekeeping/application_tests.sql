@@ -77,6 +77,7 @@ begin
   delete from rowbell.attempts_stored;
   delete from rowbell.answers;
   delete from rowbell.alerts_pending;
+  delete from rowbell.stranded_changes;
   delete from rowbell.outages;
   update rowbell.subscription_state s
      set not_before = null, failing_since = null, refused_since = null, last_failure_at = null, last_error = null

@@ -126,6 +126,24 @@ begin
   end loop;
 end $$;
 
+-- Tells live pages of a root that has failed, since nobody knows whether it has changed. They get its address, or a
+-- reset if its row could not be looked up, or if its parent's scope is not that of the copy.
+create or replace function rowbell.track_stream_failed(
+  plan rowbell.object_plan, root rowbell.due_roots, copy rowbell.tracked_copies, present rowbell.object_change)
+returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if not rowbell.object_feeds_stream(plan.declared) then
+    return;
+  elsif present.op = 'delete' or (plan.declared).settings ? 'scope_node' and copy.object is not null
+                                 and copy.scope is distinct from present.scope then
+    perform rowbell.strand((plan.reader).id, array[root.last_seq], needs_reset => true);
+  elsif present.scope is not null or (plan.root).scope is null and not (plan.declared).settings ? 'scope_node' then
+    perform rowbell.object_stream(
+      plan.declared, rowbell.object_change_of(null, root.last_seq, root.key, scope => present.scope), false);
+  end if;
+end $$;
+
 -- Gives a root that cannot be read a poisoned job, which operators list and requeue as any other. Returns its seq if
 -- it is new, as after another error. The copy stays as it is.
 create or replace function rowbell.track_fail(
@@ -204,6 +222,7 @@ begin
       present.problem := sent.problem;
     end if;
     if present.problem is not null then
+      perform rowbell.track_stream_failed(plan, root, copy, present) where sends;
       failed := array_remove(failed || rowbell.track_fail(plan, root, copy, present.problem), null);
       continue;
     elsif present.object is null then

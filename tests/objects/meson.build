@@ -21,6 +21,7 @@ test_scripts += {
   'object_delivery-e2e': {'sources': files('delivery.test.mjs'), 'suites': ['objects'], 'needs': ['npm']},
   'object_migrations-e2e': {'sources': files('migrations.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
   'compute-e2e': {'sources': files('compute.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
+  'stranded-e2e': {'sources': files('stranded.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
   'warm-e2e': {'sources': files('warm.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
   'source_notes-integration': {
     'sql_only': true,

@@ -31,26 +31,9 @@ poisoned as (
   insert into rowbell.jobs_waiting as w (subscription_id, event_seq, state, attempts, last_class)
   select g.subscription_id, g.event_seq, 'poisoned', g.attempts, 'rejected' from gone g
   on conflict (subscription_id, event_seq) do update set state = 'poisoned', run_at = null
-),
--- The `damaged` entry. If the log takes no entry at all, it fails too, so that nothing is poisoned.
--- Its position follows the rule of stream_append.sql. Scope * reaches every subscriber.
--- Redis messages cannot carry this entry, so gateways are always woken by NOTIFY and read it from the log.
-mark as (
-  insert into rowbell.stream_log as l (stream_id, position, prev, event_seq, scope, name, key, op)
-  select @stream_id::int,
-         greatest(n.position + 1, (extract(epoch from clock_timestamp()) * 1000000)::bigint)
-           + case when (t.timeline, t.system_identifier)
-                       is distinct from (rowbell.timeline(), c.system_identifier)
-                  then 60000000 else 0 end,
-         coalesce(n.position, 0), g.event_seq, '*', '', null, 'damaged'
-    from gone g
-    join rowbell.streams t on t.id = @stream_id::int
-   cross join pg_control_system() c
-    left join (select e.position from rowbell.stream_log e
-                where e.stream_id = @stream_id::int order by e.position desc limit 1) n on true
-  returning l.position
 )
 select f.attempts, f.attempts >= 5, f.subscription_id,
-       (select rowbell.notify(:CHANNEL_STREAM, m.position::text)::text from mark m),
+       -- If the log takes no entry at all, this fails too, so that nothing is poisoned.
+       (select rowbell.stream_append_reset(@stream_id::int, g.event_seq)::text from gone g),
        (select rowbell.culprit_report(g.job, true, @sqlstate::text, @error::text)::text from gone g)
   from failed f;

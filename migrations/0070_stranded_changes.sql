@@ -1,0 +1,10 @@
+-- Live pages learn of the changes that a failure keeps from the stream.
+-- compatible_from: 68
+-- Runs once, as the schema's owner, in one transaction.
+
+create table rowbell.stranded_changes (
+  id          bigint generated always as identity primary key,
+  event_seq   bigint not null,
+  builder     int,
+  needs_reset boolean not null default false
+);

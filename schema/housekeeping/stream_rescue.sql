@@ -1,0 +1,161 @@
+-- Tells live pages of stranded changes (objects/stranded.sql). A page gets the address where the tenant is certain.
+-- Otherwise all pages get a reset, and the failures of the next half minute share the next one.
+
+-- HELPER for dispatcher.
+-- Appends a `damaged` entry, which resets every client, and returns its position. That follows the rule of
+-- dispatcher/stream/sql/stream_append.sql. The caller has the appenders' lock. Redis messages cannot carry this entry,
+-- so gateways are always woken by NOTIFY.
+create or replace function rowbell.stream_append_reset(stream int, seq bigint) returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  appended bigint;
+begin
+  insert into rowbell.stream_log as l (stream_id, position, prev, event_seq, scope, name, key, op)
+  select stream,
+         greatest(n.position + 1, (extract(epoch from clock_timestamp()) * 1000000)::bigint)
+           + case when (t.timeline, t.system_identifier) = (rowbell.timeline(), c.system_identifier)
+                  then 0 else 60000000 end,
+         coalesce(n.position, 0), seq, '*', '', null, 'damaged'
+    from rowbell.streams t cross join pg_control_system() c
+    left join (select e.position from rowbell.stream_log e
+                where e.stream_id = stream order by e.position desc limit 1) n on true
+   where t.id = stream and t.state = 'on'
+  returning l.position into appended;
+  perform rowbell.notify(:CHANNEL_STREAM, appended::text);
+  return appended;
+end $$;
+
+-- Appends a reset if a stranded change needs one, and the last one is old enough. It covers all that are stranded.
+create or replace function rowbell.rescue_by_reset(stream int) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  since constant timestamptz := now() - interval '30 s';
+  cause constant bigint := (select min(c.event_seq) from rowbell.stranded_changes c where c.needs_reset);
+begin
+  if cause is null or exists (
+       select from rowbell.stream_log l
+        where l.stream_id = stream and l.scope = '*' and l.position > (extract(epoch from since) * 1000000)::bigint
+          and l.op = 'damaged' and l.appended_at between since and now()) then
+    return false;
+  end if;
+  perform pg_advisory_xact_lock(:LOCK_STREAM_APPEND, stream);
+  delete from rowbell.stranded_changes;
+  perform rowbell.stream_append_reset(stream, cause);
+  return true;
+end $$;
+
+-- True if the stream learns of an event through this builder. For a tracker's own jobs, see track_stream_failed.
+create or replace function rowbell.builder_feeds_stream(builder int, event rowbell.events) returns boolean
+language sql stable
+return (event).data is null and exists (
+  select from rowbell.built_types() o
+   where o.subscription_id = builder
+     and rowbell.object_feeds_stream(o, (select t.published_id from rowbell.event_types t
+                                          where t.id = (event).type_id)));
+
+-- Gives the stream the address of an event that has no jobs. Returns false if that is not enough, because a builder
+-- would have found a root for it, or if the same fault stops this job too.
+create or replace function rowbell.rescue_event(stream rowbell.subscriptions, event rowbell.events) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  takers constant int[] := array(select * from rowbell.routes_matching(event.type_id, event.scope));
+begin
+  if event.op is not null and stream.id = any (takers) then
+    perform rowbell.queue_direct(stream, rowbell.direct_events(
+              stream, t.type, array[event.subject], array[jsonb_build_object('repair', stream.name)],
+              array[event.key], array[event.scope], event.op))
+       from rowbell.event_types t where t.id = event.type_id;
+  end if;
+  return not exists (select from unnest(takers) as taker where rowbell.builder_feeds_stream(taker, event));
+exception when others then
+  if rowbell.error_spares_no_table(sqlstate) then
+    raise;
+  end if;
+  return false;
+end $$;
+
+-- INTERNAL for dispatcher.
+-- Takes the next stranded changes, and does what needs none of the application's tables. Returns how many it has
+-- `taken`, and the `jobs` whose roots must be looked up. After a reset it takes none, because it holds up appenders.
+create or replace function rowbell.rescue_take(out taken int, out jobs rowbell.stranded_changes[])
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  most   constant int := 100;
+  stream constant rowbell.streams := (select t from rowbell.streams t);
+  change rowbell.stranded_changes;
+  event  rowbell.events;
+begin
+  taken := 0;
+  if stream.state <> 'on' or rowbell.rescue_by_reset(stream.id) then
+    return;
+  end if;
+  for change in
+      delete from rowbell.stranded_changes c
+       where c.id = any (array(select k.id from rowbell.stranded_changes k where not k.needs_reset
+                                order by k.id limit most))
+      returning * loop
+    taken := taken + 1;
+    select * into event from rowbell.events e where e.seq = change.event_seq;
+    if change.builder is null then
+      perform rowbell.strand(null, array[event.seq], needs_reset => true) from rowbell.subscriptions s
+        where s.id = stream.subscription_id and case when event.seq > 0 then not rowbell.rescue_event(s, event) end;
+    elsif event.seq is not null and rowbell.builder_feeds_stream(change.builder, event) then
+      if event.key is null then
+        perform rowbell.strand(change.builder, array[event.seq], needs_reset => true);
+      else
+        jobs := jobs || change;
+      end if;
+    end if;
+  end loop;
+end $$;
+
+-- HELPER for dispatcher.
+-- Gives the stream the roots of a builder's jobs, as building them would. Returns false if a root or its tenant is
+-- unknown. That is so for a tracker, which knows what has changed only by reading the object.
+create or replace function rowbell.rescue_jobs(builder int, seqs bigint[]) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  no_limit constant int := 2 ^ 30;
+  plans    constant rowbell.object_plan[] := rowbell.object_plans(builder);
+  plan     rowbell.object_plan;
+  changes  rowbell.object_change[];
+begin
+  foreach plan in array plans loop
+    continue when not rowbell.object_feeds_stream(plan.declared);
+    if (plan.declared).source ? 'track' then
+      return false;
+    end if;
+    changes := rowbell.object_find_changes(plan, seqs, true, no_limit);
+    perform rowbell.objects_store(plans, rowbell.object_streamed(plan.reader, changes), '{}', null, fans_out => false);
+    if exists (select from unnest(changes) c
+                where c.problem is not null
+                  and (c.key is null or (plan.declared).settings ? 'scope_node' and c.scope is null)) then
+      return false;
+    end if;
+  end loop;
+  return true;
+end $$;
+
+-- HELPER for dispatcher.
+-- Does one step, and returns the number of stranded changes that it has handled. Those of a busy table stay.
+create or replace function rowbell.stream_rescue() returns int
+language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  step  constant record := rowbell.rescue_take();
+  done  int := step.taken;
+  batch record;
+begin
+  for batch in select j.builder, array_agg(distinct j.event_seq) as seqs, count(*) as changes
+                 from unnest(step.jobs) j group by j.builder loop
+    begin
+      perform rowbell.strand(batch.builder, batch.seqs[:1], needs_reset => true)
+        where not rowbell.rescue_jobs(batch.builder, batch.seqs);
+    exception when object_in_use or lock_not_available or transaction_rollback then
+      perform rowbell.strand(batch.builder, batch.seqs);
+      done := done - batch.changes;
+    when others or query_canceled then
+      perform rowbell.strand(batch.builder, batch.seqs[:1], needs_reset => true);
+    end;
+  end loop;
+  return done;
+end $$;
