@@ -565,7 +565,7 @@ begin
       ('stranded_changes', 'id', 'The order in which they are handled.'),
       ('stranded_changes', 'event_seq', 'The event.'),
       ('stranded_changes', 'builder', 'The subscription whose job is stuck; NULL if the event itself is poisoned.'),
-      ('stranded_changes', 'needs_reset', 'Whether its root or tenant is unknown, so that it waits for the next reset.'),
+      ('stranded_changes', 'needs_reset', 'Whether its root or tenant is unknown, so it waits for a reset.'),
       ('erasure', null, 'What rowbell.erase_events knows between two steps: see schema/erasure/erase_phases.sql.'),
       ('erasure', 'scope', 'The tenant, as rowbell.scope_of stores it; NULL for any.'),
       ('erasure', 'subject', 'The subject; NULL for any.'),

@@ -1,4 +1,4 @@
--- A change is stranded if a failure keeps it from the stream. Its pages would be stale until somebody repairs that (G5).
+-- A change is stranded if a failure keeps it from the stream. Its pages would be stale until a repair (G5).
 -- This file notes such changes, and housekeeping/stream_rescue.sql tells the pages.
 
 -- HELPER for dispatcher.

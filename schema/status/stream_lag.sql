@@ -3,8 +3,8 @@
 -- INTERNAL for gateway.
 -- Returns the age in seconds of the oldest change that is on its way to the stream's log, 0 if there is none, and NULL
 -- if a table is locked. It reads the front of each queue: the outbox, the stream's jobs, and the jobs and due roots of
--- the builders that stream something, which are those with joined tables. What is set aside, waiting, held or poisoned
--- does not count, because it delays nothing else.
+-- the builders that stream something. What is set aside, waiting or held does not count, because it delays nothing
+-- else. Poison counts until a housekeeper has taken it (housekeeping/stream_rescue.sql).
 --
 -- An event has the time of its write, which can be long before its commit or its requeue. But a lag grows no faster
 -- than time passes, so the caller gives at_most: its last result plus the seconds since then, or NULL at first.
@@ -24,8 +24,7 @@ begin
     select s.id, t.tick_seq, case when t.begun_at is not null then t.due_at end as due_at
       from (select stream as id
             union
-            select o.subscription_id from rowbell.built_types() o
-             where jsonb_array_length(o.settings -> 'joined') > 1 or o.settings ? 'scope_node') f
+            select o.subscription_id from rowbell.built_types() o where rowbell.object_feeds_stream(o)) f
      cross join lateral (select k.id from rowbell.subscriptions k where k.id = f.id and k.state = 'active' limit 1) s
       left join lateral (select * from rowbell.trackers k where k.subscription_id = s.id limit 1) t on true
   )
@@ -36,6 +35,8 @@ begin
               where k.fanned_out_at is null and k.poisoned_at is null and k.retry_at is null
                 and k.seq >= (select rowbell.events_start())
               order by k.seq limit most_events) e),
+    (select (select e.occurred_at from rowbell.events e where e.seq = c.event_seq limit 1)
+       from rowbell.stranded_changes c where not c.needs_reset order by c.id limit 1),
     (select min(least(
               (select (select e.occurred_at from rowbell.events e where e.seq = j.event_seq limit 1)
                  from rowbell.jobs j

@@ -1,4 +1,4 @@
-// The README's rowbell.yaml sends the webhook that the README shows.
+// The README's commands send the webhook and the page's event that it shows. tests/compose has those for Compose.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
-import { blocks, until, world } from './world.mjs';
+import { blocks, freePort, until, world } from './world.mjs';
 
 const ORDERS = `create table orders (id int primary key, tenant text, status text, total numeric);
   create table lines (id int primary key, order_id int references orders on delete cascade, sku text);
@@ -33,8 +33,12 @@ test('README.md: the file sends the webhook that is printed, and no other', { ti
   const commands = blocks('README.md', 'sh').find(block => block.includes('rowbell apply'));
   const [secret] = sh(`cd ${folder}\n${commands}\necho $BILLING_SECRET`).match(/whsec_\S+(?=\n$)/);
   sql('update orders set total = total + 1');
-  const serve = spawn('bash', ['-c', `exec ${blocks('README.md', 'sh').at(-1)}`], { env: { ...env, ROWBELL_ALLOW_EGRESS: '127.0.0.1' }, stdio: 'ignore' });
-  t.after(() => serve.kill() && once(serve, 'exit'));
+  const script = blocks('README.md', 'sh').find(block => block.includes('rowbell serve')).replaceAll('8080', await freePort());
+  const serve = spawn('bash', ['-c', `${script}\nwait`],
+    { env: { ...env, ROWBELL_ALLOW_EGRESS: '127.0.0.1', no_proxy: '*' }, stdio: ['ignore', 'pipe', 'ignore'], detached: true });
+  t.after(() => process.kill(-serve.pid) && once(serve, 'close'));
+  let page = '';
+  serve.stdout.on('data', chunk => { page += chunk; });
   await until('the paid order is sent', () => requests.length > 0 && sql(IDLE) === 't');
 
   assert.equal(requests.length, 1);
@@ -43,6 +47,10 @@ test('README.md: the file sends the webhook that is printed, and no other', { ti
   const sent = new Webhook(secret).verify(body, headers), printed = JSON.parse(printedBody);
   assert.deepEqual(sent, { ...printed, id: sent.id, timestamp: sent.timestamp, data: { ...printed.data, version: sent.data.version } });
   for (const [, name, value] of printedHead.matchAll(/^([\w-]+): (.*)/gm)) assert.equal(headers[name]?.length, value.length, name);
+
+  await until('the page is connected', () => page.includes('event: ping'));
+  sql('update orders set total = 40 where id = 7');
+  await until('the page learns of the change', () => page.includes(blocks('README.md', 'text')[0]));
 
   sql(`insert into orders values (9, 'acme', 'open', 1), (10, 'acme', 'paid', 0); insert into lines values (3, 10, 'nail');
     update orders set total = 2 where id = 10; delete from orders where id = 7`);
