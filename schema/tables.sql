@@ -1028,7 +1028,7 @@ create table rowbell.stranded_changes (
                                                         -- The order in which they are handled.
   event_seq   bigint not null,                          -- The event.
   builder     int,                                      -- The subscription whose job is stuck; NULL if the event itself is poisoned.
-  needs_reset boolean not null default false            -- Whether its root or tenant is unknown, so that it waits for the next reset.
+  needs_reset boolean not null default false            -- Whether its root or tenant is unknown, so it waits for a reset.
 );
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
