@@ -15,7 +15,6 @@ test_programs += {'db_conn-integration': {
 
 test_programs += {'http_client-integration': {
   'sources': files(
-    'http/client/llhttp_major.c',
     'http/client/main.c',
     'http/client/world.c',
     'http/client/test_addresses.c',

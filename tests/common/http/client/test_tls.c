@@ -385,7 +385,9 @@ START_TEST(calls_with_other_certificates_share_no_session) {
     for (int round = 0; round < 2; round++) {
         int status = round == 0 ? 200 : TLS_SERVER_RESUMED;
         for (size_t i = 0; i < 3; i++) {
-            ck_assert_int_eq(post_to_host(&tls, "127.0.0.1", calls[i]).outcome.status, status);
+            int actual = post_to_host(&tls, "127.0.0.1", calls[i]).outcome.status;
+            // Newer versions of libcurl resume no session that has a client certificate.
+            ck_assert_msg(actual == status || (calls[i].certificate_pem && actual == 200), "call %zu: %d", i, actual);
         }
         ck_assert_int_eq(post_trusting(&tls), status);
         ck_assert_pstr_eq(post_to_host(&tls, "127.0.0.1", distrusting).outcome.code, "certificate_untrusted");

@@ -53,5 +53,3 @@ void connections_tests(Suite *suite);
 void addresses_tests(Suite *suite);
 void proxy_tests(Suite *suite);
 void tls_tests(Suite *suite);
-
-extern const int llhttp_major; // the version of the parser of answers
