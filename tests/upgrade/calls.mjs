@@ -114,6 +114,23 @@ const CALLS = [
   ['operator', 'rowbell stream off --json', SINCE.guards],
   ['operator', 'select rowbell.set_stream(true)', SINCE.guards],
 
+  ['app', `select rowbell.export('boards') -> 'types' as types, rowbell.export('boards') -> 'tables' as tables`, SINCE.tracking],
+  ['app', `select body::jsonb, hidden from rowbell.job_body('carded', (select min(seq) from rowbell.attempt_log('carded')))`,
+    SINCE.tracking],
+  ['admin', `select status, answer from rowbell.job_answers('quoted', (select min(seq) from rowbell.attempt_log('quoted')))`,
+    SINCE.tracking],
+  ['admin', 'rowbell subscription preview quoted --type quote.accepted --key 3 --body "{{data.object}}"', SINCE.tracking],
+  ['admin', 'rowbell subscription preview carded --type card.changed --key 3 --op delete --body "{{data.object}}"', SINCE.tracking],
+  ['operator', 'rowbell type show quote.accepted --json', SINCE.tracking],
+  ['operator', 'rowbell type show card.done --json', SINCE.tracking],
+  ['operator', 'rowbell job list --subscription objects.quotes --state poisoned --json', SINCE.tracking],
+  ['operator', 'rowbell job list --subscription quoted --class erased --state cancelled --json', SINCE.tracking],
+  ['app', `select state, sent from rowbell.backfill_status('newcomer')`, SINCE.tracking],
+  ['app', `select rowbell.set_type_source('card.done', '{"of": "card.changed", "operations": ["delete"]}')`, SINCE.tracking],
+  ['admin', 'rowbell event erase --subject quotes/1 --scope cyberdyne --yes --json', SINCE.tracking],
+  ['admin', `select role from rowbell.trusted_roles`, SINCE.tracking],
+  ['admin', `select rowbell.trust_role('treasury', trusted => false)`, SINCE.tracking],
+
   // The operator repairs.
   ['operator', `select rowbell.cancel_job('failing', min(event_seq)) from rowbell.jobs_waiting where state = 'waiting'`],
   ['operator', `select rowbell.requeue_jobs('refusing', states => '{poisoned}')`],

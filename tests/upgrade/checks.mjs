@@ -14,6 +14,7 @@ import { assertObjectsDelivered, continueObjects } from './objects.mjs';
 import { Receiver } from './receiver.mjs';
 import { SINCE } from './releases.mjs';
 import { available, commit, eventsFor, WEBHOOKS, WRITES } from './shop.mjs';
+import { assertTrackingDelivered, continueTracking } from './tracking.mjs';
 
 export const MODES = {
   'with roles': { roles: true },
@@ -166,9 +167,11 @@ export async function assertAllDelivered(shop) {
   if (has('features')) await continueFeatures(shop);
   if (has('endpoints')) await continueCluster(shop);
   if (has('objects')) await continueObjects(shop);
+  if (has('tracking')) await continueTracking(shop);
   const [, , gateway] = await Promise.all(PROCESSES.map(name => shop.start(name)));
   await eventually(async () => assert.deepEqual(await shop.sql('postgres', `
-    select s.name, j.state from rowbell.job_states j join rowbell.subscriptions s on s.id = subscription_id where s.kind <> 'worker'
+    select s.name, j.state from rowbell.job_states j join rowbell.subscriptions s on s.id = subscription_id
+     where s.kind <> 'worker' and j.event_seq not in (select event_seq from rowbell.erased_events)
     union all select 'event', seq::text from rowbell.events where fanned_out_at is null`), [], shop.log));
   assertWebhooksDelivered(shop);
   await assertIndexed(shop);
@@ -180,6 +183,7 @@ export async function assertAllDelivered(shop) {
   if (has('endpoints')) await assertEndpointsDelivered(shop);
   if (has('endpoints')) await assertClusterDelivered(shop);
   if (has('objects')) await assertObjectsDelivered(shop);
+  if (has('tracking')) await assertTrackingDelivered(shop);
   if (has('guards')) await assertGuardsHold(shop);
   await stopWithoutComplaints(shop);
   if (has('endpoints')) await assertCustomersTold(shop);

@@ -83,13 +83,23 @@ const adoptNumbering = ({ tables }, { schema }) => (schema < SINCE.customers ? '
     from rowbell.published p where p.id = v.published_id and v.columns[cardinality(v.columns)] like '{%';
   update rowbell.document_sources set catalog = rowbell.catalog_id(), tables = ${renumbered('tables', tables)};`);
 
-// So do objects, and the answers that may quote them.
-function adoptObjects({ tables }, { schema }) {
+// So do objects, and the answers that may quote them. Later releases keep these sources in notes. A tracker's shape is
+// a hash that includes them, and the tracker would read all its roots again if that differed. It has also got jobs
+// because its tables have new object ids.
+function adoptObjects({ tables, at }, { schema }) {
   const adopted = sources =>
     `${sources} || jsonb_build_object('catalog', rowbell.catalog_id(), 'tables', ${renumbered(`${sources} -> 'tables'`, tables)})`;
-  return schema < SINCE.objects ? '' : `
+  if (schema < SINCE.objects) return '';
+  return schema < SINCE.tracking ? `
     update rowbell.event_values v set new[2] = ${adopted('v.new[2]')} where v.columns is null and v.new[2] ? 'catalog';
-    update rowbell.answers set sources = array(select ${adopted('s')} from unnest(sources) s) where sources is not null;`;
+    update rowbell.answers set sources = array(select ${adopted('s')} from unnest(sources) s) where sources is not null;` : `
+    with woken as (delete from rowbell.events where occurred_at > '${at}' and data ->> 'repair' ^@ 'tracked.' returning seq)
+      delete from rowbell.jobs where event_seq in (table woken);
+    update rowbell.source_notes set sources = ${adopted('sources')};
+    update rowbell.tracked_shapes set sources = ${adopted('sources')};
+    select format('update rowbell.%I set shape = %s where shape = %s',
+                  name, jsonb_hash_extended(jsonb_set(outline, '{sources}', sources), 0), shape)
+      from rowbell.tracked_shapes, unnest('{trackers,tracked_copies,tracked_shapes}'::text[]) name \\gexec`;
 }
 
 // `origins` are the addresses of today's receiver.

@@ -9,6 +9,7 @@ import { askPortal } from './customers.mjs';
 import { eventually } from './installation.mjs';
 import { dataOf, winDeal, wonDeal } from './objects.mjs';
 import { buildRelease, isInHistory, LAST, releaseOf, RELEASES, SINCE } from './releases.mjs';
+import { acceptedQuote, acceptQuote, addCard, card } from './tracking.mjs';
 
 // The script of `migrate --print` up to the end of one step, and the rest.
 async function scriptAround(shop, text) {
@@ -306,26 +307,27 @@ test('each object is built once while the last release is upgraded, and then run
       const write = async client => {
         const id = first + written.length;
         written.push(id);
-        await client.query(winDeal(id));
+        await client.query([winDeal(id), acceptQuote(id), addCard(id)].join(';'));
       };
       // A delivery may be repeated, with the same version.
-      const arrived = () => [...new Map(dataOf(shop, 'won').filter(({ key }) => key >= first)
+      const arrived = webhook => [...new Map(dataOf(shop, webhook).filter(({ key }) => key >= first)
         .map(({ key, version, object }) => [`${key} ${version}`, object])).values()];
       const writer = await connect(t, shop, 'app');
       const assertFlows = async () => {
         for (let i = 0; i < 20; i++) await write(writer);
-        await eventually(() => assert.deepEqual(arrived(), written.map(wonDeal)));
+        await eventually(() => assert.deepEqual(['won', 'quoted', 'carded'].map(arrived), // plain, computed and tracked
+          [written.map(wonDeal), written.map(acceptedQuote), written.map(() => card())]));
       };
       shop.build = build;
       await startFleet();
       shop.build = today;
       await assertFlows();
-      await migrateBeside(t, shop, [write], () => assert.ok(arrived().length > 40));
+      await migrateBeside(t, shop, [write], () => assert.ok(arrived('won').length > 40));
       await assertFlows();
       await Promise.all([startFleet(), assertFlows()]);
       await assertFlows();
       assert.equal(await count(shop, `rowbell.events e join rowbell.event_types t on t.id = e.type_id
-        where t.type = 'deal.won' and e.subject ~ '^deals/...'`), written.length);
+        where t.type in ('deal.won', 'quote.accepted', 'card.changed') and e.subject ~ '/...'`), 3 * written.length);
       assert.doesNotMatch(shop.log, /level=error/);
     });
   }

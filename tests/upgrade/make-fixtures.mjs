@@ -16,6 +16,7 @@ import { writeCalledFunctions } from './previous-release.mjs';
 import { ENGINE_AUTHORIZATION, Receiver } from './receiver.mjs';
 import { buildRelease, LAST, RELEASES, SINCE } from './releases.mjs';
 import { available, commit, DEPENDENTS, OPERATOR_DEPENDENTS, PUBLICATIONS, TABLES, WEBHOOKS, WRITES } from './shop.mjs';
+import { installTracking, leaveTracking, startTracking, useTracking } from './tracking.mjs';
 
 const OWN_SECRET = 'a secret that the partner chose';
 
@@ -84,8 +85,9 @@ async function subscribe(shop, release, { origins, secrets, statuses }) {
 }
 
 // Waits until the lanes have done all that they can.
-const settle = shop => eventually(async () => assert.deepEqual(await shop.values('postgres', `
+const settle = (shop, release) => eventually(async () => assert.deepEqual(await shop.values('postgres', `
   select name from rowbell.jobs join rowbell.subscriptions s on s.id = subscription_id where kind <> 'worker'
+  ${release.schema >= SINCE.tracking ? `union select 'a root' from rowbell.due_roots` : ''}
   union select 'an event' from rowbell.events where fanned_out_at is null
   union select 'a walk' from rowbell.index_walks where phase <> 'done'`), [], shop.log));
 
@@ -96,10 +98,11 @@ const awaitSamples = shop => eventually(async () => assert.deepEqual(await shop.
 // Leaves events and jobs in every state. Returns what the shop's users have kept.
 async function work(shop, release, receiver, tyrell) {
   const [, , gateway] = await Promise.all(PROCESSES.map(name => shop.start(name)));
-  await settle(shop);
+  await settle(shop, release);
   const position = (await readStream(gateway, {}, messages => messages.some(({ id }) => id))).find(({ id }) => id).id;
   const receipts = { dispatched: await commit(shop, WRITES.dispatched, release) };
-  await settle(shop);
+  if (release.schema >= SINCE.tracking) await startTracking(shop);
+  await settle(shop, release);
   if (release === LAST) await awaitSamples(shop);
   await shop.stop();
   const [seq] = await shop.values('postgres', `select seq from rowbell.events where key = 'p2'`);
@@ -117,7 +120,9 @@ async function work(shop, release, receiver, tyrell) {
   if (release.schema >= SINCE.features) await useFeatures(shop);
   if (release.schema >= SINCE.customers) await useCustomers(shop);
   if (release.schema >= SINCE.endpoints) await useCluster(shop, receiver);
+  if (release.schema >= SINCE.tracking) await useTracking(shop);
   if (release.schema >= SINCE.objects) await useObjects(shop);
+  if (release.schema >= SINCE.tracking) await leaveTracking(shop, receiver);
   if (release.schema >= SINCE.endpoints) await useEndpoints(shop, receiver, tyrell);
   receipts.pending = await commit(shop, WRITES.pending, release);
   const leases = release.schema < SINCE.workers ? [] : await shop.values('app', `select token from rowbell.worker_fetch('mailer', 1, '1 hour')`);
@@ -149,6 +154,7 @@ async function makeFixture(release, build, mode) {
     const tyrell = release.schema >= SINCE.endpoints ? await installEndpoints(shop, receiver) : undefined;
     if (release.schema >= SINCE.endpoints) await installCluster(shop);
     if (release.schema >= SINCE.objects) await installObjects(shop, receiver);
+    if (release.schema >= SINCE.tracking) await installTracking(shop, receiver);
     const kept = await work(shop, release, receiver, tyrell);
     if (release === LAST) await assertEveryTableUsed(shop);
     assert.deepEqual(receiver.faults, []);

@@ -12,6 +12,7 @@ export const RELEASES = [
   { commit: '6380e52d', schema: 41 },
   { commit: '7e81b7be', schema: 48 },
   { commit: 'ab33e214', schema: 58 },
+  { commit: 'f39bbe66', schema: 68 },
 ];
 export const LAST = RELEASES.at(-1);
 export const releaseOf = schema => RELEASES.find(release => release.schema === schema);
@@ -19,7 +20,7 @@ export const releaseOf = schema => RELEASES.find(release => release.schema === s
 // The schema versions that introduced something that these tests use.
 export const SINCE = {
   owners: 11, capture: 16, workers: 17, subscopes: 19, mappings: 26, batches: 28, features: 35, customers: 41,
-  endpoints: 48, objects: 58, guards: 58,
+  endpoints: 48, objects: 58, guards: 58, tracking: 68,
 };
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
