@@ -12,14 +12,22 @@
 #include <string.h>
 
 static const char head[] =
-    "// Written by `rowbell generate client` from the published tables: run it again after `rowbell publish`.\n";
+    "// Written by `rowbell generate client` from the published tables: run it again after `rowbell publish` or\n"
+    "// `rowbell apply`.\n";
 
 static const char queries_comment[] = "// What to read with: every query of a table begins with `all`, those of many "
                                       "rows with `list`, and that of one row is\n"
                                       "// `row`.\n";
 
 static const char keys_comment[] =
-    "// For connect(): the queries that a change touches. An empty key is the whole collection.\n";
+    "// For connect(): the queries that a change touches. An empty key is the whole collection. The change of\n"
+    "// a joined table arrives as a change of its root, so a root also touches the tables that its types join.\n";
+
+struct table {
+    const char *name;
+    json_object *key;   // the names of the key's columns
+    json_object *joins; // the names of the tables that its types join
+};
 
 static bool is_identifier(const char *text) {
     if (text[0] == 0 || isdigit((unsigned char)text[0])) {
@@ -61,7 +69,9 @@ static void append_array(struct buffer *out, json_object *key, bool names) {
     }
 }
 
-static void append_queries(struct buffer *out, const char *table, json_object *key) {
+static void append_queries(struct buffer *out, const struct table *published) {
+    const char *table = published->name;
+    json_object *key = published->key;
     append_property(out, table);
     buffer_text(out, "{\n    all: [");
     append_string(out, table);
@@ -82,45 +92,62 @@ static void append_queries(struct buffer *out, const char *table, json_object *k
     buffer_text(out, "  },\n");
 }
 
-static void append_keys(struct buffer *out, const char *table, json_object *key) {
-    append_property(out, table);
-    if (json_object_array_length(key) == 0) {
-        buffer_text(out, "[[");
-        append_string(out, table);
-        buffer_text(out, "]],\n");
-        return;
+// Ends a list of query keys with the prefix of each joined table. A change does not say which of their rows it is for.
+static void append_joins(struct buffer *out, const struct table *table) {
+    for (size_t i = 0; i < json_object_array_length(table->joins); i++) {
+        buffer_text(out, ", [");
+        append_string(out, json_object_get_string(json_object_array_get_idx(table->joins, i)));
+        buffer_text(out, "]");
     }
-    buffer_text(out, "(key: string) => (key === \"\" ? [[");
-    append_string(out, table);
-    buffer_text(out, "]] : [[");
-    append_string(out, table);
-    buffer_text(out, ", \"list\"], [");
-    append_string(out, table);
-    buffer_text(out, ", \"row\", key]]),\n");
+    buffer_text(out, "]");
 }
 
-// Adds the key of each table to `tables`, under the table's name.
-static bool read_keys(const PGresult *rows, json_object *tables, struct error *ret_error) {
+static void append_keys(struct buffer *out, const struct table *table) {
+    bool has_rows = json_object_array_length(table->key) > 0;
+    append_property(out, table->name);
+    buffer_text(out, has_rows ? "(key: string) => (key === \"\" ? [[" : "[[");
+    append_string(out, table->name);
+    buffer_text(out, "]");
+    append_joins(out, table);
+    if (has_rows) {
+        buffer_text(out, " : [[");
+        append_string(out, table->name);
+        buffer_text(out, ", \"list\"], [");
+        append_string(out, table->name);
+        buffer_text(out, ", \"row\", key]");
+        append_joins(out, table);
+        buffer_text(out, ")");
+    }
+    buffer_text(out, ",\n");
+}
+
+// Adds an object with `key` and `joins` to `tables` for each table, under the table's name.
+static bool read_tables(const PGresult *rows, json_object *tables, struct error *ret_error) {
     for (int row = 0; row < PQntuples(rows); row++) {
-        json_object *key = result_json_parse(PQgetvalue(rows, row, 1), json_type_array, ret_error);
-        if (!key) {
-            return false;
+        json_object *members = json_object_new_object();
+        json_object_object_add(tables, PQgetvalue(rows, row, 0), members);
+        for (int column = 1; column < PQnfields(rows); column++) {
+            json_object *names = result_json_parse(PQgetvalue(rows, row, column), json_type_array, ret_error);
+            if (!names) {
+                return false;
+            }
+            json_object_object_add(members, PQfname(rows, column), names);
         }
-        json_object_object_add(tables, PQgetvalue(rows, row, 0), key);
     }
     return true;
 }
 
 static void append_each(struct buffer *out, json_object *tables,
-                        void (*append)(struct buffer *out, const char *table, json_object *key)) {
-    json_object_object_foreach(tables, table, key) {
-        append(out, table, key);
+                        void (*append)(struct buffer *out, const struct table *table)) {
+    json_object_object_foreach(tables, name, members) {
+        struct table table = {name, json_object_object_get(members, "key"), json_object_object_get(members, "joins")};
+        append(out, &table);
     }
 }
 
-static void append_name(struct buffer *out, const char *table, json_object *key) {
+static void append_name(struct buffer *out, const struct table *table) {
     buffer_text(out, "  ");
-    append_string(out, table);
+    append_string(out, table->name);
     buffer_text(out, ",\n");
 }
 
@@ -147,14 +174,14 @@ bool run_generate_client(struct cli *cli, struct error *ret_error) {
         !cli_query(cli, &sql_generate_client, 0, NULL, &tables, ret_error)) {
         return false;
     }
-    json_object *keys = json_object_new_object();
-    bool ok = cli->json || read_keys(tables, keys, ret_error);
+    json_object *by_name = json_object_new_object();
+    bool ok = cli->json || read_tables(tables, by_name, ret_error);
     if (cli->json) {
         output_rows(tables, true);
     } else if (ok) {
-        write_typescript(keys, module ? module : "rowbell");
+        write_typescript(by_name, module ? module : "rowbell");
     }
-    json_object_put(keys);
+    json_object_put(by_name);
     PQclear(tables);
     return ok;
 }

@@ -79,8 +79,8 @@ test('every published table that still exists is in it', async () => {
     assert.deepEqual(Object.keys(made.queryKeys).sort(), [...made.tables].sort());
     assert.equal(Object.getPrototypeOf(made.keysByTable), Object.prototype);
     assert.deepEqual(JSON.parse(await rowbell('--json')).slice(3), [
-        { table: 'posts', key: ['id'] },
-        { table: 'texts', key: ['class', 'a b'] },
+        { table: 'posts', key: ['id'], joins: [] },
+        { table: 'texts', key: ['class', 'a b'], joins: [] },
     ]);
     assert.match(await rowbell(), /^import \{ rowKey, type KeysByTable \} from "rowbell";$/m);
 });
@@ -105,4 +105,29 @@ test('what a change touches is what the page reads with', async () => {
     assert.equal(line, '');
     assert.ok(hit('log', line, log.list()));
     for (const query of [posts.row('another'), posts.list(), posts.all]) assert.ok(hit('posts', '', query));
+});
+
+test('the change of a root touches the tables that its types join, at any depth', async () => {
+    await psql(`
+        create table projects (id int primary key, account int);
+        create table issues (id int primary key, project_id int references projects);
+        create table comments (id int primary key, issue_id int references issues);
+        create table votes (id int primary key, comment_id int references comments);
+        create table labels (id int primary key, issue_id int references issues);
+        create table orders (id int primary key, total int);
+        create table skus (id int primary key);
+        create table lines (id int primary key, order_id int references orders, sku_id int references skus)`);
+    writeFileSync(`${directory}/rowbell.yaml`, `
+tables: {projects: {scope: account}, issues: {}, comments: {}, votes: {}, labels: {}, orders: {}, lines: {}, skus: {}}
+types:
+  issue.discussed: {from: issues, scope: projects.account, columns: [id], join: [comments.votes.id]}
+  issue.labelled: {from: issues, scope: projects.account, columns: [id], join: [labels.id, comments.id]}
+  order.changed: {from: orders, track: true, columns: [total], join: [lines.skus.id]}
+`);
+    await run(`${binaries}/cli/rowbell`, ['apply'], { cwd: directory, env: { ...process.env, DATABASE_URL: url } });
+    writeFileSync(`${directory}/joined.mjs`, esbuild.transformSync(await rowbell('--module', rowbellModule), { loader: 'ts' }).code);
+    const { keysByTable } = await import(`${directory}/joined.mjs`);
+    assert.deepEqual(keysByTable.issues('7'), [['issues', 'list'], ['issues', 'row', '7'], ['comments'], ['labels'], ['votes']]);
+    assert.deepEqual(keysByTable.orders(''), [['orders'], ['lines'], ['skus']]);
+    assert.deepEqual(keysByTable.comments(''), [['comments']]);
 });
