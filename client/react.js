@@ -3,7 +3,7 @@
 import { useEffect, useRef, useState } from "react";
 import { connect, refresher } from "./rowbell.js";
 
-const CONNECTING = { state: "connecting" };
+const CONNECTING = { state: "connecting", behindSeconds: 0 };
 
 export function useRowbell(url, options = {}) {
   const [status, setStatus] = useState(CONNECTING);
@@ -22,12 +22,16 @@ export function useRowbell(url, options = {}) {
     if (!url) return;
     const observers = {
       onState(state) {
-        setStatus({ state });
+        setStatus(({ behindSeconds }) => ({ state, behindSeconds }));
         latest.current.options.onState?.(state);
       },
       onError(error) {
-        setStatus({ state: "unauthorized", error });
+        setStatus((before) => ({ ...before, state: "unauthorized", error }));
         latest.current.options.onError?.(error);
+      },
+      onBehind(behindSeconds) {
+        setStatus((before) => ({ ...before, behindSeconds }));
+        latest.current.options.onBehind?.(behindSeconds);
       },
     };
     const current = new Proxy(observers, { get: (own, name) => own[name] ?? latest.current.options[name] });

@@ -17,7 +17,7 @@ export interface Change {
 }
 
 /** The gateway's reasons, and two of this library: `position_unknown` (the connection ended before it said where it
- *  began) and `tab_missed` (this tab slept while another one received). */
+ *  began) and `tab_missed` (this tab slept while another one received, or has joined it with another `lastEventId`). */
 export type ResetReason =
   | "history_expired"
   | "id_unreadable"
@@ -54,14 +54,20 @@ export interface Options {
   onState?(state: State): void;
   /** Called when the state becomes "unauthorized", and when the reason changes. Retries continue until close(). */
   onError?(error: RowbellError): void;
+  /**
+   * Called when `behindSeconds` changes: about once per heartbeat while the stream is over 30 s behind the database, and
+   * with 0 when it has caught up. Meanwhile the page may be stale. The changes still arrive, and `state` stays "open".
+   */
+  onBehind?(seconds: number): void;
   /** Called for every message, heartbeats included. */
   onPosition?(lastEventId: string): void;
-  /** Sends cookies to another origin. */
+  /** Sends cookies to another origin. Another port is another origin. */
   withCredentials?: boolean;
   /**
-   * Tabs of one origin with the same name (and tables and subjects) share a connection. Put the identity of the user or tenant in
-   * it when a cookie decides what the stream shows. false: a connection of its own. Default: the URL; false when the
-   * URL is a function.
+   * Tabs of one origin with the same name and URL share a connection, and each gets only its own tables and subjects.
+   * If the URL is a function or has other parameters, such as a ticket, tabs with the same name, tables and subjects
+   * share one. Put the identity of the user or tenant in the name when a cookie decides what the stream shows.
+   * false: a connection of its own. Default: the URL; false when the URL is a function.
    */
   share?: string | false;
   /** How long changes are collected before `invalidate` is called. Default 250. */
@@ -89,6 +95,8 @@ export interface Connection {
   readonly state: State;
   /** The last position; "" before the first. */
   readonly lastEventId: string;
+  /** How far the stream is behind the database, as the gateway has last said. 0 unless that is over 30 s. */
+  readonly behindSeconds: number;
   close(): void;
 }
 
@@ -109,6 +117,9 @@ export function refresher<Args extends unknown[]>(
   load: (...args: Args) => unknown,
   host?: typeof globalThis,
 ): (...args: Args) => void;
+
+/** True if the gateway accepts this as a subject: a table's name, a slash, and a key as rowKey() makes it. */
+export function isSubject(subject: string): boolean;
 
 /** The key of a row as the stream writes it: each part percent-encoded (RFC 3986), joined by "/". */
 export function rowKey(...parts: (string | number | bigint | boolean)[]): string;

@@ -4,8 +4,11 @@ export type RefetchReason = "subject_added" | "changed" | ResetReason;
 
 export type RowsOptions = Pick<
   Options,
-  "withCredentials" | "coalesceMs" | "spreadMs" | "silenceMs" | "onState" | "onError"
->;
+  "withCredentials" | "coalesceMs" | "spreadMs" | "silenceMs" | "onState" | "onError" | "onBehind"
+> & {
+  /** Tabs of one origin with the same name, such as the user's id, share a connection. Default: false, no sharing. */
+  share?: string | false;
+};
 
 export interface Rows {
   /**
@@ -22,7 +25,8 @@ export interface Rows {
 
 /**
  * Follows all watched rows over one connection, which is open only while a row is watched. A URL function is called
- * for each connection, and gets the subjects, so that it can fetch a ticket for them. On a server it does nothing.
+ * for each connection, and gets the subjects of all tabs that share it, so that it can fetch a ticket for them. On a
+ * server it does nothing.
  */
 export function connectRows(
   url: string | ((subjects: readonly string[]) => string | Promise<string>),

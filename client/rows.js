@@ -1,29 +1,9 @@
 // rows.js: follows a changing set of rows over one connection (docs/rows.md). The API is described in rows.d.ts.
 //
-// A filter is part of the URL, so a new subject needs a new connection. It resumes from the old one's position, so the
-// other subjects miss nothing. The new subject is covered only from that position, so it begins with a reset.
-import { connect, refresher, rowKey } from "./rowbell.js";
-
-const RECONNECT_MS = 500; // the minimum time between two changes of the filter
-const SUBJECTS_MAX = 64; // the gateway's limit
-const QUERY_BYTES_MAX = 2048; // half of the gateway's limit; a ticket may need the rest
+// A new subject is covered only from the position at which the connection has added it, so it begins with a reset.
+import { connect, isSubject, refresher } from "./rowbell.js";
 
 const tableOf = (subject) => subject.split("/")[0];
-
-// Too many subjects are requested as their tables, and filtered here.
-function filterFor(subjects) {
-  const query = String(new URLSearchParams(subjects.map((subject) => ["subject", subject])));
-  const fits = subjects.length <= SUBJECTS_MAX && query.length <= QUERY_BYTES_MAX;
-  return fits ? { subjects } : { tables: [...new Set(subjects.map(tableOf))] };
-}
-
-// The gateway would refuse the whole connection because of one invalid subject.
-function checkSubject(subject) {
-  const key = /^[^/*\s]{1,190}\/(.{1,1024})$/.exec(subject)?.[1];
-  if (!key || key !== rowKey(...key.split("/").map(decodeURIComponent))) {
-    throw new TypeError(`rowbell: ${JSON.stringify(subject)} is not table/key; make the key with rowKey()`);
-  }
-}
 
 export function connectRows(url, options = {}, host = globalThis.location && globalThis) {
   if (!host?.EventSource) return { watch: () => () => {}, close() {} };
@@ -32,7 +12,6 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
   const { coalesceMs = 250, spreadMs = 5000 } = options;
   const { setTimeout, clearTimeout, Math } = host;
   const watchers = new Set();
-  let covered = new Set(); // the subjects of the connection
   let connection, updateTimer;
 
   // Each listener runs from its own timer, so an exception in one affects no other. A shorter delay replaces a longer one.
@@ -48,7 +27,7 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
 
   const startWatchers = () => {
     for (const watcher of watchers) {
-      if (watcher.started || !covered.has(watcher.subject)) continue;
+      if (watcher.started || !connection?.covers(watcher.subject)) continue;
       watcher.started = true;
       notify(watcher, "subject_added", 0);
     }
@@ -66,23 +45,21 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
     for (const watcher of watchers) if (watcher.started) notify(watcher, reason, delayMs);
   };
 
-  const reconnect = (subjects) => {
-    const lastEventId = connection?.lastEventId;
+  const disconnect = () => {
+    const wasBehind = connection?.behindSeconds;
     connection?.close();
     connection = undefined;
-    covered = new Set(subjects);
-    if (!subjects.length) return; // an empty filter would select everything
-    const own = { ...filterFor(subjects), lastEventId, share: false, onReady: startWatchers, onChange, onReset };
-    connection = connect(typeof url === "function" ? () => url(subjects) : url, { ...options, ...own }, host);
-    updateTimer = setTimeout(update, RECONNECT_MS);
+    if (wasBehind) options.onBehind?.(0);
   };
 
-  // A removed subject stays in the filter until another one is added.
   const update = () => {
     updateTimer = undefined;
     const subjects = [...new Set([...watchers].map((watcher) => watcher.subject))];
-    if (!subjects.length || subjects.some((subject) => !covered.has(subject))) reconnect(subjects);
-    else if (connection.lastEventId) startWatchers();
+    if (!subjects.length) return disconnect(); // an empty filter would select everything
+    const own = { tables: [], subjects, share: options.share ?? false, onPosition: startWatchers, onChange, onReset };
+    if (connection) connection.follow(subjects);
+    else connection = connect(url, { ...options, ...own }, host, true);
+    startWatchers();
   };
 
   const remove = (watcher) => {
@@ -92,7 +69,9 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
 
   return {
     watch(subject, refetch) {
-      checkSubject(subject);
+      if (!isSubject(subject)) {
+        throw new TypeError(`rowbell: ${JSON.stringify(subject)} is not table/key; make the key with rowKey()`);
+      }
       const refresh = refresher((reason) => watchers.has(watcher) && refetch(reason), host);
       const watcher = { subject, refresh, started: false, delayMs: Infinity };
       watchers.add(watcher);

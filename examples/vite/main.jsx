@@ -8,7 +8,8 @@ function Changes({ url }) {
   const show = (line) => setLines((earlier) => [line, ...earlier].slice(0, 50));
 
   // A real application calls a refresher() in these callbacks and in onReady, or uses rowbell/tanstack.
-  const { state, error } = useRowbell(url, {
+  const { state, error, behindSeconds } = useRowbell(url, {
+    withCredentials: true, // sends cookies also to a gateway on another origin or port
     onChange: ({ op, table, key }) => key.startsWith(prefix) && show(`${op} ${table}/${key}`),
     onReset: (reason) => show(`reset: ${reason}`),
   });
@@ -17,6 +18,7 @@ function Changes({ url }) {
     <>
       <p role="status">{state}</p>
       {error && <p role="alert">{error.message}</p>}
+      {behindSeconds > 0 && <p role="alert">The stream is {behindSeconds} s behind.</p>}
       <label>
         Key prefix <input value={prefix} onChange={(event) => setPrefix(event.target.value)} />
       </label>

@@ -15,7 +15,7 @@ const snippets = path => [...read(path).matchAll(/^```js\n(.*?)^```/gms)].map(([
 const OUTPUT = '<output></output><main></main>';
 const HELPERS = `
   const show = value => (document.querySelector('output').textContent = value);
-  const showPost = show, showPosts = show, id = 'p1';
+  const showPost = show, showPosts = show, id = 'p1', user = { id: 'ada' };
   async function fetchPosts() {
     const response = await fetch('/api/posts', { signal: AbortSignal.timeout(30_000) });
     if (!response.ok) throw new Error(response.status);

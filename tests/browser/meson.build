@@ -6,7 +6,7 @@ test_scripts += {'pages-browser': {
 }}
 
 test_scripts += {'clients-browser': {
-  'sources': files('blog.test.mjs', 'client.test.mjs', 'proxy.test.mjs', 'react.test.mjs'),
+  'sources': files('blog.test.mjs', 'client.test.mjs', 'proxy.test.mjs', 'react.test.mjs', 'tabs.test.mjs'),
   'needs': ['browser', 'npm'],
   'suites': ['long'],
 }}

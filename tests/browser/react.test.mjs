@@ -1,5 +1,6 @@
 // The example in examples/vite, served by Vite to Chromium: the hook with real React, and refusals by real gateways.
 import assert from 'node:assert/strict';
+import { createHmac } from 'node:crypto';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, before, test } from 'node:test';
@@ -11,7 +12,7 @@ import { freePort } from './proxy.mjs';
 const root = new URL('../../', import.meta.url).pathname;
 const directory = mkdtempSync(`${tmpdir()}/rowbell-vite-`);
 const problems = [];
-let browser, vite, page, origin;
+let browser, relay, vite, page, origin;
 
 const gatewayStart = async (...flags) =>
     `http://127.0.0.1:${await listenPort(daemonStart('gateway', '--listen', '127.0.0.1:0', ...flags))}`;
@@ -24,7 +25,7 @@ async function connectTo(url) {
 
 before(async () => {
     await databaseMake();
-    daemonStart('relay');
+    relay = daemonStart('relay');
     daemonStart('dispatcher');
     process.env.GATEWAY_URL = await gatewayStart();
 
@@ -95,6 +96,30 @@ test('useRowbell reports 401, 403 and CORS, and follows a changed URL', { timeou
     await connectTo('');
     await shows('status', 'connecting');
     assert.equal(await openSources(), 0);
+    assert.deepEqual(problems, []);
+});
+
+test('useRowbell sends cookies to another port, and reports a stream that is behind', { timeout: 300_000 }, async () => {
+    const secret = 'x'.repeat(32);
+    const claims = [{ alg: 'HS256' }, { scopes: ['acme'], exp: Math.floor(Date.now() / 1000) + 3600 }];
+    const signed = claims.map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
+    const value = `${signed}.${createHmac('sha256', secret).update(signed).digest('base64url')}`;
+    await page.context().addCookies([{ name: 'rowbell_token', value, url: origin, httpOnly: true, sameSite: 'Lax' }]);
+    const url = `${await gatewayStart('--auth', 'jwt', '--jwt-secret', secret, '--cors-origin', origin)}/events`;
+    await connectTo(url);
+    await shows('status', 'open');
+
+    const withoutCookies = async ([module, stream]) => (await import(module)).connect(stream, { onError: (error) => (window.refusal = error.message) });
+    await page.evaluate(withoutCookies, [`/@fs${root}client/rowbell.js`, url]);
+    await page.waitForFunction(() => window.refusal?.includes('withCredentials'));
+
+    relay.kill('SIGTERM');
+    await relay.ended;
+    await psql(`insert into posts values ('late', ''); update rowbell.events set occurred_at = now() - interval '1 hour'`);
+    await shows('alert', 's behind');
+    await shows('status', 'open');
+    relay = daemonStart('relay');
+    await page.getByRole('alert').waitFor({ state: 'detached' });
     assert.deepEqual(problems, []);
 });
 

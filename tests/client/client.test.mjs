@@ -387,11 +387,11 @@ test('tabs share one connection, and each hears everything', async () => {
     assert.equal(w.sources.length, 1);
 });
 
-test('tabs of another name, URL or choice of tables have a connection of their own', async () => {
+test('tabs of another name, URL or use of cookies have a connection of their own', async () => {
     const w = world();
     follow(w.tab(), { share: 'ada' });
     follow(w.tab(), { share: 'bob' });
-    follow(w.tab(), { share: 'ada', tables: ['posts'] });
+    follow(w.tab(), { share: 'ada', withCredentials: true });
     follow(w.tab(), { share: false });
     follow(w.tab(), {}, '/other');
     follow(w.tab(), { share: 'ada' });

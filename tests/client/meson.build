@@ -1,7 +1,7 @@
 # The keys are explained in tests/meson.build.
 
 test_scripts += {'client-unit': {
-  'sources': files('client.test.mjs', 'eventsource.test.mjs', 'live.test.mjs', 'rows.test.mjs'),
+  'sources': files('client.test.mjs', 'eventsource.test.mjs', 'live.test.mjs', 'rows.test.mjs', 'tabs.test.mjs'),
   'needs': ['npm'],
 }}
 

@@ -1,7 +1,6 @@
 // rows.js in the simulated browser of world.mjs.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { connect } from '../../client/rowbell.js';
 import { connectRows } from '../../client/rows.js';
 import { World } from './world.mjs';
 
@@ -84,11 +83,4 @@ test('an invalid subject throws', () => {
     for (const subject of [undefined, 'posts', 'posts/', '/p1', 'posts/a b', 'posts/%2f', 'posts/%41', 'posts/%']) {
         assert.throws(() => watch(subject), Error, subject);
     }
-});
-
-test('tabs share a connection only for the same subjects', async () => {
-    const world = new World();
-    for (const subject of ['posts/1', 'posts/1', 'posts/2']) connect('/events', { subjects: [subject] }, world.tab().host);
-    await world.pass(0);
-    assert.deepEqual(world.open.map((source) => source.query.subject), ['posts/1', 'posts/2']);
 });

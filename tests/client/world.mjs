@@ -11,7 +11,9 @@ export class World {
     sources = []; // every EventSource ever made
     channels = new Set();
     locks = new Map(); // name -> { holder, queue }
+    sharedLocks = new Set(); // { tab, name }; the library never asks for one name in both modes
     accept = () => true; // may this connection be opened? else it is refused
+    lockDelayMs = () => 0; // how long a query or a shared lock takes
     status; // the answer to HEAD requests; undefined: the server is unreachable
 
     // Runs what is due, in order, up to now + ms. A frozen tab's timers wait.
@@ -56,7 +58,7 @@ class Tab {
         this.world = world;
         const tab = this;
         this.host = {
-            location: { href: 'https://app.example/page' },
+            location: { href: 'https://app.example/page', origin: 'https://app.example' },
             setTimeout: (run, ms) => world.later(tab, run, ms),
             clearTimeout: (number) => world.timers.delete(number),
             Date: { now: () => world.now },
@@ -83,7 +85,10 @@ class Tab {
             navigator: {},
         };
         if (sharing) {
-            this.host.navigator.locks = { request: (name, options, callback) => lockRequest(tab, name, options, callback) };
+            this.host.navigator.locks = {
+                request: (name, options, callback) => lockRequest(tab, name, options, callback),
+                query: () => lockQuery(tab),
+            };
             this.host.BroadcastChannel = class extends Channel {
                 constructor(name) {
                     super(tab, name);
@@ -115,6 +120,7 @@ class Tab {
         this.frozen = true;
         for (const source of this.sources) source.readyState = 2;
         for (const channel of this.world.channels) if (channel.tab === this) this.world.channels.delete(channel);
+        for (const lock of this.world.sharedLocks) if (lock.tab === this) this.world.sharedLocks.delete(lock);
         for (const lock of this.world.locks.values()) {
             lock.queue = lock.queue.filter((request) => request.tab !== this);
             if (lock.holder?.tab === this) lockRelease(this.world, lock);
@@ -209,9 +215,27 @@ class Channel {
     }
 }
 
+// The answer is already old when it arrives.
+function lockQuery(tab) {
+    const { world } = tab;
+    if (tab.lockError) return Promise.reject(tab.lockError);
+    const exclusive = [...world.locks].filter(([, lock]) => lock.holder).map(([name]) => name);
+    const held = [...exclusive, ...[...world.sharedLocks].map((lock) => lock.name)].map((name) => ({ name }));
+    return new Promise((resolve) => world.later(tab, () => resolve({ held }), world.lockDelayMs()));
+}
+
+async function sharedLockRequest(tab, name, callback) {
+    const lock = { tab, name };
+    await new Promise((resolve) => tab.world.later(tab, resolve, tab.world.lockDelayMs()));
+    tab.world.sharedLocks.add(lock);
+    await callback({});
+    tab.world.sharedLocks.delete(lock);
+}
+
 function lockRequest(tab, name, options, callback) {
     const { world } = tab;
     if (tab.lockError) return Promise.reject(tab.lockError);
+    if (options.mode === 'shared') return sharedLockRequest(tab, name, callback);
     assert.ok(!(options.steal && options.signal), 'NotSupportedError: steal and signal');
     const lock = world.locks.get(name) ?? { holder: null, queue: [] };
     world.locks.set(name, lock);
