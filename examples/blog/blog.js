@@ -90,11 +90,24 @@ function section(tenant) {
     event.target.reset();
   });
 
+  // Only the tab that connects knows the gateway, so it tells the others through localStorage.
+  const gatewayKey = `gateway of ${tenant}`;
+  const showGateway = () => {
+    const { name, host } = JSON.parse(localStorage.getItem(gatewayKey)) ?? {};
+    part(".gateway").hidden = !name || part(".state").dataset.state !== "open";
+    part(".gateway b").textContent = `${name} at ${host}`;
+    part(".gateway code").textContent = `dev/up --stop ${name}`;
+  };
+  addEventListener("storage", showGateway);
+
   // The URL is asked for at each connection: the next gateway, since the last one may be gone, and a new ticket.
   let gateway = Math.floor(Math.random() * 2);
   const streamUrl = async () => {
     const urls = await (await fetch(`/api/${tenant}/stream`)).json();
-    return urls[gateway++ % urls.length];
+    gateway = (gateway + 1) % urls.length;
+    const { host } = new URL(urls[gateway], location.href);
+    localStorage.setItem(gatewayKey, JSON.stringify({ name: `gateway-${gateway + 1}`, host }));
+    return urls[gateway];
   };
 
   // `share` names who is listening, so that tabs of one tenant share a connection and tabs of two never do.
@@ -111,6 +124,11 @@ function section(tenant) {
     onState: (state) => {
       part(".state").textContent = state === "open" ? "connected" : state;
       part(".state").dataset.state = state;
+      showGateway();
+    },
+    onBehind: (seconds) => {
+      part(".behind").textContent = `This list may be out of date: the stream is ${seconds} s behind.`;
+      part(".behind").hidden = !seconds;
     },
   });
   addEventListener("pagehide", () => bell.close());

@@ -46,12 +46,18 @@ function showReset(reason) {
   element("reset-banner").hidden = false;
 }
 
+function showBehind(seconds) {
+  element("behind-banner").textContent = `The stream is ${seconds} s behind. Check that a relay and a dispatcher run.`;
+  element("behind-banner").hidden = !seconds;
+}
+
 const ticket = new URLSearchParams(location.search).get("ticket");
 
 connect("/events" + (ticket ? `?ticket=${encodeURIComponent(ticket)}` : ""), {
   onState: showState,
   onChange: showChange,
   onReset: showReset,
+  onBehind: showBehind,
   onPosition: (position) => {
     if (position) element("last-id").textContent = position;
   },

@@ -10,7 +10,7 @@ import { freePort } from './proxy.mjs';
 let browser;
 let origin; // of the blog
 let hasty; // of the same blog with tickets that end after 3 s, used only by the test of renewal
-let gateways;
+let gateways, relay;
 let consoleUrl, consoleToken;
 
 before(async () => {
@@ -18,7 +18,7 @@ before(async () => {
     await psql(`alter table posts add tenant text, add updated_at timestamptz; delete from posts;
                 insert into posts values ('p1', 'A first post', 'acme'), ('p3', 'A third post', 'globex');
                 ${readFileSync(new URL('../../examples/blog/schema.sql', import.meta.url))}`);
-    daemonStart('relay');
+    relay = daemonStart('relay');
     daemonStart('dispatcher', '--allow-egress', '127.0.0.1');
     [origin, hasty] = await Promise.all([1, 2].map(async () => `http://127.0.0.1:${await freePort()}`));
     const secret = randomBytes(32).toString('hex');
@@ -150,6 +150,26 @@ test("a comment is an update of its post, and the partner's inbox shows what cha
     await inboxShows('comments: [] → [{"body":"<b>Nice</b>"}]');
     await post.getByText('<b>Nice</b>').waitFor();
     assert.deepEqual(page.problems, []);
+    await context.close();
+});
+
+test('each tab names the gateway in use, and warns while the stream is behind', { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    const requested = context.waitForEvent('request', (request) => new URL(request.url()).pathname === '/events');
+    const tabs = [await open(context, `${origin}/?tenant=acme`), await open(context, `${origin}/?tenant=acme`)];
+    const stream = new URL((await requested).url());
+    const number = (await Promise.all(gateways.map(listenPort))).indexOf(Number(stream.port)) + 1;
+    for (const tab of tabs) await tab.getByText(`gateway-${number} at ${stream.host}. Stop it with dev/up --stop gateway-${number}`).waitFor();
+
+    relay.kill('SIGTERM');
+    await relay.ended;
+    await psql(`update posts set title = 'Late' where id = 'p1'; update rowbell.events set occurred_at = now() - interval '1 hour'`);
+    for (const tab of tabs) await tab.getByText('This list may be out of date').waitFor();
+    relay = daemonStart('relay');
+    for (const tab of tabs) {
+        await shows(tab, 'acme', 'Late');
+        await tab.locator('.behind').waitFor({ state: 'hidden' });
+    }
     await context.close();
 });
 
