@@ -472,7 +472,7 @@ create table rowbell.managed (
   fingerprints    jsonb,                                -- Of the secrets that were applied last, and of its former names.
   origin          jsonb,                                -- The role that has stored the sources, and a digest of the URL at that time.
   applied_entry   jsonb,                                -- A table's entry, with its key, as the whole file was last applied.
-  derived         jsonb not null default '{}',          -- The part of a table's include and net that apply has derived from the types.
+  derived         jsonb not null default '{}',          -- The part of a table's options that apply has derived from the types.
   check (num_nonnulls(published_id, subscription_id) = 1)
 );
 alter table rowbell.managed replica identity full;

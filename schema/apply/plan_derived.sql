@@ -1,4 +1,4 @@
--- Derives the options include and net of a document's tables from what its object types need (object_needs.sql).
+-- Derives the options include, net and watch of a document's tables from what its object types need (object_needs.sql).
 --
 -- A table's step has the result as `derived`, and rowbell.managed keeps it, so that exports and types without `columns`
 -- can leave it out. The CLI applies each table as a document of its own, without the types. So it passes the result on,
@@ -27,7 +27,9 @@ begin
     declared.settings :=
       rowbell.object_settings(source, rowbell.published_planned(source ->> 'from', planned), planned);
   end if;
-  declared.settings := declared.settings || jsonb_build_object('fields', coalesce(source -> 'columns', '[]'));
+  declared.settings := declared.settings || jsonb_strip_nulls(jsonb_build_object(
+    'fields', coalesce(source -> 'columns', '[]'),
+    'ignores_updates', nullif(not rowbell.object_takes(declared, 'update'), false)));
   return rowbell.object_reader(declared);
 exception when data_exception then
   return null;
@@ -136,9 +138,17 @@ create or replace function rowbell.need_lacked(written rowbell.published, need t
 language sql stable
 return (select lacked
           from cast(case need when 'value' then name else rowbell.column_to_read(written, name) end as text) as lacked
-         where rowbell.included_column(written, lacked) is not null and lacked <> all (rowbell.included_names(written))
+         where need <> 'watch'
+           and rowbell.included_column(written, lacked) is not null and lacked <> all (rowbell.included_names(written))
            and (need = 'value' or lacked <> all (
                   rowbell.columns_to_read(written, (written).key || rowbell.published_sources(written)))));
+
+-- Returns the column that a table must add to its watch for a need, or NULL. A table without watch watches all columns.
+create or replace function rowbell.need_unwatched(written rowbell.published, need text, name text) returns text
+language sql stable
+return case when need <> 'watch' or (written).watch is null then null
+            when rowbell.track_watch_fault(written, array[name]) is not null
+              then rowbell.column_to_read(written, name) end;
 
 -- Returns the options to derive for a table with the entry `given`. `readers` is the result of plan_readers.
 create or replace function rowbell.plan_derived(
@@ -151,6 +161,7 @@ declare
   written rowbell.published;
   columns text[];
   links   text[];
+  watch   text[];
   net     boolean;
 begin
   if cardinality(readers) = 0 and before = '{}' then
@@ -161,24 +172,25 @@ begin
     return '{}'::jsonb;
   end if;
   select array_agg(c) filter (where c is not null and n.need <> 'root link'),
-         array_agg(c) filter (where c is not null and n.need = 'root link'), bool_or(n.need = 'net')
-    into columns, links, net
+         array_agg(c) filter (where c is not null and n.need = 'root link'), bool_or(n.need = 'net'),
+         array_agg(distinct w collate "C" order by w collate "C") filter (where w is not null)
+    into columns, links, net, watch
     from (select o.*, false from unnest(readers) r cross join rowbell.object_needs(r, written) o
           union
           select l.*, true from rowbell.plan_lasting_needs(was, document, prune) l where before <> '{}')
       as n (need, name, only_keeps)
    cross join rowbell.need_lacked(written, n.need, n.name) as c
-   where not n.only_keeps or before -> 'include' ? c or n.need = 'net' and (before ? 'net' or written.net);
+   cross join rowbell.need_unwatched(written, n.need, n.name) as w
+   where not n.only_keeps or before -> 'include' ? c or before -> 'watch' ? w
+      or n.need = 'net' and (before ? 'net' or written.net);
   if net and given ->> 'net' is distinct from 'false' and columns is null and written.include is null then
     columns := coalesce(links, written.key[:1]::text[]);   -- net changes need the values of one column
   end if;
   -- If net cannot be derived, the type's step asks for it.
   net := net and given ->> 'net' is null and (was.net or not rowbell.published_has_consumers(was));
   -- An entry that has all that its types must have gets no links, so that a file of 0.5.0 stays as it is.
-  if columns is null and net is not true then
-    return '{}'::jsonb;
-  end if;
+  links := case when columns is not null or net then links end;
   return jsonb_strip_nulls(jsonb_build_object(
     'include', (select array_agg(distinct c collate "C" order by c collate "C") from unnest(columns || links) as c),
-    'net', nullif(net, false)));
+    'net', nullif(net, false), 'watch', watch));
 end $$;

@@ -199,9 +199,11 @@ begin
   -- publish keeps limits on access that are left out, but a file says everything.
   step.options := '{"scope": "*", "subscope": [], "schema_scope": false}'
                   || jsonb_build_object('webhook', rowbell.webhook_default()) || jsonb_strip_nulls(given);
-  perform rowbell.plan_check_keys(step.derived, '{"include": "array", "net": "boolean"}') where step.derived <> '{}';
+  perform rowbell.plan_check_keys(step.derived, '{"include": "array", "net": "boolean", "watch": "array"}')
+    where step.derived <> '{}';
   step.options := step.options || step.derived || jsonb_strip_nulls(jsonb_build_object(
-    'include', rowbell.call_texts(given, 'include') || rowbell.call_texts(step.derived, 'include')));
+    'include', rowbell.call_texts(given, 'include') || rowbell.call_texts(step.derived, 'include'),
+    'watch', rowbell.call_texts(given, 'watch') || rowbell.call_texts(step.derived, 'watch')));
   wanted := rowbell.publish_wanted(class, step.options);
   wanted.id := was.id;
   written := rowbell.published_written(wanted, step.derived);
@@ -210,8 +212,8 @@ begin
   select * into step.changes, step.locks from rowbell.plan_table_changes(was, wanted);
   if step.derived <> derived then
     step.changes := step.changes || ('derived from the types: ' || coalesce(nullif(concat_ws(
-      ', ', 'include ' || (step.derived ->> 'include'), case when step.derived ? 'net' then 'net' end), ''),
-      'nothing'));
+      ', ', 'include ' || (step.derived ->> 'include'), case when step.derived ? 'net' then 'net' end,
+      'watch ' || (step.derived ->> 'watch')), ''), 'nothing'));
   end if;
   if was.id is not null and step.changes = '{}' then
     return rowbell.plan_table_unchanged(step, was, manager);

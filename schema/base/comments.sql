@@ -70,7 +70,7 @@ begin
       ('managed', 'subscription_id', 'The subscription.'),
       ('managed', 'sources', 'The options that come from a variable or a file, as they were written.'),
       ('managed', 'fingerprints', 'Of the secrets that were applied last, and of its former names.'),
-      ('managed', 'derived', 'The part of a table''s include and net that apply has derived from the types.'),
+      ('managed', 'derived', 'The part of a table''s options that apply has derived from the types.'),
       ('managed', 'applied_entry', 'A table''s entry, with its key, as the whole file was last applied.'),
       ('managed', 'origin', 'The role that has stored the sources, and a digest of the URL at that time.'),
 

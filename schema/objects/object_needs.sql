@@ -18,10 +18,19 @@ return array(select jsonb_array_elements_text((reader).settings -> 'fields')
 --   root link  the same for a column by which the root refers to a row. Without it, a join follows the present link.
 --   gate       the same for a column that a tracked type reads of a shared row. Without it, each update of that row
 --              makes it read all the row's roots.
+--   watch      an event for each change of a column: a link, or one whose change `becomes` or `condition` looks for
 create or replace function rowbell.object_needs(reader rowbell.subscriptions, publication rowbell.published)
 returns table (need text, name text)
 language plpgsql stable rows 5 set search_path = pg_catalog, pg_temp as $$
 begin
+  return query
+    select 'watch', unnest(n.theirs) from rowbell.join_nodes(reader.settings) n where n.name = publication.name
+    union
+    select 'watch', unnest(n.ours) from rowbell.join_nodes(reader.settings) n
+     where reader.settings -> 'joined' -> (n.parent - 1) ->> 'name' = publication.name
+    union
+    select 'watch', rowbell.included_column(publication, c)::text from rowbell.condition_follows(reader.condition) as c
+     where rowbell.join_root(reader.settings) = publication.name and not reader.settings ? 'ignores_updates';
   if reader.settings ? 'unsent' then   -- it is tracked
     return query
       select 'link', unnest(n.theirs) from rowbell.join_nodes(reader.settings) n where n.name = publication.name
@@ -57,6 +66,9 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   derived := coalesce(derived, rowbell.published_derived(publication));
   publication.net := publication.net and not derived ? 'net';
+  if derived ? 'watch' and publication.watch is not null then
+    publication.watch := array(select c from unnest(publication.watch) as c where not derived -> 'watch' ? c);
+  end if;
   if derived ? 'include' then
     select array_agg(c.name order by c.place),
            nullif(array_agg(c.source order by c.place), array_agg(c.name order by c.place))

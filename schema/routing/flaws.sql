@@ -87,6 +87,14 @@ begin
               when c.path = '$."table"' then c.other::jsonb #>> '{}' not in (select p.name from unnest(tables) p) end;
 end $$;
 
+-- Returns the included names whose change a condition looks for.
+create or replace function rowbell.condition_follows(condition jsonpath) returns setof text
+language sql stable
+begin atomic
+  select r.name from rowbell.condition_reads(condition) r where r.name is not null
+   group by r.name having bool_or(r.side = 'changed') or count(distinct r.side) > 1;
+end;
+
 -- Returns the columns of a table whose every change a subscription needs: those that an index holds, and those whose
 -- change a condition looks for. An object type that looks for no particular change needs all columns that it reads.
 create or replace function rowbell.columns_followed(target rowbell.subscriptions, publication rowbell.published)
@@ -97,10 +105,9 @@ begin
   if 'update' <> all (rowbell.subscribed_ops(target, publication)) then
     return;
   elsif rowbell.kind_of(target) <> 'index' then
-    return query select rowbell.included_column(publication, r.name)::text
-                   from rowbell.condition_reads(target.condition) r
-                  where r.name = any (rowbell.included_names(publication))
-                  group by r.name having bool_or(r.side = 'changed') or count(distinct r.side) > 1;
+    return query select rowbell.included_column(publication, name)::text
+                   from rowbell.condition_follows(target.condition) as name
+                  where name = any (rowbell.included_names(publication));
     if not found and target.settings ? 'fields' then
       return query select jsonb_array_elements_text(target.settings -> 'columns')
                    union select rowbell.included_column(publication, r.name)::text

@@ -58,6 +58,28 @@ test('plan shows what is derived, export leaves it out, and it follows the types
   assert.equal(captured(p), 'lines{order_id}, orders{status,total} net');
 });
 
+test('watch gets the links of types and the columns of becomes, for as long as they need them', HANG, async t => {
+  const p = await shop(t), tables = { shops: { scope: 'account' }, orders: { watch: ['total'] }, lines: { watch: ['sku'] } };
+  const watched = () => p.sql(`select string_agg(concat(name, watch), ', ' order by name) from rowbell.published`);
+  const paid = { ...PAID, scope: 'shops.account' };
+  p.write(file({ 'order.paid': paid }, tables));
+  const planned = await p.exits(5, 'plan');
+  assert.match(planned.out, /derived from the types: .*, watch \["shop_id", "status"\]/);
+  assert.doesNotMatch(planned.error, /watch/);
+  await converge(p, file({ 'order.paid': paid }, tables));
+  assert.equal(watched(), 'lines{sku,order_id}, orders{total,shop_id,status}, shops');
+  assert.deepEqual(JSON.parse((await p.exits(0, 'export', '--json')).out).tables['public.orders'], tables.orders);
+  p.sql('insert into orders (id) values (1)');
+  assert.deepEqual(jobsOf(p, `update orders set status = 'paid'`).map(job => job.type), ['order.paid']);
+
+  await p.exits(0, 'table', 'set', 'orders', '--watch', 'total,shop_id');
+  assert.match((await p.exits(5, 'doctor')).out, /object type misses its change[^]*does not watch status/);
+  await converge(p, file({ 'order.paid': { ...paid, operations: ['create'] } }, tables));
+  assert.equal(watched(), 'lines{sku,order_id}, orders{total,shop_id}, shops');
+  await converge(p, file({}, { ...tables, orders: {} }));
+  assert.equal(watched(), 'lines{sku}, orders, shops');
+});
+
 test('a root gets its links, unless its entry is complete as in 0.5.0', HANG, async t => {
   const p = await shop(t), types = { 'order.paid': { from: 'orders', columns: ['total'], join: ['shops.account'] } };
   await converge(p, file(types, { orders: { include: ['total'], net: true }, shops: {} }));
