@@ -56,6 +56,8 @@ services:
     environment:
       # Replaces the generated key: 32 bytes in base64. Use NEW,OLD while you change keys.
       ROWBELL_SECRET_KEY: ${ROWBELL_SECRET_KEY:-}
+      # true or false: whether dispatchers read the application's tables. Only a new installation has true as its default.
+      ROWBELL_TRUST_APP: ${ROWBELL_TRUST_APP:-}
     volumes:
       - setup:/secrets/setup
       - secrets-postgres:/secrets/postgres

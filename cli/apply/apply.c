@@ -279,6 +279,7 @@ static bool apply_step(struct applying *applying, json_object *step, struct erro
     if (seals && action && is_addition(action) != is_new) { // its secrets are sealed for the wrong place
         ok = error_set(ret_error, ERROR_SQL, "it was changed meanwhile: run apply again");
     }
+    applying->holds_table |= json_object_object_get(json_object_object_get(step, "options"), "grants") != NULL;
     json_object_object_add(step, "done", json_object_new_boolean(action != NULL));
     json_object_put(done);
     json_object_put(part);

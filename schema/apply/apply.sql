@@ -154,20 +154,23 @@ create or replace function rowbell.apply(document jsonb, prune boolean default f
 returns table (action text, object text, name text, changes text[], effects text[])
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  steps jsonb;
+  steps rowbell.plan_step[];
   step  rowbell.plan_step;
 begin
-  perform pg_advisory_xact_lock(:LOCK_APPLY, 0);
-  steps := rowbell.plan_checked(rowbell.plan_steps(document, nullif(prune, false), adopt, schemas));
-  for step in select * from jsonb_populate_recordset(null::rowbell.plan_step, steps) loop
+  perform pg_advisory_xact_lock(:LOCK_APPLY, 0), set_config('rowbell.grantor', current_user, true);
+  steps := array(select s from jsonb_populate_recordset(null::rowbell.plan_step, rowbell.plan_checked(
+                   rowbell.plan_steps(document, nullif(prune, false), adopt, schemas))) s);
+  foreach step in array steps loop
     perform rowbell.step_apply(step);
     if step.action <> 'remove' then
       perform rowbell.apply_note_as(step, document #> array['subscriptions', step.name]);
     end if;
-    return query select step.action, step.object, step.name, step.changes, step.effects where step.action <> 'none';
   end loop;
   -- Without prune, a document that has no pattern may be only a part of its file, as each step of the CLI is.
   if prune or exists (select from jsonb_object_keys(document -> 'tables') as entry where strpos(entry, '*') > 0) then
     perform rowbell.apply_patterns_as(document, schemas);
   end if;
+  steps := rowbell.apply_grants_as(document, steps);
+  perform rowbell.apply_grants(steps), set_config('rowbell.grantor', '', true);
+  return query select s.action, s.object, s.name, s.changes, s.effects from unnest(steps) s where s.action <> 'none';
 end $$;

@@ -164,6 +164,9 @@ begin
     where (rowbell.object_type_named(f.type)).file = manager and rowbell.may_manage(caller, f.owner)
       and not exists (select from unnest(steps) s where s.object = 'type' and s.name = f.type)
     order by f.type;
+  perform rowbell.subscription_warn_unread(s)
+     from rowbell.managed m join rowbell.subscriptions s on s.id = m.subscription_id
+    where m.file = manager and rowbell.may_manage(caller, s.owner) and 'subscription ' || s.name <> all (changing);
   perform rowbell.object_times_warn(o) from rowbell.object_types o cross join rowbell.object_reader(o) r
     where o.file = manager and rowbell.may_manage(caller, r.owner)
       and not exists (select from unnest(steps) s where s.object = 'type' and s.name = r.name)
@@ -183,19 +186,13 @@ begin
   end loop;
 end $$;
 
--- INTERNAL for everybody. It checks its caller's rights itself.
--- Returns a plan as rowbell.plan_steps does, with what its rehearsal has found. Warns if that could not finish.
-create or replace function rowbell.plan_as(
-  document jsonb, prune boolean, adopt boolean, schemas name[] default current_schemas(false),
-  ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
-returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp
-set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan set exit_on_error = off as $$
+-- Returns the steps of a document, with what their rehearsal has found. Warns if that could not finish.
+create or replace function rowbell.plan_rehearsed(
+  caller name, document jsonb, schemas name[], steps rowbell.plan_step[], kept bigint)
+returns rowbell.plan_step[]
+language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  caller  constant name := rowbell.caller_of(ticket, 'rowbell.plan_steps');
   give_up constant timestamptz := clock_timestamp() + interval '20 s';   -- the CLI ends a statement after 30 s
-  steps   constant rowbell.plan_step[] :=
-    rowbell.plan_with_broken(rowbell.plan_of(caller, document, prune, adopt, schemas), document);
   tried   rowbell.plan_step[] := '{}'::rowbell.plan_step[];
   step    rowbell.plan_step;
   reason  text;
@@ -204,12 +201,12 @@ declare
 begin
   perform rowbell.plan_warn(caller, coalesce(document ->> 'name', 'default'), steps);
   if exists (select from unnest(steps) s where s.problem is not null and s.broken is null and s.object = 'table') then
-    return to_jsonb(steps);
+    return steps;
   end if;
   perform rowbell.plan_tell_frameworks(document, schemas);
   if not exists (select from unnest(steps) s where s.action not in ('keep', 'none')
                                                    or s.problem is not null and s.object = 'type') then
-    return to_jsonb(steps);
+    return rowbell.plan_with_grants(caller, document, steps);
   elsif current_setting('transaction_read_only')::boolean then
     reason := 'the transaction is read-only';
   else
@@ -231,6 +228,9 @@ begin
         end if;
         done := done + 1;
       end loop;
+      if reason is null and not is_refused then
+        tried := rowbell.plan_with_grants(caller, document, tried);
+      end if;
       raise exception 'the rehearsal is over';
     exception
       when raise_exception then null;
@@ -238,11 +238,32 @@ begin
     end;
     perform rowbell.lastval_put(kept);
   end if;
-  if reason is not null then
-    raise warning 'rowbell.plan: % of % steps were not tried out, because %: apply may find more errors and warnings',
-      cardinality(steps) - done, cardinality(steps), reason;
+  tried := rowbell.plan_with_broken(tried, document) || steps[done + 1:];
+  if reason is null then
+    return tried;
   end if;
-  return to_jsonb(rowbell.plan_with_broken(tried, document) || steps[done + 1:]);
+  raise warning 'rowbell.plan: % of % steps were not tried out, because %: apply may find more errors and warnings',
+    cardinality(steps) - done, cardinality(steps), reason;
+  return rowbell.plan_with_grants(caller, document, tried);
+end $$;
+
+-- INTERNAL for everybody. It checks its caller's rights itself.
+-- Returns a plan as rowbell.plan_steps does, after its rehearsal.
+create or replace function rowbell.plan_as(
+  document jsonb, prune boolean, adopt boolean, schemas name[] default current_schemas(false),
+  ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan set exit_on_error = off as $$
+declare
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.plan_steps');
+  steps  rowbell.plan_step[] :=
+    rowbell.plan_with_broken(rowbell.plan_of(caller, document, prune, adopt, schemas), document);
+begin
+  perform set_config('rowbell.grantor', caller, true);
+  steps := rowbell.plan_rehearsed(caller, document, schemas, steps, kept);
+  perform set_config('rowbell.grantor', '', true);
+  return to_jsonb(steps);
 end $$;
 
 -- PUBLIC for record, publish, subscribe, index, operator.

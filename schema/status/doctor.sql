@@ -84,6 +84,7 @@ begin atomic
     ('tracking has stopped', '', 'warning', false, false, 'Fix that first. The type then sends all differences by itself.'),
     ('tracking has not begun', '', 'notice', false, false, 'A dispatcher or the next apply continues the walk.'),
     ('object type misses updates', '', 'notice', false, false, 'Add the column to the table''s option watch, unless that is what you want.'),
+    ('object type misses its change', '', 'warning', false, false, 'Add the column to the table''s option watch. If a file declares the table and the type, the next apply does that.'),
     ('object type cannot match', '', 'warning', false, false, 'Correct the type''s becomes or condition.'),
     ('object is too large', '', 'warning', false, false, 'Join fewer columns, or raise rowbell.installation.event_bytes.'),
     ('index mapping', '', 'warning', false, false, 'If the index must be made again, first pause the subscription, delete the index in the engine, and resume.'),

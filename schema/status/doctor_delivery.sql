@@ -163,8 +163,9 @@ begin atomic
          rowbell.remedy_of(command => array['job', 'list', '--state', 'poisoned'])
     from rowbell.object_faults() f
   union all
-  select case f.problem when 'column is not watched' then 'object type misses updates'
-                        else 'object type cannot match' end,
+  select case when f.problem <> 'column is not watched' then 'object type cannot match'
+              when exists (select from rowbell.condition_follows(r.condition)) then 'object type misses its change'
+              else 'object type misses updates' end,
          'type', r.name, f.detail, rowbell.remedy_of(command => array['type', 'show', r.name])
     from rowbell.object_types o cross join rowbell.object_reader(o) r cross join rowbell.object_type_flaws(null, o) f
    where f.problem in ('column is not watched', 'condition cannot match')
@@ -180,7 +181,13 @@ begin atomic
    where s.kind = 'index' and w.warning is not null
      and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id where t.published_id = p.id and r.subscription_id = s.id)
   union all
-  (select distinct on (f.subscription, f.relation) 'index is not read', 'subscription', f.subscription, f.fault,
+  select 'index is not read', 'subscription', s.name, denied,
+         rowbell.remedy_of(command => array['index', 'status', s.name])
+    from rowbell.subscriptions s cross join rowbell.dispatchers_denied(rowbell.subscription_tables_read(s)) as denied
+   where s.kind = 'index' and not rowbell.is_internal(s) and denied is not null
+  union all
+  (select distinct on (f.subscription, f.relation) 'index is not read', 'subscription', f.subscription,
+          concat(f.fault, '. To trust it, ' || rowbell.compose_trust_advice(f.untrusted)),
           rowbell.remedy_of(command => array['index', 'status', f.subscription])
      from rowbell.index_faults() f order by f.subscription, f.relation, f.untrusted nulls first);
 end;

@@ -40,3 +40,9 @@ test_scripts += {'apply_features-e2e': {
   'needs': ['npm'],
   'suites': ['apply', 'long'],
 }}
+
+test_scripts += {'dispatcher_grants-e2e': {
+  'sources': files('grants.test.mjs'),
+  'needs': ['npm'],
+  'suites': ['apply', 'long'],
+}}
