@@ -4,7 +4,7 @@
 // compared with what arrived (G4, G5, G6, G9). The tests are steps of one story: each needs those before it.
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
-import { after, test } from 'node:test';
+import { after } from 'node:test';
 import { now, until } from '../reconcile/clock.mjs';
 import { openWork } from '../reconcile/ledger.mjs';
 import { Receiver } from '../reconcile/receiver.mjs';
@@ -12,7 +12,7 @@ import { account, lastLine, table } from '../reconcile/report.mjs';
 import { Subscriber } from '../reconcile/subscribers.mjs';
 import * as hardened from './hardened.mjs';
 import * as hostile from './hostile.mjs';
-import { Stack } from './stack.mjs';
+import { Stack, story } from './stack.mjs';
 import * as upgrade from './upgrade.mjs';
 import { committed, declared, schema, write } from './writer.mjs';
 
@@ -28,7 +28,6 @@ const proxyUrl = `http://127.0.0.1:${process.env.ROWBELL_PORT}`;
 const stack = new Stack(process.env.ROWBELL_COMPOSE_PROJECT);
 const demoUrl = `http://127.0.0.1:${process.env.ROWBELL_DEMO_PORT}`;
 let writing;
-let failed = false;
 
 const services = Object.keys(SCALE);
 const delivered = (channel) => channel.deliveries.size;
@@ -52,24 +51,14 @@ function token(secret) {
     return `${signed}.${createHmac('sha256', secret).update(signed).digest('base64url')}`;
 }
 
-const step = (name, body) => test(name, async (context) => {
-    if (failed) return context.skip('an earlier step failed');
-    const began = now();
-    try {
-        await body(context);
-    } catch (error) {
-        failed = true;
-        throw error;
-    }
-    context.diagnostic(`${((now() - began) / 1000).toFixed(1)} s`);
-});
+const step = story();
 
 after(async () => {
     load.abort();
     await writing?.catch(() => {});
     for (const subscriber of subscribers) subscriber.close();
     receiver.close();
-    if (failed) process.stderr.write(await stack.compose('logs', '--no-color', '--tail', '30').catch(String));
+    if (step.failed) process.stderr.write(await stack.compose('logs', '--no-color', '--tail', '30').catch(String));
     if (!process.env.ROWBELL_TEST_KEEP) await stack.remove();
 });
 

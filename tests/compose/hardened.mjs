@@ -22,7 +22,7 @@ const GROUPS = {
     dispatcher_login: 'rowbell_dispatcher',
     gateway_login: 'rowbell_gateway',
     operator_login: 'rowbell_operator',
-    app_login: 'rowbell_app,rowbell_publish',
+    app_login: 'rowbell_app,rowbell_publish,rowbell_trusted',
 };
 const NETWORKS = {
     relay: ['database'],

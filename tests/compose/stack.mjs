@@ -2,9 +2,10 @@
 // replaced from outside; SQL and the command line inside them, as the logins that the file makes.
 import { execFile } from 'node:child_process';
 import { kill } from 'node:process';
+import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { until } from '../reconcile/clock.mjs';
+import { now, until } from '../reconcile/clock.mjs';
 
 const run = promisify(execFile);
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -18,8 +19,9 @@ const variables = (text) => Object.fromEntries(text.trim().split('\n').map((line
 }));
 
 export class Stack {
-    constructor(project) {
+    constructor(project, folder = root) {
         this.project = project;
+        this.folder = folder; // where docker-compose.yml is
         this.environment = { ...process.env, COMPOSE_PROJECT_NAME: project }; // and what docker-compose.yml takes from it
     }
 
@@ -34,7 +36,17 @@ export class Stack {
     }
 
     async compose(...args) {
-        return (await run('docker-compose', args, { cwd: root, env: this.environment, maxBuffer: OUTPUT_MOST_BYTES })).stdout;
+        return (await run('docker-compose', args, { cwd: this.folder, env: this.environment, maxBuffer: OUTPUT_MOST_BYTES })).stdout;
+    }
+
+    // Commands as the manual prints them, with the images that are there and no terminal. Returns all that they print.
+    async sh(commands) {
+        const script = commands.replaceAll('docker compose', 'docker-compose').replaceAll(' --build', ' --no-build')
+            .replace(/docker-compose (run|exec)/g, '$& -T');
+        const options = { cwd: this.folder, env: this.environment, maxBuffer: OUTPUT_MOST_BYTES };
+        return (await run('bash', ['-ec', `exec 2>&1 </dev/null\n${script}`], options).catch((error) => {
+            throw new Error(`${script}\n${error.stdout}`);
+        })).stdout;
     }
 
     // The containers of a service, oldest first, as `docker inspect` describes them.
@@ -149,6 +161,22 @@ export class Stack {
     }
 
     async remove() {
-        await this.compose('--profile', 'console', '--profile', 'demo', '--profile', 'tools', 'down', '--volumes', '--timeout', '5');
+        await this.compose('--profile', 'console', '--profile', 'demo', '--profile', 'tools', 'down', '--remove-orphans', '--volumes', '--timeout', '5');
     }
+}
+
+// Returns a function that declares the next test of a story. After a failure the others are skipped.
+export function story() {
+    const step = (name, body) => test(name, async (context) => {
+        if (step.failed) return context.skip('an earlier step failed');
+        const began = now();
+        try {
+            await body(context);
+        } catch (error) {
+            step.failed = true;
+            throw error;
+        }
+        context.diagnostic(`${((now() - began) / 1000).toFixed(1)} s`);
+    });
+    return step;
 }

@@ -42,6 +42,7 @@ export async function volumesOfAnOlderStart(stack, channel) {
     await deliveryArrives(stack, channel);
     assert.equal(await stack.psql("select rolpassword is null from pg_authid where rolname = 'postgres'"), 't');
     assert.equal(await stack.psql("select to_regrole('rowbell_trusted') is not null"), 't');
+    assert.equal(await stack.psql("select pg_has_role('app_login', 'rowbell_trusted', 'member')"), 'f', 'only a new installation trusts');
     const secrets = await stack.secretsOfTool('app');
     assert.equal(await stack.psqlAs([stack.urlHere(secrets), '-c', 'create table mine ()'], 'select current_user'), 'app_login');
 

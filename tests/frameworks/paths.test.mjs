@@ -172,6 +172,7 @@ test('live pages: Rails', HANG, async t => {
   await serve.prints(/serve_started/);
   app.follow('app/views/issues/show.html.erb', 'public/live.js');
   cpSync(`${root}client/rowbell.js`, `${app.directory}/public/rowbell.js`);
+  ['docker-compose.override.yml', 'sh'].forEach(app.take); // tests/compose follows these
   app.finish();
   const rails = await server();
   await expectLive(withPorts('http://localhost:3000'));
