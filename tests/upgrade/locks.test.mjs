@@ -132,7 +132,7 @@ test('no function of ours stops a new column, in our tables or in those of the a
     select format('alter table %s add column added int not null default 1', oid::regclass),
            format('alter table %s alter column added type bigint', oid::regclass)
       from pg_class where relnamespace = '${schema}'::regnamespace and relkind in ('r', 'p') and not relispartition \\gexec`;
-  await shop.psql('app', alterAll('public'));
+  await shop.psql('postgres', alterAll('public'));
   await shop.psql('admin', `begin; set local role rowbell_owner; set local search_path = pg_catalog, pg_temp; set local rowbell.upgraded_from = 1;
     ${readFileSync(new URL('../../migrations/upgrade_functions.sql', import.meta.url), 'utf8')}
     ${alterAll('rowbell')}
