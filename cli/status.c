@@ -1,10 +1,12 @@
-// status: an overview of the installation, once or every two seconds.
+// status: an overview of the installation, once or every two seconds. As text, it begins with doctor's verdict.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/databases.h"
 #include "cli/line/output.h"
 #include "cli/sql.h"
+#include "common/base/buffer.h"
+#include "common/base/clock.h"
 #include "common/db/db_row.h"
 #include <poll.h>
 #include <stdio.h>
@@ -12,10 +14,11 @@
 
 // With over MANY subscriptions, a brief report has only the WORST in each list.
 enum { WATCH_MS = 2000, MANY = 50, WORST = 10 };
+enum { VERDICT_LASTS_MS = 15000 }; // doctor's checks are too many for each round of --watch
 
 // The lists that follow the totals.
-enum section { HEALTH, FAILING, BACKLOG, PROCESSES, SUBSCRIPTIONS, TABLES, BACKFILLS, TRACKERS, SECTIONS };
-static const char *const section_names[SECTIONS] = {"health",        "failing", "backlog",   "processes",
+enum section { HEALTH, FAILING, BACKLOG, PROCESSES, GATEWAYS, SUBSCRIPTIONS, TABLES, BACKFILLS, TRACKERS, SECTIONS };
+static const char *const section_names[SECTIONS] = {"health",        "failing", "backlog",   "processes", "gateways",
                                                     "subscriptions", "tables",  "backfills", "trackers"};
 
 struct report {
@@ -23,6 +26,28 @@ struct report {
     PGresult *lists[SECTIONS]; // HEALTH is NULL unless the report is brief
     bool is_cut;               // FAILING and SUBSCRIPTIONS have only the worst
 };
+
+struct verdict {
+    struct buffer line;
+    uint64_t until_ms;
+};
+
+// The rest of the report is still useful if the checks fail.
+static void verdict_renew(struct verdict *verdict, struct cli *cli) {
+    if (clock_ms() < verdict->until_ms) {
+        return;
+    }
+    PGresult *row = NULL;
+    struct error error;
+    buffer_clear(&verdict->line);
+    if (cli_query(cli, &sql_status_verdict, 0, NULL, &row, &error)) {
+        buffer_text(&verdict->line, PQgetvalue(row, 0, 0));
+    } else {
+        buffer_text(&verdict->line, "unknown: the checks have failed; for the reason, run: rowbell doctor");
+    }
+    verdict->until_ms = clock_ms() + VERDICT_LASTS_MS;
+    PQclear(row);
+}
 
 static int64_t count_subscriptions(const PGresult *health) {
     int64_t count = 0;
@@ -44,6 +69,7 @@ static bool report_read(struct report *report, struct cli *cli, struct error *re
            cli_query(cli, &sql_status_failing, 1, &limit, &lists[FAILING], ret_error) &&
            cli_query(cli, &sql_status_backlog, 0, NULL, &lists[BACKLOG], ret_error) &&
            cli_query(cli, &sql_status_processes, 0, NULL, &lists[PROCESSES], ret_error) &&
+           cli_query(cli, &sql_status_gateways, 0, NULL, &lists[GATEWAYS], ret_error) &&
            (report->is_cut || option_given(cli, "brief")
                 ? cli_query(cli, &sql_status_worst, 1, &limit, &lists[SUBSCRIPTIONS], ret_error)
                 : cli_query(cli, &sql_subscription_list, 1, &any_customer, &lists[SUBSCRIPTIONS], ret_error)) &&
@@ -72,13 +98,15 @@ static void print_rest(const struct report *report, int section) {
     }
 }
 
-static void print_text(const struct report *report, bool clear_screen) {
+static void print_text(const struct report *report, const struct verdict *verdict, bool clear_screen) {
     if (clear_screen) {
         fputs("\033[H\033[2J", stdout);
     }
+    output_text(verdict->line.bytes);
+    puts("\n");
     output_record(report->totals, 0);
     for (int i = report->is_cut ? HEALTH : FAILING; i < SECTIONS; i++) {
-        if (i == TRACKERS && PQntuples(report->lists[i]) == 0) {
+        if ((i == GATEWAYS || i == TRACKERS) && PQntuples(report->lists[i]) == 0) {
             continue;
         }
         printf("\n%s:\n", section_names[i]);
@@ -93,13 +121,14 @@ static void print_text(const struct report *report, bool clear_screen) {
     }
 }
 
-static bool print_status(struct cli *cli, bool clear_screen, struct error *ret_error) {
+static bool print_status(struct cli *cli, struct verdict *verdict, bool clear_screen, struct error *ret_error) {
     struct report report = {0};
     bool ok = report_read(&report, cli, ret_error);
     if (ok && cli->json) {
         print_json(&report);
     } else if (ok) {
-        print_text(&report, clear_screen);
+        verdict_renew(verdict, cli);
+        print_text(&report, verdict, clear_screen);
     }
     fflush(stdout);
     PQclear(report.totals);
@@ -114,12 +143,13 @@ static bool show_status(struct cli *cli, void *arg, struct error *ret_error) {
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) {
         return false;
     }
+    struct verdict verdict = {0};
+    bool ok;
     do {
-        if (!print_status(cli, watch && isatty(STDOUT_FILENO), ret_error)) {
-            return false;
-        }
-    } while (watch && !ferror(stdout) && poll(NULL, 0, WATCH_MS) == 0);
-    return true;
+        ok = print_status(cli, &verdict, watch && isatty(STDOUT_FILENO), ret_error);
+    } while (ok && watch && !ferror(stdout) && poll(NULL, 0, WATCH_MS) == 0);
+    buffer_free(&verdict.line);
+    return ok;
 }
 
 bool run_status(struct cli *cli, struct error *ret_error) {

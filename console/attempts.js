@@ -15,9 +15,15 @@ export const attemptColumns = [
   ["Started", (row) => when(row.started_at)],
   ["Error", (row) => row.error, "text"],
 ];
-export const responseColumns = [
+const responseColumns = [
   ["Peer", (row) => row.peer],
-  ["Response", (row) => (row.hidden ? small(`Not shown: ${row.hidden}`) : code(row.response_head || null)), "text"],
+  ["Response", (row) => (row.hidden ? small("not shown") : code(row.response_head || null)), "text"],
+];
+
+/** Shows the attempts of one event with their responses, and once each reason for hiding one. @param {any[]} rows @param {any[]} columns */
+export const attemptsWithResponses = (rows, columns) => [
+  table("attempts", rows, [...columns, ...responseColumns], "No attempts are logged."),
+  [...new Set(rows.map((row) => row.hidden))].map((reason) => reason && small(`Not shown: ${reason}`)),
 ];
 
 export const hasBody = (job) => ["webhook", "broker", "worker"].includes(job.kind);

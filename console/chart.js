@@ -48,9 +48,11 @@ export function chart({ title, unit, series, format }, history, latest, range) {
   const total = (sample) => series.reduce((sum, { key }) => sum + sample[key], 0);
   const samples = history.filter(known).map((sample) => ({ ...sample, x: WIDTH * (1 - sample.age_seconds / range.seconds) }));
   const step = range.step * WIDTH / range.seconds;
-  const peak = Math.max(0, ...samples.map(total));
-  const scale = HEIGHT / (peak || 1);
   const stacked = series.length > 1;
+  // A line ends at the headline's value, which can be a minute newer than the last sample.
+  const drawn = known(latest) && !stacked ? [...samples, { ...latest, x: WIDTH }] : samples;
+  const peak = Math.max(0, ...[...drawn, latest].filter(known).map(total));
+  const scale = HEIGHT / (peak || 1);
 
   const headline = make("p");
   function describe(sample, note) {
@@ -65,13 +67,13 @@ export function chart({ title, unit, series, format }, history, latest, range) {
     return area;
   }
 
-  const summary = samples.length > 0 ? `peak ${format(peak)}` : "no samples";
+  const summary = samples.length > 0 || peak > 0 ? `peak ${format(peak)}` : "no samples";
   const frame = { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none" };
   return div("chart",
     make("h2", {}, title),
     describe(latest, unit),
     svg("svg", { ...frame, role: "img", "aria-label": `${title} over the last ${range.label.replace(/^1 /, "")}: ${summary}` },
-      stacked ? samples.map((sample) => stackedBar(sample, series, scale, step)) : lines(samples, series[0], scale, step),
+      stacked ? samples.map((sample) => stackedBar(sample, series, scale, step)) : lines(drawn, series[0], scale, step),
       samples.map(slot)),
     div("axis soft", [`${range.label} ago`, summary, "now"].map((text) => make("span", {}, text))));
 }

@@ -1,7 +1,7 @@
 // The outbox, and one event with where it went and why.
 import { poisonedEventButtons, requeue } from "./actions.js";
 import { eventLink, link } from "./address.js";
-import { attemptColumns, bodySection, hasBody, readBody, responseColumns, subscriptionColumn } from "./attempts.js";
+import { attemptColumns, attemptsWithResponses, bodySection, hasBody, readBody, subscriptionColumn } from "./attempts.js";
 import { div, make, record, section, small, table } from "./dom.js";
 import { code, number, plural, state, when, words } from "./format.js";
 import { jobButtons, jobColumns } from "./jobs.js";
@@ -78,8 +78,7 @@ export const eventDetail = {
     bodySection(event.body),
     section("Fanned out to", destinations(event, filters)),
     section("Attempts",
-      table("attempts", event.attempts, [subscriptionColumn, ...attemptColumns, ...responseColumns],
-        "No attempts are logged."),
+      attemptsWithResponses(event.attempts, [subscriptionColumn, ...attemptColumns]),
       event.attempts.length === SHOWN && small(`These are the newest ${SHOWN}. `,
         link("All attempts", ["attempts"], { id: event.seq, subscription: filters.subscription }))),
     event.skipped.length > 0 && section("Not sent to",

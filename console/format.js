@@ -36,6 +36,7 @@ const tones = new Map(Object.entries({
   ok: "good", critical: "bad", warning: "warn",
   queued: "busy", done: "good", "not captured": "bad",
   following: "good", "first walk": "busy", walk: "busy", stopped: "bad",
+  late: "warn", serving: "good", behind: "warn", "turning away": "bad",
 }));
 // The words for a name that commands use, such as http_4xx or fanned-out.
 const spelled = new Map(Object.entries({ dns: "DNS", tls: "TLS", http_4xx: "HTTP 4xx", http_5xx: "HTTP 5xx", sse: "stream" }));

@@ -1,8 +1,8 @@
 // Undelivered jobs, and one job with its attempts.
 import { cancelJobs, requeue, sendNow } from "./actions.js";
 import { choices, customerLink, eventLink, exists, link, subscriptionLink } from "./address.js";
-import { attemptColumns, bodySection, readBody, responseColumns, subscriptionColumn } from "./attempts.js";
-import { div, make, record, section, small, table } from "./dom.js";
+import { attemptColumns, attemptsWithResponses, bodySection, readBody, subscriptionColumn } from "./attempts.js";
+import { div, make, record, section, small } from "./dom.js";
 import { number, state, when } from "./format.js";
 import { filter, listView } from "./list.js";
 import { jobStates, kindOf } from "./rules.js";
@@ -63,6 +63,6 @@ export const jobDetail = {
       ["Lease ends", when(job.lease_until)],
     ])),
     bodySection(job.body),
-    section("Attempts", table("attempts", job.history, [...attemptColumns, ...responseColumns], "No attempts are logged.")),
+    section("Attempts", attemptsWithResponses(job.history, attemptColumns)),
   ],
 };

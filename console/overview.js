@@ -1,4 +1,4 @@
-// The first view: what needs attention, the charts, the queues, and the processes.
+// The first view: what needs attention, the charts, the queues, the stream, and the processes.
 import { address, link } from "./address.js";
 import { openBackfills } from "./backfills.js";
 import { GAP_SECONDS } from "./chart.js";
@@ -6,6 +6,7 @@ import { div, make, section, small, table } from "./dom.js";
 import { findings } from "./findings.js";
 import { bytes, count, number, state, when } from "./format.js";
 import { installationCharts, rangeOf } from "./history.js";
+import { streamPanel } from "./stream.js";
 import { worstSubscriptions } from "./subscriptions.js";
 import { trackedTypes } from "./trackers.js";
 
@@ -35,8 +36,9 @@ function cards(status, view, states) {
 /** The totals by health, each of which leads to its list, and the worst few. @param {any} status */
 function subscriptions({ health, subscriptions: rows }) {
   const total = health.reduce((sum, it) => sum + it.subscriptions, 0);
+  const part = (value, name) => value > 0 && [make("b", {}, number(value)), " ", state(name), " "];
   const totalLink = (it) =>
-    link([make("b", {}, number(it.subscriptions)), " ", state(it.health)], ["subscriptions"], { health: it.health });
+    link([part(it.subscriptions - it.late, it.health), part(it.late, "late")], ["subscriptions"], { health: it.health });
   return section("Subscriptions",
     make("div", { id: "health", className: "choices" }, health.map(totalLink)),
     worstSubscriptions(rows, SHOWN),
@@ -76,6 +78,7 @@ export const overview = {
     div("cards",
       cards(status, "events", ["pending", "retrying", "poisoned"]),
       cards(status, "jobs", ["open", "waiting", "held", "poisoned"])),
+    streamPanel(status),
     subscriptions(status),
     openBackfills(status.backfills, SHOWN),
     trackedTypes(status.trackers),

@@ -12,9 +12,12 @@ import { chosenOptions, defaultOptions } from "./settings.js";
 import { addBroker, addWebhook, changeSubscription, rotateSecret } from "./webhook.js";
 
 const WORST_FIRST = ["disabled", "failing", "paused", "ok"];
+const LATE_SECONDS = 60; // as doctor's finding "backlog"
 
+const isLate = (it) => it.health === "ok" && it.oldest_seconds > LATE_SECONDS;
 const outage = (it) => ["since ", when(it.failing_since), it.next_try_at && [", next try ", when(it.next_try_at)]];
-const health = (it) => div("", state(it.health), it.failing_since && [small(outage(it)), small(it.last_error)]);
+const health = (it) =>
+  div("", state(isLate(it) ? "late" : it.health), it.failing_since && [small(outage(it)), small(it.last_error)]);
 
 function jobCount(it, key) {
   if (!it[key]) return make("span", { className: "soft none" }, count(it[key]));
@@ -40,7 +43,7 @@ function subscriptionTable(rows, empty) {
 /** Shows at most `most` of the rows, those in trouble first. @param {any[]} rows @param {number} most */
 export function worstSubscriptions(rows, most) {
   const rank = (it) => WORST_FIRST.indexOf(it.health);
-  const sorted = [...rows].sort((a, b) => rank(a) - rank(b) || b.poisoned - a.poisoned);
+  const sorted = [...rows].sort((a, b) => rank(a) - rank(b) || Number(isLate(b)) - Number(isLate(a)) || b.poisoned - a.poisoned);
   return subscriptionTable(sorted.slice(0, most), "There are no subscriptions.");
 }
 

@@ -7,12 +7,14 @@
 #include "common/daemon/process_check.h"
 #include "common/daemon/supervisor.h"
 #include "common/http/portal_http.h"
+#include "gateway/auth/auth_health.h"
 #include "gateway/config.h"
 #include "gateway/core.h"
 #include "gateway/http/portal_route.h"
 #include "gateway/http/receipts_route.h"
 #include "gateway/http/router.h"
 #include "gateway/metrics.h"
+#include "gateway/report.h"
 #include "gateway/stream/source_log.h"
 #include "gateway/stream/source_redis.h"
 #include <stdlib.h>
@@ -32,6 +34,7 @@ struct gateway {
     struct gateway_config config;
     struct routes routes;
     struct readers readers;
+    struct report report;
     struct http_server *server;
     uv_prepare_t before_poll;
     uv_check_t after_poll;
@@ -193,10 +196,21 @@ static bool start_check(struct gateway *gateway, struct error *ret_error) {
 
 // ---- start and end ----
 
-static void on_scrape(void *arg) {
-    struct gateway *gateway = arg;
+static void set_gauges(const struct gateway *gateway) {
     metric_set(METRIC_STREAM_SUBSCRIBERS, NULL, NULL, (double)subscribers_count(gateway->core.subscribers));
     metric_set(METRIC_STREAM_POSITION, NULL, NULL, (double)ring_head(gateway->core.ring));
+    metric_set(METRIC_AUTH_FAILING, NULL, NULL, (double)auth_health_failing_ms(clock_ms()) / 1000);
+}
+
+static void on_report(void *arg, struct buffer *lines) {
+    struct gateway *gateway = arg;
+    set_gauges(gateway);
+    report_write(&gateway->report, clock_ms(), lines);
+}
+
+static void on_scrape(void *arg) {
+    struct gateway *gateway = arg;
+    set_gauges(gateway);
     admin_endpoint_set_working(gateway->process.admin,
                                gateway->routes.open && stream_failing_since_ms(gateway->core.stream) == UINT64_MAX);
 }
@@ -224,8 +238,9 @@ static void start_loop_handles(struct gateway *gateway) {
 static void start_core(struct gateway *gateway) {
     uv_loop_t *loop = &gateway->process.loop;
     const struct gateway_config *config = &gateway->config;
-    struct stream_source source = source_log_new(loop, config->common.database_url, config->common.direct_database_url,
-                                                 &gateway->readers, !config->redis_url);
+    struct stream_source source =
+        source_log_new(loop, config->common.database_url, config->common.direct_database_url, &gateway->readers,
+                       !config->redis_url, (struct heartbeat_report){on_report, gateway});
     if (config->redis_url) {
         source = source_redis_new(loop, config->redis_url, config->redis_ca, source);
     }

@@ -92,7 +92,7 @@ begin
                      (50, 'condition_alone', 'ddl_cause'), (50, 'condition_alone', 'ddl_skips'),
                      (52, 'follow_failover', 'follow_database'), (55, 'condition_put_aside', 'net_fold'),
                      (53, 'hold_jobs', 'stream_open'), (53, 'heartbeat', 'stream_start'),
-                     (69, 'heartbeat', 'stream_lag'),
+                     (69, 'heartbeat', 'stream_lag'), (69, 'doctor', 'gateway_reports'),
                      (54, 'index_read_rows', 'object_links'), (54, 'index_read_rows', 'object_changes'),
                      (54, 'index_read_rows', 'objects_store'), (63, 'index_read_rows', 'object_plans'),
                      (64, 'index_read_rows', 'compute_note_slow'), (64, 'index_read_rows', 'compute_departed'),

@@ -63,7 +63,7 @@ static void history_close(struct history *history) {
 }
 
 static void print_first(const PGresult *subscriptions, int64_t total) {
-    output_table(subscriptions);
+    output_table_noted(subscriptions);
     if (total > PQntuples(subscriptions)) {
         printf("and %lld more: use --subscription or --limit\n", (long long)(total - PQntuples(subscriptions)));
     }
@@ -89,7 +89,7 @@ static void print_event(const struct history *history, bool as_json) {
         print_first(history->skipped, skipped);
     }
     puts("\nattempts");
-    output_table(history->attempts);
+    output_table_noted(history->attempts);
 }
 
 // Bodies are not stored. An event never changes, so this is what each attempt has sent to a webhook without

@@ -181,7 +181,22 @@ static void append_title(struct buffer *to, const PGresult *result, int column) 
     }
 }
 
-static void print_table(const PGresult *result, int columns) {
+// Replaces a long cell by the number of its text in `notes`, an object from texts to numbers.
+static void move_to_notes(struct buffer *cell, json_object *notes) {
+    enum { LONGEST_CELL = 48 };
+    if (code_points(buffer_cstr(cell)) <= LONGEST_CELL) {
+        return;
+    }
+    if (!json_object_object_get(notes, cell->bytes)) {
+        json_object_object_add(notes, cell->bytes, json_object_new_int(json_object_object_length(notes) + 1));
+    }
+    int number = json_object_get_int(json_object_object_get(notes, cell->bytes));
+    buffer_clear(cell);
+    buffer_format(cell, "[%d]", number);
+}
+
+// notes may be NULL.
+static void print_table(const PGresult *result, int columns, json_object *notes) {
     int rows = PQntuples(result);
     if (rows == 0) {
         puts("none");
@@ -197,6 +212,9 @@ static void print_table(const PGresult *result, int columns) {
                 append_title(cell, result, column);
             } else {
                 append_cell(cell, result, row - 1, column);
+            }
+            if (notes) {
+                move_to_notes(cell, notes);
             }
             size_t width = code_points(buffer_cstr(cell));
             if (width > widths[column]) {
@@ -223,7 +241,17 @@ static void print_table(const PGresult *result, int columns) {
 }
 
 void output_table(const PGresult *result) {
-    print_table(result, PQnfields(result));
+    print_table(result, PQnfields(result), NULL);
+}
+
+void output_table_noted(const PGresult *result) {
+    json_object *notes = json_object_new_object();
+    print_table(result, PQnfields(result), notes);
+    json_object_iter note;
+    json_object_object_foreachC(notes, note) {
+        printf("[%d] %s\n", json_object_get_int(note.val), note.key);
+    }
+    json_object_put(notes);
 }
 
 void output_table_trimmed(const PGresult *result) {
@@ -231,7 +259,7 @@ void output_table_trimmed(const PGresult *result) {
     while (row < PQntuples(result) && PQgetisnull(result, row, last)) {
         row++;
     }
-    print_table(result, row < PQntuples(result) ? last + 1 : last);
+    print_table(result, row < PQntuples(result) ? last + 1 : last, NULL);
 }
 
 void output_record(const PGresult *result, int row) {

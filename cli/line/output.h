@@ -13,6 +13,8 @@ void output_table(const PGresult *result);           // columns, for people
 void output_record(const PGresult *result, int row); // "name  value" lines, for people
 // As output_table, but leaves out the last column if it is NULL in every row.
 void output_table_trimmed(const PGresult *result);
+// As output_table, but a long text is printed below the table, once, and its cells have its number: [1].
+void output_table_noted(const PGresult *result);
 
 json_object *output_json_row(const PGresult *result, int row); // returns owned
 json_object *output_json_rows(const PGresult *result);         // returns owned; an array

@@ -1,6 +1,7 @@
 #include "cli/run/inheritance.h"
 #include "common/base/flags.h"
 #include "common/base/variables.h"
+#include "common/daemon/supervisor.h"
 #include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
@@ -50,7 +51,7 @@ bool inheritance_has_own_login(enum program program) {
 
 static bool is_inherited(enum program program, const char *name) {
     if (!faces_internet(program)) {
-        return strcmp(name, "NOTIFY_SOCKET") != 0;
+        return strcmp(name, "NOTIFY_SOCKET") != 0 && strcmp(name, SUPERVISOR_VARIABLE) != 0;
     }
     return matches(loader_names, name) || matches(library_names, name) || is_of_libpq(name) ||
            variables_is_read_by(program_names[program], name);

@@ -2,6 +2,7 @@
 #include "cli/line/arguments.h"
 #include "cli/run/inheritance.h"
 #include "common/base/variables.h"
+#include "common/daemon/supervisor.h"
 #include "common/http/portal_http.h"
 #include <stdlib.h>
 #include <string.h>
@@ -54,6 +55,7 @@ bool stack_open(struct stack *stack, const struct cli *cli, struct error *ret_er
 struct child *stack_add(struct stack *stack, enum program program) {
     struct child *child = family_add(&stack->family, program, program_files[program]);
     inheritance_append(program, inheritance_has_own_login(program), &child->variables);
+    words_add(&child->variables, SUPERVISOR_VARIABLE "=%s", getenv("NOTIFY_SOCKET") ? "serve-unit" : "serve");
     // Each process has its own metrics, so they take consecutive ports.
     if (stack->admin_port != 0) {
         words_add(&child->arguments, strchr(stack->admin_host, ':') ? "--admin-listen=[%s]:%d" : "--admin-listen=%s:%d",

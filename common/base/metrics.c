@@ -126,6 +126,14 @@ double metric_value(int id, const char *label_1, const char *label_2) {
     return !series ? 0 : series->value;
 }
 
+double metric_total(int id) {
+    double total = 0;
+    for (const struct series *series = registry.series[id]; series; series = series->hh.next) {
+        total += series->value;
+    }
+    return total;
+}
+
 static void write_number(struct buffer *out, double value) {
     if (isnan(value)) {
         buffer_text(out, "NaN");

@@ -21,7 +21,8 @@ void metrics_init(const struct metric *table, int count);
 void metric_add(int id, const char *label_1, const char *label_2, double amount); // counters
 void metric_set(int id, const char *label_1, const char *label_2, double value);  // gauges
 void metric_observe(int id, const char *label_1, double seconds);                 // histograms, 1 ms to 60 s
-double metric_value(int id, const char *label_1, const char *label_2);            // 0 when never set; for tests
+double metric_value(int id, const char *label_1, const char *label_2);            // 0 when never set
+double metric_total(int id);                                                      // the sum of its series
 void metric_remove(int id);                    // all its series, until one is set again
 int metric_find(const char *name);             // the id, or -1
 void metric_write(int id, struct buffer *out); // its series, without HELP and TYPE

@@ -173,6 +173,8 @@ static const char *const foreign[] = {
     "*_PORT", "*_PORT_[0-9]*", "*_SERVICE_HOST", "*_SERVICE_PORT_*",
     // `rowbell worker` sets these for its command, which may run one of our programs.
     "ROWBELL_ATTEMPT", "ROWBELL_EVENT_*",
+    // common/daemon/supervisor.h
+    "ROWBELL_SUPERVISOR",
     // Those of docker-compose.yml, of the image and of the scripts in dev/.
     "ROWBELL_BIND", "ROWBELL_COMPOSE_PROJECT", "ROWBELL_FRONT_NET", "ROWBELL_VERSION", "ROWBELL_TEST_*",
     "ROWBELL_PG_BIN", "ROWBELL_OWN_MOUNTS"};

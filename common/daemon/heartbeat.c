@@ -4,6 +4,7 @@
 #include "common/base/metrics.h"
 #include "common/base/random.h"
 #include "common/daemon/installation.h"
+#include "common/daemon/supervisor.h"
 #include "common/db/db_row.h"
 #include "schema_number.h"
 #include <stdio.h>
@@ -67,12 +68,22 @@ static void on_tick(uv_timer_t *timer) {
     db_query(heartbeat->conn, &sql_end_silent, DB_VALUES(idle_too), 0, on_ended, NULL);
     char host[256] = "";
     gethostname(host, sizeof host - 1);
+    struct buffer lines = {0};
+    const char *supervisor = supervisor_name();
+    buffer_text(&lines, heartbeat->gauges);
+    if (supervisor) {
+        buffer_format(&lines, "supervisor %s\n", supervisor);
+    }
+    if (heartbeat->report.write) {
+        heartbeat->report.write(heartbeat->report.arg, &lines);
+    }
     heartbeat->in_flight = true;
     heartbeat->due_ms = clock_ms() + EVERY_MS;
     db_query(heartbeat->conn, &sql_heartbeat,
              DB_VALUES(heartbeat->program, DB_INT(heartbeat->id), host, DB_INT(getpid()), ROWBELL_VERSION,
-                       DB_INT(heartbeat->backend_pid), DB_INT(clock_wall_us()), heartbeat->gauges),
+                       DB_INT(heartbeat->backend_pid), DB_INT(clock_wall_us()), lines.bytes),
              0, on_sent, heartbeat);
+    buffer_free(&lines);
 }
 
 static void on_first_tick(uv_timer_t *timer) {

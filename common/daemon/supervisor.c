@@ -9,6 +9,20 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+const char *supervisor_name(void) {
+    static const char *const names[] = {"systemd", "compose", "serve", "serve-unit"};
+    const char *given = getenv(SUPERVISOR_VARIABLE);
+    for (size_t i = 0; given && i < sizeof names / sizeof *names; i++) {
+        if (strcmp(given, names[i]) == 0) {
+            return names[i];
+        }
+    }
+    if (access("/secrets/env", F_OK) == 0) { // each service of docker-compose.yml gets its variables there
+        return "compose";
+    }
+    return getenv("NOTIFY_SOCKET") ? "systemd" : NULL;
+}
+
 void supervisor_notify(const char *state) {
     const char *path = getenv("NOTIFY_SOCKET");
     struct sockaddr_un address = {.sun_family = AF_UNIX};

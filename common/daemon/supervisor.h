@@ -11,6 +11,13 @@
 // Only a restart can give the process a password that the database accepts. systemd ignores this state.
 #define SUPERVISOR_STALE_PASSWORD "X_ROWBELL_STALE_PASSWORD=1"
 
+// Names what runs this process, if that cannot be detected. `rowbell serve` sets it for its children.
+#define SUPERVISOR_VARIABLE "ROWBELL_SUPERVISOR"
+
+// What runs this process: "systemd", "compose", "serve", "serve-unit" (serve under systemd), or NULL if it is unknown.
+// Doctor chooses its remedies by it (schema/status/process_remedies.sql).
+const char *supervisor_name(void);
+
 // Sends a state, such as "READY=1" or "STOPPING=1". Does nothing without NOTIFY_SOCKET. A failure is logged.
 void supervisor_notify(const char *state);
 void supervisor_notify_listening(const char *address); // READY=1, with SUPERVISOR_LISTENS

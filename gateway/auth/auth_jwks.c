@@ -9,6 +9,7 @@
 #include "common/base/rotation.h"
 #include "common/base/text_file.h"
 #include "common/http/http_client.h"
+#include "gateway/auth/auth_health.h"
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -82,11 +83,15 @@ static void reading_ended(struct auth_jwks *jwks, bool read, const struct error 
     jwks->reading = false;
     if (read) {
         backoff_reset(&jwks->backoff);
+        auth_health_note_success();
     } else if (!jwks->closing) {
         log_warn("jwks_unavailable", LOG_TEXT("error", error->text));
         if (jwks->keys.count > 0 && clock_ms() - jwks->read_ms > KEYS_LAST_MS) {
             jwt_keys_free(&jwks->keys);
             jwks->keys.named = true;
+        }
+        if (jwks->keys.count == 0) {
+            auth_health_note_failure(clock_ms());
         }
     }
     uint64_t delay_ms =

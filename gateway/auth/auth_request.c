@@ -1,5 +1,6 @@
 #include "gateway/auth/auth_request.h"
 #include "common/base/clock.h"
+#include "gateway/auth/auth_health.h"
 #include "gateway/metrics.h"
 #include <string.h>
 #include <strings.h>
@@ -9,6 +10,7 @@ void auth_admit(struct auth_request *request, struct grant *grant, int64_t lasts
     grant->end_ms = clock_ms() + (uint64_t)(lasts_ms > 0 && lasts_ms < most_ms ? lasts_ms : most_ms);
     bool sees_something = grant->count > 0 || grant->rule_count > 0 || grant->every_scope;
     metric_add(METRIC_AUTH, sees_something ? "admitted" : "admitted_to_nothing", NULL, 1);
+    auth_health_note_success();
     request->done(request, &(struct auth_answer){AUTH_ADMITTED, .grant = grant});
     grant_free(grant);
 }
@@ -20,6 +22,7 @@ void auth_refuse(struct auth_request *request, int status, const char *problem) 
 
 void auth_unavailable(struct auth_request *request) {
     metric_add(METRIC_AUTH, "unavailable", NULL, 1);
+    auth_health_note_failure(clock_ms());
     request->done(request, &(struct auth_answer){.verdict = AUTH_UNAVAILABLE});
 }
 

@@ -10,7 +10,6 @@
 #include "common/base/closing.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/daemon/heartbeat.h"
 #include "common/db/db_array.h"
 #include "common/db/db_conn.h"
 #include "common/db/db_row.h"
@@ -31,6 +30,7 @@ struct source_log {
     struct db_conn *follow;
     struct readers *readers;
     struct heartbeat heartbeat;
+    struct heartbeat_report report;
     struct lag_probe lag;
     int start_calls; // since a read last found entries
 };
@@ -90,6 +90,7 @@ static void feed_start(void *arg, const struct stream_listener *listener) {
                                                    .on_notify = on_notify,
                                                });
     heartbeat_start(&source->heartbeat, source->loop, source->follow, "rowbell-gateway");
+    source->heartbeat.report = source->report;
     lag_probe_init(&source->lag, source->loop, source->follow, &source->listener);
 }
 
@@ -315,10 +316,14 @@ static void port_read(void *arg, const struct stream_read *read, stream_read_don
 }
 
 struct stream_source source_log_new(uv_loop_t *loop, const char *url, const char *direct_url, struct readers *readers,
-                                    bool needs_notify) {
+                                    bool needs_notify, struct heartbeat_report report) {
     struct source_log *source = memory_alloc(sizeof *source);
-    *source = (struct source_log){
-        .loop = loop, .url = url, .direct_url = direct_url, .readers = readers, .needs_notify = needs_notify};
+    *source = (struct source_log){.loop = loop,
+                                  .url = url,
+                                  .direct_url = direct_url,
+                                  .readers = readers,
+                                  .needs_notify = needs_notify,
+                                  .report = report};
     return (struct stream_source){
         .arg = source,
         .now_ms = port_now_ms,

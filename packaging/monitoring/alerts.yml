@@ -90,6 +90,18 @@ groups:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}Every gateway is gone."
           runbook: docs/operations/runbook.md#rowbellnogateway
 
+      - alert: RowbellBrowsersTurnedAway
+        expr: |
+          count by (installation) ((rowbell_auth_failing_seconds > 0)
+            * on (job, instance, namespace) group_left (installation) rowbell:target)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ with $labels.installation }}{{ . }}: {{ end -}}
+            {{ $value }} gateways admit nobody, because the callout or the JWK Set fails.
+          runbook: docs/operations/runbook.md#rowbellbrowsersturnedaway
+
       - alert: RowbellNoPortal
         expr: |
           group by (installation) (rowbell:missing{program="portal"})

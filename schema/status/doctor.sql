@@ -21,6 +21,7 @@ begin atomic
             union all select * from rowbell.doctor_publications()
             union all select * from rowbell.doctor_writes()
             union all select * from rowbell.doctor_processes()
+            union all select * from rowbell.doctor_gateways()
             union all select * from rowbell.doctor_tracking()
             union all select * from rowbell.doctor_server()
             union all select * from rowbell.doctor_grants()
@@ -37,22 +38,25 @@ begin atomic
   -- A finding that is not listed is a warning without advice.
   defined (problem, variant, severity, advises_options, is_harmless, advice) as (values
     -- generated from common/rules/findings.def
-    ('no process', '', 'critical', false, false, 'Nothing is lost; the work waits. In containers, start its service or Deployment instead.'),
-    ('relay is too old for net', '', 'critical', false, false, 'Install this release on its host first. In containers, deploy the new image instead.'),
-    ('process is too old', '', 'critical', false, false, 'Install this release on its host first. In containers, deploy the new image instead.'),
-    ('objects are ignored', '', 'critical', false, false, 'Install this release on its host first. Then replay the object events since its start.'),
-    ('process cannot track', '', 'warning', false, false, 'Install this release on its host first.'),
-    ('compute has no time limit', '', 'warning', false, false, 'Install this release on its host first.'),
-    ('not connected', '', 'warning', false, false, 'Streams are complete but late. Run this on the machine of Redis, or correct REDIS_URL.'),
+    ('no process', '', 'critical', false, false, 'Nothing is lost; the work waits.{quote}'),
+    ('no process', 'tracked', 'critical', false, false, 'The work waits, but tracked types miss each state that ends before this program is back.{quote}'),
+    ('no process', 'gateway', 'critical', false, false, 'Browsers get no changes. If no page needs them, run `rowbell stream off` instead. Under `rowbell serve`, a gateway runs only if ROWBELL_AUTH is set.{quote}'),
+    ('browsers are turned away', '', 'critical', false, false, 'It logs the error as callout_failed or jwks_unavailable. Once that is fixed, pages reconnect by themselves.{quote}'),
+    ('relay is too old for net', '', 'critical', false, false, 'Install this release on its host first.{quote}'),
+    ('process is too old', '', 'critical', false, false, 'Install this release on its host first.{quote}'),
+    ('objects are ignored', '', 'critical', false, false, 'Install this release on its host first. Then replay the object events since its start.{quote}'),
+    ('process cannot track', '', 'warning', false, false, 'Install this release on its host first.{quote}'),
+    ('compute has no time limit', '', 'warning', false, false, 'Install this release on its host first.{quote}'),
+    ('not connected', '', 'warning', false, false, 'Streams are complete but late. If Redis runs, correct REDIS_URL instead.{quote}'),
     ('clock is wrong', '', 'warning', false, false, 'Run this on that machine. Deliveries use the database''s time, but gateways check tokens by their own.'),
     ('option is ignored', '', 'warning', false, false, 'Upgrade or stop that process. Then resume the subscription, and requeue its poisoned jobs.'),
-    ('housekeeping fails', '', 'warning', false, false, 'Fix the cause of the error. A dispatcher retries within a minute.'),
-    ('pooler blocks LISTEN', '', 'notice', false, false, 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.'),
+    ('housekeeping fails', '', 'warning', false, false, 'Fix the cause of the error. A dispatcher retries within a minute.{quote}'),
+    ('pooler blocks LISTEN', '', 'notice', false, false, 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.{quote}'),
     ('many customers fail', '', 'critical', false, false, 'Check the dispatchers'' network and DNS. If there are no errors, look for proxy_failing in their logs, or start more of them. Then `rowbell job requeue --health failing --state waiting` sends the waiting jobs at once.'),
     ('backlog', '', 'warning', true, false, 'Check its rate and max_in_flight, and the speed of its receiver. If many subscriptions are late, start more dispatchers.'),
     ('backlog', 'worker', 'warning', false, false, 'Start its workers, or more of them.'),
     ('backlog', 'broker', 'warning', false, false, 'If the dispatchers have --lanes, it must include broker. One subject gets one message at a time.'),
-    ('backlog', 'events', 'warning', false, false, 'The relays are stopped, blocked or too few. Their logs say which.'),
+    ('backlog', 'events', 'warning', false, false, 'The relays are stopped, blocked or too few. Their logs say which.{quote}'),
     ('backlog', 'timers', 'warning', false, false, 'The relays are stopped, older than 0.2 or too few, or an open transaction has changed these timers.'),
     ('failing', '', 'warning', false, false, 'Rowbell keeps retrying. Once the cause of the last error is fixed, this sends the waiting jobs at once.'),
     ('disabled', '', 'warning', false, false, null),
@@ -144,14 +148,14 @@ begin atomic
     ('bloat', '', 'warning', false, false, 'Check that autovacuum is on. Run this as the owner of the database.'),
     ('attempts are missed', '', 'warning', false, false, 'Better: create it again on the view rowbell.attempts. That also shows it the batches that exist.'),
     ('attempts are not batched', '', 'notice', false, false, 'Run this as the owner of the schema, after the steps in docs/upgrading.md, "Batches of attempts".'),
-    ('will grow', '', 'notice', false, false, 'If the disk has no room for that, lower ROWBELL_KEEP_EVENTS, ROWBELL_KEEP_ATTEMPTS or ROWBELL_KEEP_STREAM, and restart the dispatchers.'),
+    ('will grow', '', 'notice', false, false, 'If the disk has no room for that, lower ROWBELL_KEEP_EVENTS, ROWBELL_KEEP_ATTEMPTS or ROWBELL_KEEP_STREAM, and restart the dispatchers.{quote}'),
     ('prepared transactions may fail', '', 'notice', false, false, 'Ignore this if no application uses two-phase commit.'),
     ('stream index is missing', '', 'notice', false, false, 'Run this as the owner of the schema, outside a transaction. It does not stop the stream.'),
     ('table index is missing', '', 'notice', false, true, 'Run this as the owner of the schema, outside a transaction. It reads the whole table, but stops no writes. Then run `rowbell doctor` again.'),
     ('table index is unused', '', 'notice', false, true, 'Unless a REINDEX is running, run this as the owner of the schema, outside a transaction.'),
     ('applied without triggers', '', 'critical', false, false, 'Publish the table where it is written. If this database will take over, keep it published and copy the schema rowbell too: see docs/operations/backup.md.'),
     ('half copied', '', 'critical', false, false, 'Do not switch over. Add missing tables to the publication; the server''s log says why a copy fails. See docs/operations/backup.md.'),
-    ('process on a subscriber', '', 'critical', false, false, 'Start relays and dispatchers here only after the switch-over: see docs/operations/backup.md.'),
+    ('process on a subscriber', '', 'critical', false, false, 'Start relays and dispatchers here only after the switch-over: see docs/operations/backup.md.{quote}'),
     ('logical subscriber', '', 'notice', false, false, 'Keep its tables published, and start no relay or dispatcher before the switch-over: see docs/operations/backup.md.')
     -- end
   )

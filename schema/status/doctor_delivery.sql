@@ -112,10 +112,10 @@ language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with backlog as materialized (select * from rowbell.event_backlog(100000))
   select 'backlog', null, 'events', round(b.oldest_due_seconds) || ' s old, ' || b.pending || ' waiting',
-         rowbell.remedy_of(shell => 'sudo journalctl --unit ''rowbell-relay@*'' --lines 50', variant => 'events')
+         rowbell.process_remedy('logs', 'rowbell-relay', variant => 'events')
     from backlog b where b.oldest_due_seconds > 60
   union all
-  select 'poisoned', null, 'events', b.poisoned::text,
+  select 'poisoned', null, 'events', b.poisoned || ' could not be fanned out',
          rowbell.remedy_of(command => '{event,requeue,--all}', variant => 'events', quote => ' The first error: ' ||
            (select e.last_error from rowbell.events e
              where e.seq = (select a.event_seq from rowbell.events_set_aside a where a.retry_at is null order by a.event_seq limit 1)))

@@ -37,7 +37,7 @@ begin atomic
                 string_agg(concat_ws(' ', coalesce(p.pruned_with, 'other tables'), pg_size_pretty(p.expected_bytes),
                                      'in ' || p.kept),
                            ', ' order by p.expected_bytes desc)),
-         rowbell.remedy_of(shell => 'sudo editor /etc/rowbell/dispatcher.env')
+         rowbell.process_remedy('settings', 'rowbell-dispatcher')
     from parts p having sum(p.expected_bytes - p.bytes) > pg_size_bytes('10 GB')
   union all
   select 'attempts are not batched', null, 'rowbell.attempts',

@@ -31,7 +31,7 @@ begin atomic
   union all
   select 'process on a subscriber', null, format('%s %s on %s', p.program, p.pid, p.host),
          'it delivers what the original delivers, and its writes can stop replication',
-         rowbell.remedy_of(shell => format('sudo systemctl stop ''%s@*''', p.program))
+         rowbell.process_remedy('stop', p.program)
     from rowbell.processes p where p.program in ('rowbell-relay', 'rowbell-dispatcher') and rowbell.is_logical_copy()
   union all
   select 'applied without triggers', 'table', p.relation::text,

@@ -48,7 +48,9 @@ create or replace function rowbell.doctor_processes() returns setof rowbell.find
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with running as materialized (select p.*, format('%s %s on %s', p.program, p.pid, p.host) as name from rowbell.processes p)
-  select 'no process', null, w.program, 'none is connected', rowbell.remedy_of(shell => format('sudo systemctl start %s@1', w.program))
+  select 'no process', null, w.program, 'none is connected',
+         rowbell.process_remedy('start', w.program, variant => case
+           when exists (select from rowbell.object_types o where o.source ? 'track') then 'tracked' else '' end)
     from (values ('rowbell-relay'), ('rowbell-dispatcher')) w(program)
    where not exists (select from running r where r.program = w.program) and not rowbell.is_logical_copy()
      -- A process has no heartbeat in its first second, or if it is of an earlier version. Any login can choose such a name.
@@ -56,7 +58,7 @@ begin atomic
                       where a.datname = current_database() and starts_with(a.application_name, w.program)
                         and has_table_privilege(a.usesysid, 'rowbell.jobs', 'insert'))
   union all
-  select 'not connected', null, 'Redis', string_agg(r.name, ', ' order by r.name), rowbell.remedy_of(shell => 'sudo systemctl start redis-server')
+  select 'not connected', null, 'Redis', string_agg(r.name, ', ' order by r.name), rowbell.process_remedy('redis', min(r.program))
     from running r where not r.redis having count(*) > 0
   union all
   select 'clock is wrong', null, r.name, to_char(r.clock_offset_seconds, 'FMSG999999999990') || ' s from the database''s time',
@@ -71,7 +73,7 @@ begin atomic
      and s.state = 'active' and used = d.key
    group by s.name
   union all
-  select 'process is too old', null, p.program, p.detail, rowbell.remedy_of(shell => format('sudo systemctl restart ''%s@*''', p.program))
+  select 'process is too old', null, p.program, p.detail, rowbell.process_remedy('upgrade', p.program)
     from (select * from rowbell.programs_too_old()
           union all
           select 'rowbell-dispatcher', lacking from rowbell.hidden_release_problem() as lacking
@@ -80,29 +82,29 @@ begin atomic
   union all
   select 'objects are ignored', null, p.program,
          min(format('process %s on %s is of version %s, which does not know object events', p.pid, p.host, p.version)),
-         rowbell.remedy_of(shell => format('sudo systemctl restart ''%s@*''', p.program))
+         rowbell.process_remedy('upgrade', p.program)
     from rowbell.process_schemas() p
    where p.program in ('rowbell-relay', 'rowbell-dispatcher') and p.schema_version < 54
      and exists (select from rowbell.object_types)
    group by p.program
   union all
   select 'compute has no time limit', null, 'rowbell-dispatcher', min(d.detail),
-         rowbell.remedy_of(shell => 'sudo systemctl restart ''rowbell-dispatcher@*''')
+         rowbell.process_remedy('upgrade', 'rowbell-dispatcher')
     from rowbell.dispatchers_without_compute() d
   having case when count(*) > 0 then exists (select from rowbell.built_types() o where o.settings ? 'computed') end
   union all
   select 'relay is too old for net', null, 'rowbell-relay',
          min(format('process %s on %s is of version %s', r.pid, r.host, r.version)),
-         rowbell.remedy_of(shell => 'sudo systemctl restart ''rowbell-relay@*''')
+         rowbell.process_remedy('upgrade', 'rowbell-relay')
     from rowbell.relays_without_net() r
   having case when count(*) > 0 then exists (select from rowbell.published p where p.net) end
   union all
-  select 'pooler blocks LISTEN', null, r.name, 'it only polls for events', rowbell.remedy_of(shell => 'sudo editor /etc/rowbell/relay.env')
+  select 'pooler blocks LISTEN', null, r.name, 'it only polls for events', rowbell.process_remedy('settings', r.program)
     from running r where r.pooled and not r.listens
   union all
   select 'housekeeping fails', null, h.chore,
          format('since %s, %s times, last at %s: %s', date_trunc('second', h.failing_since), h.failures, date_trunc('second', h.failed_at), h.error),
-         rowbell.remedy_of(shell => 'sudo journalctl --unit ''rowbell-dispatcher@*'' --grep housekeeping_failed')
+         rowbell.process_remedy('logs', 'rowbell-dispatcher')
     from rowbell.housekeeping h;
 end;
 

@@ -15,7 +15,7 @@ begin atomic
      and t.id in (select o.subscription_id from rowbell.object_types o)
   union all
   select 'process cannot track', null, p.program, min(p.detail),
-         rowbell.remedy_of(shell => format('sudo systemctl restart ''%s@*''', p.program))
+         rowbell.process_remedy('upgrade', p.program)
     from rowbell.processes_without_tracking() p
    where exists (select from rowbell.built_types() o where o.source ? 'track')
    group by p.program;

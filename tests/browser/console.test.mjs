@@ -482,6 +482,34 @@ test('the overview shows the first walk of a tracked type', async () => {
                 select rowbell.unpublish('notes'), rowbell.prune_orphans(); drop table notes`);
 });
 
+test('the overview is honest: it shows each gateway with its browsers, and says when all are gone', async () => {
+    const gateway = daemonStart('gateway', '--listen', '127.0.0.1:0');
+    const [, address] = await logMatch(gateway, /gateway_started.* listen=(\S+)/);
+    const stream = await fetch(`http://${address}/events?last_event_id=nonsense`);
+    await open('');
+    await has('#gateways [data-label="Browsers"]', '1');
+    await has('#gateways [data-label="Resets"]', '1');
+    await has('#gateways', 'serving');
+    await stream.body.cancel();
+    gateway.kill('SIGKILL');
+    await has('#gateways', 'no gateway reports');
+    await has('#problems', 'process: rowbell-gateway');
+    await psql(`delete from rowbell.heartbeats where program = 'rowbell-gateway'`);
+});
+
+test('the overview is honest: a late subscription is not green, and no peak is below its headline', async () => {
+    await psql(`select rowbell.declare_type('reminder.due'), rowbell.add_worker('reminder', '{reminder.due}');
+                select rowbell.record('reminder.due', 'reminder/1');
+                update rowbell.events set occurred_at = now() - interval '3 hours' where subject = 'reminder/1'`);
+    await open('');
+    await page.locator('#subscriptions tr', { hasText: 'reminder' }).locator('[data-state="late"]').waitFor(TIME);
+    await has('#health', 'late');
+    await page.getByRole('img', { name: 'Oldest due age over the last hour: peak 3 h' }).waitFor(TIME);
+    await open('subscriptions/reminder');
+    await page.locator('dd [data-state="late"]').waitFor(TIME);
+    await psql(`select rowbell.remove_subscription('reminder')`);
+});
+
 test('an endpoint names its customer, and leads to the list of that customer', async () => {
     await psql(`select rowbell.add_webhook('theirs', 'https://a.example/', '{posts.*}', scope => 'quiet');
                 select rowbell.set_subscription_customer('theirs', '<b>Acme</b>')`);

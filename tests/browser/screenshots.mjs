@@ -21,6 +21,14 @@ const record = (type, count) => psql(`
     select rowbell.record('${type}', 'order/' || 48200 + n, jsonb_build_object('amount', 1900 + n * 350, 'currency', 'EUR'))
       from generate_series(1, ${count}) n`);
 
+const streams = [];
+
+// Starts a gateway with some open streams. The first returns with a position that gets a reset.
+async function serveBrowsers(count) {
+    const [, address] = await logMatch(daemonStart('gateway', '--listen', '127.0.0.1:0'), /gateway_started.* listen=(\S+)/);
+    for (let i = 0; i < count; i++) streams.push(await fetch(`http://${address}/events?last_event_id=${i === 0 ? 1 : 0}`));
+}
+
 async function runShop() {
     await databaseMake();
     await psql(`select rowbell.declare_type(t, t, true) from unnest('{order.paid,order.refunded}'::text[]) t;
@@ -30,13 +38,14 @@ async function runShop() {
         await rowbell('subscription', 'add', 'webhook', name, url, '--type', type, '--allow-http', '--status', '422=reject').ended;
     }
     daemonStart('relay');
-    daemonStart('gateway', '--listen', '127.0.0.1:0');
+    await Promise.all([14, 11].map(serveBrowsers));
     for (let i = 0; i < 2; i++) programStart(`${bin}/dispatcher/rowbell-dispatcher`, [], environment);
     await psqlWait(`select count(*) = 2 from rowbell.processes where shards ->> 'webhook' = '32'`);
     await record('order.refunded', 3);
     await psqlWait('select jobs_poisoned = 3 from rowbell.status');
     await record('order.paid', 110);
     await psqlWait(`select count(*) >= 110 and exists (select from rowbell.history) from rowbell.attempts where status = 200`);
+    await psqlWait('select min(clients) > 10 and count(*) = 2 from rowbell.gateway_reports()');
     await psql(`
         update rowbell.subscription_state set failing_since = now() - interval '11 minutes' where failing_since is not null;
         delete from rowbell.history;
@@ -121,6 +130,7 @@ try {
     await takePictures(browser);
 } finally {
     await browser.close();
+    await Promise.all(streams.map((stream) => stream.body.cancel()));
     await everythingStop();
     partners.close();
 }

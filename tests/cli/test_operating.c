@@ -12,6 +12,7 @@
 START_TEST(test_status) {
     make_events();
     expect_status(RUN("status"), 0);
+    ck_assert_msg(strstr(out, "critical: no process: rowbell-dispatcher, and ") == out, "%s", out);
     expect_text(out, "events pending             1\n");
     expect_text(out, "events poisoned            1\n");
     expect_text(out, "jobs poisoned              1\n");
@@ -59,7 +60,7 @@ START_TEST(test_doctor) {
         {"update rowbell.events set poisoned_at = now(), retry_at = now(); insert into posts values ('p'); "
          "update rowbell.events set poisoned_at = now(), retry_at = now();"
          "insert into rowbell.events_set_aside select max(seq) from rowbell.events",
-         "poisoned: events (1)"},
+         "poisoned: events (1 could not be fanned out)"},
         {"select rowbell.set_wake('notify')", "prepared transactions may fail"},
     };
     for (size_t i = 0; i < sizeof problems / sizeof *problems; i++) {

@@ -17,6 +17,7 @@ test_programs += {'auth-e2e': {
     'world.c',
     'auth/test_asked.c',
     'auth/test_configuration.c',
+    'auth/test_health.c',
     'auth/test_isolation.c',
     'auth/test_jwt.c',
     'auth/test_rows.c',

@@ -326,6 +326,58 @@ START_TEST(a_relay_behind_a_pooler_is_seen_until_its_heartbeat_is_old) {
 }
 END_TEST
 
+START_TEST(gateways_are_missed_only_by_a_stream_that_they_have_served) {
+    static const char missed[] = "select count(*) from rowbell.doctor() where subject = 'rowbell-gateway'";
+    PGconn *conn = with_webhook();
+    ck_assert_int_eq(sql_int(conn, missed), 0);
+    // As one of release 0.6.0, which reports no numbers.
+    sql_run(conn, "select rowbell.heartbeat('rowbell-gateway', 1, 'h', 7, '0.6.0', -1, 0, E'schema_version 68\\n')");
+    ck_assert_int_eq(sql_int(conn, missed), 0);
+    ck_assert_str_eq(sql_text(conn, "select state from rowbell.gateway_reports() where clients is null"), "running");
+    sql_run(conn, "update rowbell.heartbeats set seen_at = now() - interval '30 days'");
+    ck_assert_int_eq(sql_int(conn, missed), 1);
+    sql_run(conn, "select rowbell.set_stream(false)");
+    ck_assert_int_eq(sql_int(conn, missed), 0);
+}
+END_TEST
+
+START_TEST(remedies_fit_what_has_run_the_process) {
+    static const char *const cases[][2] = {
+        {"systemd", "sudo systemctl start rowbell-dispatcher@1|sudo systemctl start rowbell-relay@1"},
+        {"compose", "sudo docker compose start dispatcher|sudo docker compose start relay"},
+        {"serve-unit", "sudo systemctl restart rowbell-serve|sudo systemctl restart rowbell-serve"},
+        {"serve", "rowbell serve|rowbell serve"},
+    };
+    PGconn *conn = with_webhook();
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char sql[300];
+        snprintf(sql, sizeof sql,
+                 "select rowbell.heartbeat('rowbell-relay', 1, 'h', 7, 'v', -1, 0, E'a 1\\nsupervisor %s\\n');"
+                 "update rowbell.heartbeats set seen_at = now() - interval '1 hour'",
+                 cases[i][0]);
+        sql_run(conn, sql);
+        ck_assert_str_eq(finding(conn, "no process", "remedy"), cases[i][1]);
+        ck_assert_int_eq(sql_int(conn,
+                                 "select count(r.shell) from"
+                                 " unnest('{start,upgrade,stop,logs,settings,redis}'::text[]) a,"
+                                 " rowbell.process_remedy(a, 'rowbell-relay') r where r.shell ~ '^(sudo|rowbell) '"),
+                         6);
+    }
+}
+END_TEST
+
+START_TEST(doctor_does_not_say_that_nothing_is_lost_with_a_tracked_type) {
+    PGconn *conn = with_webhook();
+    ck_assert_ptr_nonnull(strstr(finding(conn, "no process", "advice"), "Nothing is lost"));
+    sql_run(conn,
+            "create table notes (id int primary key);"
+            "select rowbell.publish('notes'), rowbell.declare_type('note.saved');"
+            "select rowbell.set_type_source('note.saved', '{\"from\": \"notes\", \"columns\": [], \"track\": true}')");
+    const char *advice = finding(conn, "no process", "advice");
+    ck_assert_msg(strstr(advice, "tracked types miss") && !strstr(advice, "Nothing is lost"), "%s", advice);
+}
+END_TEST
+
 // doctor runs as rowbell_owner, which may not read the xact_start of these sessions.
 static void check_old_snapshot(struct cluster *cluster, PGconn *conn, const char *begin, bool writer) {
     static const char record[] = "select rowbell.record('a.b', 's') from generate_series(1, 20)";
@@ -449,6 +501,9 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, a_remedy_changes_only_a_harmless_condition);
     add_long_test(tcase, a_gateway_cannot_pose_as_a_relay_or_fill_the_table);
     add_long_test(tcase, a_relay_behind_a_pooler_is_seen_until_its_heartbeat_is_old);
+    tcase_add_test(tcase, gateways_are_missed_only_by_a_stream_that_they_have_served);
+    add_long_test(tcase, remedies_fit_what_has_run_the_process);
+    add_long_test(tcase, doctor_does_not_say_that_nothing_is_lost_with_a_tracked_type);
     add_long_test(tcase, equal_findings_are_one_with_one_remedy);
     add_long_test(tcase, a_customers_trouble_is_an_alarm_only_if_the_host_must_mend_it);
     add_long_test(tcase, many_customers_fail_together_only_in_an_outage);

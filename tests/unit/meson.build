@@ -95,6 +95,7 @@ test_programs += {'gateway-unit': {
     'gateway/stream/test_ring.c',
     'gateway/stream/test_stream.c',
     'gateway/test_outage.c',
+    'gateway/test_report.c',
     '../support/source_memory.c',
   ),
   'links': [gateway],

@@ -5,6 +5,7 @@
 static void add_tests(Suite *suite) {
     jwt_tests(suite);
     asked_tests(suite);
+    health_tests(suite);
     isolation_tests(suite);
     row_tests(suite);
     configuration_tests(suite);

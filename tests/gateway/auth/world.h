@@ -38,6 +38,7 @@ void app_listen(void); // again, on the same port
 
 void jwt_tests(Suite *suite);
 void asked_tests(Suite *suite);
+void health_tests(Suite *suite);
 void isolation_tests(Suite *suite);
 void configuration_tests(Suite *suite);
 void row_tests(Suite *suite);

@@ -1,4 +1,4 @@
-// A night on call: eight incidents in one installation. For each, the test checks what status, doctor, the console and
+// A night on call: nine incidents in one installation. For each, the test checks what status, doctor, the console and
 // the alert rules say, types doctor's remedy, and checks that all four are quiet again and that no order is missing.
 // ROWBELL_TEST_TRANSCRIPT=FILE appends what was typed and printed to that file.
 //
@@ -197,6 +197,15 @@ test('night: the dispatcher has stopped', async t => {
   }));
 });
 
+test('night: the gateway has stopped', async t => {
+  await site.stop('gateway');
+  await mend(await diagnose(t, {
+    status: status => assert.deepEqual(status.gateways, []),
+    doctor: [/^critical no process: rowbell-gateway/],
+    alerts: [], // RowbellNoGateway needs an earlier scrape: see rules.test.mjs
+  }));
+});
+
 test('night: Redis has stopped', async t => {
   await site.stop('redis');
   sell();
@@ -215,7 +224,7 @@ test('night: an event is poisoned', async t => {
   sell(2);
   const finding = await diagnose(t, {
     status: status => assert.equal(status.events_poisoned, 1),
-    doctor: [/^warning poisoned: events \(1\)/],
+    doctor: [/^warning poisoned: events \(1 could not be fanned out\)/],
     alerts: ['RowbellEventsPoisoned'],
   });
   assert.match(finding.advice, /mistake/);

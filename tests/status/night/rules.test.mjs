@@ -17,6 +17,7 @@ const CASES = {
   RowbellNoRelay: ['rowbell_fanout_passes_total', '0+0', '_'],
   RowbellNoDispatcher: ['rowbell_leases_lost_total', '0+0', '_'],
   RowbellNoGateway: ['rowbell_stream_gap_fills_total', '0+0', '0 _'],
+  RowbellBrowsersTurnedAway: ['rowbell_auth_failing_seconds', '0+0', '10+60'],
   RowbellNoPortal: ['rowbell_portal_open_requests', '0+0', '0 _'],
   RowbellDatabaseDisconnected: ['rowbell_database_connected', '1+0', '0+0'],
   RowbellNotWorking: ['rowbell_working', '1+0', '0+0'],

@@ -8,6 +8,7 @@ static void add_tests(Suite *suite) {
     outage_tests(suite);
     parameter_name_tests(suite);
     replay_tests(suite);
+    report_tests(suite);
     resume_tests(suite);
     ring_tests(suite);
     stream_tests(suite);

@@ -8,6 +8,7 @@ void http_tests(Suite *suite);
 void outage_tests(Suite *suite);
 void parameter_name_tests(Suite *suite);
 void replay_tests(Suite *suite);
+void report_tests(Suite *suite);
 void resume_tests(Suite *suite);
 void ring_tests(Suite *suite);
 void stream_tests(Suite *suite);
