@@ -18,10 +18,8 @@ import { Stack, story } from './stack.mjs';
 const HANG_MS = 120_000;
 const LIVE = 'docs/start/live-pages.md';
 const SECRET = `whsec_${randomBytes(32).toString('base64')}`;
-// The README's commands.
-const UP = 'docker compose up -d --build --scale relay=2 --scale dispatcher=2 --scale gateway=2';
-const LIST = 'docker compose run --rm operator rowbell event list --state poisoned';
-const REQUEUE = 'docker compose run --rm operator rowbell event requeue --all';
+const README_COMMANDS = blocks('README.md', 'sh').join('').split('\n').filter((line) => line.startsWith('docker compose '));
+const [UP, LIST, REQUEUE] = ['--scale', 'event list', 'event requeue'].map((words) => README_COMMANDS.find((line) => line.includes(words)));
 
 // In place of Rails: the tables of the guide, and its route, for which the cookie `user` signs in a member of project 1.
 const RAILS = String.raw`#!/bin/sh
