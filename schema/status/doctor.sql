@@ -40,7 +40,7 @@ begin atomic
     -- generated from common/rules/findings.def
     ('no process', '', 'critical', false, false, 'Nothing is lost; the work waits.{quote}'),
     ('no process', 'tracked', 'critical', false, false, 'The work waits, but tracked types miss each state that ends before this program is back.{quote}'),
-    ('no process', 'gateway', 'critical', false, false, 'Browsers get no changes. If no page needs them, run `rowbell stream off` instead. Under `rowbell serve`, a gateway runs only if ROWBELL_AUTH is set.{quote}'),
+    ('no process', 'gateway', 'critical', false, false, 'Browsers get no changes. If no page needs them, run `rowbell stream off` instead.{quote}'),
     ('browsers are turned away', '', 'critical', false, false, 'It logs the error as callout_failed or jwks_unavailable. Once that is fixed, pages reconnect by themselves.{quote}'),
     ('relay is too old for net', '', 'critical', false, false, 'Install this release on its host first.{quote}'),
     ('process is too old', '', 'critical', false, false, 'Install this release on its host first.{quote}'),

@@ -55,5 +55,8 @@ begin
                                 when 'logs' then 'sudo journalctl --unit ''%1$s@*'' --lines 50'
                                 when 'settings' then 'sudo editor /etc/rowbell/%2$s.env' end, program, service);
   end if;
+  if supervisor ^@ 'serve' and (action, service) = ('start', 'gateway') then
+    place := concat_ws(' ', place, 'A gateway runs only if ROWBELL_AUTH is set.');
+  end if;
   return rowbell.remedy_of(shell => shell, variant => variant, quote => ' ' || place);
 end $$;
