@@ -9,6 +9,7 @@ import re
 import sys
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NoReturn
 
 LEVELS = {"unit", "integration", "e2e", "browser"}
 
@@ -70,7 +71,7 @@ def count_cases(tests: list[Test], running: list[Test], wanted: str) -> int:
     return sum(len(test.cases(wanted)) or 1 for test in programs.values())
 
 
-def refuse(problem: str) -> None:
+def refuse(problem: str) -> NoReturn:
     print(f"error: {problem}", file=sys.stderr)
     sys.exit(2)
 
