@@ -18,8 +18,9 @@ struct stream_append_options {
 };
 
 struct stream_append *stream_append_new(uv_loop_t *loop, const struct stream_append_options *options);
-void stream_append_set_up(struct stream_append *appender, bool up);              // conn has come up, or is lost
-void stream_append_wake(struct stream_append *appender, int64_t lowest);         // NOTIFY named jobs from this seq on
+void stream_append_set_up(struct stream_append *appender, bool up);      // conn has come up, or is lost
+void stream_append_wake(struct stream_append *appender, int64_t lowest); // NOTIFY named jobs from this seq on
+bool stream_append_is_on_duty(const struct stream_append *appender);
 void stream_append_set_reserve(struct stream_append *appender, bool in_reserve); // common/daemon/duty.h
 const char *stream_append_unready(const struct stream_append *appender); // NULL: ready; else the reason (static)
 // Starts no more appends. Calls on_stopped when none is in flight, or after 5 s.

@@ -605,10 +605,11 @@ static bool hears_of(struct bench *bench, uint64_t shards) {
 // Every login may send them: they must not hide those that the relay sends.
 START_TEST(a_storm_of_hints_hides_none) {
     struct bench *bench = open_bench();
-    sql_run(bench->conn,
-            "do $$ begin for i in 1..5000 loop"
-            "  perform pg_notify('rowbell_jobs', 'webhook 3 ' || i), pg_notify('rowbell_jobs', 'junk ' || i);"
-            "end loop; perform pg_notify('rowbell_jobs', 'webhook 7 1 webhook 9 1'); end $$");
+    for (int i = 0; i < 5000; i++) {
+        job_store_pg_hint(bench->pg, "webhook 3 1");
+        job_store_pg_hint(bench->pg, "junk");
+    }
+    job_store_pg_hint(bench->pg, "webhook 7 1 webhook 9 1");
     uv_timer_t tick;
     uv_timer_init(&bench->loop, &tick);
     uv_timer_start(&tick, on_tick, 100, 100);

@@ -160,11 +160,26 @@ START_TEST(nothing_is_followed_after_the_end) {
 }
 END_TEST
 
+static bool serves_webhooks(void *arg, const char *lane, int shard) {
+    return strcmp(lane, "webhook") == 0 && shard != 9;
+}
+
+START_TEST(a_hint_is_served_only_if_all_its_shards_are) {
+    ck_assert(job_hints_are_served("webhook 3 50 webhook 4 5 /67,68", serves_webhooks, NULL));
+    static const char *const others[] = {"",           "requeue 7",     "webhook 3 5 webhook 9 5",
+                                         "worker 3 5", "webhook 999 5", "webhook -1 5"};
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        ck_assert_msg(!job_hints_are_served(others[i], serves_webhooks, NULL), "%s", others[i]);
+    }
+}
+END_TEST
+
 void add_job_hints_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "job_hints", 20);
     tcase_add_test(tcase, hints_have_a_pace_and_the_lowest_of_them_counts);
     tcase_add_test(tcase, what_cannot_be_read_wakes_everything_now_and_then);
     tcase_add_test(tcase, a_hint_with_subscriptions_wakes_no_shard);
     tcase_add_test(tcase, a_requeue_names_its_subscription);
+    tcase_add_test(tcase, a_hint_is_served_only_if_all_its_shards_are);
     tcase_add_test(tcase, nothing_is_followed_after_the_end);
 }
