@@ -50,6 +50,12 @@ end $$;
 update rowbell.streams set timeline = rowbell.timeline() where timeline = '';
 update rowbell.installation set timeline = rowbell.timeline() where timeline = '';
 
+-- The builders of 0.6.0 also got the changes of children that nobody follows.
+do $$
+begin
+  perform rowbell.builders_follow_types() where current_setting('rowbell.upgraded_from')::int between 1 and 68;
+end $$;
+
 -- No writer uses the sequences of a new installation yet. Later they are changed one by one (lastval_mend).
 do $$
 begin

@@ -22,6 +22,7 @@ test_scripts += {
   'object_migrations-e2e': {'sources': files('migrations.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
   'compute-e2e': {'sources': files('compute.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
   'stranded-e2e': {'sources': files('stranded.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
+  'spared_work-e2e': {'sources': files('spared_work.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
   'warm-e2e': {'sources': files('warm.test.mjs'), 'suites': ['objects', 'long'], 'needs': ['npm']},
   'source_notes-integration': {
     'sql_only': true,
