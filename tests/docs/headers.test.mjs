@@ -27,6 +27,19 @@ test('a function has the audience that its header declares, or none', () => {
     [['ring', 'public', '', '{operator,relay}', 'Rings the bell.', '(times integer[]) integer', 1]]);
 });
 
+test('an unmarked function is a helper of the groups that reach it with their own rights', () => {
+  const define = (name, body, mark = '', rights = '') =>
+    `${mark && `-- ${mark}\n`}create or replace function rowbell.${name}() returns int\nlanguage sql ${rights} return ${body};\n\n`;
+  const rows = read(define('entry', 'rowbell.near() + rowbell.guard() -- rowbell.far()\n', 'INTERNAL for relay.')
+    + define('other', 'rowbell.deep()', 'HELPER for operator.') + define('near', 'rowbell.deep()') + define('deep', '1')
+    + define('guard', 'rowbell.far()', 'INTERNAL for relay.', 'security definer') + define('far', '1')
+    + define('open', 'rowbell.far() + rowbell.closed()', 'INTERNAL for everybody. It only computes.')
+    + define('eager', 'rowbell.closed()', 'INTERNAL for relay.') + define('closed', '1', '', 'security definer'));
+  const of = name => rows.find(row => row[0] === name).filter((_, place) => place === 1 || place === 3).join(' ');
+  assert.deepEqual(['near', 'deep', 'far', 'closed'].map(of),
+    ['helper {relay}', 'helper {operator,relay}', 'internal {}', 'internal {}']);
+});
+
 test('a doubtful audience fails the build', () => {
   for (const [sql, message] of [
     [`-- INTERNAL for relays.\n${FUNCTION}`, /must be everybody, or some of/],
