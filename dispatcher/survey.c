@@ -20,6 +20,7 @@ static const int gauges[] = {
     METRIC_CUSTOMERS_OUTAGE,
     METRIC_BEYOND_RETENTION,
     METRIC_FAILOVER_TIMESTAMP,
+    METRIC_STREAM_OFF,
 };
 
 uint64_t survey_export(const PGresult *rows) {

@@ -56,4 +56,6 @@ union all
 select 'rowbell_failover_timestamp_seconds', f.loss, null, extract(epoch from f.noticed_at)
   from rowbell.failovers_latest() f
 union all
+select 'rowbell_stream_off', null, null, (t.state = 'off')::int from rowbell.streams t
+union all
 select 'rowbell_inactive_slot_wal_bytes', null, null, coalesce(max(s.wal_bytes), 0) from rowbell.inactive_slots() s;

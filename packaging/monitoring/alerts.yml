@@ -78,12 +78,16 @@ groups:
           summary: "{{ with $labels.installation }}{{ . }}: {{ end }}No dispatcher is running."
           runbook: docs/operations/runbook.md#rowbellnodispatcher
 
+      # A stream that is switched off needs no gateway.
       - alert: RowbellNoGateway
         expr: |
           group by (installation) (rowbell:missing{program="gateway"})
+            unless on (installation) ((rowbell_stream_off == 1)
+              * on (job, instance, namespace) group_left (installation) rowbell:target)
             unless on (installation) (rowbell:process and on () rowbell:process{program="gateway", installation=""})
           or on () (absent(rowbell_stream_gap_fills_total)
-            and on () count(count_over_time(rowbell_stream_gap_fills_total[1d])))
+            and on () count(count_over_time(rowbell_stream_gap_fills_total[1d]))
+            unless on () rowbell_stream_off == 1)
         for: 2m
         labels: {severity: critical}
         annotations:
