@@ -111,7 +111,7 @@ begin
                      (67, 'prune_attempts_after', 'prune_kept_events'),
                      (68, 'attempts_of', 'erased_at'),
                      (70, 'prune_orphans', 'rescue_take'), (70, 'prune_orphans', 'strand'),
-                     (69, 'plan_steps', 'apply_grants_as'), (69, 'plan_steps', 'apply_grants'),
+                     (69, 'plan_steps', 'apply_find_grants'), (69, 'plan_steps', 'apply_grants'),
                      (56, 'condition_put_aside', 'turns_give_all'), (56, 'hold_jobs', 'turns_give_all'),
                      (56, 'prune_orphans', 'turns_tend'), (59, 'hold_jobs', 'keys_missing'),
                      (57, 'hold_jobs', 'environment_join'), (57, 'hold_jobs', 'environment_check'),

@@ -170,7 +170,7 @@ begin
   if prune or exists (select from jsonb_object_keys(document -> 'tables') as entry where strpos(entry, '*') > 0) then
     perform rowbell.apply_patterns_as(document, schemas);
   end if;
-  steps := rowbell.apply_grants_as(document, steps);
+  steps := rowbell.apply_find_grants(document, steps);
   perform rowbell.apply_grants(steps), set_config('rowbell.grantor', '', true);
   return query select s.action, s.object, s.name, s.changes, s.effects from unnest(steps) s where s.action <> 'none';
 end $$;

@@ -89,7 +89,7 @@ end $$;
 
 -- INTERNAL for record, publish, subscribe, index, operator.
 -- Does for rowbell.apply what plan_with_grants does. It grants nothing.
-create or replace function rowbell.apply_grants_as(
+create or replace function rowbell.apply_find_grants(
   document jsonb, steps rowbell.plan_step[], ticket text default rowbell.caller_ticket())
 returns rowbell.plan_step[]
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp set jit = off as $$
