@@ -8,3 +8,4 @@ create table rowbell.stranded_changes (
   builder     int,
   needs_reset boolean not null default false
 );
+create index stranded_changes_next on rowbell.stranded_changes (needs_reset, id);

@@ -30,7 +30,8 @@ create or replace function rowbell.rescue_by_reset(stream int) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   since constant timestamptz := now() - interval '30 s';
-  cause constant bigint := (select min(c.event_seq) from rowbell.stranded_changes c where c.needs_reset);
+  cause constant bigint := (
+    select c.event_seq from rowbell.stranded_changes c where c.needs_reset order by c.needs_reset, c.id limit 1);
 begin
   if cause is null or exists (
        select from rowbell.stream_log l
@@ -78,7 +79,8 @@ end $$;
 -- Takes the next stranded changes, and does what needs none of the application's tables. Returns how many it has
 -- `taken`, and the `jobs` whose roots must be looked up. After a reset it takes none, because it holds up appenders.
 create or replace function rowbell.rescue_take(out taken int, out jobs rowbell.stranded_changes[])
-language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off as $$
 declare
   most   constant int := 100;
   stream constant rowbell.streams := (select t from rowbell.streams t);
@@ -92,7 +94,7 @@ begin
   for change in
       delete from rowbell.stranded_changes c
        where c.id = any (array(select k.id from rowbell.stranded_changes k where not k.needs_reset
-                                order by k.id limit most))
+                                order by k.needs_reset, k.id limit most))
       returning * loop
     taken := taken + 1;
     select * into event from rowbell.events e where e.seq = change.event_seq;
