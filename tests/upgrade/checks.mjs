@@ -153,7 +153,8 @@ async function assertWorkerFinishes(shop) {
 
 export async function stopWithoutComplaints(shop) {
   assert.deepEqual((await shop.stop()).filter(status => status !== 0), [], shop.log);
-  assert.deepEqual(shop.log.split('\n').filter(line => /level=(warn|error)/.test(line)), []);
+  // The fixture's waiting changes are old, so a gateway that is up before they are relayed is right to warn.
+  assert.deepEqual(shop.log.split('\n').filter(line => /level=(warn|error)/.test(line) && !/\bstream_behind\b/.test(line)), []);
 }
 
 // Runs the processes until all old and new work is done, and checks every lane.
