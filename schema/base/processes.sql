@@ -59,15 +59,27 @@ begin
       from rowbell.processes p join rowbell.heartbeats h using (program, host, pid, started_at);
 end $$;
 
+-- Returns the running processes of these programs that were built before a schema version.
+create or replace function rowbell.processes_before(
+  schema_version int, programs text[] default '{rowbell-relay,rowbell-dispatcher}')
+returns table (program text, host text, pid int, version text, detail text)
+language sql stable
+begin atomic
+  select p.program, p.host, p.pid, p.version, format('process %s on %s is of version %s', p.pid, p.host, p.version)
+    from rowbell.process_schemas() p
+   where p.schema_version < processes_before.schema_version and p.program = any (programs);
+end;
+
 -- Returns the programs that still run although the schema's compatible_from refuses them. A process checks that only
 -- when it connects.
 create or replace function rowbell.programs_too_old() returns table (program text, detail text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    select p.program, min(format('process %s on %s is of version %s', p.pid, p.host, p.version))
-      from rowbell.process_schemas() p
-     where p.schema_version < (select m.compatible_from from rowbell.migrations m
-                                where m.version is not null order by m.version desc limit 1)
+    select p.program, min(p.detail)
+      from rowbell.processes_before(
+             (select m.compatible_from from rowbell.migrations m
+               where m.version is not null order by m.version desc limit 1),
+             '{rowbell-relay,rowbell-dispatcher,rowbell-gateway}') p
      group by p.program;
 end $$;

@@ -80,7 +80,7 @@ begin
         and (allowed is null or l.objid <> rowbell.environment_key(allowed)::oid)
         and has_table_privilege(a.usesysid, 'rowbell.jobs', 'delete')),
     (select min(format('process %s on %s, whose version %s knows no environments', p.pid, p.host, p.version))
-       from rowbell.process_schemas() p where p.program = 'rowbell-dispatcher' and p.schema_version < 57));
+       from rowbell.processes_before(57, '{rowbell-dispatcher}') p));
 end $$;
 
 -- Replaces the mark, and returns the former one. No dispatcher is admitted until the transaction ends.

@@ -167,11 +167,10 @@ begin
 end $$;
 
 -- Returns the running relays that would fan out each step of a net change.
-create or replace function rowbell.relays_without_net() returns table (host text, pid int, version text)
+create or replace function rowbell.relays_without_net() returns table (version text, detail text)
 language sql stable
 begin atomic
-  select p.host, p.pid, p.version from rowbell.process_schemas() p
-   where p.program = 'rowbell-relay' and p.schema_version < 55;
+  select p.version, p.detail from rowbell.processes_before(55, '{rowbell-relay}') p;
 end;
 
 -- Checks that a table can have the option net, if it asks for it.

@@ -17,7 +17,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (select format('a dispatcher of version %s is running on %s, which cannot open sealed headers and URLs: '
                         'upgrade it first', p.version, p.host)
-            from rowbell.process_schemas() p where p.program = 'rowbell-dispatcher' and p.schema_version < 58 limit 1);
+            from rowbell.processes_before(58, '{rowbell-dispatcher}') p limit 1);
 end $$;
 
 -- Returns the sealed form within a stored URL, or NULL if the URL is plain.

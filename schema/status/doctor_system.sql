@@ -80,12 +80,10 @@ begin atomic
            where case when lacking is not null then
                    exists (select from rowbell.subscriptions s where rowbell.hidden_is_sealed(s.settings)) end) p
   union all
-  select 'objects are ignored', null, p.program,
-         min(format('process %s on %s is of version %s, which does not know object events', p.pid, p.host, p.version)),
+  select 'objects are ignored', null, p.program, min(p.detail) || ', which does not know object events',
          rowbell.process_remedy('upgrade', p.program)
-    from rowbell.process_schemas() p
-   where p.program in ('rowbell-relay', 'rowbell-dispatcher') and p.schema_version < 54
-     and exists (select from rowbell.object_types)
+    from rowbell.processes_before(54) p
+   where exists (select from rowbell.object_types)
    group by p.program
   union all
   select 'compute has no time limit', null, 'rowbell-dispatcher', min(d.detail),
@@ -93,8 +91,7 @@ begin atomic
     from rowbell.dispatchers_without_compute() d
   having case when count(*) > 0 then exists (select from rowbell.built_types() o where o.settings ? 'computed') end
   union all
-  select 'relay is too old for net', null, 'rowbell-relay',
-         min(format('process %s on %s is of version %s', r.pid, r.host, r.version)),
+  select 'relay is too old for net', null, 'rowbell-relay', min(r.detail),
          rowbell.process_remedy('upgrade', 'rowbell-relay')
     from rowbell.relays_without_net() r
   having case when count(*) > 0 then exists (select from rowbell.published p where p.net) end
