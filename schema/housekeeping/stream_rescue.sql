@@ -111,7 +111,6 @@ begin
   end loop;
 end $$;
 
--- HELPER for dispatcher.
 -- Gives the stream the roots of a builder's jobs, as building them would. Returns false if a root or its tenant is
 -- unknown. That is so for a tracker, which knows what has changed only by reading the object.
 create or replace function rowbell.rescue_jobs(builder int, seqs bigint[]) returns boolean

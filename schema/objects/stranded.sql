@@ -1,7 +1,6 @@
 -- A change is stranded if a failure keeps it from the stream. Its pages would be stale until a repair (G5).
 -- This file notes such changes, and housekeeping/stream_rescue.sql tells the pages.
 
--- HELPER for dispatcher.
 -- True if the stream learns of a table's changes through this type's builder, and not only from their own events.
 -- A published_id of NULL stands for any table.
 create or replace function rowbell.object_feeds_stream(declared rowbell.object_types, published_id int default null)
