@@ -1030,6 +1030,7 @@ create table rowbell.stranded_changes (
   builder     int,                                      -- The subscription whose job is stuck; NULL if the event itself is poisoned.
   needs_reset boolean not null default false            -- Whether its root or tenant is unknown, so it waits for a reset.
 );
+create index stranded_changes_next on rowbell.stranded_changes (needs_reset, id);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (
