@@ -1,12 +1,10 @@
 // A shop on a server of its own. It has a net table, object types, a tracked type, an ordered webhook, a worker, an
 // index, a schedule and the stream. Its customers add their endpoints through the portal.
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { withSession } from '../reconcile/servers.mjs';
 import { YEARLY } from '../support/calendar.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 import { until } from '../surface/build.mjs';
 import { Installation } from '../upgrade/installation.mjs';
 import { withLibrary } from '../upgrade/releases.mjs';
@@ -121,12 +119,11 @@ class Shop extends Installation {
 // `xact` is the first transaction id, and `seq` the last seq before the first event.
 export async function openShop(t, { xact, seq }) {
   const shop = new Shop(process.env.ROWBELL_TEST_BIN, { roles: false });
-  const receiver = createServer(async (request, response) => {
-    shop.received.push({ path: request.url, ...JSON.parse(await text(request)) });
-    response.writeHead(ANSWERS[request.url] ?? 200).end('{"received": true}');
+  const receiver = await openReceiver(null, ({ path, body }) => {
+    shop.received.push({ path, ...JSON.parse(body) });
+    return [ANSWERS[path], {}, '{"received": true}'];
   });
-  await once(receiver.listen(0, '127.0.0.1').unref(), 'listening');
-  shop.receiver = `http://127.0.0.1:${receiver.address().port}`;
+  shop.receiver = receiver.url;
 
   t.after(() => shop.close());
   await shop.open();

@@ -2,8 +2,6 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import Ajv from 'ajv/dist/2020.js';
@@ -11,6 +9,7 @@ import pg from 'pg';
 import { Webhook } from 'standardwebhooks';
 import { blocks, until, world } from '../docs/world.mjs';
 import { LONG } from '../support/long.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 
 /** @typedef {{ body: string, events: any[], headers: Record<string, string>, status?: number }} Request */
 /** @typedef {[status: number, headers?: Record<string, string>, body?: string]} Answer */
@@ -31,20 +30,17 @@ const refusing = (n, answer) => ({ events }) => (events.some(({ data }) => data.
 test('batches', async t => {
   /** @type {Map<string, { requests: Request[], behaviour: Behaviour }>} */
   const endpoints = new Map();
-  const receiver = createServer(async (incoming, response) => {
-    const body = await text(incoming), headers = /** @type {Record<string, string>} */ (incoming.headers);
-    const endpoint = endpoints.get(String(incoming.url).slice(1));
+  const receiver = await openReceiver(t, async ({ path, headers, body }) => {
+    const endpoint = endpoints.get(path.slice(1));
     assert.ok(endpoint);
     /** @type {Request} */
     const request = { body, headers, events: /** @type {any[]} */ (new Webhook(SECRET).verify(body, headers)) };
     endpoint.requests.push(request);
     const answer = await endpoint.behaviour(request);
     [request.status] = answer;
-    response.writeHead(answer[0], answer[1]).end(answer[2] ?? `got ${request.events.length}`);
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address());
-  t.after(() => receiver.close() && client.end());
+    return [answer[0], answer[1], answer[2] ?? `got ${request.events.length}`];
+  });
+  t.after(() => client.end());
   const database = await world(t, SCHEMA, [['rowbell-relay'], DISPATCHER]);
   const client = new pg.Client(database.url);
   await client.connect();
@@ -69,7 +65,7 @@ test('batches', async t => {
     const requests = [];
     endpoints.set(name, { requests, behaviour });
     await query('select rowbell.declare_type($1, webhook => true)', name);
-    await query('select rowbell.add_webhook($1, $2, $3, options => $4)', name, `http://127.0.0.1:${port}/${name}`, [type],
+    await query('select rowbell.add_webhook($1, $2, $3, options => $4)', name, `${receiver.url}/${name}`, [type],
       { ...options, allow_http: true, secret: `plain:${SECRET}` });
     return requests;
   }

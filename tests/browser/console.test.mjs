@@ -1,10 +1,10 @@
 // The console in a real browser, beside a relay and a dispatcher: what is poisoned is seen, looked into, and sent again.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { after, afterEach, before, test } from 'node:test';
 import axe from 'axe-core';
 import { Webhook } from 'standardwebhooks';
+import { openReceiver } from '../support/receiver.mjs';
 import { chromiumStart } from './chromium.mjs';
 import { daemonStart, databaseMake, everythingStop, logMatch, programStart, psql, psqlWait } from './harness.mjs';
 import { until } from '../reconcile/clock.mjs';
@@ -13,15 +13,12 @@ const TIME = { timeout: 60_000 };
 const received = [];
 const MARKUP = '<img src=x onerror=hacked()>';
 let shopStatus = 200, shopRequest;
-const receiver = createServer(async (request, response) => {
-    const body = Buffer.concat(await request.toArray()).toString();
-    if (request.url === '/shop') {
-        shopRequest = [body, request.headers];
-        response.writeHead(shopStatus).end(MARKUP);
-    } else {
-        received.push(request.headers['webhook-id']);
-        response.end();
+const receiver = await openReceiver(null, ({ path, headers, body }) => {
+    if (path === '/shop') {
+        shopRequest = [body, headers];
+        return [shopStatus, {}, MARKUP];
     }
+    received.push(headers['webhook-id']);
 });
 let browser, page, console, url, token;
 const problems = [];
@@ -30,9 +27,8 @@ const rowbell = (...args) => programStart(`${process.env.ROWBELL_TEST_BIN}/cli/r
 
 before(async () => {
     await databaseMake();
-    await new Promise((resolve) => receiver.listen(0, '127.0.0.1', resolve));
     const options = `jsonb_build_object('allow_http', true, 'condition', '$.nope')`;
-    await psql(`select rowbell.add_webhook('partner', 'http://127.0.0.1:${receiver.address().port}/', '{posts.*}', null, ${options});
+    await psql(`select rowbell.add_webhook('partner', '${receiver.url}/', '{posts.*}', null, ${options});
                 select rowbell.declare_type('order.paid', 'x', true);
                 update posts set title = 'new'; insert into posts values ('<img src=x onerror=hacked()>');
                 select rowbell.record('order.paid', 'order/42', '{"amount": 123456789012345678901234567890, "price": 1.10}')`);
@@ -279,7 +275,7 @@ test('a webhook is added after a mistake is corrected, and its secret is rotated
     await open('subscriptions');
     await button('Add webhook').click();
     await input('Name').fill('shop');
-    await input('URL').fill(`http://127.0.0.1:${receiver.address().port}/shop`);
+    await input('URL').fill(`${receiver.url}/shop`);
     await input('Event types').fill('order.*');
     await input('Condition').fill('$.amount > 0');
     await page.keyboard.press('Enter');
@@ -525,7 +521,7 @@ test('of many endpoints the overview has totals and the worst few, and the rest 
                 select 'ep_' || to_char(i, 'FM000'), 'webhook', '{posts.*}', 'many' || i,
                        case i when 77 then '${MARKUP} 100%_' else 'Customer ' || i end,
                        case when i > 90 then 'disabled' else 'active' end,
-                       '{"url": "http://127.0.0.1:${receiver.address().port}/", "allow_http": true}'
+                       '{"url": "${receiver.url}/", "allow_http": true}'
                   from generate_series(1, 120) i`);
     t.after(() => psql(`delete from rowbell.subscriptions where starts_with(name, 'ep_')`));
     const names = () => page.locator('#subscriptions td[data-label=Name] b').allInnerTexts();

@@ -1,7 +1,7 @@
 // Run by dev/screenshots. A shop sends orders to its partners: one is down, and one rejects refunds. Real processes make the jobs,
 // attempts and findings. The charts' samples and the outage's start are invented, because real ones would take an hour.
 import { randomBytes } from 'node:crypto';
-import { createServer } from 'node:http';
+import { openReceiver } from '../support/receiver.mjs';
 import { chromiumStart } from './chromium.mjs';
 import { daemonStart, databaseMake, everythingStop, logMatch, programStart, psql, psqlWait } from './harness.mjs';
 
@@ -10,11 +10,9 @@ const bin = process.env.ROWBELL_TEST_BIN;
 const environment = { ROWBELL_SECRET_KEY: randomBytes(32).toString('base64'), ROWBELL_ALLOW_EGRESS: '127.0.0.1/32' };
 const rowbell = (...args) => programStart(`${bin}/cli/rowbell`, args, environment);
 
-const partners = createServer(async (request, response) => {
-    const body = Buffer.concat(await request.toArray()).toString();
-    if (request.url === '/warehouse') response.writeHead(503).end('upstream is unavailable');
-    else if (request.url === '/billing' && body.includes('order.refunded')) response.writeHead(422).end('unknown invoice');
-    else response.end();
+const partners = await openReceiver(null, ({ path, body }) => {
+    if (path === '/warehouse') return [503, {}, 'upstream is unavailable'];
+    if (path === '/billing' && body.includes('order.refunded')) return [422, {}, 'unknown invoice'];
 });
 
 const record = (type, count) => psql(`
@@ -34,7 +32,7 @@ async function runShop() {
     await psql(`select rowbell.declare_type(t, t, true) from unnest('{order.paid,order.refunded}'::text[]) t;
                 select rowbell.add_index('search', '{posts.*}', null, '{"target": "postgres"}')`);
     for (const [name, type] of [['warehouse', 'order.paid'], ['billing', 'order.*']]) {
-        const url = `http://127.0.0.1:${partners.address().port}/${name}`;
+        const url = `${partners.url}/${name}`;
         await rowbell('subscription', 'add', 'webhook', name, url, '--type', type, '--allow-http', '--status', '422=reject').ended;
     }
     daemonStart('relay');
@@ -71,7 +69,7 @@ async function addCatalog() {
         tables: { brands: {}, products: { include: ['title', 'price'], soft_delete: 'deleted_at', webhook: true } },
         subscriptions: {
             catalog: { kind: 'index', target: 'postgres', types: ['products.*'], join: ['brands.name'] },
-            erp: { kind: 'webhook', url: `http://127.0.0.1:${partners.address().port}/erp`, allow_http: true, types: ['products.*'] },
+            erp: { kind: 'webhook', url: `${partners.url}/erp`, allow_http: true, types: ['products.*'] },
         },
         types: { 'report.due': { description: 'The nightly report is due' } },
         schedules: { nightly: { cron: '0 3 * * *', type: 'report.due' } },
@@ -123,7 +121,6 @@ async function takePictures(browser) {
     }
 }
 
-await new Promise((resolve) => partners.listen(0, '127.0.0.1', resolve));
 const browser = await chromiumStart();
 try {
     await runShop();

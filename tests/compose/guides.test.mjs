@@ -2,17 +2,15 @@
 // addresses of webhooks are replaced. The tests are steps of one story: each needs those before it.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
-import { text } from 'node:stream/consumers';
 import { after } from 'node:test';
 import { Webhook } from 'standardwebhooks';
 import { blocks } from '../docs/pages.mjs';
 import { until } from '../reconcile/clock.mjs';
 import { changeOf } from '../reconcile/report.mjs';
 import { Subscriber } from '../reconcile/subscribers.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 import { Stack, story } from './stack.mjs';
 
 const HANG_MS = 120_000;
@@ -42,11 +40,7 @@ const stack = new Stack(process.env.ROWBELL_COMPOSE_PROJECT, folder);
 const proxyUrl = `http://127.0.0.1:${process.env.ROWBELL_PORT}`;
 const step = story();
 const webhooks = [];
-const receiver = createServer(async (request, response) => {
-    webhooks.push(new Webhook(SECRET).verify(await text(request), request.headers));
-    response.end();
-});
-let hook, page;
+let receiver, hook, page;
 
 const write = (name, content) => writeFileSync(`${folder}/${name}`, content, { mode: 0o644 });
 const arrives = async (type, subject) => {
@@ -77,7 +71,7 @@ async function follow(tables, file) {
 
 after(async () => {
     page?.close();
-    receiver.close().closeAllConnections();
+    receiver?.close();
     if (step.failed) process.stderr.write(await stack.compose('logs', '--no-color', '--tail', '30').catch(String));
     if (process.env.ROWBELL_TEST_KEEP) return;
     await stack.remove();
@@ -99,8 +93,8 @@ step('live pages: the first start has no tables, and the file is applied after t
     // The endpoint is on this machine, whose address in the dispatchers' network is known when that is made.
     await stack.compose('up', '--no-start', '--no-build', 'setup');
     const host = await stack.hostAddress();
-    await once(receiver.listen(0, host), 'listening');
-    hook = `http://${host}:${receiver.address().port}/hook`;
+    receiver = await openReceiver(null, ({ headers, body }) => void webhooks.push(new Webhook(SECRET).verify(body, headers)), { host });
+    hook = `${receiver.url}/hook`;
     Object.assign(stack.environment, { ROWBELL_ALLOW_EGRESS: `${host}/32`, BILLING_SECRET: SECRET, PARTNER_SECRET: SECRET });
 
     const said = await stack.sh(blocks(LIVE, 'sh').at(-1));

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { test } from 'node:test';
 import { HANG, project } from '../apply/project.mjs';
 import { blocks, freePort, root, until } from '../docs/world.mjs';
 import { LONG } from '../support/long.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 import { SCHEMAS } from './schemas.mjs';
 import { asyncapiErrors, compile, fits, openapiTypes, readAsyncapi, readOpenapi, typecheck } from './validators.mjs';
 
@@ -65,13 +65,7 @@ const CHANGES = `select set_config('rowbell.context', '{"actor": 7}', true),
 async function shop(t) {
   const site = await project(t, SHOP);
   const requests = {};
-  const receiver = createServer(async (request, response) => {
-    const body = JSON.parse(Buffer.concat(await request.toArray()));
-    requests[request.url.slice(1)].push({ headers: request.headers, body });
-    response.end();
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  t.after(() => receiver.close());
+  const receiver = await openReceiver(t, ({ path, headers, body }) => void requests[path.slice(1)].push({ headers, body: JSON.parse(body) }));
   const text = async (...words) => (await site.exits(0, ...words)).out;
   const rows = query => JSON.parse(site.sql(`select coalesce(json_agg(r), '[]') from (${query}) r`));
   return {
@@ -82,7 +76,7 @@ async function shop(t) {
                                             from rowbell.events join rowbell.event_types t on t.id = type_id`)),
     addWebhook(name, options) {
       requests[name] = [];
-      site.sql(`select rowbell.add_webhook('${name}', 'http://127.0.0.1:${receiver.address().port}/${name}', '{*}',
+      site.sql(`select rowbell.add_webhook('${name}', '${receiver.url}/${name}', '{*}',
                                            options => ${quoted({ allow_http: true, ...options })})`);
     },
   };

@@ -2,13 +2,11 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import pg from 'pg';
 import { until, world } from '../docs/world.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 
 const REDIS = String(process.env.ROWBELL_TEST_REDIS), STREAM = `deliveries-${randomUUID()}`;
 const VALUES = { include: ['note', 'total'] };
@@ -47,15 +45,12 @@ test('deliveries', async t => {
   let isStrict = true;
   /** @type {{ name: string, id: string, body: string, refuses: boolean }[]} */
   const requests = [];
-  const receiver = createServer(async (request, response) => {
-    const body = await text(request), name = String(request.url).slice(1), id = String(request.headers['webhook-id']);
+  const receiver = await openReceiver(t, ({ path, headers, body }) => {
     const refuses = isStrict && /orders\.create|INSERT/.test(body);
-    requests.push({ name, id, body, refuses });
-    response.writeHead(refuses ? 422 : 200).end(refuses ? `bad: ${body}` : 'thanks');
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address());
-  t.after(() => receiver.close() && client.end());
+    requests.push({ name: path.slice(1), id: String(headers['webhook-id']), body, refuses });
+    return refuses ? [422, {}, `bad: ${body}`] : [200, {}, 'thanks'];
+  });
+  t.after(() => client.end());
   const database = await world(t, SCHEMA, [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']]);
   const client = new pg.Client(database.url);
   await client.connect();
@@ -72,7 +67,7 @@ test('deliveries', async t => {
   await query(`alter role support password '${database.env.PGPASSWORD}'`);
   for (const [name, options] of Object.entries(WEBHOOKS)) {
     await query(`select rowbell.add_webhook($1, $2, '{orders.*}', options => $3)`, name,
-      `http://127.0.0.1:${port}/${name}`, { ...options, allow_http: true, retry: Array(9).fill(100) });
+      `${receiver.url}/${name}`, { ...options, allow_http: true, retry: Array(9).fill(100) });
   }
   for (const [name, options] of Object.entries(BROKERS)) {
     await query(`select rowbell.add_broker($1, $2, '{orders.*}', options => $3)`, name, REDIS.replace(/\/\/.*@/, '//'),

@@ -4,14 +4,12 @@
 //   partner  is a stranger, who may read one column
 import { execFile } from 'node:child_process';
 import { createHmac } from 'node:crypto';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
-import { json, text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { server, world } from '../docs/world.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 import { Page } from './page.mjs';
 import { LEGACY_PATH } from './release.mjs';
 
@@ -38,33 +36,24 @@ function legacyEvent(headers, raw) {
 export async function openSite(t) {
   const clients = [], requests = [], folder = mkdtempSync(`${tmpdir()}/rowbell-deploys-`);
   const customer = { token: 0, rejects: false, isGone: false }; // its server takes only the present token
-  const receiver = createServer((request, response) => {
-    const path = request.url;
-    if (path === '/token') return response.end(JSON.stringify({ access_token: `t${customer.token}`, token_type: 'Bearer', expires_in: 3600 }));
-    if (path === '/customer' && request.headers.authorization !== `Bearer t${customer.token}`) return response.writeHead(401).end();
-    if (path === '/customer' && customer.isGone) return response.writeHead(410).end();
+  const { url: hooks } = await openReceiver(t, ({ path, headers, body: raw }) => {
+    if (path === '/token') return [200, {}, JSON.stringify({ access_token: `t${customer.token}`, token_type: 'Bearer', expires_in: 3600 })];
+    if (path === '/customer' && headers.authorization !== `Bearer t${customer.token}`) return [401];
+    if (path === '/customer' && customer.isGone) return [410];
+    if (path === '/customer' && customer.rejects) return [422];
     if (path === LEGACY_PATH) {
-      return text(request).then(raw => {
-        const body = legacyEvent(request.headers, raw);
-        if (body) requests.push({ path, body });
-        response.writeHead(body ? 200 : 401).end(`POST ${path}`);
-      }, () => response.destroy());
+      const body = legacyEvent(headers, raw);
+      if (body) requests.push({ path, body });
+      return [body ? 200 : 401, {}, `POST ${path}`];
     }
-    json(request).then(body => {
-      const rejects = path === '/customer' && customer.rejects;
-      if (!rejects) requests.push(...[body].flat().map(event => ({ path, body: event })));
-      response.writeHead(rejects ? 422 : 200).end();
-    }, () => response.destroy());
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
+    requests.push(...[JSON.parse(raw)].flat().map(body => ({ path, body })));
+  });
   t.after(async () => {
     await Promise.all(clients.map(client => client.end()));
-    receiver.close().closeAllConnections();
     rmSync(folder, { recursive: true });
   });
   const database = await world(t, ROLES, [RELAY, RELAY, DISPATCHER, DISPATCHER]);
   const urlOf = role => database.url.replace('//you:', `//${role}:`);
-  const hooks = `http://127.0.0.1:${receiver.address().port}`;
   const env = { ...database.env, DATABASE_URL: urlOf('deploy'), ROWBELL_ALLOW_EGRESS: '127.0.0.1',
     SECRET, LEGACY_URL: hooks + LEGACY_PATH };
 

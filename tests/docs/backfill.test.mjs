@@ -1,9 +1,8 @@
 // The commands of docs/delivery/backfill.md, with a real receiver.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
 import { promisify } from 'node:util';
+import { openReceiver } from '../support/receiver.mjs';
 import { testEachLogin } from './logins.mjs';
 import { blocks, until, world } from './world.mjs';
 
@@ -13,20 +12,12 @@ testEachLogin('docs/delivery/backfill.md: existing rows for a new subscriber', a
   const { sh, sql, env } = await world(t, ORDERS, [['rowbell-dispatcher', '--allow-egress', '127.0.0.1']], login);
   /** @type {{type: string, data: Record<string, unknown>}[]} */
   const events = [];
-  const server = createServer(async (request, response) => {
-    const chunks = [];
-    for await (const chunk of request) chunks.push(chunk);
-    events.push(JSON.parse(Buffer.concat(chunks).toString()));
-    response.end();
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  t.after(() => server.close().closeAllConnections());
-  const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
+  const receiver = await openReceiver(t, ({ body }) => void events.push(JSON.parse(body)));
 
   const [wish, commands, ...others] = blocks('docs/delivery/backfill.md', 'sh');
   assert.equal(others.length, 0, 'each block is run here');
   assert.ok(wish.trim().split('\n').length < 10);
-  sh(wish.replace('https://example.com/hook', `http://127.0.0.1:${port}/hook --allow-http`));
+  sh(wish.replace('https://example.com/hook', `${receiver.url}/hook --allow-http`));
   await until('two rows and the end', () => events.length === 3);
   const [row, end] = blocks('docs/delivery/backfill.md', 'json').map(block => JSON.parse(block));
   assert.deepEqual(events.map(event => event.type), ['rowbell.backfill.read', 'rowbell.backfill.read', 'rowbell.backfill.done']);

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
+import { openReceiver } from '../support/receiver.mjs';
 import { blocks, root, until, world } from './world.mjs';
 
 const PAGE = 'docs/delivery/endpoints.md';
@@ -13,16 +13,14 @@ const PROGRAMS = [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '1
 
 test(`${PAGE}: a customer hears that its endpoint is disabled`, { timeout: 300_000 }, async t => {
   const { sh, sql, env } = await world(t, blocks(PAGE, 'sql')[0], PROGRAMS, { roles: false });
-  const receiver = createServer((_, response) => response.writeHead(410).end()).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  t.after(() => receiver.close().closeAllConnections());
+  const receiver = await openReceiver(t, () => [410]);
   const cwd = mkdtempSync(`${tmpdir()}/rowbell-endpoints-`);
   t.after(() => rmSync(cwd, { recursive: true }));
   symlinkSync(`${root}tests/node_modules`, `${cwd}/node_modules`);
   writeFileSync(`${cwd}/package.json`, '{"type": "module"}');
   writeFileSync(`${cwd}/mail.js`, 'export const mailCustomer = (customer, text) => console.log(`${customer}: ${text}`);');
   writeFileSync(`${cwd}/tell.js`, blocks(PAGE, 'js')[0]);
-  writeFileSync(`${cwd}/endpoints.csv`, `customer,url,secret\nacme,http://127.0.0.1:${receiver.address().port}/,whsec_${'a'.repeat(32)}\n`);
+  writeFileSync(`${cwd}/endpoints.csv`, `customer,url,secret\nacme,${receiver.url}/,whsec_${'a'.repeat(32)}\n`);
   sh(`rowbell type declare order.paid --webhook; rowbell endpoint import ${cwd}/endpoints.csv --type order.paid --allow-http`);
 
   const worker = spawn(process.execPath, ['tell.js'], { cwd, env });

@@ -1,14 +1,12 @@
 // The operators' pages: their procedures end in a delivered webhook.
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { Webhook } from 'standardwebhooks';
+import { openReceiver } from '../support/receiver.mjs';
 import { blocks, world } from './world.mjs';
 
 const HANG = { timeout: 300_000 };
@@ -16,22 +14,14 @@ const POSTS = 'create table posts (id int primary key, tenant text)';
 const [, , MOVE_TO_ROLES] = blocks('docs/setup/roles.md', 'sql');
 
 test('docs/setup/production.md, fleet.md, backup.md, roles.md: a sealed webhook arrives from production, its restore, and after a move to roles', HANG, async t => {
-  /** @type {{headers: any, body: string}[]} */
-  const requests = [];
-  const receiver = createServer(async (request, response) => {
-    requests.push({ headers: request.headers, body: await text(request) });
-    response.end();
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  t.after(() => receiver.close().closeAllConnections());
-  const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address());
+  const { url: origin, requests } = await openReceiver(t);
   const folder = mkdtempSync(`${tmpdir()}/rowbell-production-`);
   t.after(() => rmSync(folder, { recursive: true }));
 
   const live = await world(t, POSTS), restored = await world(t, 'select', [], { migrated: false });
   const [migrate, apply] = blocks('docs/setup/fleet.md', 'sh'), [, makeSecret] = blocks('docs/setup/production.md', 'sh');
   const [logins] = blocks('docs/setup/fleet.md', 'sql'), [file] = blocks('docs/setup/production.md', 'yaml');
-  writeFileSync(`${folder}/rowbell.yaml`, `${file.replace('https://partner.example', `http://127.0.0.1:${port}`)}    allow_http: true\n`);
+  writeFileSync(`${folder}/rowbell.yaml`, `${file.replace('https://partner.example', origin)}    allow_http: true\n`);
   live.sql(`create role app; create role alice; ${logins.replaceAll('...', new URL(live.url).password)}`);
   const [key, secret] = live.sh(`cd ${folder}; { ${migrate}${makeSecret}${apply} } >&2; echo -n $ROWBELL_SECRET_KEY $PARTNER_SECRET`).split(' ');
 

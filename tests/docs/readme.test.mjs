@@ -3,11 +3,10 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
+import { openReceiver } from '../support/receiver.mjs';
 import { blocks, freePort, until, world } from './world.mjs';
 
 const ORDERS = `create table orders (id int primary key, tenant text, status text, total numeric);
@@ -18,18 +17,12 @@ const IDLE = 'select not exists (select from rowbell.job_states) and not exists 
 
 test('README.md: the file sends the webhook that is printed, and no other', { timeout: 300_000 }, async t => {
   const { sh, sql, env } = await world(t, ORDERS, [], { migrated: false, roles: false });
-  const requests = [];
-  const receiver = createServer(async (request, response) => {
-    requests.push({ headers: request.headers, body: await text(request) });
-    response.end();
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  t.after(() => receiver.close().closeAllConnections());
+  const { url: origin, requests } = await openReceiver(t);
   const folder = mkdtempSync(`${tmpdir()}/rowbell-readme-`);
   t.after(() => rmSync(folder, { recursive: true }));
 
   const [file] = blocks('README.md', 'yaml');
-  writeFileSync(`${folder}/rowbell.yaml`, file.replace(/https:\S+/, `http://127.0.0.1:${receiver.address().port}/hook\n    allow_http: true`));
+  writeFileSync(`${folder}/rowbell.yaml`, file.replace(/https:\S+/, `${origin}/hook\n    allow_http: true`));
   const commands = blocks('README.md', 'sh').find(block => block.includes('rowbell apply'));
   const [secret] = sh(`cd ${folder}\n${commands}\necho $BILLING_SECRET`).match(/whsec_\S+(?=\n$)/);
   sql('update orders set total = total + 1');

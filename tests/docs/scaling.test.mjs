@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { openReceiver } from '../support/receiver.mjs';
 import { blocks, root, until, world } from './world.mjs';
 
 const HANG = { timeout: 300_000 };
@@ -19,24 +19,14 @@ const [NEW_SOURCE] = blocks('docs/operations/several-databases.md', 'sql');
 
 /** @param {import('node:test').TestContext} t */
 async function shards(t) {
-  /** @type {{headers: Record<string, string>, body: string}[]} */
-  const requests = [];
-  const receiver = createServer(async (request, response) => {
-    const chunks = [];
-    for await (const chunk of request) chunks.push(chunk);
-    requests.push({ headers: /** @type {Record<string, string>} */ (request.headers), body: Buffer.concat(chunks).toString() });
-    response.end();
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  t.after(() => receiver.close().closeAllConnections());
-  const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address());
+  const { url: origin, requests } = await openReceiver(t);
 
   const eu = await world(t, ORDERS), us = await world(t, ORDERS); // copies of one template
   us.sql(NEW_SOURCE);
   const cwd = mkdtempSync(`${tmpdir()}/rowbell-shards-`);
   t.after(() => rmSync(cwd, { recursive: true }));
   copyFileSync(`${root}examples/shards/rowbell.yaml`, `${cwd}/rowbell.yaml`);
-  const env = { ...eu.env, EU_URL: eu.url, US_URL: us.url, WEBHOOK_URL: `http://127.0.0.1:${port}/hook`, WEBHOOK_SECRET: SECRET };
+  const env = { ...eu.env, EU_URL: eu.url, US_URL: us.url, WEBHOOK_URL: `${origin}/hook`, WEBHOOK_SECRET: SECRET };
   const sh = async (/** @type {string} */ script, more = {}) =>
     (await promisify(execFile)('bash', ['-eo', 'pipefail', '-c', script], { cwd, env: { ...env, ...more }, timeout: 60_000 })).stdout;
   await sh(`echo '    allow_http: true' >> rowbell.yaml`);

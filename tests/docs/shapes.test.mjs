@@ -1,12 +1,10 @@
 // The examples of docs/reference/events.md, sql.md and yaml.md, with real processes and a real receiver.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { openReceiver } from '../support/receiver.mjs';
 import { blocks, root, until, world } from './world.mjs';
 
 const PAGE = 'docs/reference/events.md';
@@ -23,17 +21,14 @@ test('docs/reference/events.md: each example is what a receiver gets', { timeout
   const { env, sh, sql } = await world(t, ORDERS, [['rowbell-relay'], ['rowbell-dispatcher', ...EGRESS]]);
   /** @type {{type: string, data: object}[]} */
   const received = [];
-  const server = createServer(async (request, response) => {
-    const event = shapeOf(await text(request));
+  const receiver = await openReceiver(t, ({ path, body }) => {
+    const event = shapeOf(body);
     received.push(event);
-    response.writeHead(request.url === '/partner' && event.type === 'orders.create' ? 400 : 200).end();
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  t.after(() => server.close().closeAllConnections());
-  const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
+    return [path === '/partner' && event.type === 'orders.create' ? 400 : 200];
+  });
   sql(blocks('docs/reference/sql.md', 'sql')[0]);
-  sh(`rowbell subscription add webhook partner http://127.0.0.1:${port}/partner --allow-http --type '*,rowbell.job.poisoned'
-      rowbell subscription add webhook copy http://127.0.0.1:${port}/copy --allow-http --type 'orders.*' --include status`);
+  sh(`rowbell subscription add webhook partner ${receiver.url}/partner --allow-http --type '*,rowbell.job.poisoned'
+      rowbell subscription add webhook copy ${receiver.url}/copy --allow-http --type 'orders.*' --include status`);
   sql('grant select on orders to public');
 
   for (const statements of blocks(PAGE, 'sql')) {

@@ -1,12 +1,11 @@
 // The commands of docs/events/row-values.md, docs/events/schema-changes.md and the formats in docs/delivery/webhooks.md, with a real receiver.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { HTTP } from 'cloudevents';
 import { Webhook } from 'standardwebhooks';
+import { openReceiver } from '../support/receiver.mjs';
 import { testEachLogin } from './logins.mjs';
 import { blocks, until, world } from './world.mjs';
 
@@ -20,18 +19,8 @@ const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
  * @param {import('node:test').TestContext} t
  */
 async function receiver(t) {
-  /** @type {{path: string, headers: Record<string, string>, body: string}[]} */
-  const requests = [];
-  const server = createServer(async (request, response) => {
-    const chunks = [];
-    for await (const chunk of request) chunks.push(chunk);
-    requests.push({ path: request.url ?? '', headers: /** @type {Record<string, string>} */ (request.headers), body: Buffer.concat(chunks).toString() });
-    response.end();
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  t.after(() => server.close().closeAllConnections());
-  const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
-  return { requests, here: (/** @type {string} */ script) => script.replace(/https:\/\/[a-z.]+(\/\w+)/g, `http://127.0.0.1:${port}$1 --allow-http`) };
+  const { url, requests } = await openReceiver(t);
+  return { requests, here: (/** @type {string} */ script) => script.replace(/https:\/\/[a-z.]+(\/\w+)/g, `${url}$1 --allow-http`) };
 }
 
 testEachLogin('docs/events/row-values.md: a webhook only when an order becomes paid, and who did it', async (t, login) => {

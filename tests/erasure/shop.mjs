@@ -3,10 +3,9 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import pg from 'pg';
 import { until, world } from '../docs/world.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 
 const TABLES = `create table orders (id int primary key, tenant text, email text);
   create table lines (id int primary key, order_id int references orders on delete cascade, sku text);
@@ -24,15 +23,13 @@ const SHARED_BYTES = 300; // a batch's answer of this length is stored once
 export async function openShop(t, { roles = false } = {}) {
   const requests = [], held = [], ends = [];
   const statuses = {};   // by webhook; 0 keeps the request open
-  const receiver = createServer((request, response) => text(request).then(body => {
-    const name = request.url.slice(1);
-    const answer = status => response.writeHead(status).end(body.match(/MARK-[\w-]+/g)?.join(' ').padEnd(SHARED_BYTES));
+  const receiver = await openReceiver(t, async ({ path, body }) => {
+    const name = path.slice(1);
     requests.push({ name, body });
-    if (statuses[name] === 0) held.push(answer);
-    else answer(statuses[name] ?? 200);
-  }, () => response.destroy())).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  t.after(() => Promise.all([...ends.map(end => end()), receiver.close(), receiver.closeAllConnections()]));
+    const status = statuses[name] === 0 ? await new Promise(resolve => held.push(resolve)) : statuses[name];
+    return [status, {}, body.match(/MARK-[\w-]+/g)?.join(' ').padEnd(SHARED_BYTES)];
+  });
+  t.after(() => Promise.all(ends.map(end => end())));
   const database = await world(t, TABLES, [], { roles });
 
   async function connect() {
@@ -48,7 +45,7 @@ export async function openShop(t, { roles = false } = {}) {
     ...database, sql, column, connect, run, requests, statuses, held,
 
     addWebhook: (name, types, scope, options) => sql(`select rowbell.add_webhook('${name}',
-      'http://127.0.0.1:${receiver.address().port}/${name}', '{${types}}', ${scope ? `'${scope}'` : 'null'},
+      '${receiver.url}/${name}', '{${types}}', ${scope ? `'${scope}'` : 'null'},
       '${JSON.stringify({ allow_http: true, ...options })}')`),
 
     // Starts a relay and a dispatcher, and returns the function that stops them.

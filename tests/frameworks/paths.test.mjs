@@ -1,13 +1,11 @@
 // The manual's three paths, each from an application without Rowbell to production. Only ports, hosts and the database are replaced.
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { cpSync, readFileSync, symlinkSync } from 'node:fs';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
 import { chromiumStart } from '../browser/chromium.mjs';
 import { blocks, freePort, root, until } from '../docs/world.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 import { shop, tracker } from './applications.mjs';
 import { guide } from './recipe.mjs';
 
@@ -58,20 +56,17 @@ test('webhooks for customers: Django', HANG, async t => {
   const address = `${app.env.PGHOST}:${app.env.PGPORT}/shop_production`;
   await deploy(app, `${PORTAL.replace('host/app', address)}ROWBELL_ALLOW_EGRESS=127.0.0.1`, () => app.sql(blocks(PRODUCTION, 'sql')[0]));
   const secrets = {}, received = new Set();
-  const receiver = createServer(async (request, response) => {
-    const { type, data } = new Webhook(secrets[request.url]).verify(await text(request), request.headers);
-    received.add(`${request.url} ${type} ${data.key} ${data.object.total}`);
-    response.end();
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  t.after(() => receiver.close().closeAllConnections());
+  const receiver = await openReceiver(t, ({ path, headers, body }) => {
+    const { type, data } = new Webhook(secrets[path]).verify(body, headers);
+    received.add(`${path} ${type} ${data.key} ${data.object.total}`);
+  });
   app.env.PORTAL_URL = withPorts('http://127.0.0.1:8080/portal');
   for (const user of 'ab') {
     const link = app.sh(`python manage.py shell -c 'from accounts.models import User; from django.test import Client
 client = Client(HTTP_HOST="localhost"); client.force_login(User.objects.get(username="${user}")); print(client.get("/webhooks").url)'`);
     const response = await fetch(new URL('api/v1/endpoints', link), { method: 'POST',
       headers: { authorization: `Bearer ${link.match(/rbp_\w+/)}`, connection: 'close' },
-      body: JSON.stringify({ url: `http://127.0.0.1:${receiver.address().port}/${user}`, types: ['order.paid', 'order.changed'] }) });
+      body: JSON.stringify({ url: `${receiver.url}/${user}`, types: ['order.paid', 'order.changed'] }) });
     assert.equal(response.status, 201);
     secrets[`/${user}`] = (await response.json()).secret;
   }

@@ -3,12 +3,11 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
 import { blocks } from '../docs/pages.mjs';
 import { freePort } from '../support/port.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 import { eventually } from '../upgrade/installation.mjs';
 import { SERVICES } from './services.mjs';
 import { attempt, openService, PATH, shell } from './world.mjs';
@@ -25,14 +24,7 @@ const HOSTED = 'docs/setup/hosted.md', PRODUCTION = 'docs/setup/production.md';
 async function openShop(t, service) {
   const site = await openService(t, service);
   await site.sql(service.tablesOf ?? 'main', ORDERS);
-  const requests = [];
-  const receiver = createServer(async (request, response) => {
-    requests.push({ path: request.url, headers: request.headers, body: await text(request) });
-    response.end();
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  t.after(() => receiver.close().closeAllConnections());
-  const origin = `http://127.0.0.1:${receiver.address().port}`;
+  const { url: origin, requests } = await openReceiver(t);
   writeFileSync(`${site.directory}/rowbell.yaml`, blocks('README.md', 'yaml')[0].replace(/https:\S+/, `${origin}/hook\n    allow_http: true`));
   const skus = (path, secret) => [...new Set(requests.filter(request => request.path === path)
     .flatMap(({ body, headers }) => new Webhook(secret).verify(body, headers).data.object.lines.map(line => line.sku)))].sort();

@@ -2,16 +2,14 @@
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
 import { createHmac, randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
-import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { Webhook } from 'svix';
 import { blocks, psql, root, until, world } from '../docs/world.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 
 const HANG = { timeout: 600_000 };
 const KEY = { ROWBELL_SECRET_KEY: randomBytes(32).toString('base64') };
@@ -39,13 +37,11 @@ function importFile(env, content, ...flags) {
  * @param {(request: import('node:http').IncomingMessage, body: string) => [number, unknown?]} answer
  */
 async function serve(t, answer) {
-  const server = createServer(async (request, response) => {
-    const [status, json] = answer(request, await text(request));
-    response.writeHead(status, { connection: 'close' }).end(JSON.stringify(json ?? {}));
-  }).listen(0, '127.0.0.1');
-  t.after(() => server.close());
-  await once(server, 'listening');
-  return `http://127.0.0.1:${server.address().port}`;
+  const { url } = await openReceiver(t, ({ body }, request) => {
+    const [status, json] = answer(request, body);
+    return [status, { connection: 'close' }, JSON.stringify(json ?? {})];
+  });
+  return url;
 }
 
 test('an import stores all or nothing, can be repeated, and shows no secret', HANG, async t => {

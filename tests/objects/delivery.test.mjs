@@ -2,12 +2,10 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import pg from 'pg';
 import { until, world } from '../docs/world.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 
 const REDIS = String(process.env.ROWBELL_TEST_REDIS), STREAM = `objects-${randomUUID()}`;
 const SCHEMA = `create table orders (id int primary key, tenant text, total numeric);
@@ -33,14 +31,11 @@ const WEBHOOKS = {
 test('object delivery', async t => {
   /** @type {{ name: string, body: string }[]} */
   const requests = [];
-  const receiver = createServer(async (request, response) => {
-    const body = await text(request);
-    requests.push({ name: String(request.url).slice(1), body });
-    response.end(`got ${body}`);
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address());
-  t.after(() => receiver.close() && client.end());
+  const receiver = await openReceiver(t, ({ path, body }) => {
+    requests.push({ name: path.slice(1), body });
+    return [200, {}, `got ${body}`];
+  });
+  t.after(() => client.end());
   const database = await world(t, SCHEMA, [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']]);
   const client = new pg.Client(database.url);
   await client.connect();
@@ -48,7 +43,7 @@ test('object delivery', async t => {
   const query = async (sql, ...values) => (await client.query(sql, values)).rows;
   /** @type {(name: string, type: string, options?: object) => Promise<unknown>} */
   const addWebhook = (name, type, options) => query(`select rowbell.add_webhook($1, $2, $3, 'a', $4)`,
-    name, `http://127.0.0.1:${port}/${name}`, [type], { ...options, allow_http: true });
+    name, `${receiver.url}/${name}`, [type], { ...options, allow_http: true });
   // Waits for a request that has this text, and returns its body.
   const arrival = async (/** @type {string} */ name, part = 'private') => {
     const find = () => requests.find(request => request.name === name && request.body.includes(part));

@@ -2,10 +2,9 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import pg from 'pg';
 import { psql, serverFor, until, world } from '../docs/world.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 
 /** @typedef {{ id: string, path: string, data: any }} Delivery */
 
@@ -42,14 +41,9 @@ export async function openShop(t, tables, keys) {
 export async function openTables(t, tables) {
   /** @type {Delivery[]} */
   const deliveries = [];
-  const receiver = createServer((request, response) => text(request).then(body => {
-    deliveries.push({ ...JSON.parse(body), path: String(request.url).slice(1) });
-    response.end();
-  }, () => response.destroy())).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address());
+  const receiver = await openReceiver(t, ({ path, body }) => void deliveries.push({ ...JSON.parse(body), path: path.slice(1) }));
   /** @type {(() => unknown)[]} */
-  const ends = [() => receiver.close()];
+  const ends = [];
   t.after(() => Promise.all(ends.map(end => end())));
   const database = await world(t, 'select rowbell.set_stream(false)');
 
@@ -69,7 +63,7 @@ export async function openTables(t, tables) {
     untilNone: (what, query) => until(what, async () => (await sql(query)).length === 0),
     /** @type {(name: string, type: string, tenant: string, options?: object) => Promise<unknown>} */
     addWebhook: (name, type, tenant, options) => sql(`set role partner;
-      select rowbell.add_webhook('${name}', 'http://127.0.0.1:${port}/${name}', '{${type}}', '${tenant}',
+      select rowbell.add_webhook('${name}', '${receiver.url}/${name}', '{${type}}', '${tenant}',
                                  '${JSON.stringify({ allow_http: true, context: true, ...options })}'); reset role`),
     deliveries,
 

@@ -1,11 +1,9 @@
 // What the portal's tests stand on: a database with a published table, the processes, a receiver, and links.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import pg from 'pg';
 import { daemonStart, databaseMake, everythingStop, logMatch, psql } from '../browser/harness.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 import { until } from '../surface/build.mjs';
 
 export { until };
@@ -27,14 +25,12 @@ async function request(origin, token, method, path, body, headers = {}) {
 // Keeps each request in `requests`. A test may replace `answer`, which gets the request and returns [status, body].
 async function receiverStart() {
   const receiver = { requests: [], answer: () => [200, 'thanks'] };
-  const http = createServer(async (incoming, response) => {
-    const received = { path: incoming.url, headers: incoming.headers, body: await text(incoming) };
-    const [status, body] = await receiver.answer(received);
-    receiver.requests.push(received);
-    response.writeHead(status).end(body);
+  const { url } = await openReceiver(null, async request => {
+    const [status, body] = await receiver.answer(request);
+    receiver.requests.push(request);
+    return [status, {}, body];
   });
-  await once(http.listen(0, '127.0.0.1').unref(), 'listening');
-  return Object.assign(receiver, { url: `http://127.0.0.1:${http.address().port}` });
+  return Object.assign(receiver, { url });
 }
 
 // One for each file of tests. The table `orders` is published, with the column `tenant` as its scope.

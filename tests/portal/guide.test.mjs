@@ -3,10 +3,9 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { json } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { blocks, freePort, psql, until, world } from '../docs/world.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 
 const ports = { 3000: await freePort(), 8090: await freePort() };
 const withPorts = text => text.replace(/\b(3000|8090)\b/g, port => ports[port]);
@@ -36,10 +35,7 @@ test('docs/delivery/portal.md leads from an empty database to a link, and on to 
   assert.equal(FIVE.match(/^\S/gm).length, 5);
   const { env, sh, sql, url, superuserUrl } = await world(t, 'select', [], { migrated: false, roles: false });
   const received = [];
-  createServer(async (request, response) => {
-    received.push((await json(request)).data.new);
-    response.end();
-  }).listen(ports[3000], '127.0.0.1').unref();
+  await openReceiver(null, ({ body }) => void received.push(JSON.parse(body).data.new), { port: ports[3000] });
 
   const dev = await serve(t, env, FIVE.replace('rowbell dev', '$& --listen 127.0.0.1:0'), /#token=/, /customer portal: http/);
   const [link] = dev.output.match(/http\S+#token=\w+/);

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, get } from 'node:http';
+import { get } from 'node:http';
 import { tmpdir } from 'node:os';
-import { text } from 'node:stream/consumers';
 import { output, server, world } from '../package/world.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 import { until } from '../surface/build.mjs';
 
 export { until };
@@ -33,15 +33,11 @@ export async function application(t) {
 
   // A request is answered when `gate` resolves.
   const receiver = { requests: [], gate: null };
-  const http = createServer(async (request, response) => {
-    const body = await text(request).catch(() => null); // its sender may be killed
-    if (body) receiver.requests.push({ path: request.url, headers: request.headers, body, subject: JSON.parse(body).subject });
+  const hooks = await openReceiver(t, async request => {
+    if (request.body) receiver.requests.push({ ...request, subject: JSON.parse(request.body).subject });
     await receiver.gate;
-    response.end();
   });
-  await once(http.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => http.close().closeAllConnections());
-  receiver.url = `http://127.0.0.1:${http.address().port}`;
+  receiver.url = hooks.url;
   receiver.gets = (path, subject) =>
     until(`${subject} at ${path}`, () => receiver.requests.find(request => request.path === path && request.subject === subject));
 

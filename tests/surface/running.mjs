@@ -1,7 +1,5 @@
 // What the programs show when they run: exit statuses, JSON, routes, metrics, and what receivers and workers get.
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { json as readJson } from 'node:stream/consumers';
+import { openReceiver } from '../support/receiver.mjs';
 import { daemons, output, run, until, withDatabase } from './build.mjs';
 
 // A line for each key. It has the key's type in a second line, unless the value is null.
@@ -45,15 +43,14 @@ export function recorder(database) {
 
 // It rejects every request, which poisons the job at once.
 async function startReceiver(lines) {
-  const receiver = createServer(async (request, response) => {
-    const body = await readJson(request);
+  const { url } = await openReceiver(null, request => {
+    const body = JSON.parse(request.body);
     if (body.type.startsWith('posts.')) lines.push(...shape('webhook', body));
     // `name` is this test's own header. Whether a request carries it depends on the dispatcher's speed.
     lines.push(...Object.keys(request.headers).filter(name => name !== 'name').map(name => `webhook-header ${name}`));
-    response.writeHead(400).end('no');
+    return [400, {}, 'no'];
   });
-  await once(receiver.listen(0, '127.0.0.1').unref(), 'listening');
-  return `http://127.0.0.1:${receiver.address().port}/`;
+  return `${url}/`;
 }
 
 async function fillDatabase(database, { command, lines }) {

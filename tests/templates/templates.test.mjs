@@ -4,13 +4,13 @@ import { execFileSync, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import pg from 'pg';
 import { blocks, until, world } from '../docs/world.mjs';
 import { Dice } from '../support/dice.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 import { damaged, ENVELOPE, randomTemplate } from './random_templates.mjs';
 
 const REDIS = String(process.env.ROWBELL_TEST_REDIS), STREAM = `templates-${randomUUID()}`;
@@ -33,17 +33,14 @@ test('templates', async t => {
   /** @type {{ name: string, id: string, agents: unknown, body: string }[]} */
   const requests = [];
   // As Slack does, the receiver of that name refuses a body without a text.
-  const receiver = createServer(async (request, response) => {
-    const body = await text(request), name = String(request.url).slice(1);
-    requests.push({ name, id: String(request.headers['webhook-id']), agents: request.headersDistinct['user-agent'], body });
-    const refuses = name === 'slack' && typeof JSON.parse(body).text !== 'string';
-    response.writeHead(refuses ? 400 : 200).end(refuses ? 'no_text' : 'ok');
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  const base = `http://127.0.0.1:${/** @type {import('node:net').AddressInfo} */ (receiver.address()).port}`;
+  const { url: base } = await openReceiver(t, ({ path, headers, body }, { headersDistinct }) => {
+    const name = path.slice(1);
+    requests.push({ name, id: String(headers['webhook-id']), agents: headersDistinct['user-agent'], body });
+    return name === 'slack' && typeof JSON.parse(body).text !== 'string' ? [400, {}, 'no_text'] : [200, {}, 'ok'];
+  });
   const folder = mkdtempSync(`${tmpdir()}/rowbell-templates-`);
   t.after(() => rmSync(folder, { recursive: true }));
-  t.after(() => receiver.close() && client.end());
+  t.after(() => client.end());
   const database = await world(t, SCHEMA, [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']]);
   const client = new pg.Client(database.url);
   await client.connect();

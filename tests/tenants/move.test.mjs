@@ -1,11 +1,9 @@
 // `rowbell tenant move`, and the commands of docs/operations/moving-tenants.md.
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
 import { blocks, psql, until } from '../docs/world.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 import { poolerStart } from '../worker/queue.mjs';
 import { shards } from './shards.mjs';
 
@@ -34,15 +32,11 @@ test('a tenant with a dead endpoint moves while others write, with a kill after 
   /** @type {{path?: string, headers: any, body: string}[]} */
   const requests = [];
   let isDead = true;
-  const receiver = createServer(async (request, response) => {
-    const body = await text(request);
-    if (isDead && request.url === '/acme') return void response.writeHead(503).end();
-    requests.push({ path: request.url, headers: request.headers, body });
-    response.end();
-  }).listen(0, '127.0.0.1');
-  await once(receiver, 'listening');
-  atEnd(() => receiver.close().closeAllConnections());
-  const base = `http://127.0.0.1:${/** @type {import('node:net').AddressInfo} */ (receiver.address()).port}`;
+  const { url: base, close } = await openReceiver(null, request => {
+    if (isDead && request.path === '/acme') return [503];
+    requests.push(request);
+  });
+  atEnd(close);
   const received = (/** @type {string} */ path) => requests.filter(request => request.path === path);
 
   const { id, secret: oldSecret } = await portal(eu, 'acme', 'add_endpoint', {},

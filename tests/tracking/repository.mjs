@@ -1,8 +1,6 @@
 // A team's rowbell.yaml with tracked comments, and a receiver. No process runs, except those of `rowbell deliver`.
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { project } from '../apply/project.mjs';
+import { openReceiver } from '../support/receiver.mjs';
 
 const TABLES = `create table boards (id int primary key, tenant text, team text, deleted_at timestamptz);
   create table cards (id int primary key, board_id int references boards, title text); create index on cards (board_id);
@@ -34,15 +32,9 @@ subscriptions:
 export async function repository(t) {
   /** @type {{ type: string, data: any }[]} */
   const bodies = [];
-  const receiver = createServer((request, response) => text(request).then(body => {
-    bodies.push(JSON.parse(body));
-    response.end();
-  }, () => response.destroy())).listen(0, '127.0.0.1');
-  t.after(() => receiver.close());
-  await once(receiver, 'listening');
+  const receiver = await openReceiver(t, ({ body }) => void bodies.push(JSON.parse(body)));
   const p = await project(t, TABLES);
-  const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address());
-  Object.assign(p.env, { RECEIVER: `http://127.0.0.1:${port}/`, ROWBELL_ALLOW_EGRESS: '127.0.0.1' });
+  Object.assign(p.env, { RECEIVER: `${receiver.url}/`, ROWBELL_ALLOW_EGRESS: '127.0.0.1' });
   return {
     ...p,
     /** Runs `rowbell deliver`, and returns a line for each event, by key and version. */

@@ -1,9 +1,8 @@
 // What a customer sees of deliveries, and can have sent again (schema/portal).
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
 import { test } from 'node:test';
 import { LONG } from '../../support/long.mjs';
+import { openReceiver } from '../../support/receiver.mjs';
 import { HANG, shop } from './shop.mjs';
 
 const EVER = { since: '2020-01-01T00:00:00+01:00' };
@@ -212,12 +211,10 @@ test('an event whose condition has no result is counted, though it has no attemp
 test('a customer learns why its token server failed, and mends the URL of a backfill', { ...HANG, ...LONG }, async t => {
   const { admin, link, receiver } = await shop(t, { delivers: true });
   await admin("insert into orders values (1, 'acme'); grant select on orders to rowbell_dispatcher");
-  const tokens = createServer((_, response) => response.writeHead(401).end('{"error": "invalid_client"}')).listen(0, '127.0.0.1');
-  await once(tokens, 'listening');
-  t.after(() => tokens.close().closeAllConnections());
+  const tokens = await openReceiver(t, () => [401, {}, '{"error": "invalid_client"}']);
   const types = ['orders.update'], acme = await link('acme', { types });
   const at = await acme.add({ types, batch_size: 5,
-    oauth_token_url: `http://127.0.0.1:${tokens.address().port}`, oauth_client_id: 'a', oauth_client_secret: 'b' });
+    oauth_token_url: tokens.url, oauth_client_id: 'a', oauth_client_secret: 'b' });
   await admin('select rowbell.backfill($1)', at.endpoint);
   const [{ id: attempt, type, message }] = await acme.attempts(at, 1);
   assert.deepEqual([type, message], ['rowbell.backfill.read',

@@ -1,9 +1,8 @@
 // An application with two tenants, whose customers call rowbell.portal_request as the portal does.
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
 import pg from 'pg';
 import { until, world } from '../../docs/world.mjs';
+import { openReceiver } from '../../support/receiver.mjs';
 
 export const HANG = { timeout: 300_000 };
 const PROGRAMS = [['rowbell-relay'], ['rowbell-dispatcher', '--lanes', 'webhook', '--allow-egress', '127.0.0.1/32']];
@@ -19,16 +18,13 @@ const SCHEMA = `set client_min_messages = error;
 
 async function receiverFor(t) {
   const receiver = { status: 200, got: [], ids: [] };
-  const server = createServer(async (request, response) => {
-    const body = `${Buffer.concat(await request.toArray())}`;
-    receiver.got.push({ path: request.url, ...JSON.parse(body) });
-    receiver.last = { body, headers: request.headers };
-    receiver.ids.push(request.headers['webhook-id']);
-    response.writeHead(receiver.status).end('said the receiver');
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  t.after(() => server.close().closeAllConnections());
-  return Object.assign(receiver, { url: `http://127.0.0.1:${server.address().port}` });
+  const { url } = await openReceiver(t, ({ path, headers, body }) => {
+    receiver.got.push({ path, ...JSON.parse(body) });
+    receiver.last = { body, headers };
+    receiver.ids.push(headers['webhook-id']);
+    return [receiver.status, {}, 'said the receiver'];
+  });
+  return Object.assign(receiver, { url });
 }
 
 export async function shop(t, { delivers = false } = {}) {

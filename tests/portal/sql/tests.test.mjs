@@ -1,13 +1,11 @@
 // A customer's test events (schema/jobs/tests.sql, dispatcher/lane/testing.c).
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { until } from '../../docs/world.mjs';
 import { LONG } from '../../support/long.mjs';
+import { openReceiver } from '../../support/receiver.mjs';
 import { HANG, shop } from './shop.mjs';
 
 test('a test passes whatever waits, is tried once, and leaves only its attempt', { ...HANG, ...LONG }, async t => {
@@ -15,18 +13,16 @@ test('a test passes whatever waits, is tried once, and leaves only its attempt',
   /** @type {string[]} */
   const bodies = [];
   let status = 503;
-  const server = createServer(async (request, response) => {
-    bodies.push(await text(request));
-    response.writeHead(status, { 'retry-after': '3600' }).end('said the receiver');
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  t.after(() => server.close().closeAllConnections());
+  const { url } = await openReceiver(t, ({ body }) => {
+    bodies.push(body);
+    return [status, { 'retry-after': '3600' }, 'said the receiver'];
+  });
   await admin('listen rowbell_jobs');
   await admin(`select rowbell.declare_type('audit.bare', webhook => true),
     rowbell.set_type_schema('audit.bare', '{"type": "object", "required": ["id"]}')`);
   const offer = { by: admin, types: ['orders.*', 'audit.*'], options: { private_answers: true } };
   const acme = await link('acme', offer);
-  const types = ['orders.create', 'audit.*'], url = `http://127.0.0.1:${server.address().port}`;
+  const types = ['orders.create', 'audit.*'];
   const at = await acme.add({ url, types, include: ['total'], ordered: true });
   /** @type {(body?: object) => Promise<any>} Sends a test, and returns its attempt. */
   const tested = async body => {
