@@ -103,7 +103,7 @@ all_sources() { git ls-files '*.c'; }
 # The sources that differ from the last release, whose check has read all, or that include such a file, directly or not.
 new_sources() {
     local release files known='' generated=$state/$clang_build
-    release=$(node --input-type=module -e 'import { LAST } from "./tests/upgrade/releases.mjs"; console.log(LAST.commit)') || exit
+    release=$(node --input-type=module -e 'import { LAST } from "./tests/release/upgrade/releases.mjs"; console.log(LAST.commit)') || exit
     # Also if this copy lacks the release.
     git diff --quiet "$release" -- .clang-tidy common/base/embed.py 2>/dev/null || { all_sources && return; }
     files=$(git diff --name-only --no-renames "$release")
@@ -119,11 +119,11 @@ new_sources() {
     comm -12 <(all_sources | sort) - <<<"$files"
 }
 
-# sanitized ARGUMENT...: dev/test with the sanitizers. The suites that it leaves out test SQL, JavaScript or old releases.
+# sanitized ARGUMENT...: dev/test with the sanitizers. What it leaves out tests SQL, JavaScript or old releases.
 sanitized() {
-    local suite arguments=()
-    for suite in story restore docs package surface upgrade browser client reconcile night; do arguments+=(--without "$suite"); done
-    ./dev/test --clang --sanitize --werror "${arguments[@]}" "$@"
+    local others=(docs package browser tests/client tests/release/{surface,upgrade} tests/schema/status/night
+        tests/system/{guest/guest.sh,reconcile,restore})
+    ./dev/test --clang --sanitize --werror "${others[@]/#/--without=}" "$@"
 }
 
 # reconcile ARGUMENT...: dev/reconcile as one test. Each fault that this machine cannot cause is a skip.

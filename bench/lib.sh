@@ -141,7 +141,7 @@ bench_beside() {
         echo "$tree"
         return
     fi
-    release=$(grep -oP "commit: '\K\w+" "$root/tests/upgrade/releases.mjs" | tail -n 1)
+    release=$(grep -oP "commit: '\K\w+" "$root/tests/release/upgrade/releases.mjs" | tail -n 1)
     tree=$(realpath -m "$state/bench-$release") # several checkouts can share it by a link
     git -C "$root" cat-file -e "$release" 2>/dev/null || die "this clone lacks the release $release; run git fetch --unshallow"
     packages_need build

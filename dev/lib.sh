@@ -247,6 +247,10 @@ build() {
     elif [ $# -gt 0 ]; then
         meson configure "$directory" "$@" >"$log" 2>&1 9>&- || die "meson configure failed: $log"
     fi
+    # Meson looks for test files only while it configures.
+    if [ -e "$directory/tests/scripts.txt" ] && [ "$("$root/tests/support/find_scripts.sh")" != "$(<"$directory/tests/scripts.txt")" ]; then
+        ninja -C "$directory" reconfigure >"$log" 2>&1 9>&- || { tail -40 "$log" >&2 && die "meson failed: $log"; }
+    fi
     if ! ninja -C "$directory" "${build_targets[@]}" >"$log" 2>&1 9>&-; then
         grep -vE '^\[[0-9]+\/[0-9]+\] ' "$log" | head -120 >&2 || true
         die "the build failed: $log"

@@ -6,9 +6,8 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from test_plan import Test, cases_in, choose, read_tests, refuse
+from test_plan import ROOT, Test, cases_in, choose, parser_of_choice, read_tests, refuse
 
-ROOT = Path(__file__).resolve().parent.parent
 ROW = re.compile(r"(\w+): (.+)\n((?:run: .+\n)+)((?:in: \S+\n(?:[-+ ].*\n)+)+)")
 
 
@@ -73,10 +72,12 @@ def mutated_files(mutation: Mutation, tree: Path) -> dict[Path, str]:
 
 def sources_of(run: str, tests: list[Test]) -> set[Path]:
     """The files of the tests that a `run:` line selects, and the fixtures that are compiled with them."""
-    wanted = "".join(re.findall(r"--filter (\S+)", run))
-    chosen = choose(tests, set(re.findall(r"--suite (\S+)", run)), set(), wanted)
-    return {source.resolve() for test in chosen for source in test.sources
-            if not cases_in(source) or any(wanted in name for name in cases_in(source))}
+    parser = parser_of_choice()
+    parser.add_argument("--seed", "--seeds")
+    flags = parser.parse_intermixed_args(run.split())
+    chosen = choose(tests, flags.paths, set(flags.suite), set(flags.without), flags.filter)
+    return {source for test in chosen for source in set(test.sources) - test.omitted
+            if not cases_in(source) or any(flags.filter in name for name in cases_in(source))}
 
 
 def git(*arguments: str) -> str:

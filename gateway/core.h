@@ -1,5 +1,5 @@
 // core: the parts of a gateway that decide, connected to each other. It has no loop, clock or random source of its own.
-// main.c runs it on PostgreSQL, Redis and sockets; tests/sim/stream runs it on models.
+// main.c runs it on PostgreSQL, Redis and sockets; tests/gateway/sim runs it on models.
 //
 //   source --entries, pages--> stream --> ring --> subscribers --> port
 //      ^------------------------- replay <-------------+

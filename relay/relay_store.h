@@ -1,5 +1,5 @@
 // relay_store: the port between the relay's core and the outbox. relay_store_pg.c implements it on PostgreSQL, and
-// tests/sim/relay on a model.
+// tests/relay/sim on a model.
 //
 // One operation is in flight at a time; set_awake(true) does not count. Each operation calls its relay_on_* function
 // exactly once, after it has returned. Pointer arguments are valid only during the call.

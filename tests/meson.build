@@ -1,28 +1,30 @@
-# Every test is a row of one of two tables, in the meson.build of its folder. A row's name is SUITE-LEVEL, and
-# `dev/test --suite` takes either part. The levels are unit, integration, e2e and browser (docs/internals/testing.md).
+# Each file NAME.test.mjs is a test program of its own, which needs no row: it is long, has the level e2e, and gets PostgreSQL,
+# Redis and the packages of npm. The meson.build of each folder adds to three lists:
 #
+# short_scripts: the files that a default run includes, as paths from here.
+# test_scripts: what a file needs besides, or all files of a FOLDER/. A later row replaces the keys of an earlier one.
+#   level       unit, integration, e2e or browser (docs/internals/testing.md)
+#   needs       what dev/test installs or starts for it (need_install there)
+#   variables   of its environment, as NAME=VALUE
+#   source      the file that runs under this name
+#   arguments   of a script that is not JavaScript
+#   own_runner  a script of dev/ runs it, and meson does not
+# test_programs: the programs in C, each one Check suite. A row's name ends in its level.
+#   sources     its files
+#   links       what it needs besides common/ and tests/support
+#   logins      it also runs as two restricted logins (support/fixture.h): with --long, or if it is 'short', always as the owner
+#   shares      its tests are divided among this many processes, which start before other programs (support/suite.c)
+#   against     the suites that run it again with real servers: engines, rabbitmq or sqs
 # Both tables have these keys:
-#   sources    its files
-#   suites     other suites that it belongs to. 'long': a default run leaves it out. 'named': it runs only if --suite names it.
-#              'slow': its long tests cost minutes, so .ci/run leaves them to .ci/release
-#   sql_only   it tests only SQL, so builds with sanitizers leave it out
-# A row of test_programs is one Check suite in C:
-#   links      what it needs besides common/ and tests/support
-#   logins     it also runs as two restricted logins (support/fixture.h): with --long, or if it is 'short', always as the owner
-#   shares     its tests are divided among this many processes, which start before other programs (support/suite.c)
-# Each source in test_scripts is a process of its own: a file for the test runner of Node, or a program.
-#   needs      what dev/test installs or starts for it (need_install there)
-#   arguments  of a program
-#   variables  of its environment, as NAME=VALUE
-test_programs = {}
+#   suites      those that it belongs to, for `dev/test --suite`. 'long': a default run leaves it out. 'named': it runs only if it is
+#               asked for. 'slow': its long tests cost minutes, so .ci/run leaves them to .ci/release
+#   sql_only    it tests only SQL, so builds with sanitizers leave it out
+short_scripts = []
 test_scripts = {}
-foreach folder : ['age', 'applications', 'apply', 'archive', 'backfill', 'batches', 'broker', 'browser', 'browsers',
-                  'capture', 'cli', 'client', 'common', 'console', 'contract',
-                  'deliveries', 'deploys', 'dispatcher', 'docs', 'erasure', 'examples', 'frameworks', 'fuzz', 'gateway', 'guest',
-                  'hosted', 'hostile', 'import', 'index', 'markers', 'migrate', 'net', 'oauth', 'objects', 'package',
-                  'portal', 'python', 'reconcile', 'relay', 'restore', 'serve', 'sim',
-                  'status', 'support', 'surface', 'templates', 'tenants', 'timers', 'tracking', 'unit',
-                  'upgrade', 'values', 'webhook', 'work', 'worker']
+test_programs = {}
+# Tests of one priority start in this order, so the folders with the longest tests come first.
+foreach folder : ['system', 'release', 'schema', 'cli', 'dispatcher', 'portal', 'docs', 'gateway', 'relay', 'python', 'client',
+                  'common', 'fuzz', 'support']
   subdir(folder)
 endforeach
 
@@ -64,11 +66,17 @@ support = declare_dependency(
   include_directories: root,
   dependencies: support_libraries)
 
+# Their needs and variables.
+real_servers = {
+  'engines': ['server engines', []],
+  'rabbitmq': ['server rabbitmq', ['ROWBELL_TEST_ONLY_RABBITMQ=1']],
+  'sqs': ['server moto', ['ROWBELL_TEST_ONLY_SQS=1']],
+}
 foreach name, row : test_programs
   if row.get('sql_only', false) and get_option('b_sanitize') != 'none'
     continue
   endif
-  suites = [name.split('-')[1], name.split('-')[0]] + row.get('suites', [])
+  suites = [name.split('-')[1]] + row.get('suites', [])
   # Tests with a server wait for it. Without optimization they compile in half the time.
   program = executable('test-' + name, row['sources'], dependencies: [support, common] + row.get('links', []), c_args: strict,
     override_options: suites.contains('unit') ? [] : ['optimization=0'])
@@ -82,13 +90,9 @@ foreach name, row : test_programs
       '-no-roles': [guest_suites + ['no_roles', 'repeated'], 'server no_roles_server', ['ROWBELL_TEST_LOGIN=no-roles']],
     }
   endif
-  if suites.contains('index')
-    ways += {'-engines': [['engines', 'named'], 'server engines', []]}
-  endif
-  if suites.contains('broker')
-    ways += {'-rabbitmq': [['rabbitmq', 'named'], 'server rabbitmq', ['ROWBELL_TEST_ONLY_RABBITMQ=1']]}
-    ways += {'-sqs': [['sqs', 'named'], 'server moto', ['ROWBELL_TEST_ONLY_SQS=1']]}
-  endif
+  foreach suite : row.get('against', [])
+    ways += {'-' + suite: [[suite, 'named']] + real_servers[suite]}
+  endforeach
   foreach suffix, way : ways
     of = suffix in ['-rabbitmq', '-sqs'] ? 1 : row.get('shares', 1) # its tests take turns at one server
     foreach share : range(1, of + 1)
@@ -98,20 +102,33 @@ foreach name, row : test_programs
   endforeach
 endforeach
 
-fs = import('fs')
+# The function build of dev/lib.sh compares this list with the checkout, because meson does not notice a new file.
+find_scripts = find_program('support/find_scripts.sh')
+configure_file(output: 'scripts.txt', command: find_scripts, capture: true)
+scripts = run_command(find_scripts, check: true).stdout().split()
+foreach name : test_scripts.keys()
+  scripts += name.endswith('/') or name in scripts ? [] : name
+endforeach
+foreach name : short_scripts
+  assert(name in scripts, 'short_scripts: there is no tests/' + name)
+endforeach
+
 run_node = find_program('support/run_node.sh')
-foreach name, row : test_scripts
-  if row.get('sql_only', false) and get_option('b_sanitize') != 'none'
+foreach name : scripts
+  row = {}
+  foreach path, keys : test_scripts
+    row += name.startswith(path) ? keys : {}
+  endforeach
+  if row.get('own_runner', false) or (row.get('sql_only', false) and get_option('b_sanitize') != 'none')
     continue
   endif
-  foreach source : row['sources']
-    file = fs.name(source)
-    is_node = file.endswith('.mjs')
-    # Meson would have the C library fill all memory that Node, Chromium and their servers allocate.
-    test(name + '-' + file.split('.')[0], is_node ? run_node : find_program(source), args: is_node ? source : row.get('arguments', []),
-      suite: [name.split('-')[1], name.split('-')[0]] + row.get('suites', []), priority: 7, timeout: 1800,
-      workdir: meson.project_source_root(),
-      env: ['MALLOC_PERTURB_=0', 'ROWBELL_TEST_NEEDS=' + ' '.join(row.get('needs', []) + (is_node ? ['server'] : []))]
-        + row.get('variables', []))
-  endforeach
+  source = files(row.get('source', name))
+  is_node = name.endswith('.mjs')
+  suites = [row.get('level', 'e2e')] + row.get('suites', [])
+  # Meson would have the C library fill all memory that Node, Chromium and their servers allocate.
+  test(name, is_node ? run_node : find_program(source), args: is_node ? source : row.get('arguments', []),
+    suite: suites + (name in short_scripts or 'named' in suites ? [] : ['long']), priority: 7, timeout: 1800,
+    workdir: meson.project_source_root(),
+    env: ['MALLOC_PERTURB_=0', 'ROWBELL_TEST_NEEDS=' + ' '.join(row.get('needs', []) + (is_node ? ['npm', 'server'] : []))]
+      + row.get('variables', []))
 endforeach

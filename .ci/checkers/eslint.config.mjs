@@ -6,5 +6,5 @@ export default [
   { ...js.configs.recommended, files: [() => true] },
   { rules: { 'eqeqeq': ['error', 'smart'], 'no-var': 'error', 'prefer-const': 'error' } },
   { ignores: ['client/**', 'console/**', 'gateway/**', 'portal/**'], languageOptions: { globals: globals.nodeBuiltin } },
-  { files: ['client/**', 'console/**', 'gateway/**', 'portal/**', 'examples/**', 'tests/{browser,browsers,portal}/**'], languageOptions: { globals: globals.browser } },
+  { files: ['client/**', 'console/**', 'gateway/**', 'portal/**', 'examples/**', 'tests/{cli/console,client/browser,portal,release/browsers}/**'], languageOptions: { globals: globals.browser } },
 ];

@@ -2,7 +2,7 @@
 // use plain sockets and verify nothing (dev/reconcile does that). A row's key is the time of its INSERT in nanoseconds.
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import { now } from '../../tests/reconcile/clock.mjs';
+import { now } from '../../tests/system/reconcile/clock.mjs';
 
 const KEY = /"key": ?"(\d+)"[^}]*\}/g;
 

@@ -1,7 +1,7 @@
 // See bench/ordinary.sh.
 import { execFileSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
-import { sleep } from '../../tests/reconcile/clock.mjs';
+import { sleep } from '../../tests/system/reconcile/clock.mjs';
 import { percentile, printTable, sum } from '../report/table.mjs';
 import { Installation, positive } from './installation.mjs';
 

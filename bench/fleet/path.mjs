@@ -2,7 +2,7 @@
 // Their rate is then the rate that the whole path sustains.
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { now, sleep } from '../../tests/reconcile/clock.mjs';
+import { now, sleep } from '../../tests/system/reconcile/clock.mjs';
 import { mean, percentile, printRatio, printTable } from '../report/table.mjs';
 import { Installation, costTable, positive, usageBetween } from './installation.mjs';
 

@@ -1,6 +1,6 @@
 // See bench/soak.sh.
 import { parseArgs } from 'node:util';
-import { now, sleep } from '../../tests/reconcile/clock.mjs';
+import { now, sleep } from '../../tests/system/reconcile/clock.mjs';
 import { mean, percentile, printRatio, printTable, sum } from '../report/table.mjs';
 import { Installation, costTable, positive, usageBetween } from './installation.mjs';
 

@@ -1,7 +1,7 @@
 // See bench/timers.sh.
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { now, sleep, until } from '../../tests/reconcile/clock.mjs';
+import { now, sleep, until } from '../../tests/system/reconcile/clock.mjs';
 import { percentile, printTable, sum } from '../report/table.mjs';
 import { Arrivals, startReceiver } from './consumers.mjs';
 import { Installation, positive } from './installation.mjs';

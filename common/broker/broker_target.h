@@ -2,7 +2,7 @@
 //
 //   url = scheme "://" host[":" port] {"," host[":" port]} ["/" path]
 //
-// rowbell.broker_url_problem has the same rules in SQL. Both are tested with tests/broker/test_settings.c.
+// rowbell.broker_url_problem has the same rules in SQL. Both are tested with tests/dispatcher/broker/test_settings.c.
 #pragma once
 #include "common/net/egress.h"
 #include "common/rules/brokers.h"

@@ -39,7 +39,7 @@ def from_database(url: str) -> dict[Path, str]:
     return {
         page: signatures.render(url, page.read_text()),
         ROOT / "schema/tables.sql": tables.render(url),
-        ROOT / "tests/hostile/rights.txt": query(url, (ROOT / "tests/hostile/rights.sql").read_text()),
+        ROOT / "tests/system/hostile/rights.txt": query(url, (ROOT / "tests/system/hostile/rights.sql").read_text()),
         ROOT / "schema/samples.md": samples.render(url),
         overview: installed.render(url, overview.read_text()),  # after the samples, which show the ids of tables
     }

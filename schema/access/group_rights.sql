@@ -1,7 +1,7 @@
 -- What each group may do: the one list for Rowbell's roles and for the logins of grant_group (groups.sql).
 -- Rights to tables are listed here, and each function's header declares who may execute it (schema/README.md).
 -- Applications get no table, and no group gets event_values. closed.sql grants what everybody may do, and
--- tests/hostile/rights.txt shows the result.
+-- tests/system/hostile/rights.txt shows the result.
 
 -- Returns each audience that a header declares, with its functions as a list for GRANT.
 create or replace function rowbell.audience_routines() returns table (audience text[], routines text)

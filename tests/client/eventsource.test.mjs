@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, test } from 'node:test';
-import { daemonStart, databaseMake, everythingStop, listenPort, psql, psqlWait } from '../browser/harness.mjs';
-import { until } from '../reconcile/clock.mjs';
+import { daemonStart, databaseMake, everythingStop, listenPort, psql, psqlWait } from '../support/harness.mjs';
+import { until } from '../system/reconcile/clock.mjs';
 
 before(async () => {
     await databaseMake();

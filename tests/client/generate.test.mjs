@@ -9,7 +9,7 @@ import esbuild from 'esbuild';
 
 const run = promisify(execFile);
 const { ROWBELL_TEST_PG: server, ROWBELL_TEST_BIN: binaries } = process.env;
-assert.ok(server && binaries, 'run this with dev/test --suite client');
+assert.ok(server && binaries, 'run this with dev/test client');
 const rowbellModule = new URL('../../client/rowbell.js', import.meta.url).pathname;
 const compiler = new URL('../node_modules/typescript/bin/tsc', import.meta.url).pathname;
 const database = `t_client_${process.pid}`;

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { daemonStart, databaseMake, everythingStop, listenPort, logMatch, programStart, psql } from '../browser/harness.mjs';
-import { gitUrl, scratch, version, withoutGit } from '../package/source.mjs';
-import { root } from '../package/world.mjs';
+import { daemonStart, databaseMake, everythingStop, listenPort, logMatch, programStart, psql } from '../support/harness.mjs';
+import { gitUrl, scratch, version, withoutGit } from '../release/package/source.mjs';
+import { root } from '../release/package/world.mjs';
 
 const HANG = { timeout: 300_000 };
 const manifestIn = directory => JSON.parse(readFileSync(`${directory}/package.json`, 'utf8'));

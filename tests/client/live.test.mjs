@@ -1,4 +1,4 @@
-// Each adapter keeps a page live, whatever the timing (story.mjs). The hooks are in tests/browser/live.test.mjs.
+// Each adapter keeps a page live, whatever the timing (story.mjs). The hooks are in tests/client/browser/live.test.mjs.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as tanstack5 from '@tanstack/query-core';
@@ -15,7 +15,7 @@ const queryKey = ['posts', 'list'];
 
 function testLive(name, open) {
   const title = `a live page advances and ends with the newest state: ${name}`;
-  test(title, () => forEachSeed('client', SEEDS, async seed => {
+  test(title, () => forEachSeed('tests/client/live.test.mjs', SEEDS, async seed => {
     const story = new Story(seed);
     const restore = story.replaceGlobals();
     try {

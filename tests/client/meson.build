@@ -1,12 +1,11 @@
 # The keys are explained in tests/meson.build.
 
-test_scripts += {'client-unit': {
-  'sources': files('client.test.mjs', 'eventsource.test.mjs', 'live.test.mjs', 'rows.test.mjs', 'tabs.test.mjs'),
-  'needs': ['npm'],
-}}
+short_scripts += [
+  'client/client.test.mjs', 'client/eventsource.test.mjs', 'client/live.test.mjs', 'client/rows.test.mjs', 'client/tabs.test.mjs',
+  'client/browser/demo.test.mjs',
+]
 
-test_scripts += {'client_package-unit': {
-  'sources': files('generate.test.mjs', 'install.test.mjs', 'openapi.test.mjs', 'package.test.mjs'),
-  'needs': ['npm'],
-  'suites': ['client', 'long'],
-}}
+test_scripts += {
+  'client/': {'level': 'unit'},
+  'client/browser/': {'level': 'browser', 'needs': ['browser']},
+}

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import Ajv from 'ajv/dist/2020.js';
 import openapiTS, { astToString } from 'openapi-typescript';
-import { daemonStart, databaseMake, everythingStop, listenPort, psql } from '../browser/harness.mjs';
+import { daemonStart, databaseMake, everythingStop, listenPort, psql } from '../support/harness.mjs';
 
 const modules = new URL('../node_modules/', import.meta.url).pathname;
 const cli = `${modules}@redocly/cli/bin/cli.js`;

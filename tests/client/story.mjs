@@ -184,9 +184,9 @@ export class Story {
 }
 
 // Calls play(seed) for seeds 1 to `count`, or for those that dev/test was given.
-export async function forEachSeed(suite, count, play) {
+export async function forEachSeed(path, count, play) {
   const { ROWBELL_TEST_SEED: only, ROWBELL_TEST_SEEDS: length = count } = process.env;
   for (const seed of only ? [Number(only)] : Array.from({ length }, (_, i) => i + 1)) {
-    await play(seed).catch(error => assert.fail(`dev/test --suite ${suite} --seed ${seed} fails: ${error.stack}`));
+    await play(seed).catch(error => assert.fail(`dev/test ${path} --seed ${seed} fails: ${error.stack}`));
   }
 }

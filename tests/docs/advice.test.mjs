@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
-import { PAGES } from './pages.mjs';
+import { PAGES } from '../support/pages.mjs';
 
 const root = new URL('../../', import.meta.url).pathname;
 const folder = mkdtempSync(`${tmpdir()}/rowbell-advice-`);

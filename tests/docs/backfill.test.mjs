@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { openReceiver } from '../support/receiver.mjs';
 import { testEachLogin } from './logins.mjs';
-import { blocks, until, world } from './world.mjs';
+import { blocks, until, world } from '../support/world.mjs';
 
 const ORDERS = `create table orders (id int primary key, status text, total numeric); insert into orders values (7, 'open', 5), (8, 'paid', 6)`;
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { testEachLogin } from './logins.mjs';
-import { blocks, until, world } from './world.mjs';
+import { blocks, until, world } from '../support/world.mjs';
 
 // Debian has no kafka-topics.sh. The mock cluster creates a topic when a client asks for its metadata.
 /** @param {string} commands */

@@ -4,8 +4,8 @@ import { execFileSync, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { needs, testEachLogin } from './logins.mjs';
-import { PAGES } from './pages.mjs';
-import { bin, blocks, freePort, path, psql, root, server, shellBlocks, until, world } from './world.mjs';
+import { PAGES } from '../support/pages.mjs';
+import { bin, blocks, freePort, path, psql, root, server, shellBlocks, until, world } from '../support/world.mjs';
 
 test('docs/setup/installing.md: the processes, started by hand', { timeout: 300_000 }, async t => {
   const section = readFileSync(`${root}docs/setup/installing.md`, 'utf8').split('\n## By hand\n')[1];

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { appendFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
-import { root, world } from './world.mjs';
+import { root, world } from '../support/world.mjs';
 
 test('dev/psql: --reload loads a file with its constants, wholly or not at all, and migrate takes it back', async t => {
   const { superuserUrl, sql, sh } = await world(t, 'select');

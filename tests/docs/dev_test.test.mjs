@@ -19,16 +19,34 @@ const devTest = (...words) => {
 test('dev/test: a misspelt filter or suite is an error that names it', { timeout: 300_000 }, () => {
   const suite = devTest('--suite', 'unit', '--suite', 'relais');
   assert.equal(suite.status, 2, suite.text);
-  assert.match(suite.text, /--suite relais: there is no such suite; there are: .*\brelay\b/);
+  assert.match(suite.text, /--suite relais: there is no such suite; there are: .*\bhostile\b/);
+  const path = devTest('relay', 'schema/secrest');
+  assert.equal(path.status, 2, path.text);
+  assert.match(path.text, /schema\/secrest: there is no such file or folder/);
   const filter = devTest('--suite', 'unit', '--filter', 'no_such_test');
   assert.equal(filter.status, 2, filter.text);
   assert.match(filter.text, /--filter no_such_test: no test of unit has this in its name/);
-  for (const { text } of [suite, filter]) assert.doesNotMatch(text, /passed/);
+  for (const { text } of [suite, path, filter]) assert.doesNotMatch(text, /passed/);
+});
+
+test('dev/test: a path chooses the tests of a source folder, or of one file in a program', { timeout: 300_000 }, () => {
+  const programs = (...words) => [...new Set(devTest('--list', ...words).text.match(/^\S+/gm))].sort();
+  assert.deepEqual(programs('relay/sql/claim.sql'), programs('tests/relay'));
+  assert.deepEqual(programs('relay', '--suite', 'sim'), ['sim_relay-unit']);
+  assert.deepEqual(programs('console'), ['cli/console/console.test.mjs', 'console-e2e', 'shown-e2e']);
+  const kafka = program => program.includes('kafka');
+  assert.ok(!programs('dispatcher/broker').some(kafka) && programs('tests/dispatcher/broker/kafka').some(kafka));
+
+  const passed = (...words) => Number(/^(\d+) passed, 0 failed/m.exec(devTest(...words).text)[1]);
+  const program = 'tests/common/unit/main.c', file = 'tests/common/unit/base/test_buffer.c';
+  const [ofFile, ofOthers] = [passed(file), passed(program, '--without', file)];
+  assert.ok(ofFile > 0 && ofOthers > 0);
+  assert.equal(ofFile + ofOthers, passed(program));
 });
 
 test('dev/test: a test that needs a newer server is named and counted as skipped', { timeout: 300_000 }, () => {
   const name = 'a_transaction_timeout_of_the_database_does_not_end_a_migration';
-  const { status, text } = devTest('--suite', 'hostile_migrate', '--filter', name);
+  const { status, text } = devTest('tests/system/hostile/test_migrate.c', '--filter', name);
   assert.equal(status, 0, text);
   if (Number(/\(PostgreSQL\) (\d+)/.exec(text)[1]) >= 17) {
     assert.match(text, /^1 passed, 0 failed, 0 skipped$/m);
@@ -41,8 +59,8 @@ test('dev/test: long tests are counted apart from those that cannot run', t => {
   const run = mkdtempSync(`${tmpdir()}/rowbell-summary-`);
   t.after(() => rmSync(run, { recursive: true }));
   mkdirSync(`${run}/logs`);
-  const plan = (...words) => spawnSync('python3', ['-B', `${root}dev/test_plan.py`, process.env.ROWBELL_TEST_BIN, '--suite=warm', ...words],
-    { encoding: 'utf8' }).stdout.trim().split('\n');
+  const plan = (...words) => spawnSync('python3', ['-B', `${root}dev/test_plan.py`, '--build', process.env.ROWBELL_TEST_BIN,
+    'tests/schema/objects/warm.test.mjs', ...words], { encoding: 'utf8' }).stdout.trim().split('\n');
   assert.deepEqual(plan(), [`long ${plan('--long', '--list').length}`, 'slow 0']);
   writeFileSync(`${run}/left_out.txt`, '5 2\n');
   writeFileSync(`${run}/node-1.tap`, 'ok 1 - a # SKIP needs --long\n# pass 0\n');

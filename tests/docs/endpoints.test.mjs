@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { openReceiver } from '../support/receiver.mjs';
-import { blocks, root, until, world } from './world.mjs';
+import { blocks, root, until, world } from '../support/world.mjs';
 
 const PAGE = 'docs/delivery/endpoints.md';
 const PROGRAMS = [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']];

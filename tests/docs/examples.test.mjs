@@ -7,48 +7,48 @@ import { tmpdir } from 'node:os';
 import { basename } from 'node:path';
 import { test } from 'node:test';
 import { needs, testEachLogin } from './logins.mjs';
-import { GUIDES } from './pages.mjs';
-import { blocks, freePort, psql, root, serverFor, until, world } from './world.mjs';
+import { GUIDES } from '../support/pages.mjs';
+import { blocks, freePort, psql, root, serverFor, until, world } from '../support/world.mjs';
 
 const HANG = { timeout: 600_000 };
 
 // Pages, and blocks, that need more than a database: the test that covers each.
 const OTHER_PAGES = {
   'start.md': 'tests/docs/examples.test.mjs',
-  'frameworks.md': 'tests/frameworks',
-  'customer-webhooks.md': 'tests/frameworks/paths.test.mjs',
-  'jobs.md': 'tests/frameworks/paths.test.mjs',
-  'live-pages.md': 'tests/frameworks/paths.test.mjs',
-  'examples/saas/README.md': 'tests/examples',
-  'docker.md': 'tests/compose/application.test.mjs',
+  'frameworks.md': 'tests/release/frameworks',
+  'customer-webhooks.md': 'tests/release/frameworks/paths.test.mjs',
+  'jobs.md': 'tests/release/frameworks/paths.test.mjs',
+  'live-pages.md': 'tests/release/frameworks/paths.test.mjs',
+  'examples/saas/README.md': 'tests/system/examples',
+  'docker.md': 'tests/release/compose/application.test.mjs',
   'backfill.md': 'tests/docs/backfill.test.mjs',
-  'erasing.md': 'tests/erasure',
-  'batches.md': 'tests/batches',
+  'erasing.md': 'tests/schema/erasure',
+  'batches.md': 'tests/dispatcher/webhook/batches',
   'timers.md': 'tests/docs/timers.test.mjs',
   'tracking.md': 'tests/docs/tracking.test.mjs',
   'brokers.md': 'tests/docs/brokers.test.mjs',
   'row-values.md': 'tests/docs/values.test.mjs',
   'several-databases.md': 'tests/docs/scaling.test.mjs',
-  'moving.md': 'tests/import',
-  'moving-tenants.md': 'tests/tenants',
+  'moving.md': 'tests/cli/import',
+  'moving-tenants.md': 'tests/schema/tenants',
   'indexing.md': 'tests/docs/commands.test.mjs',
   'search-engines.md': 'tests/docs/commands.test.mjs',
   'receipts.md': 'tests/docs/commands.test.mjs',
-  'workers.md': 'tests/worker/guide.test.mjs',
+  'workers.md': 'tests/schema/workers/guide.test.mjs',
   'python.md': 'tests/python',
   'django.md': 'tests/python',
   'portal.md': 'tests/portal/guide.test.mjs',
   'rotation.md': 'tests/docs/rotation.test.mjs',
-  'runbook.md': 'tests/status/night',
+  'runbook.md': 'tests/schema/status/night',
 };
 const OTHER_BLOCKS = {
   'rowbell-relay & ': 'tests/docs/commands.test.mjs',
   'pg_restore ': 'tests/docs/operating.test.mjs',
-  'rowbell serve': 'tests/serve',
-  'trust_role': 'tests/hosted',
-  'tar -xf rowbell-': 'tests/archive',
-  'systemctl ': 'tests/package/release',
-  'docker compose ': 'tests/compose',
+  'rowbell serve': 'tests/cli/run',
+  'trust_role': 'tests/release/hosted',
+  'tar -xf rowbell-': 'tests/release/archive',
+  'systemctl ': 'tests/release/package/installed',
+  'docker compose ': 'tests/release/compose',
 };
 
 const serveUntil = text => `exec 3< <(exec env $& --listen 127.0.0.1:0 2>&1); grep -q ${text} <&3; kill $!`;

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { test } from 'node:test';
-import { RELEASES } from '../upgrade/releases.mjs';
-import { PAGES } from './pages.mjs';
+import { RELEASES } from '../release/upgrade/releases.mjs';
+import { PAGES } from '../support/pages.mjs';
 
 process.chdir(new URL('../../', import.meta.url).pathname);
 const entries = folder => readdirSync(folder, { withFileTypes: true }).filter(({ name }) => !/^(\.|build|node_modules)/.test(name));

@@ -1,41 +1,10 @@
 # The keys are explained in tests/meson.build.
 
-test_scripts += {'docs-e2e': {
-  'sources': files(
-    'embed.test.mjs',
-    'examples.test.mjs',
-    'figures.test.mjs',
-    'firewall.test.mjs',
-    'headers.test.mjs',
-    'links.test.mjs',
-    'reference.test.mjs',
-    'schema.test.mjs',
-    'wording.test.mjs',
-  ),
-  'needs': ['npm'],
-}}
+short_scripts += [
+  'docs/embed.test.mjs', 'docs/examples.test.mjs', 'docs/figures.test.mjs', 'docs/firewall.test.mjs', 'docs/headers.test.mjs',
+  'docs/links.test.mjs', 'docs/reference.test.mjs', 'docs/schema.test.mjs', 'docs/wording.test.mjs',
+]
 
-test_scripts += {'guides-e2e': {
-  'sources': files(
-    'advice.test.mjs',
-    'backfill.test.mjs',
-    'brokers.test.mjs',
-    'cleanup.test.mjs',
-    'commands.test.mjs',
-    'dev_psql.test.mjs',
-    'dev_test.test.mjs',
-    'endpoints.test.mjs',
-    'operating.test.mjs',
-    'readme.test.mjs',
-    'roles.test.mjs',
-    'rotation.test.mjs',
-    'scaling.test.mjs',
-    'shapes.test.mjs',
-    'systems.test.mjs',
-    'timers.test.mjs',
-    'tracking.test.mjs',
-    'values.test.mjs',
-  ),
-  'needs': ['npm'],
-  'suites': ['docs', 'long'],
-}}
+test_scripts += {
+  'docs/': {'suites': ['docs']},
+}

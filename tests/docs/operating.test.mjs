@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { Webhook } from 'standardwebhooks';
 import { openReceiver } from '../support/receiver.mjs';
-import { blocks, world } from './world.mjs';
+import { blocks, world } from '../support/world.mjs';
 
 const HANG = { timeout: 300_000 };
 const POSTS = 'create table posts (id int primary key, tenant text)';

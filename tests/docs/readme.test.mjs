@@ -1,4 +1,4 @@
-// The README's commands send the webhook and the page's event that it shows. tests/compose has those for Compose.
+// The README's commands send the webhook and the page's event that it shows. tests/release/compose has those for Compose.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
 import { openReceiver } from '../support/receiver.mjs';
-import { blocks, freePort, until, world } from './world.mjs';
+import { blocks, freePort, until, world } from '../support/world.mjs';
 
 const ORDERS = `create table orders (id int primary key, tenant text, status text, total numeric);
   create table lines (id int primary key, order_id int references orders on delete cascade, sku text);

@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { psql, root, world } from './world.mjs';
+import { psql, root, world } from '../support/world.mjs';
 
 const GROUPS = ['app', 'dispatcher', 'gateway', 'index', 'operator', 'publish', 'record', 'relay', 'subscribe'];
-const RIGHTS_SQL = readFileSync(`${root}tests/hostile/rights.sql`, 'utf8').replace('^rowbell_', '^like_');
-const RIGHTS = readFileSync(`${root}tests/hostile/rights.txt`, 'utf8').trim().split('\n');
+const RIGHTS_SQL = readFileSync(`${root}tests/system/hostile/rights.sql`, 'utf8').replace('^rowbell_', '^like_');
+const RIGHTS = readFileSync(`${root}tests/system/hostile/rights.txt`, 'utf8').trim().split('\n');
 
 test('docs/setup/roles.md: --no-roles is needed once, and the installation can still move to roles', async t => {
   const { url, superuserUrl, sh } = await world(t, 'select', [], { migrated: false });

@@ -9,7 +9,7 @@ import { createServer as createTlsServer } from 'node:https';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
-import { bin, blocks, freePort, psql, until, world } from './world.mjs';
+import { bin, blocks, freePort, psql, until, world } from '../support/world.mjs';
 
 /** @typedef {import('node:test').TestContext} TestContext */
 /** @typedef {import('node:net').AddressInfo} AddressInfo */

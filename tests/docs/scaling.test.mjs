@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { openReceiver } from '../support/receiver.mjs';
-import { blocks, root, until, world } from './world.mjs';
+import { blocks, root, until, world } from '../support/world.mjs';
 
 const HANG = { timeout: 300_000 };
 const example = (/** @type {string} */ name) => readFileSync(`${root}examples/shards/${name}`, 'utf8');

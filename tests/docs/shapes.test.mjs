@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { openReceiver } from '../support/receiver.mjs';
-import { blocks, root, until, world } from './world.mjs';
+import { blocks, root, until, world } from '../support/world.mjs';
 
 const PAGE = 'docs/reference/events.md';
 const ORDERS = 'create table orders (id int primary key, status text, tenant text)';

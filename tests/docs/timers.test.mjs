@@ -1,8 +1,8 @@
 // The examples of docs/events/timers.md.
 import assert from 'node:assert/strict';
-import { TABLES, project, summary } from '../apply/project.mjs';
+import { TABLES, project, summary } from '../cli/apply/project.mjs';
 import { testEachLogin } from './logins.mjs';
-import { blocks } from './world.mjs';
+import { blocks } from '../support/world.mjs';
 
 testEachLogin('docs/events/timers.md: a timer, a schedule, its file, and the commands', async (t, login) => {
   const p = await project(t, TABLES, login);

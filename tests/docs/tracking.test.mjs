@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
-import { Receiver } from '../reconcile/receiver.mjs';
-import { blocks, until, world } from './world.mjs';
+import { Receiver } from '../system/reconcile/receiver.mjs';
+import { blocks, until, world } from '../support/world.mjs';
 
 const GUIDE = 'docs/events/tracking.md';
 const SECRET = `whsec_${'a'.repeat(42)}A=`;

@@ -7,7 +7,7 @@ import { HTTP } from 'cloudevents';
 import { Webhook } from 'standardwebhooks';
 import { openReceiver } from '../support/receiver.mjs';
 import { testEachLogin } from './logins.mjs';
-import { blocks, until, world } from './world.mjs';
+import { blocks, until, world } from '../support/world.mjs';
 
 const ORDERS = `create table orders (id int primary key, status text, total numeric); insert into orders values (7, 'open', 5), (8, 'open', 6)`;
 const PROGRAMS = [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']];

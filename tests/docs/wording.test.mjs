@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { PAGES } from './pages.mjs';
+import { PAGES } from '../support/pages.mjs';
 
 process.chdir(new URL('../../', import.meta.url).pathname);
 const GENERATED = /reference\/(cli|doctor|flags|logs|metrics|sql)\.md/;

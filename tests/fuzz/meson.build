@@ -36,7 +36,7 @@ foreach row : fuzz_targets
   endif
 endforeach
 fuzz_dependencies += declare_dependency(compile_args: '-DTARGETS=' + fuzz_names)
-test_programs += {'fuzz-unit': {'sources': [files('fuzz_seeds.c'), fuzz_sources], 'links': fuzz_dependencies}}
+test_programs += {'fuzz-unit': {'sources': [files('fuzz_seeds.c'), fuzz_sources], 'links': fuzz_dependencies, 'suites': ['fuzz']}}
 
 # Its build, with clang, is its own.
-test_scripts += {'fuzz_targets-unit': {'sources': files('../../dev/fuzz'), 'suites': ['fuzz', 'named']}}
+test_scripts += {'fuzz/targets': {'source': '../dev/fuzz', 'level': 'unit', 'suites': ['fuzz', 'named']}}

@@ -1,7 +1,7 @@
 // G4: with the option expire_after, undelivered events expire, and everybody can see that.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { daemonStart, programStart } from '../browser/harness.mjs';
+import { daemonStart, programStart } from '../support/harness.mjs';
 import { fixtureStart } from './fixture.mjs';
 
 const { sql, link, portal, receiver, stop } = await fixtureStart({ deliver: false });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import pg from 'pg';
-import { logMatch } from '../browser/harness.mjs';
+import { logMatch } from '../support/harness.mjs';
 import { fixtureStart, madeUpToken, until } from './fixture.mjs';
 import { assertProblem } from './openapi.mjs';
 

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import pg from 'pg';
-import { daemonStart, databaseMake, everythingStop, logMatch, psql } from '../browser/harness.mjs';
+import { daemonStart, databaseMake, everythingStop, logMatch, psql } from '../support/harness.mjs';
 import { openReceiver } from '../support/receiver.mjs';
-import { until } from '../surface/build.mjs';
+import { until } from '../release/surface/build.mjs';
 
 export { until };
 export const madeUpToken = () => `rbp_${randomBytes(32).toString('hex')}`;

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
-import { blocks, freePort, psql, until, world } from '../docs/world.mjs';
+import { blocks, freePort, psql, until, world } from '../support/world.mjs';
 import { openReceiver } from '../support/receiver.mjs';
 
 const ports = { 3000: await freePort(), 8090: await freePort() };

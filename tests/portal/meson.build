@@ -1,54 +1,21 @@
 # The keys are explained in tests/meson.build.
 
-test_programs += {'portal-unit': {
-  'sources': files('test_customers.c'),
-  'links': [portal],
-}}
+test_programs += {
+  'portal-unit': {'sources': files('test_customers.c'), 'links': [portal]},
+}
 
-test_scripts += {'portal-integration': {
-  'sql_only': true,
-  'sources': files('sql/attempts.test.mjs', 'sql/columns.test.mjs', 'sql/defaults.test.mjs', 'sql/links.test.mjs', 'sql/tests.test.mjs'),
-  'needs': ['npm'],
-}}
+short_scripts += [
+  'portal/fairness.test.mjs', 'portal/migrations.test.mjs', 'portal/page.test.mjs', 'portal/process.test.mjs',
+  'portal/routes.test.mjs',
+  'portal/sql/attempts.test.mjs', 'portal/sql/columns.test.mjs', 'portal/sql/defaults.test.mjs', 'portal/sql/links.test.mjs',
+  'portal/sql/tests.test.mjs',
+]
 
-test_scripts += {'portal_process-e2e': {
-  'sources': files('fairness.test.mjs', 'process.test.mjs', 'routes.test.mjs'),
-  'needs': ['npm'],
-  'suites': ['portal'],
-}}
-
-test_scripts += {'portal_migrations-e2e': {
-  'sources': files('migrations.test.mjs'),
-  'needs': ['npm'],
-  'suites': ['portal'],
-}}
-
-test_scripts += {'portal_expiry-e2e': {
-  'sources': files('expiry.test.mjs', 'month.test.mjs'),
-  'needs': ['npm'],
-  'suites': ['portal', 'long'],
-}}
-
-# .ci/release installs the program and runs this.
-test_scripts += {'schemathesis-e2e': {
-  'sources': files('schemathesis.test.mjs'),
-  'needs': ['npm'],
-  'suites': ['named'],
-}}
-
-test_scripts += {'generated_client-e2e': {
-  'sources': files('generated_client.test.mjs'),
-  'needs': ['npm', 'openapi_generator'],
-  'suites': ['named'],
-}}
-
-test_scripts += {'portal-browser': {
-  'sources': files('page.test.mjs'),
-  'needs': ['browser', 'npm'],
-}}
-
-test_scripts += {'portal_guide-e2e': {
-  'sources': files('guide.test.mjs'),
-  'needs': ['npm'],
-  'suites': ['portal', 'docs', 'long'],
-}}
+test_scripts += {
+  'portal/generated_client.test.mjs': {'suites': ['generated_client', 'named'], 'needs': ['openapi_generator']},
+  'portal/guide.test.mjs': {'suites': ['docs']},
+  'portal/page.test.mjs': {'level': 'browser', 'needs': ['browser']},
+  'portal/portal_proxy.test.mjs': {'needs': ['browser']},
+  'portal/schemathesis.test.mjs': {'suites': ['schemathesis', 'named']},
+  'portal/sql/': {'level': 'integration', 'sql_only': true},
+}

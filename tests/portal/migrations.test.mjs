@@ -1,7 +1,7 @@
 // A migration or a TRUNCATE is not a customer's outage: who gets its collection event, and what doctor says of the others.
 import assert from 'node:assert/strict';
 import { after, afterEach, test } from 'node:test';
-import { programStart } from '../browser/harness.mjs';
+import { programStart } from '../support/harness.mjs';
 import { LONG } from '../support/long.mjs';
 import { fixtureStart, until } from './fixture.mjs';
 

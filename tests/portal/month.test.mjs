@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { daemonStart, logMatch, programStart } from '../browser/harness.mjs';
+import { daemonStart, logMatch, programStart } from '../support/harness.mjs';
 import { fixtureStart, until } from './fixture.mjs';
 
 // The days of an outage follow each other, because a gap of 30 hours between two failures begins a new outage.

@@ -7,8 +7,8 @@ import { after, afterEach, beforeEach, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import axe from 'axe-core';
 import { Webhook } from 'standardwebhooks';
-import { chromiumStart } from '../browser/chromium.mjs';
-import { psqlWait } from '../browser/harness.mjs';
+import { chromiumStart } from '../support/chromium.mjs';
+import { psqlWait } from '../support/harness.mjs';
 import { LONG } from '../support/long.mjs';
 import { fixtureStart } from './fixture.mjs';
 

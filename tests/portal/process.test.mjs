@@ -5,9 +5,9 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
-import { logMatch, programStart } from '../browser/harness.mjs';
+import { logMatch, programStart } from '../support/harness.mjs';
 import { freePort } from '../support/port.mjs';
-import { run } from '../surface/build.mjs';
+import { run } from '../release/surface/build.mjs';
 import { fixtureStart, madeUpToken, until } from './fixture.mjs';
 import { assertProblem } from './openapi.mjs';
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
-import { programStart } from '../browser/harness.mjs';
+import { programStart } from '../support/harness.mjs';
 import { fixtureStart } from './fixture.mjs';
 
 const { ROWBELL_TEST_SCHEMATHESIS: program, ROWBELL_TEST_FUZZ_COUNT: examples = '100' } = process.env;

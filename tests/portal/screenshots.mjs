@@ -1,8 +1,8 @@
 // Run by dev/screenshots. A shop's customer has three endpoints, and one of them has begun to fail. Real processes make
 // the newest attempts; those of the day before are inserted. The URLs are exchanged once no process can send to them.
 import { fileURLToPath } from 'node:url';
-import { chromiumStart } from '../browser/chromium.mjs';
-import { daemonStart, psqlWait } from '../browser/harness.mjs';
+import { chromiumStart } from '../support/chromium.mjs';
+import { daemonStart, psqlWait } from '../support/harness.mjs';
 import { fixtureStart } from './fixture.mjs';
 
 const [directory, all] = process.argv.slice(2);

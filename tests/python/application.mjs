@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
-import { PYTHON, pythonEnv, queue } from '../worker/queue.mjs';
+import { PYTHON, pythonEnv, queue } from '../schema/workers/queue.mjs';
 
 export const PYTEST = 'python -m pytest -q -p no:cacheprovider';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { appendFileSync, utimesSync } from 'node:fs';
 import { test } from 'node:test';
-import { blocks, psql, root, until } from '../docs/world.mjs';
-import { ATTEMPTS, HANG, poolerStart } from '../worker/queue.mjs';
+import { blocks, psql, root, until } from '../support/world.mjs';
+import { ATTEMPTS, HANG, poolerStart } from '../schema/workers/queue.mjs';
 import { PYTEST, application } from './application.mjs';
 
 const [migration, jobs, tests, applying, middleware, subclass] = blocks('docs/delivery/django.md', 'python');

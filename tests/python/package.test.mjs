@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { cpSync, readFileSync, readdirSync } from 'node:fs';
 import { test } from 'node:test';
-import { blocks, root } from '../docs/world.mjs';
-import { version } from '../package/source.mjs';
-import { HANG } from '../worker/queue.mjs';
+import { blocks, root } from '../support/world.mjs';
+import { version } from '../release/package/source.mjs';
+import { HANG } from '../schema/workers/queue.mjs';
 import { PYTEST, application } from './application.mjs';
 
 const [plain, withSession, asyncGreet, withPytest, view] = blocks('docs/delivery/python.md', 'python');

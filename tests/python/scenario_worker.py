@@ -1,4 +1,4 @@
-"""The worker of tests/worker/scenarios.test.mjs in Python. That file says what it must do.
+"""The worker of tests/schema/workers/scenarios.test.mjs in Python. That file says what it must do.
 
 The ways are coroutines. In a plain handler they never suspend, so one step runs them to their end.
 """

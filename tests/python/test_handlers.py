@@ -298,5 +298,5 @@ def test_urls_of_prisma_are_read_unless_a_parameter_changes_their_meaning():
 
 
 def test_the_statements_that_end_a_transaction_are_found():
-    for ending, texts in json.loads((Path(__file__).parent / "../worker/endings.json").read_text()).items():
+    for ending, texts in json.loads((Path(__file__).parent / "../schema/workers/endings.json").read_text()).items():
         assert [text for text in texts if (sql_text.ending_in(text) or "none") != ending] == []

@@ -109,7 +109,7 @@ void sse_close(struct sse_client *client);
 // minutes where that is more, hangs.
 // Add tests with tcase_add_test. CK_RUN_CASE=name runs one case.
 TCase *suite_case(Suite *suite, const char *name, double timeout_s);
-// The same for tests that are long by nature: run by dev/test --long, which CI does, and where a suite or a test is
+// The same for tests that are long by nature: run by dev/test --long, which CI does, and where a path or a test is
 // named.
 TCase *suite_long_case(Suite *suite, const char *name, double timeout_s);
 // Single tests that only dev/test --long runs, and loops of which a default run takes the first variant.

@@ -38,6 +38,6 @@ test('no test looks at the sessions of other tests', () => {
 });
 
 test('no test takes its seed from the clock or by chance', () => {
-  const tests = [...sources.keys()].filter(file => !file.startsWith('reconcile/'));
+  const tests = [...sources.keys()].filter(file => !file.startsWith('system/reconcile/'));
   assert.deepEqual(find(tests, /seed = .*(time\(NULL\)|clock_ms\(\)|Date\.now|Math\.random)/gi), []);
 });

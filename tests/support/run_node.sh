@@ -16,7 +16,7 @@ run() {
     "$ROWBELL_TEST_NODE" --test-reporter=tap ${pattern:+--test-name-pattern="$pattern"} "$1" >"$folder/tap" 2>&1
 }
 
-# A file is repeated once if the browser's own process has crashed (tests/browser/chromium.mjs).
+# A file is repeated once if the browser's own process has crashed (tests/support/chromium.mjs).
 run "$1" || { [ -e "$ROWBELL_TEST_CRASHED" ] && echo '# Chromium crashed, so this is a second run' && run "$1"; }
 status=$?
 cat "$folder/tap"

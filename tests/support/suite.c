@@ -1,4 +1,4 @@
-// A test program's main. dev/test --filter looks at single tests, which Check cannot select, and long
+// A test program's main. dev/test chooses single tests and files, which Check cannot select, and long
 // programs are run in shares (tests/meson.build): each tcase_add_test passes through here (the linker's --wrap).
 #include "tests/support/fixture.h"
 #include "tests/support/support.h"
@@ -88,9 +88,10 @@ void __wrap__tcase_add_test(TCase *tcase, const TTest *test, int signal, int exi
 
 void __wrap__tcase_add_test(TCase *tcase, const TTest *test, int signal, int exit_status, int start, int end) {
     const char *filter = getenv("ROWBELL_TEST_FILTER");
+    const char *omitted_files = getenv("ROWBELL_TEST_OMITTED");
     int short_variants = next_short_variants;
     next_short_variants = INT_MAX;
-    if (filter && !strstr(test->name, filter)) {
+    if ((filter && !strstr(test->name, filter)) || (omitted_files && strstr(omitted_files, test->file))) {
         return;
     }
     static int seen;

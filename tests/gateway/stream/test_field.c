@@ -1,5 +1,5 @@
 // What broke in other servers of this sort, each as a test with its number. Elsewhere are: 2 (test_position.c),
-// 5 and 12 (test_property.c), 7 (the suite auth), 10 and 11's other half (the suite client), 13 (test_failover.c).
+// 5 and 12 (test_property.c), 7 (tests/gateway/auth), 10 and 11's other half (tests/client), 13 (test_failover.c).
 #include "common/base/clock.h"
 #include "tests/gateway/stream/world.h"
 #include "tests/support/support.h"

@@ -1,7 +1,7 @@
 // An application with two tenants, whose customers call rowbell.portal_request as the portal does.
 import assert from 'node:assert/strict';
 import pg from 'pg';
-import { until, world } from '../../docs/world.mjs';
+import { until, world } from '../../support/world.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
 
 export const HANG = { timeout: 300_000 };

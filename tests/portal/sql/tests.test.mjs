@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { until } from '../../docs/world.mjs';
+import { until } from '../../support/world.mjs';
 import { LONG } from '../../support/long.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
 import { HANG, shop } from './shop.mjs';

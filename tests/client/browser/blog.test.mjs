@@ -1,0 +1,217 @@
+// The blog of dev/up: two tenants, edits that arrive in other tabs, a gateway that is killed and pages that converge.
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { after, before, test } from 'node:test';
+import { chromiumStart } from '../../support/chromium.mjs';
+import { daemonStart, databaseMake, everythingStop, listenPort, logMatch, programStart, psql } from '../../support/harness.mjs';
+import { freePort } from './proxy.mjs';
+
+let browser;
+let origin; // of the blog
+let hasty; // of the same blog with tickets that end after 3 s, used only by the test of renewal
+let gateways, relay;
+let consoleUrl, consoleToken;
+
+before(async () => {
+    await databaseMake();
+    await psql(`alter table posts add tenant text, add updated_at timestamptz; delete from posts;
+                insert into posts values ('p1', 'A first post', 'acme'), ('p3', 'A third post', 'globex');
+                ${readFileSync(new URL('../../../examples/blog/schema.sql', import.meta.url))}`);
+    relay = daemonStart('relay');
+    daemonStart('dispatcher', '--allow-egress', '127.0.0.1');
+    [origin, hasty] = await Promise.all([1, 2].map(async () => `http://127.0.0.1:${await freePort()}`));
+    const secret = randomBytes(32).toString('hex');
+    const flags = ['--listen', '127.0.0.1:0', '--cors-origin', origin, '--cors-origin', hasty, '--auth', 'jwt', '--jwt-secret', secret, '--jwt-leeway', '1s'];
+    gateways = [1, 2].map(() => daemonStart('gateway', ...flags));
+    const ports = await Promise.all(gateways.map(listenPort));
+    const urls = ports.map((port) => `http://127.0.0.1:${port}`).join(' ');
+    const blog = new URL('../../../examples/blog/blog.py', import.meta.url).pathname;
+    const partnerSecret = `whsec_${randomBytes(32).toString('base64')}`;
+    const file = new URL('../../../examples/blog/rowbell.yaml', import.meta.url).pathname;
+    const applying = programStart(`${process.env.ROWBELL_TEST_BIN}/cli/rowbell`, ['apply', '--file', file], { BLOG_URL: origin, BLOG_PARTNER_SECRET: partnerSecret });
+    assert.equal(await applying.ended, 0, applying.log);
+    const rowbellConsole = programStart(`${process.env.ROWBELL_TEST_BIN}/cli/rowbell`, ['console', '--listen', '127.0.0.1:0']);
+    [, consoleUrl, consoleToken] = await logMatch(rowbellConsole, /(http:\S+\/)(#token=\w+)\n/);
+    const environment = { BLOG_CONSOLE: consoleUrl, BLOG_GATEWAYS: urls, BLOG_PARTNER_SECRET: partnerSecret, BLOG_TICKET_SECRET: secret };
+    await listenPort(programStart(blog, [new URL(origin).port], environment));
+    await listenPort(programStart(blog, [new URL(hasty).port], { ...environment, BLOG_TICKET_SECONDS: 3 }));
+    browser = await chromiumStart();
+});
+
+after(async () => {
+    await browser?.close();
+    await everythingStop();
+});
+
+async function open(context, url) {
+    const page = await context.newPage();
+    page.problems = [];
+    page.on('pageerror', (error) => page.problems.push(String(error)));
+    await page.goto(url);
+    await page.waitForFunction(() => [...document.querySelectorAll('section')].every((blog) => blog.querySelector('.posts li')));
+    // The page lists only the newest that it heard. Before it was ready, a first try that failed counts as one.
+    await page.evaluate(() => {
+        window.resets = [];
+        const heard = new MutationObserver((all) => {
+            const texts = all.flatMap(({ addedNodes }) => [...addedNodes].map((node) => node.textContent));
+            window.resets.push(...texts.filter((text) => text.startsWith('reset:')));
+        });
+        for (const list of document.querySelectorAll('.heard')) heard.observe(list, { childList: true });
+    });
+    return page;
+}
+const resets = (page) => page.evaluate(() => window.resets);
+
+const titles = (page, tenant) =>
+    page.evaluate((wanted) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .posts li > input`)].map((input) => input.value), tenant);
+const heard = (page, tenant) =>
+    page.evaluate((wanted) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .heard li`)].map((item) => item.textContent), tenant);
+const shows = (page, tenant, title) =>
+    page.waitForFunction(
+        ([wanted, text]) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .posts li > input`)].some((input) => input.value === text),
+        [tenant, title],
+        { timeout: 60_000 },
+    );
+
+test('empty lists say what will appear, and the link to the console signs in', async () => {
+    const context = await browser.newContext();
+    const page = await open(context, `${origin}/${consoleToken}`);
+    const hints = await page.locator('ul:empty, ol:empty').evaluateAll((all) => all.map((it) => getComputedStyle(it, '::before').content));
+    assert.ok(hints.length >= 3 && hints.every((hint) => hint.includes('appear')), hints.join());
+    await page.getByRole('link', { name: 'acme', exact: true }).click();
+    await page.locator('#console[href*=token]').click();
+    await page.locator('#subscriptions').waitFor();
+    assert.ok(page.url().startsWith(consoleUrl));
+    await context.close();
+});
+
+test('an edit in one tab is in the other; each tenant reads its own posts', { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    const both = await open(context, origin);
+    const acme = await open(context, `${origin}/?tenant=acme`);
+    assert.deepEqual([await titles(both, 'acme'), await titles(both, 'globex')], [['A first post'], ['A third post']]);
+    assert.equal(await acme.evaluate(() => document.querySelectorAll('section').length), 1);
+
+    const title = acme.locator('[data-key="p1"] > input');
+    await title.fill('Edited <b>here</b>');
+    await title.press('Tab');
+    await shows(both, 'acme', 'Edited <b>here</b>');
+    assert.deepEqual(await titles(both, 'globex'), ['A third post']);
+    await psql(`update posts set title = 'A fourth post' where id = 'p3'`);
+    await shows(both, 'globex', 'A fourth post');
+    assert.deepEqual([await heard(both, 'acme'), await heard(both, 'globex')], [['update posts/p1'], ['update posts/p3']]); // G7
+
+    await acme.locator('section > form input').fill('A new one');
+    await acme.locator('section > form button').click();
+    await shows(both, 'acme', 'A new one');
+    await psql(`delete from posts where title = 'A new one'`);
+    for (const page of [both, acme]) {
+        await page.waitForFunction(() => document.querySelectorAll('[data-tenant="acme"] .posts li').length === 1);
+        assert.deepEqual(page.problems, []);
+    }
+    await context.close();
+});
+
+test('the partner gets its webhook after an outage, and the search finds the post for its tenant only', { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    context.setDefaultTimeout(60_000);
+    const page = await open(context, origin);
+    await Promise.all([page.waitForResponse('**/partner/down'), page.locator('#down').click()]);
+    await psql(`insert into posts values ('p9', 'About zebras', 'acme')`);
+    await page.locator('#inbox [data-status="503"]').first().waitFor();
+    await page.locator('#down').click();
+    await page.locator('#inbox [data-status="200"]', { hasText: 'posts/p9' }).first().waitFor();
+    const headers = { 'webhook-id': '1', 'webhook-timestamp': Math.floor(Date.now() / 1000), 'webhook-signature': 'v1,AAAA' };
+    assert.equal((await fetch(`${origin}/partner/hook`, { method: 'POST', headers, body: '{}' })).status, 401);
+
+    while ((await psql(`select key from rowbell.search_documents('zebra')`)) === '');
+    for (const [tenant, found] of [['acme', 'About zebras'], ['globex', 'No post has these words.']]) {
+        await page.locator(`[data-tenant="${tenant}"] .search`).fill('zebra');
+        assert.equal(await page.locator(`[data-tenant="${tenant}"] .found li`).innerText(), found);
+    }
+    assert.deepEqual(page.problems, []);
+    await context.close();
+});
+
+test("a comment is an update of its post, and the partner's inbox shows what changed as text", { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    context.setDefaultTimeout(60_000);
+    const page = await open(context, origin);
+    const inboxShows = (text) => page.locator('#inbox').getByText(text, { exact: true }).waitFor();
+    await psql(`insert into posts values ('p8', 'Draft', 'acme')`);
+    await inboxShows('title: "Draft"');
+    await psql(`update posts set title = '<i>Final</i>' where id = 'p8'`);
+    await inboxShows('title: "Draft" → "<i>Final</i>"');
+    const post = page.locator('[data-key="p8"]');
+    await shows(page, 'acme', '<i>Final</i>');
+    await post.getByLabel('A new comment').fill('<b>Nice</b>');
+    await post.getByLabel('A new comment').press('Enter');
+    await inboxShows('comments: [] → [{"body":"<b>Nice</b>"}]');
+    await post.getByText('<b>Nice</b>').waitFor();
+    assert.deepEqual(page.problems, []);
+    await context.close();
+});
+
+test('each tab names the gateway in use, and warns while the stream is behind', { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    const requested = context.waitForEvent('request', (request) => new URL(request.url()).pathname === '/events');
+    const tabs = [await open(context, `${origin}/?tenant=acme`), await open(context, `${origin}/?tenant=acme`)];
+    const stream = new URL((await requested).url());
+    const number = (await Promise.all(gateways.map(listenPort))).indexOf(Number(stream.port)) + 1;
+    for (const tab of tabs) await tab.getByText(`gateway-${number} at ${stream.host}. Stop it with dev/up --stop gateway-${number}`).waitFor();
+
+    relay.kill('SIGTERM');
+    await relay.ended;
+    await psql(`update posts set title = 'Late' where id = 'p1'; update rowbell.events set occurred_at = now() - interval '1 hour'`);
+    for (const tab of tabs) await tab.getByText('This list may be out of date').waitFor();
+    relay = daemonStart('relay');
+    for (const tab of tabs) {
+        await shows(tab, 'acme', 'Late');
+        await tab.locator('.behind').waitFor({ state: 'hidden' });
+    }
+    await context.close();
+});
+
+test('a gateway is killed while rows change: the pages converge by the other one', { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    const page = await open(context, origin);
+    gateways[0].kill('SIGKILL');
+    await gateways[0].ended;
+    await psql(`update posts set title = 'While it was gone ' || tenant`);
+    for (const tenant of ['acme', 'globex']) await shows(page, tenant, `While it was gone ${tenant}`);
+    await page.waitForFunction(() => [...document.querySelectorAll('.state')].every((state) => state.dataset.state === 'open'));
+    assert.deepEqual(await resets(page), []);
+    assert.deepEqual(page.problems, []);
+    await context.close();
+});
+
+test('a ticket that ends is renewed, and nothing is lost', { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    const page = await open(context, `${hasty}/?tenant=acme`);
+    const tickets = new Set();
+    page.on('request', (request) => {
+        const url = new URL(request.url());
+        if (url.pathname === '/events') tickets.add(url.searchParams.get('ticket'));
+    });
+    for (let i = 0; tickets.size < 3; i++) {
+        await psql(`update posts set title = 'Title ${i}' where id = 'p1'`);
+        await shows(page, 'acme', `Title ${i}`);
+    }
+    assert.deepEqual(await resets(page), []);
+    await context.close();
+});
+
+test('what is no title, tenant or row is refused', async () => {
+    const ask = async (path, method = 'GET', body) => (await fetch(`${origin}${path}`, { method, body })).status;
+    assert.equal(await ask('/api/other/posts'), 404);
+    assert.equal(await ask('/api/acme/posts/p3'), 404);
+    assert.equal(await ask('/api/acme/posts/p3', 'PUT', '{"title":"x"}'), 404);
+    assert.equal(await ask('/api/acme/posts', 'POST', '{"title":""}'), 400);
+    assert.equal(await ask('/api/acme/posts', 'POST', '[]'), 400);
+    assert.equal(await ask('/api/acme/posts/p1', 'POST', '{"title":"x"}'), 405);
+    assert.equal(await ask(`/api/acme/posts/${encodeURIComponent(`'; delete from posts; --`)}`), 404);
+    assert.equal(await ask('/api/acme/comments/p3', 'POST', '{"body":"x"}'), 404);
+    assert.equal(await ask('/api/acme/comments/p1', 'POST', '{"body":""}'), 400);
+    assert.equal(await ask('/../blog.py'), 404);
+});

@@ -1,0 +1,91 @@
+#include "tests/gateway/sim/story.h"
+#include "tests/gateway/sim/model_log.h"
+#include "tests/support/sim.h"
+#include <stdlib.h>
+#include <string.h>
+
+// Written independently of the gateway's filters.
+static bool may_see(const struct story *story, int index) {
+    const struct stream_entry *entry = &model_log.entries[index].entry;
+    bool other_row = story->by_row && (index % 2 == 1 || index >= STORY_KEYS);
+    if (story->table && entry->name[0] != '\0' && (other_row || strcmp(story->table, entry->name) != 0)) {
+        return false;
+    }
+    return !story->scope ||
+           (entry->scope ? entry->scope[0] == '*' || strcmp(entry->scope, story->scope) == 0 : story->sees_unscoped);
+}
+
+// Returns what is wrong if the client goes on after entry `index` without a further frame, or NULL.
+static const char *find_hole(const struct story *story, int index) {
+    for (; index > story->last; index = model_log.entries[index].parent) {
+        if (may_see(story, index)) {
+            return "an event is skipped without a reset";
+        }
+    }
+    // A known limit: a gateway that never had the client's position does not notice when a failover loses it.
+    return index == story->last || story->behind_head ? NULL : "a lost position continues without a reset";
+}
+
+static bool has_cause(const struct story *story, const char *frame) {
+    if (strstr(frame, "id_unreadable")) {
+        return story->sent_garbage;
+    }
+    int64_t position = story->behind_head ? story->behind_head : model_log.entries[story->last].entry.position;
+    size_t missed = 0;
+    bool lost = false;
+    for (int i = 0; i < model_log.count; i++) {
+        missed += i > story->last && may_see(story, i);
+        lost |= model_log.entries[i].lost && model_log.entries[i].entry.position >= position;
+    }
+    if (strstr(frame, "history_expired")) {
+        return position < model_log.entries[model_log.oldest].entry.position;
+    }
+    return strstr(frame, "replay_limit") ? missed > story->max_replay : lost;
+}
+
+static void check_frame(struct story *story, const char *frame) {
+    const char *id = strstr(frame, "id: "), *key = strstr(frame, "\"key\":\"");
+    if (!id) {
+        return;
+    }
+    int64_t position = strtoll(id + 4, NULL, 10);
+    int index = key ? (int)strtol(key + 7, NULL, 10) : model_log.count - 1;
+    while (!key && index > 0 && model_log.entries[index].entry.position != position) {
+        index--;
+    }
+    sim_trace("client %d, at entry %d, receives entry %d %s", story->client, story->last, index, strchr(frame, '{'));
+    sim_require(model_log.entries[index].entry.position == position, "an id was never in the log");
+    if (key || strstr(frame, "stream_damaged")) {
+        sim_require(may_see(story, index), "an event of a foreign scope or table");
+        sim_require(index > story->last, "an event is repeated or out of order");
+        const char *hole = find_hole(story, model_log.entries[index].parent);
+        sim_require(!hole, "%s", hole);
+    } else if (!strstr(frame, "event: ")) { // a gateway without its database moves the id
+        const char *hole = index < story->last ? "an id moves back" : find_hole(story, index);
+        sim_require(!hole, "%s", hole);
+        if (index == story->last) {
+            return;
+        }
+    } else if (strstr(frame, "event: ping")) {
+        sim_require(story->last < 0, "a client that resumes is treated as fresh");
+    } else {
+        sim_require(has_cause(story, frame), "a reset without a cause");
+    }
+    story->last = index;
+    story->behind_head = 0;
+    story->sent_garbage = false;
+}
+
+void story_receive(struct story *story, const char *bytes, size_t length) {
+    buffer_append(&story->partial, bytes, length);
+    for (char *end; story->partial.length > 0 && (end = strstr(story->partial.bytes, "\n\n"));) {
+        *end = '\0';
+        check_frame(story, story->partial.bytes);
+        story->partial.length -= (size_t)(end + 2 - story->partial.bytes);
+        memmove(story->partial.bytes, end + 2, story->partial.length + 1);
+    }
+}
+
+bool story_is_complete(const struct story *story) {
+    return story->last >= 0 && !find_hole(story, model_log.newest);
+}

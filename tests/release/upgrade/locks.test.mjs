@@ -1,0 +1,334 @@
+// An upgrade beside the application and the old processes: what it locks, and what it leaves for after its commit.
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import pg from 'pg';
+import { LONG, SLOW } from '../../support/long.mjs';
+import { assertAllDelivered, migrateLine, MODES, openShop } from './checks.mjs';
+import { askPortal } from './customers.mjs';
+import { eventually } from './installation.mjs';
+import { dataOf, winDeal, wonDeal } from './objects.mjs';
+import { buildRelease, isInHistory, LAST, releaseOf, RELEASES, SINCE } from './releases.mjs';
+import { acceptedQuote, acceptQuote, addCard, card } from './tracking.mjs';
+
+// The script of `migrate --print` up to the end of one step, and the rest.
+async function scriptAround(shop, text) {
+  const script = await shop.rowbell('admin', `${migrateLine(shop)} --print`);
+  const start = script.indexOf(text);
+  assert.notEqual(start, -1, text);
+  const end = script.indexOf(';\n', start + text.length - 2) + 2;
+  return [script.slice(0, end), script.slice(end)];
+}
+const COMMIT = '\ncommit;\n';
+
+const printed = (shop, script) => shop.output('admin', ['psql', '-qXAt', '-v', 'ON_ERROR_STOP=1', shop.url('admin')], { input: script });
+
+async function connect(t, shop, who) {
+  const client = new pg.Client(shop.url(who)).on('error', () => {}); // the server may stop first
+  await client.connect();
+  t.after(() => client.end());
+  return client;
+}
+
+test('an upgrade takes every lock that stops a reader or writer before it changes a table', LONG, async t => {
+  for (const release of RELEASES) {
+    await t.test(release.commit, release === LAST ? {} : SLOW, async t => {
+      const shop = await openShop(t, release, MODES['with follow_ddl']);
+      const [before, after] = await scriptAround(shop, `values ('functions/upgrade_locks'`);
+      const strongest = `
+        select relation, max(array_position('{ShareLock,ShareRowExclusiveLock,ExclusiveLock,AccessExclusiveLock}'::text[], mode)) as mode
+          from pg_locks where pid = pg_backend_pid() and relation is not null group by relation`;
+      const late = await printed(shop, `${before}
+        create temporary table early as
+          select c.oid as relation, l.mode from pg_class c left join (${strongest}) l on l.relation = c.oid where c.relkind in ('r', 'v');
+        ${after.slice(0, after.indexOf(COMMIT))}
+        select 'late: ' || relation::regclass from early e join (${strongest}) l using (relation) where l.mode > coalesce(e.mode, 0)
+        union all select 'early: ' || relation::regclass from early where mode > 0;`);
+      assert.deepEqual(late.match(/^late: .*/gm), null, 'add these to migrations/upgrade_locks.sql');
+      assert.match(late, /^early: rowbell.caller$|^early: rowbell.status$/m);
+      assert.doesNotMatch(late, /^early: (rowbell.events|rowbell.event_values|public\..*)$/m);
+    });
+  }
+});
+
+// The tables that grow with traffic get 8,000 rows each, on many pages. Before schema 35, migrations index those below 64 MB.
+test('an upgrade reads no large table', LONG, async t => {
+  for (const release of RELEASES.filter(({ schema }) => schema >= SINCE.features)) {
+    await t.test(release.commit, release === LAST ? {} : SLOW, async t => {
+      const shop = await openShop(t, release, MODES['with roles']);
+      const keys = {
+        events: 'seq', event_values: 'event_seq', attempts_stored: 'event_seq', jobs: 'event_seq', jobs_waiting: 'event_seq',
+        stream_log: 'position', ...(release.schema >= SINCE.objects && { answers: 'event_seq', steps: 'seq' }),
+      };
+      const fill = Object.entries(keys).map(([table, key]) => `
+        alter table rowbell.${table} set (fillfactor = 10);
+        insert into rowbell.${table} overriding system value
+          select copy.* from (select one from rowbell.${table} one limit 1) first, generate_series(1, 8000) n,
+                 jsonb_populate_record(one, jsonb_build_object('${key}', -n)) copy;`);
+      await shop.sql('postgres', `${fill.join('')} analyze`);
+      const script = await shop.rowbell('admin', `${migrateLine(shop)} --print`);
+      const read = await printed(shop, `${script.slice(0, script.indexOf(COMMIT))}
+        select 'read: ' || relname from pg_class
+         where relnamespace = 'rowbell'::regnamespace and reltuples >= 8000 and pg_stat_get_xact_tuples_returned(oid) > 4000;
+        select 'large: ' || count(*) from pg_class where relname = any ('{${Object.keys(keys)}}') and reltuples >= 8000;`);
+      assert.deepEqual(read.match(/^(read|large): .*/gm), [`large: ${Object.keys(keys).length}`]);
+    });
+  }
+});
+
+async function assertWaitingCallsReturn(t, release) {
+  const shop = await openShop(t, release, MODES['with follow_ddl']);
+  await shop.sql('postgres', `
+    create table late (id int primary key); create table gone (id int primary key); create table altered (id int primary key);
+    select rowbell.publish('gone'), rowbell.publish('altered'), rowbell.add_index('i', '{altered.*}', null, '{"target": "postgres"}');
+    select rowbell.add_worker('idle', '{altered.*}', 'a');
+    select rowbell.add_webhook('w' || n, 'https://127.0.0.1/', '{altered.*}') from generate_series(1, 4) n`);
+  const calls = [
+    `select secret like 'whsec_%' from rowbell.add_webhook('late', 'https://127.0.0.1/', '{*}')`,
+    `select rowbell.add_worker('late_work', '{*}', 'a', '{"ordered": true}') > 0`,
+    `select count(*) = 0 from rowbell.worker_fetch('idle')`,
+    `select rowbell.declare_type('late.type') > 0`,
+    `select rowbell.set_webhook('w1', '{"rate": 5}')`,
+    `select rowbell.rotate_secret('w2', '1 hour') like 'whsec_%'`,
+    `select rowbell.remove_subscription('w3')`,
+    `select rowbell.backfill('w4', 'altered') = 1`,
+    `select count(*) = 0 from rowbell.backfill_status('w1')`,
+    `select count(*) = 2 from rowbell.attempt_log('everything', most => 2)`,
+    `select rowbell.requeue_jobs('w1', dry_run => true) = 0`,
+    `select rowbell.retry_job('w1', 1) is null`,
+    `select queued = 0 from rowbell.replay('w1', now())`,
+    `select kind = 'webhook' from rowbell.seal_place('w1')`,
+    `select name = 'altered' from rowbell.rebuild_index('i')`,
+    `select name = 'altered' from rowbell.published_now(array['altered'::regclass])`,
+    `select rowbell.publish_table('late')`,
+    `select rowbell.unpublish('gone')`,
+    `select count(*) >= 0 from rowbell.search_documents('word')`,
+    `select action = 'add' from rowbell.apply('{"name": "late", "subscriptions": {"filed": {"kind": "worker", "types": ["*"]}}}')`,
+  ];
+  const upgrade = await connect(t, shop, 'admin');
+  await upgrade.query('begin');
+  await upgrade.query(await shop.rowbell('admin', 'migrate --sql'));
+  const answers = calls.map(async text => {
+    const client = await connect(t, shop, 'postgres');
+    return [text, await client.query({ text, rowMode: 'array' }).then(({ rows }) => rows.join(), error => error.message)];
+  });
+  await eventually(async () => assert.deepEqual(
+    await shop.values('postgres', 'select count(*)::int from pg_locks where not granted'), [calls.length]));
+  await upgrade.query('commit');
+  assert.deepEqual((await Promise.all(answers)).filter(([, answer]) => answer !== 'true'), []);
+}
+
+// The functions of earlier schemas go on through schema/compatibility.
+test('a call that begins in an old function, and waits for the upgrade, returns its result', LONG, async t => {
+  for (const release of RELEASES.filter(({ schema }) => schema >= SINCE.features)) {
+    await t.test(release.commit, t => assertWaitingCallsReturn(t, release));
+  }
+});
+
+test('no function of ours stops a new column, in our tables or in those of the application', LONG, async t => {
+  const shop = await openShop(t, LAST, MODES['with roles']);
+  await shop.rowbell('admin', migrateLine(shop));
+  const alterAll = schema => `
+    select format('alter table %s add column added int not null default 1', oid::regclass),
+           format('alter table %s alter column added type bigint', oid::regclass)
+      from pg_class where relnamespace = '${schema}'::regnamespace and relkind in ('r', 'p') and not relispartition \\gexec`;
+  await shop.psql('postgres', alterAll('public'));
+  await shop.psql('admin', `begin; set local role rowbell_owner; set local search_path = pg_catalog, pg_temp; set local rowbell.upgraded_from = 1;
+    ${readFileSync(new URL('../../../migrations/upgrade_functions.sql', import.meta.url), 'utf8')}
+    ${alterAll('rowbell')}
+    select rowbell.declare_type('triggers.work'); rollback`);
+});
+
+test('an upgrade with follow_ddl warns of nothing', LONG, async t => {
+  const shop = await openShop(t, releaseOf(24), MODES['with follow_ddl']);
+  const { status, errors } = await shop.run('admin', ['rowbell', 'migrate']);
+  assert.deepEqual({ status, errors }, { status: 0, errors: '' });
+});
+
+test('an upgrade follows the columns that were renamed before it, and after it', LONG, async t => {
+  const shop = await openShop(t, releaseOf(35), MODES['with roles']);
+  await shop.sql('app', 'alter table posts rename tenant to org');
+  await shop.rowbell('admin', migrateLine(shop));
+  await shop.sql('app', `alter table posts rename id to slug; insert into posts values ('moved', 'acme')`);
+  assert.deepEqual(await shop.values('postgres', `select scope from rowbell.events where key = 'moved'`), ['acme']);
+});
+
+test('an upgrade takes note of the sources of existing documents', LONG, async t => {
+  const shop = await openShop(t, releaseOf(35), MODES['with roles']);
+  await shop.rowbell('admin', migrateLine(shop));
+  assert.deepEqual(await shop.values('postgres', `select distinct n.tables <> '[]' and n.reader is not null
+    from rowbell.search d left join rowbell.document_sources n using (subscription_id, name)`), [true]);
+  assert.notDeepEqual(await shop.values('app', `select key from rowbell.search_documents('-nothing')`), []);
+});
+
+test('old capture functions work until their table has its turn, and the next migrate continues', LONG, async t => {
+  for (const release of RELEASES.slice(1)) {
+    await t.test(release.commit, release === LAST ? {} : SLOW, async t => {
+      const shop = await openShop(t, release, MODES['with roles']);
+      const sources = () => shop.values('postgres', `select cmin || ' ' || prosrc from pg_proc where proname ~ '^capture_[0-9]' order by oid`);
+      const renewed = async () => (await shop.values('postgres', 'select count(*)::int from rowbell.capture_made'))[0];
+      const earlier = await sources();
+      await shop.psql('admin', (await scriptAround(shop, COMMIT))[0]);
+      assert.deepEqual(await sources(), earlier);
+      await assertAllDelivered(shop);
+      await shop.sql('app', 'truncate visits');
+      assert.deepEqual(await shop.values('postgres', `select op from rowbell.events where subject = 'visits'`), ['delete']);
+
+      // Each table is committed while the last one waits.
+      const [tables] = await shop.values('postgres', 'select count(*)::int from rowbell.published');
+      const holder = await connect(t, shop, 'postgres');
+      await holder.query('begin; select from rowbell.published order by id desc limit 1 for update');
+      const migration = shop.rowbell('admin', 'migrate');
+      await eventually(async () => assert.equal(await renewed(), tables - 1));
+      await holder.query('rollback');
+      assert.match(await migration, /renewed the capture functions/);
+      assert.equal(await renewed(), tables);
+      assert.doesNotMatch(await shop.rowbell('admin', 'migrate'), /renewed/);
+    });
+  }
+});
+
+test('the scripts renew the capture functions too', LONG, async t => {
+  for (const flag of ['--print', '--sql']) {
+    const shop = await openShop(t, releaseOf(24), MODES['with roles']);
+    await shop.psql('admin', await shop.rowbell('admin', `migrate ${flag}`));
+    const [{ tables, transactions }] = await shop.sql('postgres',
+      'select count(*)::int as tables, count(distinct xmin::text)::int as transactions from rowbell.capture_made');
+    assert.deepEqual([tables], await shop.values('postgres', 'select count(*)::int from rowbell.published'));
+    if (flag === '--print') assert.equal(transactions, tables);
+  }
+});
+
+// Each session holds one table for a while, and then wants the other. Neither fixed order of locking gets past both.
+test('an upgrade gets its locks beside transactions that take them in opposite orders', LONG, async t => {
+  const shop = await openShop(t, releaseOf(24), MODES['without roles']);
+  let migrated = false;
+  const sessions = [['subscriptions', 'installation'], ['installation', 'subscriptions']].map(async ([first, second]) => {
+    const client = await connect(t, shop, 'app');
+    while (!migrated) {
+      await client.query(`begin; lock rowbell.${first} in access share mode; select pg_sleep(random() / 200);
+                          lock rowbell.${second} in access share mode; commit`);
+      await client.query('select pg_sleep(random() / 200)');
+    }
+  });
+  const { status, errors } = await shop.run('admin', ['rowbell', 'migrate', '--no-roles']);
+  migrated = true;
+  await Promise.all(sessions);
+  assert.equal(status, 0, errors);
+});
+
+test('autovacuum gives way to an upgrade', LONG, async t => {
+  const shop = await openShop(t, releaseOf(24), MODES['without roles'], ['autovacuum=on', 'autovacuum_naptime=1']);
+  await shop.sql('postgres', `
+    alter table rowbell.attempts set (autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1);
+    insert into rowbell.attempts select a.* from (table rowbell.attempts limit 1) a, generate_series(1, 100000)`);
+  await eventually(async () => assert.deepEqual(
+    await shop.values('postgres', `select count(*)::int from pg_stat_activity where query like 'autovacuum: VACUUM%rowbell.attempts'`), [1]));
+  await shop.rowbell('admin', migrateLine(shop));
+});
+
+// Repeats each of `actions` on a connection of its own. Migrates once `isBusy` holds.
+async function migrateBeside(t, shop, actions, isBusy) {
+  let migrated = false;
+  const repeated = Promise.all(actions.map(async action => {
+    const client = await connect(t, shop, 'app');
+    while (!migrated) await action(client).then(() => client.query('select pg_sleep(0.003)'));
+  }));
+  const migration = eventually(isBusy).then(() => shop.rowbell('admin', migrateLine(shop)))
+    .finally(() => { migrated = true; });
+  await Promise.all([repeated, migration]);
+}
+
+const statement = text => client => client.query(text);
+const WRITES = ['insert into busy default values', `select choose_plan('busy', 'free'), rowbell.receipt()`]
+  .map(statement);
+const BUSY = `create table busy (id bigserial primary key); select rowbell.publish('busy')`;
+const count = async (shop, rows) => (await shop.values('postgres', `select count(*)::int from ${rows}`))[0];
+
+test('the application of each release goes on writing during an upgrade, and loses no event', LONG, async t => {
+  for (const release of RELEASES) {
+    await t.test(release.commit, release === LAST ? {} : SLOW, async t => {
+      const shop = await openShop(t, release, MODES['with roles']);
+      await shop.sql('app', BUSY);
+      await migrateBeside(t, shop, WRITES, async () => assert.ok(await count(shop, 'busy') > 0));
+      assert.equal(await count(shop, `rowbell.events where subject like 'busy/%'`), await count(shop, 'busy'));
+    });
+  }
+});
+
+const skip = LONG.skip || !isInHistory(LAST) && `the commit ${LAST.commit} is not in the history of this copy`;
+
+test('the processes of the last release and a worker go on during an upgrade, and lose nothing', { skip }, async t => {
+  const build = await buildRelease(LAST);
+  const shop = await openShop(t, LAST, MODES['with roles']);
+  await shop.sql('app', `${BUSY}; grant select on busy to rowbell_dispatcher;
+    select rowbell.add_index('busy', '{busy.*}', null, '{"target": "postgres"}', true),
+           rowbell.add_worker('busy_work', '{busy.*}', null, '{}', true)`);
+  await shop.sql('admin', `
+    select rowbell.set_webhook('batched', '{"types": ["busy.*"], "include": null, "shapes": null}'),
+           rowbell.set_webhook('authorized', '{"types": ["busy.*"]}'),
+           rowbell.set_webhook('chat', jsonb_build_object('types', '["busy.*"]'::jsonb, 'include', null, 'bodies', null,
+                                                          'body', '{"type": "{{type}}", "subject": "{{subject}}"}'))`);
+  const today = shop.build;
+  shop.build = build;
+  const [portal] = await Promise.all(['portal', 'relay', 'dispatcher', 'gateway'].map(name => shop.start(name)));
+  shop.build = today;
+
+  const work = statement(`
+    select rowbell.worker_complete(array(select token from rowbell.worker_fetch('busy_work', 50)))`);
+  const { token, endpoint } = shop.known.customer;
+  const look = async () =>
+    assert.equal((await askPortal(portal, token, `GET /endpoints/${endpoint}/attempts`)).status, 200, shop.log);
+  const arrived = () => ['everything', 'batched', 'authorized', 'chat']
+    .map(name => new Set(shop.receiver.accepted(name).filter(event => event.startsWith('busy.'))).size);
+  await migrateBeside(t, shop, [...WRITES, work, look], () => assert.ok(Math.min(...arrived()) > 200));
+
+  await look();
+  await shop.sql('app', 'insert into busy default values');
+  const written = await count(shop, 'busy');
+  await eventually(() => assert.deepEqual(arrived(), [written, written, written, written]));
+  await eventually(async () => assert.equal(await count(shop, `rowbell.search where name = 'busy'`), written));
+  assert.doesNotMatch(shop.log, /level=error/);
+
+  // These processes know every option that is in use, although the schema is now newer than they are.
+  await eventually(async () => assert.equal(await count(shop, 'rowbell.processes'), 3));
+  assert.deepEqual(await shop.sql('postgres', `
+    select detail from rowbell.doctor() where problem in ('option is ignored', 'process is too old')`), []);
+  await shop.sql('admin', `select rowbell.set_webhook('everything', '{"batch_size": 5}')`);
+});
+
+test('each object is built once while the last release is upgraded, and then runs beside this one', { skip }, async t => {
+  const build = await buildRelease(LAST);
+  for (const name of ['with roles', 'without roles']) {
+    await t.test(`objects beside ${LAST.commit} ${name}`, async t => {
+      const shop = await openShop(t, LAST, MODES[name]);
+      const today = shop.build, first = 100, written = [];
+      const startFleet = () => Promise.all(['relay', 'dispatcher'].map(program => shop.start(program)));
+      const write = async client => {
+        const id = first + written.length;
+        written.push(id);
+        await client.query([winDeal(id), acceptQuote(id), addCard(id)].join(';'));
+      };
+      // A delivery may be repeated, with the same version.
+      const arrived = webhook => [...new Map(dataOf(shop, webhook).filter(({ key }) => key >= first)
+        .map(({ key, version, object }) => [`${key} ${version}`, object])).values()];
+      const writer = await connect(t, shop, 'app');
+      const assertFlows = async () => {
+        for (let i = 0; i < 20; i++) await write(writer);
+        await eventually(() => assert.deepEqual(['won', 'quoted', 'carded'].map(arrived), // plain, computed and tracked
+          [written.map(wonDeal), written.map(acceptedQuote), written.map(() => card())]));
+      };
+      shop.build = build;
+      await startFleet();
+      shop.build = today;
+      await assertFlows();
+      await migrateBeside(t, shop, [write], () => assert.ok(arrived('won').length > 40));
+      await assertFlows();
+      await Promise.all([startFleet(), assertFlows()]);
+      await assertFlows();
+      assert.equal(await count(shop, `rowbell.events e join rowbell.event_types t on t.id = e.type_id
+        where t.type in ('deal.won', 'quote.accepted', 'card.changed') and e.subject ~ '/...'`), 3 * written.length);
+      assert.doesNotMatch(shop.log, /level=error/);
+    });
+  }
+});
