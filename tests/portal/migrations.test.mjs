@@ -81,7 +81,8 @@ test('a TRUNCATE poisons no job, and event show says why it was skipped', async 
   await new Promise(resolve => show.on('close', resolve));
   for (const [name, why] of [['template', 'its template needs a row'], ['key', 'its template needs a row'],
     ['declines', 'it has the option skip_ddl'], ['condition', '.* is not true without a row']]) {
-    assert.match(show.log, new RegExp(`${name} +webhook +ddl .*because rows were truncated, and ${why}`));
+    const [, note] = new RegExp(`${name} +webhook +ddl +yes +\\[(\\d+)\\]`).exec(show.log);
+    assert.match(show.log, new RegExp(`^\\[${note}\\] .*because rows were truncated, and ${why}`, 'm'));
   }
 });
 

@@ -315,8 +315,16 @@ test('each object is built once while the last release is upgraded, and then run
       const writer = await connect(t, shop, 'app');
       const assertFlows = async () => {
         for (let i = 0; i < 20; i++) await write(writer);
-        await eventually(() => assert.deepEqual(['won', 'quoted', 'carded'].map(arrived), // plain, computed and tracked
-          [written.map(wonDeal), written.map(acceptedQuote), written.map(() => card())]));
+        const webhooks = ['won', 'quoted', 'carded']; // plain, computed and tracked
+        await eventually(async () => {
+          const counts = webhooks.map(webhook => arrived(webhook).length);
+          if (counts.some(arrivals => arrivals !== written.length)) {
+            const open = await shop.values('postgres', `select concat_ws(' ', s.name, j.state, count(*))
+              from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id group by s.name, j.state`);
+            assert.fail(`${counts} of ${written.length} have arrived; jobs: ${open}`);
+          }
+        });
+        assert.deepEqual(webhooks.map(arrived), [written.map(wonDeal), written.map(acceptedQuote), written.map(() => card())]);
       };
       shop.build = build;
       await startFleet();

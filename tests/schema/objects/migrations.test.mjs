@@ -84,18 +84,28 @@ for (const roles of [true, false]) {
     const dispatch = () => p.sh(`rowbell-dispatcher --once --database-url ${p.url.replace('//you:', '//Sender:')}`);
     const needed = /type paid.*grant select on public.lines, public.users to "Sender"/;
     p.write(file({ subscriptions }));
-    assert.match((await p.exits(5, 'plan')).error, needed);
-    const { error } = await p.exits(0, 'apply');
+    const group = roles ? 'rowbell_dispatcher' : '"Sender"';
+    assert.match((await p.exits(5, 'plan')).out, new RegExp(`wider access: grants select on public.lines to ${group}`));
+    await p.exits(0, 'apply');
+
+    // Unlike apply, set_type_source grants nothing.
+    admin(`revoke select on lines, users, shops, notes from ${group}; revoke usage on schema public from ${group};
+      grant select (id, email) on users to "Sender"`);
+    const setSources = () => p.sh(`psql -qX -o /dev/null -c "select rowbell.set_type_source(t.type, o.source)
+      from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id" 2>&1 | { grep poisoned || true; }`);
+    const error = setSources();
+    assert.match(error, needed);
     assert.match(error, /type noted.*grant select on public.shops to/);
 
     // Once a dispatcher has run, another login of the group no longer counts.
     admin(`create role idle login in role pg_read_all_data; select rowbell.grant_group('rowbell_dispatcher', 'idle')`);
-    assert.equal((await p.exits(0, 'apply')).error, '');
+    assert.equal(setSources(), '');
     admin(`set role "Sender"; select rowbell.heartbeat('rowbell-dispatcher', 1, 'host', 1, '', null, 0, 'schema_version 58')`);
-    assert.match((await p.exits(0, 'apply')).error, needed);
+    assert.match(setSources(), needed);
     assert.match(p.sql('select * from rowbell.doctor()'), /object type cannot work.*to "Sender"/);
 
     for (const [grant] of error.matchAll(/grant [^;\n]+/g)) admin(grant);
+    assert.equal(setSources(), '');
     assert.equal((await p.exits(0, 'apply')).error, '');
     p.sql("insert into orders values (1, 'acme', null, 'paid', 5)");
     p.sh('rowbell-relay --once');

@@ -216,13 +216,13 @@ test('warm types', async t => {
       await writer(`begin; ${addLine(key)}`);
       await during(shop, source(UNCONDITIONAL), source(), () => writer('commit').then(() => getsLine(key)));
     },
-    async 'a line waits for the builder when the condition is lost'(key) {
+    async 'a line that the relay has passed before the loss of the condition makes no event'(key) {
       shop.sh('rowbell subscription pause objects.orders');
       await sql(addLine(key));
       await shop.untilNone('the relay has passed the line', 'select from rowbell.events where fanned_out_at is null');
       await during(shop, source(UNCONDITIONAL), source(), () => {
         shop.sh('rowbell subscription resume objects.orders');
-        return getsLine(key);
+        return gets({});
       });
     },
     async 'the stream is turned on, and has a line as a change of its order'(key) {

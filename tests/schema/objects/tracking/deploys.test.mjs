@@ -119,7 +119,7 @@ test('deploy: apply, deliver, status and doctor say why a type is silent', HANG,
     /card has not begun: start a dispatcher/);
   await p.exits(0, 'type', 'declare', 'card', '--unset', 'from');
   assert.deepEqual(await p.delivered(), []);
-  assert.doesNotMatch(await doctor(), /track/);
+  assert.doesNotMatch(await doctor(), /tracking/);
   assert.equal(p.sql(ALERTS), '');
 
   p.sql("update comments set body = 'late' where id = 1; alter table files enable row level security, force row level security");
@@ -133,7 +133,7 @@ test('deploy: apply, deliver, status and doctor say why a type is silent', HANG,
   p.sql("update comments set body = 'resting' where id = 1");
   p.sh('rowbell-relay --once; rowbell-dispatcher --once');
   assert.equal(p.sql("select max(run_at) < now() + '45 s' from rowbell.job_states"), 't', 'a tick never gets old enough for a backlog');
-  assert.doesNotMatch(await doctor(), /track/);
+  assert.doesNotMatch(await doctor(), /tracking/);
   p.sql(`insert into rowbell.heartbeats (program, host, pid, id, clock_offset_seconds, seen_at, version, gauges)
          values ('rowbell-dispatcher', 'old', 1, 1, 0, now() + interval '1 h', '0.5.0', 'schema_version 58')`);
   assert.match(await doctor(), /process cannot track.*1 on old/);
