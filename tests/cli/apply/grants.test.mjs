@@ -57,6 +57,8 @@ test('a revoked grant is a finding and a change, in the CLI and in SQL', HANG, a
   const p = await shop(t);
   await p.apply(JSON.stringify(ALL));
   p.sql('revoke select on lines, users, blog.posts from rowbell_dispatcher');
+  assert.doesNotMatch((await p.exits(5, 'doctor')).out, /index is not read/, 'a login of the group may serve another database');
+  psql(p.url.replace('you', 'courier'), "select rowbell.heartbeat('rowbell-dispatcher', 1, 'host', 1, '', null, 0, 'schema_version 70')");
   const { out } = await p.exits(5, 'doctor');
   assert.match(out, /object type cannot work[^]*grant select on public.lines/);
   assert.match(out, /index is not read[^]*grant select on blog.posts/);
