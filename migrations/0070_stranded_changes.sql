@@ -3,9 +3,9 @@
 -- Runs once, as the schema's owner, in one transaction.
 
 create table rowbell.stranded_changes (
-  id          bigint generated always as identity primary key,
   event_seq   bigint not null,
   builder     int,
   needs_reset boolean not null default false
 );
-create index stranded_changes_next on rowbell.stranded_changes (needs_reset, id);
+create index stranded_changes_next on rowbell.stranded_changes (needs_reset, event_seq);
+alter table rowbell.stranded_changes replica identity full;

@@ -1024,13 +1024,12 @@ create table rowbell.erased_events (
 
 -- The changes that a failure keeps from the stream, until live pages have been told.
 create table rowbell.stranded_changes (
-  id          bigint generated always as identity primary key,
-                                                        -- The order in which they are handled.
   event_seq   bigint not null,                          -- The event.
   builder     int,                                      -- The subscription whose job is stuck; NULL if the event itself is poisoned.
   needs_reset boolean not null default false            -- Whether its root or tenant is unknown, so it waits for a reset.
 );
-create index stranded_changes_next on rowbell.stranded_changes (needs_reset, id);
+create index stranded_changes_next on rowbell.stranded_changes (needs_reset, event_seq);
+alter table rowbell.stranded_changes replica identity full;
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

@@ -562,7 +562,6 @@ begin
       ('erased_events', 'event_seq', 'The event, with which the row is pruned.'),
       ('erased_events', 'erased_at', 'When it was erased.'),
       ('stranded_changes', null, 'The changes that a failure keeps from the stream, until live pages have been told.'),
-      ('stranded_changes', 'id', 'The order in which they are handled.'),
       ('stranded_changes', 'event_seq', 'The event.'),
       ('stranded_changes', 'builder', 'The subscription whose job is stuck; NULL if the event itself is poisoned.'),
       ('stranded_changes', 'needs_reset', 'Whether its root or tenant is unknown, so it waits for a reset.'),

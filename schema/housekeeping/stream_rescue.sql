@@ -31,7 +31,8 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   since constant timestamptz := now() - interval '30 s';
   cause constant bigint := (
-    select c.event_seq from rowbell.stranded_changes c where c.needs_reset order by c.needs_reset, c.id limit 1);
+    select c.event_seq from rowbell.stranded_changes c where c.needs_reset
+     order by c.needs_reset, c.event_seq limit 1);
 begin
   if cause is null or exists (
        select from rowbell.stream_log l
@@ -93,8 +94,8 @@ begin
   end if;
   for change in
       delete from rowbell.stranded_changes c
-       where c.id = any (array(select k.id from rowbell.stranded_changes k where not k.needs_reset
-                                order by k.needs_reset, k.id limit most))
+       where c.ctid = any (array(select k.ctid from rowbell.stranded_changes k where not k.needs_reset
+                                  order by k.needs_reset, k.event_seq limit most))
       returning * loop
     taken := taken + 1;
     select * into event from rowbell.events e where e.seq = change.event_seq;

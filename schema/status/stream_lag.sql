@@ -36,7 +36,7 @@ begin
                 and k.seq >= (select rowbell.events_start())
               order by k.seq limit most_events) e),
     (select (select e.occurred_at from rowbell.events e where e.seq = c.event_seq limit 1)
-       from rowbell.stranded_changes c where not c.needs_reset order by c.needs_reset, c.id limit 1),
+       from rowbell.stranded_changes c where not c.needs_reset order by c.needs_reset, c.event_seq limit 1),
     (select min(least(
               (select (select e.occurred_at from rowbell.events e where e.seq = j.event_seq limit 1)
                  from rowbell.jobs j
