@@ -2,27 +2,34 @@
 -- Otherwise all pages get a reset, and the failures of the next half minute share the next one.
 
 -- HELPER for dispatcher.
--- Appends a `damaged` entry, which resets every client, and returns its position. That follows the rule of
--- dispatcher/stream/sql/stream_append.sql. The caller has the appenders' lock. Redis messages cannot carry this entry,
--- so gateways are always woken by NOTIFY.
-create or replace function rowbell.stream_append_reset(stream int, seq bigint) returns bigint
+-- Appends an entry without a job, by the rules of dispatcher/stream/sql/stream_append.sql. The defaults make a
+-- `damaged` entry, which resets every client. It goes past Redis, so all gateways are woken by NOTIFY.
+create or replace function rowbell.stream_append_one(
+  stream int, seq bigint, scope text default '*', name text default '', key text default null,
+  op text default 'damaged')
+returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  appended bigint;
+  has_moved boolean;
+  appended  bigint;
 begin
+  perform pg_advisory_xact_lock(:LOCK_STREAM_APPEND, stream);
+  update rowbell.streams t set timeline = rowbell.timeline(), system_identifier = c.system_identifier
+    from pg_control_system() c
+   where t.id = stream and t.state = 'on'
+     and (t.timeline, t.system_identifier) <> (rowbell.timeline(), c.system_identifier);
+  has_moved := found;
   insert into rowbell.stream_log as l (stream_id, position, prev, event_seq, scope, name, key, op)
   select stream,
          greatest(n.position + 1, (extract(epoch from clock_timestamp()) * 1000000)::bigint)
-           + case when (t.timeline, t.system_identifier) = (rowbell.timeline(), c.system_identifier)
-                  then 0 else 60000000 end,
-         coalesce(n.position, 0), seq, '*', '', null, 'damaged'
-    from rowbell.streams t cross join pg_control_system() c
+           + case when has_moved then 60000000 else 0 end,
+         coalesce(n.position, 0), seq, scope, stream_append_one.name, key, op
+    from rowbell.streams t
     left join (select e.position from rowbell.stream_log e
                 where e.stream_id = stream order by e.position desc limit 1) n on true
    where t.id = stream and t.state = 'on'
   returning l.position into appended;
   perform rowbell.notify(:CHANNEL_STREAM, appended::text);
-  return appended;
 end $$;
 
 -- Appends a reset if a stranded change needs one, and the last one is old enough. It covers all that are stranded.
@@ -40,9 +47,8 @@ begin
           and l.op = 'damaged' and l.appended_at between since and now()) then
     return false;
   end if;
-  perform pg_advisory_xact_lock(:LOCK_STREAM_APPEND, stream);
-  delete from rowbell.stranded_changes;
-  perform rowbell.stream_append_reset(stream, cause);
+  perform rowbell.stream_append_one(stream, cause);
+  delete from rowbell.stranded_changes;   -- clients see the reset only after the commit, and so after these
   return true;
 end $$;
 
@@ -55,17 +61,16 @@ return (event).data is null and exists (
      and rowbell.object_feeds_stream(o, (select t.published_id from rowbell.event_types t
                                           where t.id = (event).type_id)));
 
--- Gives the stream the address of an event that has no jobs. Returns false if that is not enough, because a builder
--- would have found a root for it, or if the same fault stops this job too.
-create or replace function rowbell.rescue_event(stream rowbell.subscriptions, event rowbell.events) returns boolean
+-- Gives the stream the address of a poisoned event. It makes no job, since that is what has failed. Returns false if
+-- this fails too, or is not enough, because a builder would have found a root for it.
+create or replace function rowbell.rescue_event(stream rowbell.streams, event rowbell.events) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   takers constant int[] := array(select * from rowbell.routes_matching(event.type_id, event.scope));
 begin
-  if event.op is not null and stream.id = any (takers) then
-    perform rowbell.queue_direct(stream, rowbell.direct_events(
-              stream, t.type, array[event.subject], array[jsonb_build_object('repair', stream.name)],
-              array[event.key], array[event.scope], event.op))
+  if event.op is not null and stream.subscription_id = any (takers) then
+    perform rowbell.stream_append_one(stream.id, event.seq, event.scope, rowbell.event_table(t.type, event.op),
+                                      event.key, event.op)
        from rowbell.event_types t where t.id = event.type_id;
   end if;
   return not exists (select from unnest(takers) as taker where rowbell.builder_feeds_stream(taker, event));
@@ -78,7 +83,7 @@ end $$;
 
 -- INTERNAL for dispatcher.
 -- Takes the next stranded changes, and does what needs none of the application's tables. Returns how many it has
--- `taken`, and the `jobs` whose roots must be looked up. After a reset it takes none, because it holds up appenders.
+-- `taken`, and the `jobs` whose roots must be looked up. A step that appends holds up the appenders, so it has no jobs.
 create or replace function rowbell.rescue_take(out taken int, out jobs rowbell.stranded_changes[])
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off as $$
@@ -93,15 +98,17 @@ begin
     return;
   end if;
   for change in
+      with next as (
+        select k.ctid as at, k.builder is null as is_event from rowbell.stranded_changes k where not k.needs_reset
+         order by k.needs_reset, k.event_seq limit most)
       delete from rowbell.stranded_changes c
-       where c.ctid = any (array(select k.ctid from rowbell.stranded_changes k where not k.needs_reset
-                                  order by k.needs_reset, k.event_seq limit most))
+       where c.ctid = any (array(select n.at from next n where n.is_event = (select bool_or(is_event) from next)))
       returning * loop
     taken := taken + 1;
     select * into event from rowbell.events e where e.seq = change.event_seq;
     if change.builder is null then
-      perform rowbell.strand(null, array[event.seq], needs_reset => true) from rowbell.subscriptions s
-        where s.id = stream.subscription_id and case when event.seq > 0 then not rowbell.rescue_event(s, event) end;
+      perform rowbell.strand(null, array[event.seq], needs_reset => true)
+        where case when event.seq is not null then not rowbell.rescue_event(stream, event) end;
     elsif event.seq is not null and rowbell.builder_feeds_stream(change.builder, event) then
       if event.key is null then
         perform rowbell.strand(change.builder, array[event.seq], needs_reset => true);

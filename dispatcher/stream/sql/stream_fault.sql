@@ -34,6 +34,6 @@ poisoned as (
 )
 select f.attempts, f.attempts >= 5, f.subscription_id,
        -- If the log takes no entry at all, this fails too, so that nothing is poisoned.
-       (select rowbell.stream_append_reset(@stream_id::int, g.event_seq)::text from gone g),
+       (select rowbell.stream_append_one(@stream_id::int, g.event_seq)::text from gone g),
        (select rowbell.culprit_report(g.job, true, @sqlstate::text, @error::text)::text from gone g)
   from failed f;

@@ -42,10 +42,11 @@ async function open(t, ...file) {
     admin,
     holds,
     poisoned: count => holds(`${count} jobs are poisoned`, `count(*) = ${count} from rowbell.jobs_waiting where state = 'poisoned'`),
-    // Lets the fan-out of this write fail for the last time. Only the jobs that the relay makes are refused.
+    // Lets the fan-out of this write fail for the last time. No job can be made for its row.
     poisonEvent: write => admin(`
       create or replace function refuse() returns trigger language plpgsql as
-        'begin if (select fanout_attempts > 0 from rowbell.events where seq = new.event_seq) then raise ''no''; end if; return new; end';
+        'begin if (select subject in (select subject from rowbell.events where fanout_attempts > 0) from rowbell.events
+                    where seq = new.event_seq) then raise ''no''; end if; return new; end';
       create or replace trigger refuse before insert on rowbell.jobs for each row execute function refuse();
       ${write}; update rowbell.events set fanout_attempts = 4 where xact = pg_current_xact_id()`),
     // Checks what each page has got since the last call. An entry for all tenants marks the end.
@@ -70,7 +71,7 @@ test('stranded: a poisoned event of a row with a scope reaches only its tenant, 
   await pages.gets(RESET);
   assert.equal(pages.admin('select count(*) from rowbell.events where poisoned_at is not null'), '2');
 
-  pages.admin("update comments set body = 'behind the poison'");
+  pages.admin("drop function refuse cascade; update comments set body = 'behind the poison'");
   await pages.gets({ a: ['issues/7'] });
 });
 
