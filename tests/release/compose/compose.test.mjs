@@ -8,7 +8,7 @@ import { after } from 'node:test';
 import { now, until } from '../../system/reconcile/clock.mjs';
 import { openWork } from '../../system/reconcile/ledger.mjs';
 import { Receiver } from '../../system/reconcile/receiver.mjs';
-import { account, lastLine, table } from '../../system/reconcile/report.mjs';
+import { account, changeOf, lastLine, table } from '../../system/reconcile/report.mjs';
 import { Subscriber } from '../../system/reconcile/subscribers.mjs';
 import * as hardened from './hardened.mjs';
 import * as hostile from './hostile.mjs';
@@ -180,6 +180,12 @@ step('an event that the database refused five times is requeued by the command l
     assert.deepEqual(others, []);
     assert.equal(event.subject, `notes/${POISON_NOTE}`);
     assert.ok(!receiver.channel.deliveries.has(event.id));
+    // Pages do not wait for the repair. The requeue tells them again, and only that entry is counted in the end.
+    for (const { channel } of subscribers) {
+        const told = () => [...channel.deliveries].find(([, { change }]) => change === changeOf('notes', `${POISON_NOTE}`, 'create'));
+        await until('the pages are told', ARRIVAL_MS, told);
+        channel.deliveries.delete(told()[0]);
+    }
     await stack.psql('drop trigger refuse on rowbell.jobs');
     await stack.cli('requeue', 'events', '--id', event.id);
     await until('it arrives', ARRIVAL_MS, () => receiver.channel.deliveries.has(event.id));
