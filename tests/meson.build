@@ -73,13 +73,14 @@ real_servers = {
   'sqs': ['server moto', ['ROWBELL_TEST_ONLY_SQS=1']],
 }
 foreach name, row : test_programs
-  if row.get('sql_only', false) and get_option('b_sanitize') != 'none'
-    continue
-  endif
+  is_left_out = row.get('sql_only', false) and get_option('b_sanitize') != 'none'
   suites = [name.split('-')[1]] + row.get('suites', [])
   # Tests with a server wait for it. Without optimization they compile in half the time.
   program = executable('test-' + name, row['sources'], dependencies: [support, common] + row.get('links', []), c_args: strict,
-    override_options: suites.contains('unit') ? [] : ['optimization=0'])
+    override_options: suites.contains('unit') ? [] : ['optimization=0'], build_by_default: not is_left_out)
+  if is_left_out # clang-tidy still needs its commands
+    continue
+  endif
   guest_suites = suites + (suites.contains('guest') ? [] : ['guest'])
   # For each way to run it: its suites, its needs and its variables.
   ways = {'': [suites, suites.contains('unit') ? '' : 'server', []]}
