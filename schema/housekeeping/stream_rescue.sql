@@ -68,7 +68,10 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   takers constant int[] := array(select * from rowbell.routes_matching(event.type_id, event.scope));
 begin
-  if event.op is not null and stream.subscription_id = any (takers) then
+  if event.poisoned_at is null then   -- it was requeued meanwhile
+    return true;
+  -- One that was cancelled has a job of the stream.
+  elsif event.fanned_out_at is null and event.op is not null and stream.subscription_id = any (takers) then
     perform rowbell.stream_append_one(stream.id, event.seq, event.scope, rowbell.event_table(t.type, event.op),
                                       event.key, event.op)
        from rowbell.event_types t where t.id = event.type_id;
