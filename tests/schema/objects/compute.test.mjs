@@ -226,6 +226,22 @@ test('compute', async t => {
 });
 
 // Each commit gives an order a new total, and lines that name its tenant. dev/test --seed gives other runs.
+test('compute does not take a table for empty that was rewritten after its snapshot', async t => {
+  const shop = await openShop(t, `${TABLES}; drop view line_view; insert into orders values (1); insert into lines (order_id) values (1);
+    create function gate(int) returns int language plpgsql immutable
+      as 'begin while not pg_try_advisory_xact_lock(1) loop perform pg_sleep(0.01); end loop; return 1; end'`);
+  await set(shop, { a: 'public.gate(new.id)', skus: SKUS });
+  const reader = await shop.connect(), preview = () => reader("select data #> '{object,skus}' as skus from rowbell.object_preview('order.paid', '1')");
+  await shop.sql('select pg_advisory_lock(1)');
+  const overtaken = preview().catch(error => error.code);
+  await shop.untilNone('the first member waits', `select where not exists (
+    select from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep')`);
+  await shop.sql('alter table lines alter sku type varchar(9)');
+  await shop.sql('select pg_advisory_unlock(1)');
+  assert.equal(await overtaken, '55006');
+  assert.deepEqual(await preview(), [{ skus: ['07'] }]);
+});
+
 test('compute loses and leaks nothing during moves, migrations and kills', async t => {
   const COMMITS = 300, tenants = ['a', 'a', 'a', 'a', 'a', 'a'], totals = tenants.map(() => 0);
   let draws = 0;
