@@ -1,15 +1,9 @@
 #include "gateway/readers.h"
 #include "common/base/log.h"
-#include "common/rules/channels.h"
 
 static void on_up(void *arg, struct db_conn *conn) {
     const struct readers *readers = arg;
     readers->on_up(readers->arg);
-}
-
-static void on_notify(void *arg, const char *channel, const char *payload) {
-    const struct readers *readers = arg;
-    readers->on_fanned(readers->arg, payload);
 }
 
 static void on_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
@@ -29,7 +23,6 @@ struct process_conns readers_count(const struct config_common *config) {
 }
 
 void readers_init(struct readers *readers, uv_loop_t *loop, const struct config_common *config) {
-    static const char *const channels[] = {CHANNEL_FANNED, NULL};
     struct db_conn_options options = {.url = config->database_url,
                                       .direct_url = config->direct_database_url,
                                       .application_name = "rowbell-gateway reads",
@@ -38,9 +31,8 @@ void readers_init(struct readers *readers, uv_loop_t *loop, const struct config_
                                       .arg = readers,
                                       .on_down = on_down};
     *readers = (struct readers){.other = readers_count(config).other ? db_conn_new(loop, &options) : NULL};
-    options.channels = channels;
+    options.session = true; // to the primary, which has the newest jobs
     options.on_up = on_up;
-    options.on_notify = on_notify;
     readers->primary = db_conn_new(loop, &options);
 }
 
@@ -55,6 +47,7 @@ struct db_conn *readers_use(struct readers *readers, enum reader_use use) {
 }
 
 void readers_close(struct readers *readers) {
+    readers->on_fanned = NULL;
     db_conn_close(readers->primary, NULL, NULL);
     db_conn_close(readers->other, NULL, NULL);
 }

@@ -10,7 +10,7 @@ enum { READERS_DEADLINE_MS = 10000 }; // of every statement, because they wait f
 enum reader_use { READER_REPLAY, READER_REPLAY_ON_PRIMARY, READER_RECEIPTS };
 
 struct readers {
-    // The receipts set these. They hear of the primary's connection, which listens to rowbell_fanned.
+    // The receipts set these. They hear of the primary's connection, and of rowbell_fanned from the stream's session.
     void *arg;
     void (*on_up)(void *arg);
     void (*on_fanned)(void *arg, const char *payload);

@@ -69,6 +69,7 @@ table_migrations = [
   '0068_erasure.sql',
   '0069_release.sql',
   '0070_stranded_changes.sql',
+  '0071_readings.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

@@ -1111,34 +1111,41 @@ create type rowbell.template_part as (
 
 -- A change of an object, on its way through a builder.
 create type rowbell.object_change as (
-  seq       bigint,                                     -- The event of the root or of a child.
-  key       text,                                       -- The key of the root.
-  op        text,                                       -- create, update or delete.
-  scope     text,                                       -- The root's scope. For a child's change, it is NULL until the root is read.
-  of_child  boolean,                                    -- Only children have changed.
-  is_wanted boolean,                                    -- The type needs an event of it. Otherwise it is only for the stream.
-  object    jsonb,                                      -- The fields that are known so far.
-  problem   text,                                       -- Why its event cannot be made.
-  plan      int,                                        -- The place of its type's plan.
-  links     jsonb,                                      -- The captured values of the root's columns that joins follow.
-  is_cut    boolean,                                    -- The object has lost members because of its size.
-  new       jsonb,                                      -- The root's columns that computed members read, after the change.
-  old       jsonb                                       -- The same before the change. NULL for a create.
+  seq          bigint,                                  -- The event of the root or of a child.
+  key          text,                                    -- The key of the root.
+  op           text,                                    -- create, update or delete.
+  scope        text,                                    -- The root's scope. For a child's change, it is NULL until the root is read.
+  of_child     boolean,                                 -- Only children have changed.
+  is_wanted    boolean,                                 -- The type needs an event of it. Otherwise it is only for the stream.
+  object       jsonb,                                   -- The fields that are known so far.
+  problem      text,                                    -- Why its event cannot be made.
+  plan         int,                                     -- The place of its type's plan.
+  links        jsonb,                                   -- The captured values of the root's columns that joins follow.
+  is_cut       boolean,                                 -- The object has lost members because of its size.
+  new          jsonb,                                   -- The root's columns that computed members read, after the change.
+  old          jsonb,                                   -- The same before the change. NULL for a create.
+  was_poisoned boolean,                                 -- Its job was poisoned before, so a version is reserved for it.
+  has_departed boolean,                                 -- A later transaction may have taken the root from its scope.
+  slow_member  text                                     -- The computed member that has used up the statement's time.
 );
 
 -- What a builder knows of a type and its tables.
 create type rowbell.object_plan as (
-  place         int,                                    -- Its place among the plans of the builder, from 1.
-  declared      rowbell.object_types,                   -- The type, from rowbell.built_types.
-  reader        rowbell.subscriptions,                  -- The subscription as which it reads rows and values.
-  root          rowbell.published,                      -- The table whose rows are the objects.
-  members       text[],                                 -- The members of a whole object.
-  sources       jsonb,                                  -- The columns whose rights its documents have.
-  fault         text,                                   -- Why its changes cannot be found.
-  privacy_fault text,                                   -- Why its events must not be stored.
-  compute_fault text,                                   -- Why its members must not be computed.
-  outline       jsonb,                                  -- Of a tracked type: see schema/objects/track_shapes.sql.
-  gates         jsonb                                   -- Of a tracked type: see rowbell.track_gates.
+  place             int,                                -- Its place among the plans of the builder, from 1.
+  declared          rowbell.object_types,               -- The type, from rowbell.built_types.
+  root              rowbell.published,                  -- The table whose rows are the objects.
+  members           text[],                             -- The members of a whole object.
+  sources           jsonb,                              -- The columns whose rights its documents have.
+  fault             text,                               -- Why its changes cannot be found.
+  privacy_fault     text,                               -- Why its events must not be stored.
+  compute_fault     text,                               -- Why its members must not be computed.
+  outline           jsonb,                              -- Of a tracked type: see schema/objects/track_shapes.sql.
+  gates             jsonb,                              -- Of a tracked type: see rowbell.track_gates.
+  name              text,                               -- The name of the type.
+  reading           rowbell.reading,                    -- How its whole objects are read.
+  condition         jsonpath,                           -- Its condition on captured values.
+  condition_columns text[],                             -- As in subscriptions.
+  condition_sides   text[]                              -- As in subscriptions.
 );
 
 -- The argument of the function that computes the members of a type.
@@ -1169,4 +1176,37 @@ create type rowbell.erasure as (
   running       bigint,                                 -- How many of these jobs were being sent.
   deletes       bigint,                                 -- How many of these jobs were deletes.
   named_deletes text[]                                  -- The first of those, for a message.
+);
+
+-- What the documents of a table have: see schema/documents/.
+create type rowbell.reading as (
+  owner       name,                                     -- The role whose rights apply.
+  columns     text[],                                   -- The table's columns; NULL for all.
+  names       text[],                                   -- The member for each of them; NULL if they keep their names.
+  tree        jsonb,                                    -- The joins, as the member `joined` of an object; NULL without them.
+  joins       text[],                                   -- The root's joins to read; NULL for all.
+  scope_node  int,                                      -- The parent that has the scope. The nodes from 2 to it are no part of a document.
+  whole_scope boolean,                                  -- A row's scope is read with its subscope.
+  links       text[],                                   -- Columns of the root that joins follow. A document has them in rowbell_links.
+  links_given boolean,                                  -- Joins follow the values in the query's third parameter instead.
+  inputs      text[],                                   -- Names that the root includes. A document has their present values in
+                                                        -- rowbell_inputs.
+  computes_by regproc,                                  -- If set, it has instead rowbell_computed: the result of this function for them.
+  computed    jsonb,                                    -- The first argument of that function.
+  checked     oid[]                                     -- The table of each node, if the caller has examined them before.
+);
+
+-- An object event that is about to be recorded.
+create type rowbell.built_object as (
+  seq         bigint,                                   -- See events.
+  occurred_at timestamptz,                              -- See events.
+  type_id     int,                                      -- See events.
+  scope       text,                                     -- See events.
+  subject     text,                                     -- See events.
+  data        jsonb,                                    -- The root's key and the operation.
+  document    jsonb,                                    -- The object and its version.
+  sources     jsonb,                                    -- The reference to its note in source_notes.
+  cause       bigint,                                   -- The change that it was built from.
+  has_context boolean,                                  -- It gets the context of that change. NULL: if both have the same tenant.
+  note        text                                      -- Its name in objects_made; NULL if it needs no note there.
 );

@@ -24,12 +24,17 @@ select rowbell.publish('posts');
 select rowbell.publish_table('stock', '{"include": ["amount"], "context": true}');
 select rowbell.publish_table('orders', '{"include": ["total"], "watch": ["status"], "net": true}');
 select rowbell.add_index('feed', '{posts.*}',
-  options => '{"target": "postgres", "columns": ["likes"], "join": ["users.age"]}');"""
+  options => '{"target": "postgres", "columns": ["likes"], "join": ["users.age"]}');
+create table lines (id int primary key, order_id int references orders, amount int);
+select rowbell.publish_table('lines', '{"include": ["order_id"]}'), rowbell.set_stream(false);
+select rowbell.declare_type('order.large'), rowbell.set_type_source('order.large',
+  '{"from": "orders", "columns": ["total"], "join": ["lines.amount"], "condition": "$.new.total > 99"}');"""
 
 NAMES = """\
 from rowbell.published_named('tags') as tags, rowbell.published_named('users') as users,
      rowbell.published_named('posts') as posts, rowbell.published_named('stock') as stock,
-     rowbell.published_named('orders') as orders, rowbell.subscriptions as feed, pg_attribute as age
+     rowbell.published_named('orders') as orders, rowbell.subscriptions as feed, pg_attribute as age,
+     rowbell.index_reading(feed, posts) as reading, rowbell.object_types as large
 where feed.name = 'feed' and age.attrelid = 'users'::regclass and age.attname = 'age'"""
 
 HEADER = f"""\
@@ -52,6 +57,9 @@ Each call runs as `select rowbell.CALL`, followed by:
 ```"""
 
 CALLS = (
+    "builder_loop_sql('CHANGES', ' CLAUSES', computes => true)",
+    "builder_read_sql((rowbell.object_plans(large.subscription_id))[1], alone => true)",
+    "builder_sql(large.subscription_id, alone => false)",
     "backup_grants_sql('backup')",
     "capture_adapt_sql(tags, 'update')",
     "capture_body(stock, 'update')",
@@ -98,21 +106,22 @@ CALLS = (
     "column_json_sql('text'::regtype, 'r.name')",
     "compute_query_sql(rowbell.compute_parse('select count(*) from public.tags where name = new.status', 'public'), "
     "orders, false)",
-    "index_documents_sql(feed, posts, 'public.posts', null)",
-    "join_scope_sql(jsonb_build_object('whole_scope', true), "
+    "document_sql(reading, posts, '$1')",
+    "documents_sql(rowbell.reading_of(current_user, '{}'), users)",
+    """join_scope_sql(jsonb_populate_record(reading, '{"whole_scope": true}'), """
     "jsonb_populate_record(posts, jsonb_build_object('subscope', array['id'])), null)",
-    "index_rows_sql(posts, '{likes}', 'public.posts', null)",
     "join_links_sql(users.relation, '{id}', '{[7],[8]}')",
     "join_list_sql('r.{name} as l{place}', '{a,b}')",
     "json_object_sql(array['$$id$$, r.id', '$$likes$$, r.likes'])",
     "join_match_sql('{owner_id,owner_type}', 'parent', '{id}', 'Post')",
-    """join_links_given_sql(posts, '{id}', '["id"]')""",
-    "join_object_sql(feed.settings, array[posts, users], 1)",
+    "join_links_given_sql(posts, '{id}', '{id}')",
+    "join_object_sql(reading, array[posts, users], 1)",
     "join_parents_sql(feed.settings, array[posts, users], 2, '{[7]}', true)",
     "key_values_sql(users, '$1')",
     "row_alive_sql(tags)",
     "row_key_columns_sql(users)",
     "row_scope_sql(tags)",
+    "stamp_sql('{users}', array[current_user], null, null)",
     "table_page_sql(users, true, 'public.users', '')",
 )
 
@@ -126,6 +135,9 @@ def run_calls(url: str) -> dict[str, str]:
 
 
 def wrap(sql: str) -> str:
+    # Plans and OIDs differ from one database to the next.
+    sql = re.sub(r"""E?'(\{")?\(1,(?:[^']|'')*'""", lambda plan: "PLANS" if plan[1] else "PLAN", sql)
+    sql = re.sub(r"\d{5,}(?='?::(oid|regclass))|(?<=trusted\(')\d+|(?<=accepted\(')\d+", "OID", sql)
     lines = []
     for line in textwrap.dedent(sql).strip("\n").splitlines():
         indent = " " * (len(line) - len(line.lstrip()) + 4)

@@ -1,7 +1,7 @@
 // index_turns: shares the time of the indexes' session equally between the owners of the subscriptions.
 //
 // One statement that reads documents runs at a time. The next is the oldest of the owner that has had the least time.
-// An owner saves no time while it has no work. The database ends each turn (schema/index/index_turn.sql).
+// An owner saves no time while it has no work. The database ends each turn (schema/documents/index_turn.sql).
 #pragma once
 #include "common/db/db_conn.h"
 

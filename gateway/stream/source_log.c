@@ -71,12 +71,16 @@ static void on_follow_down(void *arg, struct db_conn *conn, const struct error *
 
 static void on_notify(void *arg, const char *channel, const char *payload) {
     struct source_log *source = arg;
-    source->listener.on_news(source->listener.arg, strtoll(payload, NULL, 10));
+    if (strcmp(channel, CHANNEL_FANNED) != 0) {
+        source->listener.on_news(source->listener.arg, strtoll(payload, NULL, 10));
+    } else if (source->readers->on_fanned) {
+        source->readers->on_fanned(source->readers->arg, payload);
+    }
 }
 
 static void feed_start(void *arg, const struct stream_listener *listener) {
-    static const char *const with_redis[] = {CHANNEL_STREAM, NULL};
-    static const char *const without_redis[] = {CHANNEL_STREAM, CHANNEL_STREAM_NO_REDIS, NULL};
+    static const char *const with_redis[] = {CHANNEL_STREAM, CHANNEL_FANNED, NULL};
+    static const char *const without_redis[] = {CHANNEL_STREAM, CHANNEL_STREAM_NO_REDIS, CHANNEL_FANNED, NULL};
     struct source_log *source = arg;
     source->listener = *listener;
     source->follow = db_conn_new(source->loop, &(struct db_conn_options){

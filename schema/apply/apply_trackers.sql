@@ -11,8 +11,8 @@ begin
             where rowbell.owns(caller, step.relation)
            union all
            select * from rowbell.object_type_named(step.name) k
-            where step.object = 'type' and rowbell.may_manage(caller, (rowbell.object_reader(k)).owner)) o
-    cross join rowbell.object_reader(o) r;
+            where step.object = 'type' and rowbell.may_manage(caller, (rowbell.object_head(k)).owner)) o
+    cross join rowbell.object_head(o) r;
 end $$;
 
 -- Removes a part of the copies that no type needs any more, as the housekeeper would. Returns their number, or NULL if
@@ -58,7 +58,7 @@ begin
            exists (select from rowbell.processes p where p.program = 'rowbell-dispatcher')
       from rowbell.tracker_states() s
      where s.begun_at is null and exists (
-             select from rowbell.object_types o cross join rowbell.object_reader(o) r
+             select from rowbell.object_types o cross join rowbell.object_head(o) r
               where o.subscription_id = s.id and (o.file = file_name or r.name = type_name)
                 and rowbell.may_manage(caller, r.owner));
 end $$;

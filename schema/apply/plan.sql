@@ -28,7 +28,7 @@ returns setof rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   section constant jsonb := document -> 'tables';
-  readers constant rowbell.subscriptions[] := rowbell.plan_readers(document, schemas);
+  types   constant rowbell.object_types[] := rowbell.plan_object_types(document, schemas);
   chosen  record;
   step    rowbell.plan_step;
 begin
@@ -45,7 +45,7 @@ begin
       then format('%s and %s give it different options: exclude it from one', chosen.entry, chosen.other)
       else chosen.problem end;
     step.derived := coalesce(section -> chosen.entry -> 'derived', case when step.problem is null then
-      rowbell.plan_derived(chosen.relation, section -> chosen.entry, readers, document, prune) end);
+      rowbell.plan_derived(chosen.relation, section -> chosen.entry, types, document, prune) end);
     return next case when step.problem is not null then step
                      else rowbell.plan_one(step, section -> chosen.entry, document, prune, adopt) end;
   end loop;

@@ -13,10 +13,10 @@ exception when data_exception then
   return null;
 end $$;
 
--- Returns the reader that a type will have, with only the columns that its source names. `planned` has the tables of
+-- Returns a type as it will be, with only the columns that its source names. `planned` has the tables of
 -- the document. Returns NULL if the source is wrong, which the type's step reports.
-create or replace function rowbell.plan_reader(type text, source jsonb, planned rowbell.published[])
-returns rowbell.subscriptions
+create or replace function rowbell.plan_object_type(type text, source jsonb, planned rowbell.published[])
+returns rowbell.object_types
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   declared rowbell.object_types := rowbell.object_type_named(type);
@@ -27,23 +27,23 @@ begin
     declared.settings :=
       rowbell.object_settings(source, rowbell.published_planned(source ->> 'from', planned), planned);
   end if;
-  declared.settings := declared.settings || jsonb_strip_nulls(jsonb_build_object(
-    'fields', coalesce(source -> 'columns', '[]'),
-    'ignores_updates', nullif(not rowbell.object_takes(declared, 'update'), false)));
-  return rowbell.object_reader(declared);
+  declared.settings := declared.settings || jsonb_build_object('fields', coalesce(source -> 'columns', '[]'));
+  perform rowbell.object_row_condition(declared);   -- it may be no jsonpath
+  return declared;
 exception when data_exception then
   return null;
 end $$;
 
--- Returns the readers of a document's object types. Of a wrong source it takes the right parts, so that no fault is
+-- Returns a document's object types in that way. Of a wrong source it takes the right parts, so that no fault is
 -- reported which only follows from another.
-create or replace function rowbell.plan_readers(document jsonb, schemas name[]) returns rowbell.subscriptions[]
+create or replace function rowbell.plan_object_types(document jsonb, schemas name[])
+returns rowbell.object_types[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   planned rowbell.published[];
   entry   record;
-  reader  rowbell.subscriptions;
-  readers rowbell.subscriptions[] := '{}'::rowbell.subscriptions[];
+  wanted  rowbell.object_types;
+  types   rowbell.object_types[] := '{}'::rowbell.object_types[];
 begin
   for entry in select e.key as type, rowbell.entry_source(e.value) as source from jsonb_each(document -> 'types') e
                 where document ? 'tables' and e.value -> 'from' is not null loop
@@ -52,11 +52,11 @@ begin
         from rowbell.plan_tables_chosen(document -> 'tables', schemas) c
        where c.problem is null and not document -> 'tables' -> c.entry @> '{"schema_scope": true}'
        order by c.relation, c.by_name desc));
-    reader := rowbell.plan_reader(entry.type, entry.source, planned);
-    readers := readers || case when reader.settings is not null then array[reader] else array(
-      select rowbell.plan_reader(entry.type, p.part, planned) from rowbell.source_parts(entry.source) p) end;
+    wanted := rowbell.plan_object_type(entry.type, entry.source, planned);
+    types := types || case when wanted.settings is not null then array[wanted] else array(
+      select rowbell.plan_object_type(entry.type, p.part, planned) from rowbell.source_parts(entry.source) p) end;
   end loop;
-  return readers;
+  return types;
 end $$;
 
 -- Returns what a document does to a stored definition:
@@ -68,7 +68,7 @@ create or replace function rowbell.plan_type_fate(declared rowbell.object_types,
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  given constant jsonb := document -> 'types' -> (rowbell.object_reader(declared)).name;
+  given constant jsonb := document -> 'types' -> (rowbell.object_head(declared)).name;
 begin
   return case
     when declared.settings ? 'until_seq' then 'ends'
@@ -119,7 +119,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
     select n.*
-      from rowbell.built_types() o cross join rowbell.object_reader(o) r cross join rowbell.object_needs(r, was) n
+      from rowbell.built_types() o cross join rowbell.object_needs(o, was) n
      where case rowbell.plan_type_fate(o, document, prune)
              when 'ends' then rowbell.ending_type_needs(o, was.name) when 'edits' then false else true end
     union
@@ -150,9 +150,9 @@ return case when need <> 'watch' or (written).watch is null then null
             when rowbell.track_watch_fault(written, array[name]) is not null
               then rowbell.column_to_read(written, name) end;
 
--- Returns the options to derive for a table with the entry `given`. `readers` is the result of plan_readers.
+-- Returns the options to derive for a table with the entry `given`. `types` is the result of plan_object_types.
 create or replace function rowbell.plan_derived(
-  relation oid, given jsonb, readers rowbell.subscriptions[], document jsonb, prune boolean)
+  relation oid, given jsonb, types rowbell.object_types[], document jsonb, prune boolean)
 returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -164,7 +164,7 @@ declare
   watch   text[];
   net     boolean;
 begin
-  if cardinality(readers) = 0 and before = '{}' then
+  if cardinality(types) = 0 and before = '{}' then
     return before;
   end if;
   written := rowbell.plan_written(relation, given);
@@ -175,7 +175,7 @@ begin
          array_agg(c) filter (where c is not null and n.need = 'root link'), bool_or(n.need = 'net'),
          array_agg(distinct w collate "C" order by w collate "C") filter (where w is not null)
     into columns, links, net, watch
-    from (select o.*, false from unnest(readers) r cross join rowbell.object_needs(r, written) o
+    from (select o.*, false from unnest(types) r cross join rowbell.object_needs(r, written) o
           union
           select l.*, true from rowbell.plan_lasting_needs(was, document, prune) l where before <> '{}')
       as n (need, name, only_keeps)

@@ -1,5 +1,5 @@
 -- The schema and the example of an object type's data. They come from the catalog, and no row is read.
--- index/join_read.sql explains the tree of joins in `settings`.
+-- documents/join_read.sql explains the tree of joins in `settings`.
 
 -- Returns the schema of a joined column's values, without null. Unlike capture, rowbell.column_json_sql writes every
 -- type that is not built in as its text.

@@ -127,18 +127,19 @@ end $$;
 create or replace function rowbell.rescue_jobs(builder int, seqs bigint[]) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  no_limit constant int := 2 ^ 30;
-  plans    constant rowbell.object_plan[] := rowbell.object_plans(builder);
-  plan     rowbell.object_plan;
-  changes  rowbell.object_change[];
+  plan    rowbell.object_plan;
+  changes rowbell.object_change[];
 begin
-  foreach plan in array plans loop
+  foreach plan in array rowbell.object_plans(builder) loop
     continue when not rowbell.object_feeds_stream(plan.declared);
     if (plan.declared).source ? 'track' then
       return false;
     end if;
-    changes := rowbell.object_find_changes(plan, seqs, true, no_limit);
-    perform rowbell.objects_store(plans, rowbell.object_streamed(plan.reader, changes), '{}', null, fans_out => false);
+    plan.place := 1;
+    changes := rowbell.object_streamed(plan, rowbell.builder_changes(
+      array[plan], seqs, true, array[rowbell.object_lookups(plan, seqs, true)]));
+    perform rowbell.builder_store(array[plan], seqs, array(select c from unnest(changes) c where not c.is_wanted),
+                                  null, fans_out => false);
     if exists (select from unnest(changes) c
                 where c.problem is not null
                   and (c.key is null or (plan.declared).settings ? 'scope_node' and c.scope is null)) then

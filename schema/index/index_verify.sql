@@ -104,7 +104,8 @@ declare
   publication constant rowbell.published := rowbell.verify_table(target, table_name, trusted);
   checked     constant oid[] := rowbell.verify_joined(target, publication, trusted);
   keys        constant text[] := case
-    when side = 'rows' then rowbell.index_next_keys(target, publication, after_key, "limit")
+    when side = 'rows' then rowbell.documents_next_keys(
+      rowbell.index_reading(target, publication), publication, after_key, "limit")
     else coalesce(listed, array(
       select d.key from rowbell.search d
        where d.subscription_id = target.id and d.name = publication.name

@@ -90,7 +90,7 @@ begin
         backfill_table := event.data ->> 'table';
         row_version := coalesce(row_version, event.data ->> 'version');
       elsif op is null and row_version is not null then
-        caused_us := (date_part('epoch', rowbell.cause_time(seq)) * 1000000)::bigint;
+        caused_us := (date_part('epoch', rowbell.document_time(stored)) * 1000000)::bigint;
       end if;
       return next;
     end loop;

@@ -19,127 +19,143 @@ begin
     target.condition);
 end $$;
 
--- Fans out events that the caller has locked or written, in the order of the array, which must be that of their seqs.
--- It stops at the first one that it must leave to a relay's general pass. `fanned` counts the events before that one,
--- and `jobs` their ready jobs. Without `judges` it stops at any condition, because only a relay can put a slow one
--- aside.
---
--- It notifies the dispatchers, so the caller sets synchronous_commit first. If that commit waits for the disk, it
--- holds NOTIFY's lock meanwhile, and a writer that wakes a relay waits for it.
-create or replace function rowbell.fan_out_few(events rowbell.events[], judges boolean, out fanned int, out jobs int)
-language plpgsql as $$
+-- True if a subscription gets a ready job for each event that is routed to it, as in relay/sql/match.sql.
+create or replace function rowbell.subscription_is_simple(target rowbell.subscriptions) returns boolean
+language sql immutable
+return (target).state = 'active' and not (target)."coalesce" and (target).condition is null
+       and not (target).takes_turns;
+
+-- Sends the hints for some new jobs, one for each kind, as relay/sql/enqueue.sql does. The arrays have an element for
+-- each job, in the order of the seqs.
+create or replace function rowbell.jobs_wake(ids int[], kinds text[], seqs bigint[]) returns void
+language plpgsql strict as $$
 declare
-  -- Above these, the general pass is cheaper.
-  most_targets  constant int := 8;   -- of one event
-  verdicts_left int := case when judges then 6 else 0 end;
-  event         rowbell.events;
-  matched       rowbell.events;      -- `targets` are those of its type and scope
-  targets       rowbell.subscriptions[];
-  target        rowbell.subscriptions;
-  verdict       jsonb;
-  takers        int[];
-  -- The hints for dispatchers, as in relay/sql/enqueue.sql.
-  kinds         text[] := array[]::text[];
-  shards        text[];              -- for each of the kinds
-  woken         int[] := array[]::int[];
+  woken   int[] := array[]::int[];
+  lanes   text[] := array[]::text[];   -- each is a kind and a shard
+  hinted  text[] := array[]::text[];   -- the kinds
+  hints   text[];                      -- for each of them
+  lane    text;
+  ignored text;
 begin
-  fanned := 0;
-  jobs := 0;
-  <<batch>>
-  foreach event in array coalesce(events, '{}') loop
-    if event.key is null then
-      exit when event.op is not null;   -- it may be a DDL event, which subscriptions can skip
-      perform from rowbell.schedule_runs r where r.event_seq = event.seq;
-      exit when found;                  -- it may replace earlier runs
-    end if;
-    if (event.type_id, event.scope) is distinct from (matched.type_id, matched.scope) then
-      matched := event;
-      -- One query, so that a subscription and its routes are of the same snapshot.
-      targets := array(select (select s from rowbell.subscriptions s where s.id = r.subscription_id)
-                         from rowbell.routes_matching(event.type_id, event.scope) r
-                        order by r.subscription_id limit most_targets + 1);
-      exit when cardinality(targets) > most_targets;
-    end if;
-
-    takers := array[]::int[];
-    foreach target in array targets loop
-      exit batch when target.takes_turns is not false;
-      if target."coalesce" then
-        exit batch when exists (select from unnest(events) l where l.subject = event.subject and l.seq > event.seq);
-      end if;
-      if target.condition is not null then
-        exit batch when verdicts_left = 0 or target.condition_aside;
-        verdicts_left := verdicts_left - 1;
-        verdict := rowbell.plain_verdict(target, event);
-        continue when verdict in ('false', 'null');
-        exit batch when verdict is distinct from 'true';
-      end if;
-      takers := array_append(takers, target.id);
-    end loop;
-
-    -- Only the transaction that marks an event gives it jobs (G3).
-    update rowbell.events e set fanned_out_at = now(), fanout = takers, fanout_via = null
-     where e.seq = event.seq and e.fanned_out_at is null;
-    exit when not found;
-    fanned := fanned + 1;
-    foreach target in array targets loop
-      continue when target.id <> all (takers);
-      if target.state <> 'active' then
-        insert into rowbell.jobs_waiting (subscription_id, event_seq, state, subject)
-          values (target.id, event.seq, 'held',
-                  case when target.ordered
-                       then rowbell.order_key(event.subject, event.scope, target.order_by_scope) end);
-        continue;
-      end if;
-      insert into rowbell.jobs (subscription_id, event_seq) values (target.id, event.seq);
-      jobs := jobs + 1;
-      continue when target.id = any (woken);
-      woken := array_append(woken, target.id);
-      kinds := case when target.kind = any (kinds) then kinds else array_append(kinds, target.kind) end;
-      shards[array_position(kinds, target.kind)] :=
-        concat_ws(' ', shards[array_position(kinds, target.kind)], target.kind, target.id % :SHARD_COUNT, event.seq);
-    end loop;
-    exit when cardinality(woken) > 100;   -- a hint has at most 8,000 bytes
+  for nth in 1 .. cardinality(ids) loop
+    continue when ids[nth] = any (woken);
+    woken := array_append(woken, ids[nth]);
+    lane := concat(kinds[nth], ' ', ids[nth] % :SHARD_COUNT);
+    continue when lane = any (lanes);
+    lanes := array_append(lanes, lane);
+    hinted := case when kinds[nth] = any (hinted) then hinted else array_append(hinted, kinds[nth]) end;
+    hints[array_position(hinted, kinds[nth])] :=
+      concat_ws(' ', hints[array_position(hinted, kinds[nth])], lane, seqs[nth]);
   end loop;
-
-  for nth in 1 .. cardinality(kinds) loop
-    perform rowbell.jobs_hint(concat(shards[nth], ' /', array_to_string(woken, ',')));
+  for nth in 1 .. cardinality(hinted) loop
+    ignored := rowbell.jobs_hint(concat(
+      hints[nth], case when cardinality(woken) <= 500 then ' /' || array_to_string(woken, ',') end));
   end loop;
 end $$;
 
 -- INTERNAL for relay.
 -- Folds and fans out a batch that the caller has locked; the arguments are those of rowbell.net_fold. Its next query
--- sees what the fold has written, so no second pass is needed.
+-- sees what the fold has written, so no second pass is needed. It stops at the first event that it must leave to a
+-- general pass.
 --   uncovered       how many events the fold has left
 --   events, jobs    how many of them were fanned out, and their ready jobs
 --   oldest, newest  when they were captured
+--
+-- It notifies the dispatchers, so the caller sets synchronous_commit first. If that commit waits for the disk, it
+-- holds NOTIFY's lock meanwhile, and a writer that wakes a relay waits for it.
 create or replace function rowbell.pass_few(
   flagged tid[], seqs bigint[],
   out uncovered int, out events int, out jobs int, out oldest timestamptz, out newest timestamptz)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  small_bytes constant int := 65536;   -- the general pass need not read an event's data
-  event       rowbell.events;
-  batch       rowbell.events[];
-  done        record;
+  -- Above these, the general pass is cheaper.
+  small_bytes   constant int := 65536;   -- it need not read an event's data
+  most_targets  constant int := 8;       -- of one event
+  verdicts_left int := 6;
+  next          record;
+  event         rowbell.events;
+  target        rowbell.subscriptions;
+  verdict       jsonb;
+  takers        int[];
+  fanned        bigint[];
+  fanouts       text[];     -- for each of these
+  ids           int[];      -- these three have an element for each ready job
+  kinds         text[];
+  job_seqs      bigint[];
+  ignored       text;
 begin
   if seqs is null then
     return;
-  elsif flagged is not null then
-    perform rowbell.net_fold(flagged, seqs);
   end if;
+  ignored := rowbell.net_fold(flagged, seqs);
   uncovered := 0;
-  for event in select * from rowbell.events e where e.seq = any (seqs) order by e.seq loop
-    continue when coalesce(event.fanned_out_at, event.poisoned_at, event.retry_at) is not null;
-    if uncovered = coalesce(cardinality(batch), 0) and coalesce(pg_column_size(event.data), 0) <= small_bytes then
-      batch := array_append(batch, event);
-    end if;
+  events := 0;
+  <<batch>>
+  for next in
+      -- One query, so that a subscription and its routes are of the same snapshot.
+      select e as event, array(select (select s from rowbell.subscriptions s where s.id = r.subscription_id)
+                                 from rowbell.routes_matching(e.type_id, e.scope) r
+                                order by r.subscription_id limit most_targets + 1) as targets
+        from rowbell.events e
+       where e.seq = any (seqs) and coalesce(e.fanned_out_at, e.poisoned_at, e.retry_at) is null order by e.seq loop
+    event := next.event;
     uncovered := uncovered + 1;
     oldest := least(oldest, event.occurred_at);
     newest := greatest(newest, event.occurred_at);
+    continue when uncovered > events + 1 or cardinality(next.targets) > most_targets
+               or pg_column_size(event.data) > small_bytes;
+    if event.key is null then
+      continue when event.op is not null;   -- it may be a DDL event, which subscriptions can skip
+      perform from rowbell.schedule_runs r where r.event_seq = event.seq;
+      continue when found;                  -- it may replace earlier runs
+    end if;
+
+    takers := array[]::int[];
+    foreach target in array next.targets loop
+      continue batch when target.takes_turns is not false;
+      if target."coalesce" and cardinality(seqs) > 1 then
+        perform from rowbell.events l where l.seq = any (seqs) and l.seq > event.seq and l.subject = event.subject;
+        continue batch when found;
+      end if;
+      if target.condition is not null then
+        continue batch when verdicts_left = 0 or target.condition_aside;
+        verdicts_left := verdicts_left - 1;
+        verdict := rowbell.plain_verdict(target, event);
+        continue when verdict in ('false', 'null');
+        continue batch when verdict is distinct from 'true';
+      end if;
+      takers := array_append(takers, target.id);
+    end loop;
+
+    events := events + 1;
+    fanned := array_append(fanned, event.seq);
+    fanouts := array_append(fanouts, takers::text);
+    foreach target in array next.targets loop
+      continue when target.id <> all (takers);
+      if target.state = 'active' then
+        ids := array_append(ids, target.id);
+        kinds := array_append(kinds, target.kind);
+        job_seqs := array_append(job_seqs, event.seq);
+      else
+        insert into rowbell.jobs_waiting (subscription_id, event_seq, state, subject)
+          values (target.id, event.seq, 'held',
+                  case when target.ordered
+                       then rowbell.order_key(event.subject, event.scope, target.order_by_scope) end);
+      end if;
+    end loop;
   end loop;
-  perform rowbell.notify(:CHANNEL_FANNED, array_to_string(seqs, ' '));
-  done := rowbell.fan_out_few(batch, true);
-  events := done.fanned;
-  jobs := done.jobs;
+
+  update rowbell.events e
+     set fanned_out_at = now(), fanout = fanouts[array_position(fanned, e.seq)]::int[], fanout_via = null
+   where e.seq = any (fanned) and (e.fanned_out_at is null) is true;
+  get diagnostics jobs = row_count;
+  if jobs < events then   -- only the transaction that marks an event gives it jobs (G3)
+    raise exception 'another transaction has fanned out an event of this pass' using errcode = 'serialization_failure';
+  end if;
+  jobs := coalesce(cardinality(ids), 0);
+  if jobs > 0 then
+    insert into rowbell.jobs (subscription_id, event_seq) select unnest(ids), unnest(job_seqs);
+  end if;
+  ignored := rowbell.notify(:CHANNEL_FANNED, array_to_string(seqs, ' '));
+  ignored := rowbell.jobs_wake(ids, kinds, job_seqs);
 end $$;

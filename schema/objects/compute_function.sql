@@ -123,7 +123,7 @@ exception when others or query_canceled or assert_failure then
   raise exception using errcode = sqlstate, message = sqlerrm, column = coalesce(rowbell_member, '');
 end
 $body$,
-    'type', (rowbell.object_reader(declared)).name,
+    'type', (rowbell.object_head(declared)).name,
     'filter', case when declared.source #> '{track,where}' is not null
                    then e'\n    exit when rowbell_object -> ''rowbell_where'' = ''false'';' end,
     'tables', quote_literal(to_jsonb(array(
@@ -166,7 +166,7 @@ begin
              and oidvectortypes(f.proargtypes) = 'rowbell.compute_input, text'
              and f.proname = rowbell.compute_name(f.prosrc) and f.prosecdef and f.provolatile = 's'
              and f.proconfig = rowbell.compute_config()
-             and pg_get_userbyid(f.proowner) = (rowbell.object_reader(declared)).owner);
+             and pg_get_userbyid(f.proowner) = (rowbell.object_head(declared)).owner);
 end $$;
 
 -- True if setting a type's source again would change its function, or could find other types of results.
@@ -201,7 +201,7 @@ begin
   end if;
   signature := format('%I.%I(rowbell.compute_input, text)', computed ->> 'schema', computed ->> 'function');
   return coalesce(work, '{}') || jsonb_build_object(
-    'schema', computed -> 'schema', 'function', signature, 'owner', (rowbell.object_reader(declared)).owner,
+    'schema', computed -> 'schema', 'function', signature, 'owner', (rowbell.object_head(declared)).owner,
     'timestamps', declared.source -> 'timestamps',
     'probes', (select jsonb_object_agg(m ->> 'name', rowbell.compute_query_sql(
                         m, rowbell.published_named(declared.source ->> 'from'), is_probe => true))

@@ -53,24 +53,24 @@ begin
 end $$;
 
 -- Returns why a role may not read all that a type reads, or NULL if it may.
-create or replace function rowbell.object_denied(role name, reader rowbell.subscriptions) returns text
+create or replace function rowbell.object_denied(role name, declared rowbell.object_types) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  root constant rowbell.published := rowbell.published_named(rowbell.join_root(reader.settings));
+  root constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
 begin
   return rowbell.object_problem(coalesce(
-    rowbell.documents_denied(role, root, reader.settings),
-    rowbell.compute_denied(role, jsonb_path_query_array(reader.settings, '$.computed.members.tables[*]')),
+    rowbell.documents_denied(role, root, rowbell.object_settings_now(declared)),
+    rowbell.compute_denied(role, jsonb_path_query_array(declared.settings, '$.computed.members.tables[*]')),
     rowbell.table_denied(role, root, array(select rowbell.included_column(root, c)::text
-                                             from unnest(rowbell.object_captured_columns(reader, root)) as c))));
+                                             from unnest(rowbell.object_captured_columns(declared, root)) as c))));
 end $$;
 
 -- Returns why a type's owner may not read all that the type reads, or NULL if it may.
 create or replace function rowbell.object_owner_denied(declared rowbell.object_types) returns text
 language sql stable
-return (select rowbell.object_denied(r.owner, r) from rowbell.object_reader(declared) r);
+return rowbell.object_denied((rowbell.object_head(declared)).owner, declared);
 
--- Words a message of the readers of rows and values, which take a type for a subscription.
+-- Words a message about rights, which are those of subscriptions too, for a type.
 create or replace function rowbell.object_problem(message text) returns text
 language sql immutable
 return replace(replace(message, ', who owns the subscription,', ''), 'the subscription', 'the type');
@@ -129,9 +129,8 @@ return (select format('table %s has no column %I, which is its key, scope or sof
 create or replace function rowbell.object_fault_list(declared rowbell.object_types) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  reader constant rowbell.subscriptions := rowbell.object_reader(declared);
   root   constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
-  needed constant text[] := rowbell.object_captured_columns(reader, root);
+  needed constant text[] := rowbell.object_captured_columns(declared, root);
 begin
   if root.relation is null then
     return array[rowbell.object_table_fault(root, '{}')];
@@ -141,10 +140,10 @@ begin
     else array(select rowbell.object_table_fault(root, array[c]) from unnest(needed) as c
                 where rowbell.included_column(root, c) is null order by c)
          || array[rowbell.object_table_fault(root, needed), rowbell.object_parent_fault(declared)] end || array[
-    rowbell.join_unusable(root, reader.settings,
+    rowbell.join_unusable(root, rowbell.object_settings_now(declared),
                           array(select m from rowbell.managed m where m.published_id is not null)),
     (select min(coalesce(rowbell.object_address_fault(j.source), rowbell.table_computes(j.source, j.reads)))
-       from rowbell.join_sources(root, reader.settings) j),
+       from rowbell.join_sources(root, declared.settings) j),
     rowbell.object_privacy_fault(declared)] || array(select rowbell.compute_faults(declared, root)), null);
 end $$;
 
@@ -229,15 +228,18 @@ returns table (problem text, detail text, hint text)
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 declare
   root   constant text := declared.source ->> 'from';
-  reader rowbell.subscriptions := rowbell.object_reader(declared);
+  worker rowbell.subscriptions;
 begin
   if declared.source ? 'track' then   -- for it, these are faults
     return;
   end if;
-  reader.kind := 'worker';
-  reader.types := array(select root || '.' || op from unnest('{create,update,delete}'::text[]) as op
-                         where rowbell.object_takes(declared, op));
-  return query select * from rowbell.subscription_flaws(reader, array(
+  worker.kind := 'worker';
+  worker.owner := (rowbell.object_head(declared)).owner;
+  worker.types := array(select root || '.' || op from unnest(rowbell.object_operations(declared)) as op);
+  worker.condition := rowbell.object_condition(declared);
+  worker.settings :=
+    rowbell.object_settings_now(declared) || jsonb_build_object('include', declared.settings -> 'fields');
+  return query select * from rowbell.subscription_flaws(worker, array(
     select rowbell.published_named(t) from rowbell.object_followed_tables(declared) as t
      where t = root or rowbell.object_follows_children(declared)), caller);
 end $$;
@@ -249,7 +251,7 @@ declare
   flaw record;
 begin
   for flaw in select * from rowbell.object_type_flaws(caller, declared) loop
-    raise warning 'rowbell: type %: %', (rowbell.object_reader(declared)).name, concat_ws('. ', flaw.detail, flaw.hint);
+    raise warning 'rowbell: type %: %', (rowbell.object_head(declared)).name, concat_ws('. ', flaw.detail, flaw.hint);
   end loop;
 end $$;
 
@@ -262,7 +264,7 @@ begin
   perform rowbell.object_warn(caller, f.type, f.owner, f.fault) from rowbell.object_faults(table_name) f
     where not followers @> jsonb_build_array(jsonb_build_object('type', f.type)) order by f.type;
   perform rowbell.object_flaws_warn(caller, o)
-     from rowbell.object_types o cross join rowbell.object_reader(o) r
+     from rowbell.object_types o cross join rowbell.object_head(o) r
     where table_name in (select rowbell.object_followed_tables(o)) and rowbell.may_manage(caller, r.owner)
       and not followers @> jsonb_build_array(jsonb_build_object('type', r.name));
 end $$;

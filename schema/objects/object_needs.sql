@@ -2,16 +2,17 @@
 -- (apply/plan_derived.sql).
 
 -- Returns the columns of the root whose captured values a type needs.
-create or replace function rowbell.object_captured_columns(reader rowbell.subscriptions, root rowbell.published)
+create or replace function rowbell.object_captured_columns(declared rowbell.object_types, root rowbell.published)
 returns text[]
 language sql stable
-return array(select jsonb_array_elements_text((reader).settings -> 'fields')
-             union select jsonb_array_elements_text((reader).settings #> '{computed,columns}')
-             union select r.name from rowbell.condition_reads((reader).condition) r where r.name is not null
-             union select c from rowbell.join_nodes((reader).settings) n cross join unnest(n.ours) as c
+return array(select jsonb_array_elements_text((declared).settings -> 'fields')
+             union select jsonb_array_elements_text((declared).settings #> '{computed,columns}')
+             union select r.name from rowbell.condition_reads(rowbell.object_row_condition(declared)) r
+                    where r.name is not null
+             union select c from rowbell.join_nodes((declared).settings) n cross join unnest(n.ours) as c
                     where n.field = 'rowbell_scope' and c <> all ((root).key));
 
--- Returns all that the reader of a type needs of one table. `need` is one of:
+-- Returns all that a type needs of one table. `need` is one of:
 --   net        net changes; `name` is NULL
 --   value      a column's value under this name
 --   link       a column by which a joined row is found. The key will do, and so will any name in include.
@@ -19,39 +20,41 @@ return array(select jsonb_array_elements_text((reader).settings -> 'fields')
 --   gate       the same for a column that a tracked type reads of a shared row. Without it, each update of that row
 --              makes it read all the row's roots.
 --   watch      an event for each change of a column: a link, or one whose change `becomes` or `condition` looks for
-create or replace function rowbell.object_needs(reader rowbell.subscriptions, publication rowbell.published)
+create or replace function rowbell.object_needs(declared rowbell.object_types, publication rowbell.published)
 returns table (need text, name text)
 language plpgsql stable rows 5 set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    select 'watch', unnest(n.theirs) from rowbell.join_nodes(reader.settings) n where n.name = publication.name
+    select 'watch', unnest(n.theirs) from rowbell.join_nodes(declared.settings) n where n.name = publication.name
     union
-    select 'watch', unnest(n.ours) from rowbell.join_nodes(reader.settings) n
-     where reader.settings -> 'joined' -> (n.parent - 1) ->> 'name' = publication.name
+    select 'watch', unnest(n.ours) from rowbell.join_nodes(declared.settings) n
+     where declared.settings -> 'joined' -> (n.parent - 1) ->> 'name' = publication.name
     union
-    select 'watch', rowbell.included_column(publication, c)::text from rowbell.condition_follows(reader.condition) as c
-     where rowbell.join_root(reader.settings) = publication.name and not reader.settings ? 'ignores_updates';
-  if reader.settings ? 'unsent' then   -- it is tracked
+    select 'watch', rowbell.included_column(publication, c)::text
+      from rowbell.condition_follows(rowbell.object_row_condition(declared)) as c
+     where rowbell.join_root(declared.settings) = publication.name and rowbell.object_takes(declared, 'update');
+  if declared.settings ? 'unsent' then   -- it is tracked
     return query
-      select 'link', unnest(n.theirs) from rowbell.join_nodes(reader.settings) n where n.name = publication.name
+      select 'link', unnest(n.theirs) from rowbell.join_nodes(declared.settings) n where n.name = publication.name
       union
       select 'gate', c
-        from rowbell.join_nodes(reader.settings) n left join rowbell.join_nodes(reader.settings) m on m.parent = n.id
+        from rowbell.join_nodes(declared.settings) n
+        left join rowbell.join_nodes(declared.settings) m on m.parent = n.id
        cross join unnest(n.columns || m.ours) as c
-       where n.name = publication.name and not reader.settings -> 'children' @> to_jsonb(n.id)
+       where n.name = publication.name and not declared.settings -> 'children' @> to_jsonb(n.id)
          and c is distinct from publication.scope;
     return;
-  elsif rowbell.join_root(reader.settings) = publication.name then
+  elsif rowbell.join_root(declared.settings) = publication.name then
     return query
       select 'net', null
-      union select 'value', unnest(rowbell.object_captured_columns(reader, publication))
-      union select 'root link', unnest(n.ours) from rowbell.join_nodes(reader.settings) n where n.parent = 1;
+      union select 'value', unnest(rowbell.object_captured_columns(declared, publication))
+      union select 'root link', unnest(n.ours) from rowbell.join_nodes(declared.settings) n where n.parent = 1;
   end if;
   return query
-    select 'link', unnest(n.theirs) from rowbell.join_nodes(reader.settings) n where n.name = publication.name
+    select 'link', unnest(n.theirs) from rowbell.join_nodes(declared.settings) n where n.name = publication.name
     union
-    select 'net', null from rowbell.join_nodes(reader.settings) n
-     where n.name = publication.name and n.id = (reader.settings -> 'scope_node')::int;
+    select 'net', null from rowbell.join_nodes(declared.settings) n
+     where n.name = publication.name and n.id = (declared.settings -> 'scope_node')::int;
 end $$;
 
 -- Returns the options that apply has derived for a table, such as {"include": ["status"], "net": true}.

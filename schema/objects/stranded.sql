@@ -7,7 +7,7 @@ create or replace function rowbell.object_feeds_stream(declared rowbell.object_t
 returns boolean
 language sql stable
 return (declared).settings ? 'scope_node'
-       or (declared).settings @? '$.joined[1 to last] ? (@.name == $.joined[0].name)'
+       or rowbell.object_joins_itself(declared)
        or jsonb_array_length((declared).settings -> 'joined') > 1
           and (published_id = rowbell.object_root_id(declared)) is not true;
 

@@ -36,7 +36,7 @@ declare
   types constant text := (
     select string_agg(distinct case when rowbell.may_manage(caller, r.owner) then r.name
                                     else 'a type of another role' end, ', ')
-      from rowbell.track_types_decided(was) o cross join rowbell.object_reader(o) r);
+      from rowbell.track_types_decided(was) o cross join rowbell.object_head(o) r);
 begin
   if types is null then
     return null;
@@ -69,7 +69,7 @@ begin
     perform rowbell.refuse('rowbell.publish',
               case when rowbell.may_manage(caller, r.owner) then 'type ' || r.name else 'a type of another role' end
               || ' would stop: ' || rowbell.track_watch_fault(k.source, k.columns))
-       from rowbell.object_types o cross join rowbell.object_reader(o) r
+       from rowbell.object_types o cross join rowbell.object_head(o) r
       cross join rowbell.track_reads(o.settings, rowbell.published_named(o.source ->> 'from')) k
       where o.source ? 'track' and not o.source ? 'of' and wanted.name = any (rowbell.object_tables(o))
         and (k.source).id = wanted.id and not followers @> jsonb_build_array(jsonb_build_object('type', r.name));

@@ -87,7 +87,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return array(
     select rowbell.column_absence(root.relation, c)
-      from unnest(rowbell.object_captured_columns(rowbell.object_reader(declared), root)) as c
+      from unnest(rowbell.object_captured_columns(declared, root)) as c
      where rowbell.included_column(root, c) is null
     union all
     select coalesce(case when (r.source).key = '{}' or (r.source).capture <> 'rows'

@@ -4,9 +4,9 @@
 create or replace function rowbell.track_plan_check(caller name, plan rowbell.object_plan) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  perform rowbell.object_plan_check(caller, plan);
+  perform rowbell.plans_check(caller, array[plan]);
   if not (plan.declared).source ? 'track' then
-    raise exception 'type % is not tracked', (plan.reader).name using errcode = 'wrong_object_type';
+    raise exception 'type % is not tracked', plan.name using errcode = 'wrong_object_type';
   end if;
 end $$;
 
@@ -44,44 +44,36 @@ begin
          when 'true' then true when 'false' then false when 'null' then false end;
 end $$;
 
--- Records the event of one difference for a type. It has the time of the root's latest change, and its context if that
+-- Returns the event of one difference for a type. It has the time of the root's latest change, and its context if that
 -- was captured in the same tenant. `previous` gets the room that the object leaves.
-create or replace function rowbell.track_record(
+create or replace function rowbell.track_built(
   plan rowbell.object_plan, declared rowbell.object_types, side rowbell.object_change, changed text[], sources jsonb)
-returns rowbell.events
+returns rowbell.built_object
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   most     constant int := rowbell.object_most_bytes();
+  built    rowbell.built_object :=
+    rowbell.object_built(declared, side, plan.members, rowbell.sources_note(sources), most);
+  room     constant int := most - octet_length(built.document ->> 'object');
   previous jsonb;
-  cause    record;
 begin
-  if octet_length(side.object::text) > most then
-    side.object := rowbell.object_cut(side.object, most);
-    side.is_cut := true;
-  end if;
   if side.op = 'update' then
     previous := (select coalesce(jsonb_object_agg(m, side.old -> m), '{}') from unnest(changed) as m
                   where side.old ? m);
-    if octet_length(side.object::text) + octet_length(previous::text) > most then
-      previous := rowbell.object_cut(previous, most - octet_length(side.object::text));
+    if octet_length(previous::text) > room then
+      previous := rowbell.object_cut(previous, room);
     end if;
+    built.document := built.document || jsonb_build_object('changed', changed, 'previous', previous);
   end if;
-  select e.occurred_at, v.context, v.traceparent into cause
-    from rowbell.events e left join rowbell.event_values v
-      on v.event_seq = e.seq and v.subscription_id = 0 and e.key is not null
-     and rowbell.scope_tenant(e.scope) is not distinct from rowbell.scope_tenant(side.scope)
-   where e.seq = side.seq and declared.subscription_id = any (e.fanout);
-  return rowbell.object_event(
-    declared, side, plan.members, sources, coalesce(cause.occurred_at, now()), cause.context, cause.traceparent, null,
-    case when side.op = 'update' then jsonb_build_object('changed', changed, 'previous', previous) else '{}' end);
+  return built;
 end $$;
 
--- Records the events for the difference between a copy and its root's present object, and tells live pages what the
+-- Returns the events for the difference between a copy and its root's present object, and tells live pages what the
 -- root's own events do not. A root that changes its scope is a delete and a create. With a `problem`, it has done
 -- nothing.
 create or replace function rowbell.track_send(
   plan rowbell.object_plan, types rowbell.object_types[], root rowbell.due_roots, copy rowbell.tracked_copies,
-  present rowbell.object_change, out events rowbell.events[], out problem text)
+  present rowbell.object_change, out events rowbell.built_object[], out problem text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   former   constant record := rowbell.track_compare(plan, copy, present.object);
@@ -106,7 +98,7 @@ begin
       side.plan := nth;
       side.is_wanted := rowbell.track_wants(types[nth], root, side, former.changed);
       if side.is_wanted is null then
-        problem := format('the condition of %s is neither true nor false', (rowbell.object_reader(types[nth])).name);
+        problem := format('the condition of %s is neither true nor false', (rowbell.object_head(types[nth])).name);
         return;
       elsif side.is_wanted then
         wanted := array_append(wanted, side);
@@ -114,7 +106,7 @@ begin
     end loop;
   end loop;
   foreach side in array wanted loop
-    events := array_append(events, rowbell.track_record(
+    events := array_append(events, rowbell.track_built(
       plan, types[side.plan], side, former.changed,
       case side.op when 'create' then plan.sources else former.sources end));
   end loop;
@@ -137,7 +129,7 @@ begin
     return;
   elsif present.op = 'delete' or (plan.declared).settings ? 'scope_node' and copy.object is not null
                                  and copy.scope is distinct from present.scope then
-    perform rowbell.strand((plan.reader).id, array[root.last_seq], needs_reset => true);
+    perform rowbell.strand((plan.declared).subscription_id, array[root.last_seq], needs_reset => true);
   elsif present.scope is not null or (plan.root).scope is null and not (plan.declared).settings ? 'scope_node' then
     perform rowbell.object_stream(
       plan.declared, rowbell.object_change_of(null, root.last_seq, root.key, scope => present.scope), false);
@@ -151,8 +143,8 @@ create or replace function rowbell.track_fail(
 returns bigint
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  tracker constant int := (plan.reader).id;
-  message constant text := left(format('type %s: %s', (plan.reader).name, rowbell.object_problem(problem)), 1000);
+  tracker constant int := (plan.declared).subscription_id;
+  message constant text := left(format('type %s: %s', plan.name, rowbell.object_problem(problem)), 1000);
   job     bigint;
 begin
   if (select w.state = 'poisoned' from rowbell.jobs_waiting w
@@ -176,7 +168,7 @@ end $$;
 -- Makes `objects`, the result of track_read, the copies of the first of these roots. The others stay due. The tables
 -- must still be locked.
 --   sends     false while a baseline is taken
---   fans_out  as in objects_store
+--   fans_out  as in objects_record
 create or replace function rowbell.track_store(
   plan rowbell.object_plan, roots rowbell.due_roots[], objects rowbell.object_change[], sends boolean, fans_out boolean,
   ticket text default rowbell.caller_ticket())
@@ -184,7 +176,7 @@ returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  tracker constant int := (plan.reader).id;
+  tracker constant int := (plan.declared).subscription_id;
   today   constant bigint := rowbell.track_shape(plan);
   state   constant rowbell.trackers := (select t from rowbell.trackers t where t.subscription_id = tracker);
   types   rowbell.object_types[];
@@ -193,7 +185,7 @@ declare
   present rowbell.object_change;
   copy    rowbell.tracked_copies;
   sent    record;
-  events  rowbell.events[];
+  events  rowbell.built_object[];
   failed  bigint[];
 begin
   perform rowbell.track_plan_check(rowbell.caller_of(ticket), plan);
@@ -239,7 +231,7 @@ begin
       delete from rowbell.jobs_waiting w where w.subscription_id = tracker and w.event_seq = copy.failed_seq;
     end if;
     if present.is_cut then
-      perform rowbell.track_alert(tracker, (plan.reader).name, 'omitted', format(
+      perform rowbell.track_alert(tracker, plan.name, 'omitted', format(
         '%s/%s is too large, so changes of its omitted members make no event', (plan.root).name, root.key));
     end if;
   end loop;
@@ -252,5 +244,5 @@ begin
   if failed <> '{}' then
     perform rowbell.jobs_alert_poisoned(tracker, 'rejected', failed);
   end if;
-  perform rowbell.objects_announce(events, fans_out);
+  perform rowbell.objects_record(tracker, events, fans_out);
 end $$;

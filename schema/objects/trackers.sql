@@ -156,7 +156,7 @@ end $$;
 create or replace function rowbell.tracker_lock(plan rowbell.object_plan) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  id      constant int := (plan.reader).id;
+  id      constant int := (plan.declared).subscription_id;
   tracker rowbell.trackers;
   is_lost boolean;
 begin
@@ -169,7 +169,7 @@ begin
     insert into rowbell.trackers (subscription_id) values (id) on conflict do nothing;
     insert into rowbell.tracked_copies (subscription_id, key) values (id, rowbell.track_witness())
       on conflict do nothing;
-    perform rowbell.track_alert(id, (plan.reader).name, 'baseline', 'its copies were lost');
+    perform rowbell.track_alert(id, plan.name, 'baseline', 'its copies were lost');
   end if;
   update rowbell.trackers t set begun_at = null, walk_phase = null, walk_key = null, next_walk_seq = null
    where t.subscription_id = id and (is_lost or t.begun_at is null);   -- a baseline must be of one shape
@@ -183,8 +183,8 @@ create or replace function rowbell.track_shape_note(plan rowbell.object_plan) re
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   insert into rowbell.tracked_shapes (subscription_id, shape, outline, sources)
-    select (plan.reader).id, number, plan.outline, plan.sources from rowbell.track_shape(plan) as number
-     where (rowbell.track_shape_stored((plan.reader).id, number)).shape is null;
+    select (plan.declared).subscription_id, number, plan.outline, plan.sources from rowbell.track_shape(plan) as number
+     where (rowbell.track_shape_stored((plan.declared).subscription_id, number)).shape is null;
 end $$;
 
 -- True while a tracker has yet to read a root for a change up to this seq, whose job has ended. with_failed: a root

@@ -7,6 +7,20 @@ create or replace function rowbell.condition_may_read_values(condition jsonpath)
 language sql immutable
 return condition::text ~ '[.]"(old|new|changed|object|omitted|version|context|traceparent)"|[.][*]';
 
+-- Returns a column that a condition needs and `data` omits, or NULL. `columns` and `sides` are what it reads.
+create or replace function rowbell.condition_gap(columns text[], sides text[], unknown text[], data jsonb) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select o.name
+            from unnest(columns, sides) with ordinality as r (name, side, place)
+            join jsonb_array_elements_text(data -> 'omitted') with ordinality as o (name, place)
+              on o.name = coalesce(r.name, o.name)
+           where case r.side when 'any' then true
+                             when 'changed' then o.name = any (unknown)
+                             else not data -> r.side ? o.name end
+           order by r.place, o.place limit 1);
+end $$;
+
 -- Decides what a condition sees of a table's event whose data omits values; `data` and `unknown` come from
 -- rowbell.values_read. If the condition needs an omitted column, `missing` is its name and `data` is NULL.
 -- If neither the subscription nor the table includes columns, the condition sees only the row's address, because it
@@ -15,8 +29,6 @@ create or replace function rowbell.condition_despite_gaps(
   target rowbell.subscriptions, seq bigint, unknown text[], inout data jsonb, out missing text)
 language plpgsql stable as $$
 #variable_conflict use_variable
-declare
-  side text;
 begin
   if not target.settings ? 'include' then
     if not exists (select from rowbell.published p
@@ -27,20 +39,8 @@ begin
       return;
     end if;
   end if;
-  for nth in 1 .. cardinality(target.condition_sides) loop
-    side := target.condition_sides[nth];
-    continue when side in ('old', 'new') and not data ? side;
-    select o.name into missing from jsonb_array_elements_text(data -> 'omitted') as o (name)
-     where o.name = coalesce(target.condition_columns[nth], o.name)
-       and case side when 'any' then true
-                     when 'changed' then o.name = any (unknown)
-                     else not data -> side ? o.name end
-     limit 1;
-    if found then
-      data := null;
-      return;
-    end if;
-  end loop;
+  missing := rowbell.condition_gap(target.condition_columns, target.condition_sides, unknown, data);
+  data := case when missing is null then data end;
 end $$;
 
 -- Returns what conditions see of events. The arguments, `reader` and `denied` are those of rowbell.values_read. `data`

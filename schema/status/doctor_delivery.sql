@@ -164,10 +164,10 @@ begin atomic
     from rowbell.object_faults() f
   union all
   select case when f.problem <> 'column is not watched' then 'object type cannot match'
-              when exists (select from rowbell.condition_follows(r.condition)) then 'object type misses its change'
+              when exists (select from rowbell.condition_follows(rowbell.object_condition(o))) then 'object type misses its change'
               else 'object type misses updates' end,
          'type', r.name, f.detail, rowbell.remedy_of(command => array['type', 'show', r.name])
-    from rowbell.object_types o cross join rowbell.object_reader(o) r cross join rowbell.object_type_flaws(null, o) f
+    from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_type_flaws(null, o) f
    where f.problem in ('column is not watched', 'condition cannot match')
   union all
   select 'object is too large', 'type', c.type,

@@ -75,7 +75,8 @@ begin
   perform rowbell.refuse(called, (
     select string_agg(format('in the target it would not get %s: %s', n.key, n.value), '; ')
       from (select * from jsonb_each_text(needs) where not had ? key limit 5) n));
-  perform rowbell.refuse(called, rowbell.steering_denied(wanted, rowbell.values_relation(p.id)))
+  perform rowbell.refuse(called,
+                         rowbell.steering_denied(wanted.owner, wanted.steered_by, rowbell.values_relation(p.id)))
      from rowbell.values_tables(wanted) p where rowbell.included_names(p) && rowbell.values_columns(wanted);
   perform rowbell.objects_require_open(called, wanted) where wanted.changed_by is not null;
 end $$;

@@ -2,22 +2,21 @@
 
 -- Returns why a subscription that operators have steered may not read the values of a table, or NULL if it may.
 -- Operators see which events a condition matches, so they must be allowed to read the table themselves.
-create or replace function rowbell.steering_denied(target rowbell.subscriptions, relation oid) returns text
+create or replace function rowbell.steering_denied(owner name, steered_by name[], relation oid) returns text
 language sql stable set search_path = pg_catalog, pg_temp
 return (select format('the condition was chosen by role %I, who may not read table %s: '
-                      'a member of role %I must set it again', chooser, relation::regclass, (target).owner)
-          from unnest((target).steered_by) as chooser
-         where not rowbell.acts_as(chooser, (target).owner)
-           and rowbell.columns_denied(chooser, relation, null) is not null
+                      'a member of role %I must set it again', chooser, relation::regclass, owner)
+          from unnest(steered_by) as chooser
+         where not rowbell.acts_as(chooser, owner) and rowbell.columns_denied(chooser, relation, null) is not null
          limit 1);
 
--- Decides what a subscription may have of some stored values, if it wants these columns.
+-- Decides what a subscription or an object type may have of some stored values, if it wants these columns.
 --   relation  the table whose rights were checked; NULL if none of the values is wanted, or nobody may read them
---   denied    why the subscription's owner may not have them
+--   denied    why its owner may not have them
 --   names     the values that the owner may read: all stored ones, or only those among `columns`
 --   places    the place of each in the stored arrays; NULL if `names` has all, in their order
 create or replace function rowbell.values_rights(
-  target rowbell.subscriptions, columns text[], stored rowbell.event_values,
+  owner name, steered_by name[], columns text[], stored rowbell.event_values,
   out relation oid, out denied text, out names text[], out places int[])
 language plpgsql stable as $$
 declare
@@ -25,13 +24,13 @@ declare
 begin
   if stored.columns is not null then
     relation := rowbell.values_guardian(stored);
-    share := rowbell.values_share(target.owner, relation, columns, stored);
+    share := rowbell.values_share(owner, relation, columns, stored);
     relation := case when share.needed is not null then relation end;
   end if;
   if relation is not null then
-    denied := rowbell.columns_denied(target.owner, relation, share.needed);
-    if denied is null and target.steered_by is not null then
-      denied := rowbell.steering_denied(target, relation);
+    denied := rowbell.columns_denied(owner, relation, share.needed);
+    if denied is null and steered_by is not null then
+      denied := rowbell.steering_denied(owner, steered_by, relation);
     end if;
     names := share.names;
     places := share.places;

@@ -56,3 +56,17 @@ test('spared work: a build notifies a worker, but not the lanes of its own proce
     return !kinds.includes('webhook');
   });
 });
+
+test("spared work: a builder keeps its statement in a dispatcher's own session, and in none of a pooler", async t => {
+  const session = new pg.Client((await world(t, `${SCHEMA}; ${PAID}`)).url);
+  await session.connect();
+  // A pooler may prepare a client's unnamed statement under a name of its own.
+  const keptBy = async name => {
+    await session.query({ name, text: `select rowbell.build_objects(rowbell.index_turn_begin(subscription_id, 60000), '{}')
+                                         from rowbell.object_types` });
+    return (await session.query('select from pg_prepared_statements where from_sql')).rowCount;
+  };
+  const kept = [await keptBy('6f3a91c2'), await keptBy('dispatcher_index_build_objects')];
+  await session.end();
+  assert.deepEqual(kept, [0, 1]);
+});

@@ -101,7 +101,7 @@ test('stranded: a tenant in doubt is a reset', async t => {
 test('stranded: many jobs whose roots cannot be read share a reset, and later ones get the next', async t => {
   const pages = await open(t, TYPE);
   pages.admin('alter table comments drop constraint comments_issue_id_fkey; revoke select on issues from you');
-  pages.admin("insert into comments (issue_id, body) select 7, 'hi' from generate_series(1, 3)");
+  pages.admin("insert into comments (issue_id, body) select generate_series(101, 103), 'hi'");
   await pages.poisoned(3);
   await pages.gets(RESET);
 
@@ -109,7 +109,7 @@ test('stranded: many jobs whose roots cannot be read share a reset, and later on
   pages.admin(`create function young() returns trigger language plpgsql as
       'begin update rowbell.stream_log set appended_at = now() where op = ''damaged''; return null; end';
     create trigger young after insert or delete on rowbell.stranded_changes execute function young()`);
-  pages.admin("insert into comments (issue_id, body) select 7, 'hi' from generate_series(1, 250)");
+  pages.admin("insert into comments (issue_id, body) select generate_series(201, 450), 'hi'");
   await pages.poisoned(253);
   await pages.gets({ a: [] }, { waiting: 'true' });
   pages.admin("drop function young cascade; update rowbell.stream_log set appended_at = now() - interval '31 s'");

@@ -347,10 +347,10 @@ END_TEST
 START_TEST(an_operator_builds_nothing_that_it_may_not_read) {
     PGconn *conn = shop_open(BY_COLUMN), *login = PQconnectdb(fixture_login("rowbell_operator"));
     sql_run(conn, "revoke select on customers from public;" PAY(1));
-    ck_assert_str_eq(sql_error(login,
-                               "select rowbell.object_changes(p, array(select seq from rowbell.events), 1, null, null) "
-                               "from rowbell.object_types, unnest(rowbell.object_plans(subscription_id)) p"),
-                     "42501");
+    ck_assert_str_eq(
+        sql_error(login, "select rowbell.object_changes(array[p], array(select seq from rowbell.events), false, '{}') "
+                         "from rowbell.object_types, unnest(rowbell.object_plans(subscription_id)) p"),
+        "42501");
     assert_has(PQerrorMessage(login), "grant select on public.customers");
     ck_assert_str_eq(sql_error(login, "select rowbell.object_preview('paid', '1')"), "42501");
     ck_assert_str_eq(sql_error(login, "select rowbell.set_type_source('paid', '{\"from\": \"orders\"}')"), "42501");

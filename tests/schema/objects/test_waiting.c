@@ -176,18 +176,41 @@ START_TEST(only_a_failed_build_needs_a_lease_and_each_has_an_attempt) {
 }
 END_TEST
 
+START_TEST(one_job_that_fails_its_statement_is_found_among_the_others) {
+    PGconn *conn = shop_open(BY_COLUMN), *admin = fixture_admin();
+    sql_run(admin, "create function fail() returns trigger language plpgsql as 'begin raise ''broken''; end';"
+                   "create trigger fail before insert on rowbell.events for each row"
+                   "  when (new.op is null and new.subject = 'orders/7') execute function fail()");
+    sql_run(conn, "update orders set total = 6");
+    relay_once();
+    shop_start();
+    sql_wait(admin, HANG_MS, "select count(*) = 29 from objects");
+    ck_assert_str_eq(sql_text(admin, "select string_agg(distinct e.subject || ' ' || a.error, ', ')"
+                                     "  from rowbell.attempts a join rowbell.events e on e.seq = a.event_seq"
+                                     " where a.class <> 'delivered'"),
+                     "orders/7 broken");
+}
+END_TEST
+
 START_TEST(a_forged_plan_reads_nothing) {
-    static const char *const forgeries[] = {"reader.owner := 'pg_read_all_data'", "reader.id := 1",
-                                            "reader.settings := reader.settings || '{\"include\": [\"status\"]}'"};
+    static const char *const forgeries[] = {"reading.owner := 'pg_read_all_data'",
+                                            "declared.subscription_id := 1",
+                                            "declared.settings := declared.settings || '{\"fields\": [\"status\"]}'",
+                                            "reading.links := '{status}'",
+                                            "reading.names := '{status}'",
+                                            "reading.inputs := '{status}'",
+                                            "plan.condition := '$.new.status == \"open\"'"};
     shop_open(BY_COLUMN);
     PGconn *login = PQconnectdb(fixture_login(_i ? "rowbell_operator" : "rowbell_dispatcher"));
     for (size_t i = 0; i < sizeof forgeries / sizeof *forgeries; i++) {
-        char sql[500];
+        char sql[600];
         snprintf(sql, sizeof sql,
                  "do $$ declare plan rowbell.object_plan := (select (rowbell.object_plans(min(subscription_id)))[1]"
-                 "  from rowbell.object_types); reader rowbell.subscriptions := plan.reader;"
-                 "begin %s; plan.reader := reader; perform rowbell.object_changes(plan, '{1}', 1, null, null); end $$",
-                 forgeries[i]);
+                 "  from rowbell.object_types); reading rowbell.reading := plan.reading;"
+                 "  declared rowbell.object_types := plan.declared;"
+                 "begin %s; plan.reading := reading; plan.declared := declared;"
+                 "  perform rowbell.%s(array[plan], '{1}', false, '{}'); end $$",
+                 forgeries[i], _i ? "object_changes" : "builder_changes");
         ck_assert_str_eq(sql_error(login, sql), "55006");
     }
     PQfinish(login);
@@ -205,6 +228,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, a_renamed_type_begins_where_it_has_ended);
     add_long_test(tcase, a_type_that_returns_has_no_event_of_the_time_between);
     add_long_test(tcase, only_a_failed_build_needs_a_lease_and_each_has_an_attempt);
+    add_long_test(tcase, one_job_that_fails_its_statement_is_found_among_the_others);
     add_long_loop_test(tcase, a_forged_plan_reads_nothing, 0, 2);
 }
 

@@ -49,8 +49,8 @@ static const char *index_all(PGconn *dispatcher) {
         "array(select seq from rowbell.events)) w where s.kind = 'index'");
 }
 static const char *const keys_next = "select string_agg(k, ' ') from rowbell.published_tables() p, "
-                                     "rowbell.subscriptions s, unnest(rowbell.index_next_keys(s, p, "
-                                     "null, 10)) k where s.kind = 'index'";
+                                     "rowbell.subscriptions s, unnest(rowbell.documents_next_keys("
+                                     "rowbell.index_reading(s, p), p, null, 10)) k where s.kind = 'index'";
 
 #define INDEX "(select id from rowbell.subscriptions where kind = 'index')"
 
@@ -63,7 +63,7 @@ static const char *const add_posts =
 #define KEPT_PLANS "select count(*) from pg_prepared_statements where from_sql and statement ~ 'asked'"
 
 static void expect_read(PGconn *dispatcher, const char *expected) {
-    PGresult *result = PQexecPrepared(dispatcher, "read", 0, NULL, NULL, NULL, 0);
+    PGresult *result = PQexecPrepared(dispatcher, "dispatcher_read", 0, NULL, NULL, NULL, 0);
     ck_assert_msg(PQntuples(result) == 1, "%s", PQerrorMessage(dispatcher));
     ck_assert_str_eq(PQgetvalue(result, 0, 0), expected);
     PQclear(result);
@@ -78,7 +78,7 @@ START_TEST(a_kept_plan_follows_migrations_and_rights) {
     sql_run(dispatcher, READ_IN_A_TURN); // not prepared, as behind a pooler
     ck_assert_int_eq(sql_int(dispatcher, KEPT_PLANS), 0);
 
-    PQclear(PQprepare(dispatcher, "read", READ_IN_A_TURN, 0, NULL));
+    PQclear(PQprepare(dispatcher, "dispatcher_read", READ_IN_A_TURN, 0, NULL));
     expect_read(dispatcher, "{\"n\": 1, \"id\": 1}");
     sql_run(admin, "alter table posts alter n type boolean using true");
     expect_read(dispatcher, "{\"n\": true, \"id\": 1}");
@@ -89,19 +89,20 @@ START_TEST(a_kept_plan_follows_migrations_and_rights) {
     sql_run(admin, "grant select on posts to rowbell_dispatcher");
 
     sql_run(dispatcher, "do $$ begin execute (select string_agg('deallocate ' || name, ';') "
-                        "from pg_prepared_statements where from_sql and name ~ '_now'); end $$");
+                        "from pg_prepared_statements where from_sql); end $$");
     expect_read(dispatcher, "{\"n\": true, \"id\": 1}");
 
     for (int i = 0; i < 80; i++) {
         char sql[200];
         snprintf(sql, sizeof sql,
                  "alter table posts add a%d int default 1; update rowbell.subscriptions "
-                 "set settings = settings || '{\"nth\": %d}' where name = 'i'",
+                 "set settings = settings || '{\"columns\": [\"a%d\"]}' where name = 'i'",
                  i, i);
         sql_run(admin, sql);
-        PQclear(PQexecPrepared(dispatcher, "read", 0, NULL, NULL, NULL, 0));
+        PQclear(PQexecPrepared(dispatcher, "dispatcher_read", 0, NULL, NULL, NULL, 0));
     }
     ck_assert_int_eq(sql_int(dispatcher, KEPT_PLANS), 64);
+    sql_run(admin, "update rowbell.subscriptions set settings = settings - 'columns' where name = 'i'");
     ck_assert_int_eq(sql_int(dispatcher, "select count(*) from jsonb_each((" READ_IN_A_TURN ")::jsonb)"), 82);
 }
 END_TEST
@@ -343,7 +344,7 @@ START_TEST(a_view_in_the_place_of_a_table_is_not_read) {
     assert_no_loot(admin);
     // A FROM clause that was made before it took the place.
     ck_assert_str_eq(sql_error(dispatcher,
-                               "begin; select rowbell.index_lock(s, p) from rowbell.subscriptions s, "
+                               "begin; select rowbell.table_open(s.owner, p, null) from rowbell.subscriptions s, "
                                "rowbell.published_tables() p where s.kind = 'index'; select * from own.posts"),
                      "55000");
     sql_run(dispatcher, "rollback");
@@ -568,7 +569,7 @@ START_TEST(no_policy_runs_if_bypassrls_is_revoked_after_the_check) {
     PGconn *admin = indexed_posts(), *dispatcher = login("rowbell_dispatcher");
     sql_run(admin, "alter table app.posts enable row level security; create policy p on app.posts using (false)");
     give(admin, "alter role %s bypassrls", dispatcher);
-    sql_run(dispatcher, "begin; select rowbell.index_lock(s, p) "
+    sql_run(dispatcher, "begin; select rowbell.table_open(s.owner, p, null) "
                         "from rowbell.subscriptions s, rowbell.published_tables() p where s.kind = 'index'");
     ck_assert_int_eq(sql_int(dispatcher, "select count(*) from app.posts"), 2);
     give(admin, "alter role %s nobypassrls", dispatcher);

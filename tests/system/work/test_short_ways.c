@@ -60,13 +60,12 @@ START_TEST(the_short_ways_fold_and_notify_in_one_pass) {
 }
 END_TEST
 
-// A builder passes events by value, and they may be out of date.
 START_TEST(the_short_ways_give_no_jobs_to_a_marked_event) { // G3
     PGconn *conn = set_up();
-    sql_run(conn, "insert into orders (total) values (1);"
-                  "create table unmarked as select array_agg(e) as events from rowbell.events e");
+    sql_run(conn, "insert into orders (total) values (1)");
     sql_run(conn, PASS_FEW "; delete from rowbell.jobs");
-    ck_assert_str_eq(sql_text(conn, "select rowbell.fan_out_few(events, false) from unmarked"), "(0,0)");
+    ck_assert_str_eq(sql_text(conn, "select jobs from rowbell.pass_few(null, array(select seq from rowbell.events))"),
+                     "0");
 }
 END_TEST
 

@@ -6,9 +6,10 @@
 -- for a lock only a second. Returns the subscription, so that the call can be an argument of the function it limits.
 create or replace function rowbell.index_turn_begin(subscription int, ms int) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  ignored constant text := concat(set_config('rowbell.index_turn', coalesce(ms || ' ms', ''), true),
+                                  case when ms < 1000 then set_config('lock_timeout', '1s', true) end);
 begin
-  perform set_config('rowbell.index_turn', coalesce(ms || ' ms', ''), true);
-  perform set_config('lock_timeout', '1s', true) where ms < 1000;
   return subscription;
 end $$;
 

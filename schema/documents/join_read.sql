@@ -1,7 +1,7 @@
 -- Reads the joined tables of a document. The rules of rows/table_open.sql hold for each of them.
 --
--- join_declare.sql stores a tree in settings.joined, as an array of nodes. The first node is the root: the table whose
--- rows are the documents. A node has these members:
+-- join_tree.sql makes a tree. It is stored in settings.joined, as an array of nodes. The first node is the root: the
+-- table whose rows are the documents. A node has these members:
 --   id, parent    places in the array, from 1. A parent comes before its children.
 --   name          the name of a published table
 --   field         the node's member in the parent's object
@@ -92,10 +92,9 @@ end $$;
 
 -- INTERNAL for dispatcher, operator.
 -- Locks and checks the table of each node, and returns the tables. Queries must be made from this result: a second
--- lookup could find another table under the same name. For that reason, a caller that has examined the tables before
--- passes them as `checked`; others pass NULL. `opened` has the tables that the caller has just opened.
+-- lookup could find another table under the same name. `opened` has the tables that the caller has just opened.
 create or replace function rowbell.join_lock(
-  target rowbell.subscriptions, publication rowbell.published, checked oid[], opened oid[] default '{}')
+  reading rowbell.reading, publication rowbell.published, opened oid[] default '{}')
 returns rowbell.published[]
 language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 declare
@@ -103,16 +102,16 @@ declare
   node_table record;
   fault      text;
 begin
-  for node_table in select * from rowbell.join_sources(publication, target.settings) loop
+  for node_table in select * from rowbell.join_sources(publication, reading.tree) loop
     if (node_table.source).relation = any (opened) then
-      perform rowbell.table_admit_columns(target.owner, node_table.source, node_table.reads);
+      perform rowbell.table_admit_columns(reading.owner, node_table.source, node_table.reads);
     elsif (node_table.source).relation is not null then
-      perform rowbell.table_open(target.owner, node_table.source, node_table.reads);
+      perform rowbell.table_open(reading.owner, node_table.source, node_table.reads);
     end if;
-    fault := rowbell.join_unreadable(node_table.node, node_table.source, node_table.reads, target.settings);
+    fault := rowbell.join_unreadable(node_table.node, node_table.source, node_table.reads, reading.tree);
     if fault is not null then
       raise exception '%', fault using errcode = 'invalid_table_definition';
-    elsif checked[node_table.node] <> (node_table.source).relation::oid then
+    elsif reading.checked[node_table.node] <> (node_table.source).relation::oid then
       raise exception 'table % was replaced meanwhile', (node_table.source).name
         using errcode = 'serialization_failure';
     end if;
@@ -125,14 +124,14 @@ exception when insufficient_privilege then
 end $$;
 
 -- INTERNAL for dispatcher, operator.
--- Returns true, or raises an error if a document has become too large. Queries call it for each joined row, so they
+-- Returns true, or raises 54R01 if a document has become too large. Queries call it for each joined row, so they
 -- stop before they have read a million rows.
 create or replace function rowbell.join_fits(bytes bigint) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if bytes > rowbell.index_document_max_bytes() then
     raise exception 'with its joined rows, the row has more bytes than a document may have (%)',
-      rowbell.index_document_max_bytes() using errcode = 'program_limit_exceeded';
+      rowbell.index_document_max_bytes() using errcode = '54R01';
   end if;
   return true;
 end $$;
@@ -166,11 +165,11 @@ begin
 end $$;
 
 -- Writes a row's link to a node as l1, l2 and so on. The `given` columns come from the JSON object $3.
-create or replace function rowbell.join_links_given_sql(root rowbell.published, columns text[], given jsonb)
+create or replace function rowbell.join_links_given_sql(root rowbell.published, columns text[], given text[])
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return string_agg(format(case when given ? c.name then '($3::jsonb ->> %1$L)::%2$s' else '"rowbell$r".%3$I' end,
+  return string_agg(format(case when c.name = any (given) then '($3::jsonb ->> %1$L)::%2$s' else '"rowbell$r".%3$I' end,
                            c.name, format_type(rowbell.type_base(a.atttypid), -1), a.attname)
                     || ' as l' || c.place, ', ')
     from unnest(columns) with ordinality as c (name, place)
@@ -181,7 +180,8 @@ end $$;
 -- Returns the SQL expression for the object of a node's row, which has the alias "rowbell$r". A child's subquery uses
 -- the same alias and so hides the parent's row. Therefore it first copies the parent's link to "rowbell$p". A table
 -- with a scope gives only its rows of the document's scope, whatever the foreign keys allow.
-create or replace function rowbell.join_object_sql(settings jsonb, sources rowbell.published[], node int) returns text
+create or replace function rowbell.join_object_sql(reading rowbell.reading, sources rowbell.published[], node int)
+returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   members text[];
@@ -192,31 +192,28 @@ declare
   value   text;
 begin
   select m.members, m.bytes into members, bytes
-    from rowbell.row_members(sources[node], rowbell.index_columns(settings -> 'joined' -> (node - 1))) m;
-  if node = 1 and settings ? 'links' then   -- see objects/object_types.sql
-    members := members || format('%L, %s', 'rowbell_links', rowbell.json_object_sql(
-      (rowbell.row_members(sources[1], rowbell.call_texts(settings, 'links'))).members));
+    from rowbell.row_members(sources[node], rowbell.index_columns(reading.tree -> 'joined' -> (node - 1))) m;
+  if node = 1 and reading.links is not null then
+    members := members || ('''rowbell_links'', '
+                           || rowbell.json_object_sql((rowbell.row_members(sources[1], reading.links)).members));
   end if;
-  if node = 1 and settings ? 'inputs' and not settings ? 'only' then
-    members := members || format('%L, %s', 'rowbell_inputs', rowbell.json_object_sql(
-      (rowbell.row_members(sources[1], rowbell.call_texts(settings, 'inputs'))).members));
+  if node = 1 and reading.inputs is not null then
+    value := rowbell.json_object_sql((rowbell.row_members(sources[1], array(
+      select coalesce(rowbell.included_column(sources[1], i), i)::text from unnest(reading.inputs) as i),
+      reading.inputs)).members);
+    members := members || case when reading.computes_by is null then '''rowbell_inputs'', ' || value else format(
+      '''rowbell_computed'', %s(%L, %s, "rowbell$d".scope)', reading.computes_by, reading.computed, value) end;
   end if;
-  if node = 1 and settings ? 'computes_by' then
-    members := members || format(
-      '%L, %s(%L, %s, "rowbell$d".scope)', 'rowbell_computed', (settings ->> 'computes_by')::regproc,
-      settings -> 'computed',
-      rowbell.json_object_sql((rowbell.row_members(sources[1], rowbell.call_texts(settings, 'inputs'))).members));
-  end if;
-  for child in select * from rowbell.join_nodes(settings) n where n.parent = node loop
-    continue when child.id <= (settings -> 'scope_node')::int or node = 1 and not settings -> 'only' ? child.field;
+  for child in select * from rowbell.join_nodes(reading.tree) n where n.parent = node loop
+    continue when child.id <= reading.scope_node or node = 1 and child.field <> all (reading.joins);
     source := sources[child.id];
     -- `offset 0` keeps the child's subquery a lookup by the link of one parent.
     rows := format(
       '(select %s) as "rowbell$p" cross join lateral ('
       'select %s, %s from %s as "rowbell$r" where %s and %s and %s %s) as o (value, %s)',
-      rowbell.join_links_given_sql(sources[node], child.ours, case
-        when node = 1 and settings -> 'links_given' = 'true' then settings -> 'links' end),
-      rowbell.join_object_sql(settings, sources, child.id),
+      rowbell.join_links_given_sql(sources[node], child.ours,
+                                   case when node = 1 and reading.links_given then reading.links end),
+      rowbell.join_object_sql(reading, sources, child.id),
       rowbell.row_key_columns_sql(source), source.relation,
       rowbell.join_match_sql(rowbell.columns_to_read(source, child.theirs), '"rowbell$p"', child.ours, child.type),
       rowbell.row_alive_sql(source),
@@ -229,7 +226,7 @@ begin
       'from (select o.*, sum(octet_length(o.value::text)) over (rows unbounded preceding) as bytes from %s) as w '
       'where rowbell.join_fits(w.bytes) and w.value is not null)',
       rowbell.join_list_sql('w.k{place}', source.key), rows) end;
-    if settings -> 'joined' -> (node - 1) -> 'through' = 'true' then
+    if reading.tree -> 'joined' -> (node - 1) -> 'through' = 'true' then
       return value;
     end if;
     members := members || format('%L, %s', child.field, value);
@@ -239,18 +236,19 @@ begin
               else format('case when rowbell.join_fits(%s) then %s end', bytes, value) end;
 end $$;
 
--- Writes the scope that an object has (objects/object_types.sql): as in an event of its root, or of its last parent.
+-- Writes the scope that an object has: as in an event of its root, or of its last parent.
 -- A parent that is missing or soft-deleted gives none. Returns NULL for an index.
-create or replace function rowbell.join_scope_sql(settings jsonb, root rowbell.published, sources rowbell.published[])
+create or replace function rowbell.join_scope_sql(
+  reading rowbell.reading, root rowbell.published, sources rowbell.published[])
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   node  record;
   scope text;
 begin
-  if settings ? 'scope_node' then
-    for node in select * from rowbell.join_nodes(settings) n
-                 where n.id <= (settings -> 'scope_node')::int order by n.id desc loop
+  if reading.scope_node is not null then
+    for node in select * from rowbell.join_nodes(reading.tree) n
+                 where n.id <= reading.scope_node order by n.id desc loop
       scope := format(
         '(select %s from (select %s) as "rowbell$p", %s as "rowbell$r" where %s and %s limit 1)',
         coalesce(scope, rowbell.capture_scope_sql(sources[node.id], '"rowbell$r"')),
@@ -263,34 +261,26 @@ begin
     end loop;
     return scope;
   end if;
-  return case when settings ? 'whole_scope' and root.subscope is not null
+  return case when reading.whole_scope and root.subscope is not null
               then rowbell.capture_scope_sql(rowbell.published_to_read(root), '"rowbell$r"') end;
 end $$;
 
--- Returns the query of index_rows_sql, with the joined tables in its documents, and locks those tables. One statement
--- reads them all, so a document comes from one snapshot. `source` is the result of index_lock.
-create or replace function rowbell.index_documents_sql(
-  target rowbell.subscriptions, publication rowbell.published, source text, checked oid[])
-returns text
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  sources rowbell.published[];
-  joins   text;
+-- Returns the tables and columns that a document is read from today, each with its number and its name.
+create or replace function rowbell.document_tables(publication rowbell.published, settings jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 begin
-  if rowbell.join_root(target.settings) = publication.name then
-    -- A separate statement: see table_open.
-    sources := rowbell.join_lock(target, publication, checked, opened => array[publication.relation::oid]);
-    joins := rowbell.join_object_sql(target.settings, sources, 1);
-  end if;
-  return rowbell.index_rows_sql(publication, rowbell.index_columns(target.settings), source, joins,
-                                rowbell.join_scope_sql(target.settings, publication, sources));
-end $$;
-
--- Returns the fields of a document in the order of their weights, or NULL if all weigh the same.
-create or replace function rowbell.index_fields(settings jsonb) returns text[]
-language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
-begin
-  return case when settings ? 'columns'
-              then rowbell.index_columns(settings)
-                   || array(select n.field from rowbell.join_nodes(settings) n where n.parent = 1 order by n.id) end;
+  return (
+    select coalesce(jsonb_agg(jsonb_build_object(
+             'relation', c.oid, 'schema', (select n.nspname from pg_namespace n where n.oid = c.relnamespace),
+             'name', c.relname,
+             'columns', (select jsonb_object_agg(a.attname, a.attnum) from pg_attribute a
+                          where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped
+                            and (t.reads is null and a.attgenerated in ('', 's') or a.attname = any (names))))
+             order by t.node), '[]')
+      from (select 0, publication, rowbell.index_columns(settings)
+            union all
+            select j.* from rowbell.join_sources(publication, settings) j where settings ? 'joined'
+           ) as t (node, source, reads)
+     cross join lateral (select * from pg_class o where o.oid = (t.source).relation offset 0) c
+     cross join rowbell.columns_to_read(t.source, t.reads || ((t.source).key || (t.source).scope)::text[]) as names);
 end $$;

@@ -1,0 +1,195 @@
+-- Reads documents by their keys, with the rights of the current user. One statement has a row with its joined rows, so
+-- a document comes from one snapshot. rows/table_open.sql makes the reads safe.
+
+-- Returns each key once, in the order in which they first appear. So the oldest jobs are the last to be postponed.
+create or replace function rowbell.index_distinct_keys(keys text[]) returns text[]
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(select k.key from unnest(keys) with ordinality as k (key, place) group by k.key order by min(k.place));
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- The message for a table that cannot be read, with a remedy if one is known.
+create or replace function rowbell.index_problem(state text, message text, p rowbell.published) returns text
+language sql stable
+return case when state = '42501' and message like 'permission denied for %'
+              then format('%s: grant select on %s to %I', message, p.relation::regclass, current_user)
+            when state = '42703'
+              then format('%s: the document needs a column that table %s does not have', message,
+                          p.relation::regclass)
+            else message end;
+
+-- Opens the tables of a reading, and writes the query for the row whose key is the expression `asked`. It has no result
+-- if the row is deleted. The key must also be spelt as the row's: 1.50 equals 1.5, but is another document.
+--   scope     the row's, or its parent's
+--   bytes     of its columns; where possible, they are counted before the values are fetched
+--   document  NULL if these are too many
+-- With the expression `tenant`, it finds only the rows of that scope, unless its value is NULL.
+create or replace function rowbell.document_sql(
+  reading rowbell.reading, publication rowbell.published, asked text, tenant text default null)
+returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  table_sql constant text := rowbell.table_open(reading.owner, publication, reading.columns);
+  sources   rowbell.published[];
+  joins     text;
+  own       record;
+begin
+  if rowbell.join_root(reading.tree) = publication.name then
+    sources := rowbell.join_lock(reading, publication, opened => array[publication.relation::oid]);
+    joins := rowbell.join_object_sql(reading, sources, 1);
+  end if;
+  publication := rowbell.published_to_read(publication);
+  own := rowbell.row_members(
+    publication, coalesce(reading.columns, array_remove(rowbell.table_columns(publication.relation), null)::text[]),
+    reading.names);
+  -- `offset 0` has the size computed once.
+  return rowbell.fill($sql$
+        select "rowbell$d".scope, "rowbell$d".bytes,
+               case when "rowbell$d".bytes <= {most bytes} then {members} end as document
+          from {table} as "rowbell$r"
+         cross join lateral (select {scope} as scope, {bytes} as bytes offset 0) as "rowbell$d"
+         where ({key columns}) = ({key values}) and {key} = {asked} and {alive}{tenant}
+         limit 1$sql$,
+    'most bytes', rowbell.index_document_max_bytes()::text,
+    'scope', coalesce(rowbell.join_scope_sql(reading, publication, sources), rowbell.row_scope_sql(publication)),
+    'members', concat_ws(' || ', case when own.members is not null or joins is null
+                                      then rowbell.json_object_sql(own.members) end, joins),
+    'table', table_sql,
+    'bytes', coalesce(own.bytes, '0::bigint'),
+    'key columns', rowbell.row_key_columns_sql(publication),
+    'key values', rowbell.key_values_sql(publication, asked),
+    'key', rowbell.capture_key_sql(publication.relation, publication.key, '"rowbell$r"'),
+    'asked', asked,
+    'alive', rowbell.row_alive_sql(publication),
+    'tenant', ' and (' || tenant || ' is null or "rowbell$d".scope = ' || tenant || ')');
+end $$;
+
+-- The same for the keys $1, in the scope $2 (NULL: all). A row has the place of its key, the key, its scope, its
+-- document and a problem. The document is NULL if the row is deleted, outside the scope, or too large: the problem.
+-- Keys that come after the end of the turn (index_turn.sql) have no row. Here the turn counts from the second key, so
+-- that slow planning cannot use it up.
+create or replace function rowbell.documents_sql(reading rowbell.reading, publication rowbell.published) returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.fill($sql$
+    select asked.i, asked.key, found.scope,
+           case when size.bytes <= {most bytes} then found.document end as document,
+           case when size.bytes > {most bytes}
+                then 'the row has ' || size.bytes || ' bytes, more than a document may have ({most bytes})'
+           end as problem
+      from unnest($1::text[]) with ordinality as asked (key, i)
+      left join lateral ({document}) as found on true
+     cross join lateral (select greatest(found.bytes, octet_length(found.document::text)) as bytes offset 0) as size
+     where asked.i = 1
+        or ((select clock_timestamp() + rowbell.index_turn_length()) <= clock_timestamp()) is not true$sql$,
+    'most bytes', rowbell.index_document_max_bytes()::text,
+    'document', rowbell.document_sql(reading, publication, 'asked.key', '$2::text'));
+end $$;
+
+-- Writes the stamp of a reading (rows/kept_statements.sql).
+create or replace function rowbell.reading_stamp(reading rowbell.reading, publication rowbell.published) returns text
+language sql stable
+return rowbell.stamp_sql((publication).name || array(select n.name from rowbell.join_nodes((reading).tree) n
+                                                      where rowbell.join_root((reading).tree) = (publication).name),
+                         array[(reading).owner], null, null);
+
+-- Returns the rows of the query `around` documents_sql, which stands there as %s. `links` is its third parameter: see
+-- join_links_given_sql. A dispatcher keeps the query, but a large batch is planned for the tables as they are now.
+-- A kept query locks its tables only when it runs, so this waits no longer than table_open.
+create or replace function rowbell.documents_query(
+  reading rowbell.reading, publication rowbell.published, around text, keys text[], scope text, links jsonb)
+returns setof record
+language plpgsql rows 10 set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan
+set lock_timeout = '1ms' as $$
+declare
+  most_keys constant int := 50;
+  kept      constant text :=
+    case when cardinality(keys) <= most_keys then rowbell.kept_name(row(reading, publication)::text || around) end;
+  ignored   constant text := rowbell.table_settings();
+  begun     text[];
+  query     text;
+begin
+  if kept is not null then
+    begin
+      return query execute format('execute %I (%L, %L, %L)', kept, keys, scope, links);
+      return;
+    exception when others then
+      if not rowbell.kept_may_be_outdated(sqlstate) then
+        raise;
+      elsif rowbell.keep_clear(kept) then
+        begun := rowbell.keep_begin(kept, rowbell.reading_stamp(reading, publication));
+      end if;
+    end;
+  end if;
+  query := format(around, rowbell.documents_sql(reading, publication));
+  if begun is not null then
+    perform rowbell.keep_query(kept, begun, rowbell.reading_stamp(reading, publication), '{text[],text,jsonb}', query);
+  end if;
+  return query execute query using keys, scope, links;
+exception when lock_not_available then
+  raise exception 'an index of table % or of its joins is locked by another transaction', publication.relation
+    using errcode = 'object_in_use';
+end $$;
+
+-- Returns a row for each key, in their order. After an error it goes on with one key, then two, four and so on. A key
+-- that fails alone has a problem. Errors that no single row causes are raised.
+--   is_large   the problem is the document's size
+--   postponed  the turn is over, or the earlier documents have too many bytes. The first key is never postponed.
+create or replace function rowbell.documents_read(
+  reading rowbell.reading, publication rowbell.published, keys text[], tenant text default null,
+  links jsonb default null)
+returns table (key text, scope text, document text, problem text, is_large boolean, postponed boolean)
+language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
+#variable_conflict use_column
+declare
+  most_bytes constant int := 16777216;   -- bounds a dispatcher's memory
+  -- The sort computes all rows before it returns one. Rows returned before an error would stay in the result.
+  -- Its first key is always 0, but depends on the documents, so no planner can leave the sort out.
+  around constant text := format(
+    'select a.key, r.scope, case when r.before < %1$s then r.document end, r.problem, r.problem is not null, '
+    '       r.i is null or r.before >= %1$s and r.document is not null '
+    'from (select d.*, coalesce(sum(octet_length(d.document)) over ('
+    '        order by d.i rows between unbounded preceding and 1 preceding), 0) as before '
+    'from (select r.i, r.key, r.scope, r.document::text, r.problem from (%%s) as r offset 0) as d) as r '
+    'right join unnest($1) with ordinality as a (key, i) on a.i = r.i order by least(r.before, 0), a.i', most_bytes);
+  first  int := 1;
+  last   int;
+  width  int := cardinality(keys);
+begin
+  while first <= cardinality(keys) loop
+    if first > 1 and rowbell.index_turn_is_over() then
+      return query select k, null, null, null, false, true from unnest(keys[first:]) as k;
+      return;
+    end if;
+    last := least(first + width - 1, cardinality(keys));
+    begin
+      return query select * from rowbell.documents_query(reading, publication, around, keys[first:last], tenant, links)
+        as (key text, scope text, document text, problem text, is_large boolean, postponed boolean);
+      first := last + 1;
+      width := 2 * width;
+    exception when others then
+      if rowbell.error_spares_no_row(sqlstate) then
+        raise;
+      elsif first = last then
+        return query select keys[first], null, null, sqlerrm, sqlstate = '54R01', false;
+        first := last + 1;
+      end if;
+      width := 1;
+    end;
+  end loop;
+end $$;
+
+-- Returns the next keys of a table, for a walk.
+create or replace function rowbell.documents_next_keys(
+  reading rowbell.reading, publication rowbell.published, after_key text, most int)
+returns text[]
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  table_sql constant text := rowbell.table_open(reading.owner, publication, reading.columns);
+  keys      text[];
+begin
+  execute format('select array(%s)', rowbell.table_page_sql(
+    rowbell.published_to_read(publication), after_key is not null, table_sql, '')) into keys using after_key, most;
+  return keys;
+end $$;

@@ -1,0 +1,137 @@
+-- Turns the changes of children into changes of their roots. This reads only Rowbell's tables.
+
+-- True if a link to the root is spelled as the root's key, so that no table need be searched for it.
+create or replace function rowbell.link_is_key(root rowbell.published, columns text[]) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return columns = root.key::text[] and cardinality(columns) = (
+    select count(*) from pg_attribute a
+     where a.attrelid = root.relation and a.attname = any (root.key)
+       and a.atttypid in ('int2'::regtype, 'int4'::regtype, 'int8'::regtype, 'uuid'::regtype));
+end $$;
+
+-- True if the root of some child of a type must be searched.
+create or replace function rowbell.object_needs_search(plan rowbell.object_plan) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return exists (select from rowbell.join_nodes((plan.declared).settings) n
+                  where (plan.declared).settings -> 'children' @> to_jsonb(n.id)
+                    and not (n.parent = 1 and rowbell.link_is_key(plan.root, n.ours)));
+end $$;
+
+-- Returns the links that lead from changed children to their roots, once for each transaction. Or else it returns
+-- the links from changed roots to the parents that have their scope.
+--   link  NULL if the event lacks it
+--   key   of the root or the parent; NULL if it must be searched
+create or replace function rowbell.job_links(plan rowbell.object_plan, seqs bigint[], of_children boolean)
+returns table (seq bigint, node int, link jsonb, key text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  declared constant rowbell.object_types := plan.declared;
+  root     constant rowbell.published := plan.root;
+  child    record;
+begin
+  for child in
+      select n.id, n.theirs, n.type, n.parent = 1 and rowbell.link_is_key(root, n.ours) as has_key,
+             t.published_id, (select p from rowbell.published p where p.id = t.published_id) as source
+        -- A type outlives its table's name.
+        from rowbell.join_nodes(declared.settings) n join rowbell.event_types t on t.type = n.name || '.update'
+       where of_children and declared.settings -> 'children' @> to_jsonb(n.id) loop
+    return query
+      select max(e.seq), child.id, l.link,
+             case when child.has_key then rowbell.link_key(rowbell.link_of_type(l.link, child.type)) end
+        from rowbell.object_causes(declared, child.published_id, seqs) e
+       cross join rowbell.join_event_links(e, child.source, child.theirs) as l (link)
+       where e.key is not null and (rowbell.link_of_type(l.link, child.type) @> '[null]') is not true
+       group by e.xact, l.link;
+  end loop;
+  if not of_children then
+    return query
+      select min(e.seq), (declared.settings -> 'scope_node')::int, l.link, rowbell.link_key(l.link)
+        from rowbell.object_causes(declared, root.id, seqs) e cross join unnest('{delete,create}'::text[]) as side
+       cross join rowbell.parent_link(declared, root, e, side) as l (link)
+       where not l.link @> '[null]' group by l.link;
+  end if;
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- The same for a caller that looks up the other ends of these links (object_lookups).
+create or replace function rowbell.object_links(
+  plan rowbell.object_plan, seqs bigint[], of_children boolean, ticket text default rowbell.caller_ticket())
+returns table (seq bigint, node int, link jsonb, key text)
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+begin
+  perform rowbell.plans_check(rowbell.caller_of(ticket), array[plan]);
+  return query select * from rowbell.job_links(plan, seqs, of_children);
+end $$;
+
+-- True if a root has changed in the transaction of a child's event, so that its own event stands for both. After a
+-- restore, transactions' ids come again; an event that was fanned out long before the child's is of the former one.
+create or replace function rowbell.root_has_event(root_subject text, child_seq bigint) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  child constant rowbell.events := (select e from rowbell.events e where e.seq = child_seq);
+begin
+  return exists (
+    select from rowbell.steps s
+     where s.xact = child.xact and s.subject = root_subject and s.watched
+       and (select e.fanned_out_at < least(child.occurred_at, child.fanned_out_at) - interval '1 minute'
+              from rowbell.events e where e.seq = s.seq) is not true);
+end $$;
+
+-- Returns the name under which rowbell.objects_made knows a change within its transaction.
+create or replace function rowbell.object_change_name(change rowbell.object_change) returns text
+language sql stable
+return case when (change).of_child then 'child ' || (change).key else concat((change).op, ' ', (change).seq) end;
+
+-- True if a child's change needs no event: its root was read for one after its commit, or another job of its
+-- transaction is poisoned for it.
+create or replace function rowbell.child_is_covered(
+  declared rowbell.object_types, child rowbell.object_change, seqs bigint[])
+returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  writer constant xid8 := (select e.xact from rowbell.events e where e.seq = child.seq);
+begin
+  return exists (
+    select from (values ('0', ''), (writer, ''), (writer, 'poison ')) as k (xact, prefix) cross join lateral (
+      select * from rowbell.objects_made o
+       where o.xact = k.xact and o.subscription_id = declared.subscription_id and o.type_id = declared.type_id
+         and o.change = k.prefix || rowbell.object_change_name(child) offset 0) m
+     where m.mark >= child.seq and (m.xact = writer or pg_visible_in_snapshot(writer, m.seen))
+       and (k.prefix = '' or m.event_seq <> all (seqs)));
+end $$;
+
+-- Returns a change for each root whose children have changed, which belongs to the last of their jobs. With `streams`,
+-- it returns a second one for the stream. `searched` has the roots of the links that are no keys.
+create or replace function rowbell.child_changes(
+  plan rowbell.object_plan, seqs bigint[], streams boolean, searched jsonb)
+returns setof rowbell.object_change
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  root record;
+begin
+  for root in
+      select max(c.seq) as seq, c.key, c.is_due
+        from (select l.seq, k.key, rowbell.object_follows_children(plan.declared) and not rowbell.child_is_covered(
+                       plan.declared, rowbell.object_change_of(null, l.seq, k.key, of_child => true), seqs) as is_due
+                from rowbell.job_links(plan, seqs, of_children => true) l
+               cross join jsonb_array_elements_text(coalesce(
+                 case when l.key is null then searched -> concat(l.node, l.link) end,
+                 jsonb_build_array(l.key))) as k (key)
+               where not rowbell.root_has_event((plan.root).name || '/' || k.key, l.seq)) c
+       group by c.key, c.is_due, case when c.key is null then c.seq end loop
+    if root.key is null then
+      return next rowbell.object_change_of(plan.place, root.seq,
+                                           problem => 'the event does not tell which parent its row had');
+      continue;
+    elsif streams then
+      return next rowbell.object_change_of(plan.place, root.seq, root.key, of_child => true, is_wanted => false);
+    end if;
+    if root.is_due then
+      return next rowbell.compute_prepared(
+        plan, rowbell.object_change_of(plan.place, root.seq, root.key, of_child => true));
+    end if;
+  end loop;
+end $$;
