@@ -4,7 +4,7 @@
 --   @window  see window.sql
 --   @most    if it claims more events, it defers all
 -- Rows: one, with the columns of enqueue.sql up to `folded`, and then commit_ms: how long before this transaction the
--- newest event was captured. Covered events do not count as claimed.
+-- newest event was captured. Covered events count as `locked`, but not as claimed.
 -- Locks: the claimed events, FOR UPDATE SKIP LOCKED. Index: events_claim.
 select c.claim_ms, pg_current_snapshot() as snapshot, coalesce(p.uncovered, cardinality(c.seqs)) as claimed,
        c.seqs[1] as lowest, c.seqs[cardinality(c.seqs)] as highest, p.events, p.jobs,
@@ -13,7 +13,7 @@ select c.claim_ms, pg_current_snapshot() as snapshot, coalesce(p.uncovered, card
        case when p.events > 0 then rowbell.timeline() end as timeline,
        case when p.events > 0 then rowbell.wal_inserted() end as lsn,
        false as folded,
-       date_part('epoch', now() - p.newest) * 1000 as commit_ms
+       date_part('epoch', now() - p.newest) * 1000 as commit_ms, cardinality(c.seqs) as locked
   from (select date_part('epoch', clock_timestamp() - statement_timestamp()) * 1000 as claim_ms,
                array_agg(l.seq) as seqs, array_agg(l.row_id) filter (where l.is_net) as flagged,
                set_config('synchronous_commit', 'off', true) as commit_mode   -- see enqueue.sql
