@@ -5,7 +5,7 @@ enum {
     SLOW_COMMIT_MS = 4,
     QUICK_LEAST = 4,   // of eight. The other writers may have gone on working after their last event
     PASSES_A_PACE = 5, // at most
-    TIME_SHARE = 4,    // passes and their commits take at most a quarter of the time
+    TIME_SHARE = 5,    // passes and their commits take at most a fifth of the time
     BURST_PACES = 4,   // the budget of so many paces can be spent at once
 };
 

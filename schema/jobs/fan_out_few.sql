@@ -30,13 +30,17 @@ return (target).state = 'active' and not (target)."coalesce" and (target).condit
 create or replace function rowbell.jobs_wake(ids int[], kinds text[], seqs bigint[]) returns void
 language plpgsql strict as $$
 declare
-  woken   int[] := array[]::int[];
-  lanes   text[] := array[]::text[];   -- each is a kind and a shard
-  hinted  text[] := array[]::text[];   -- the kinds
-  hints   text[];                      -- for each of them
+  woken   int[];
+  lanes   text[];   -- each is a kind and a shard
+  hinted  text[];   -- the kinds
+  hints   text[];   -- for each of them
   lane    text;
   ignored text;
 begin
+  if cardinality(ids) = 1 then
+    ignored := rowbell.jobs_hint(concat(kinds[1], ' ', ids[1] % :SHARD_COUNT, ' ', seqs[1], ' /', ids[1]));
+    return;
+  end if;
   for nth in 1 .. cardinality(ids) loop
     continue when ids[nth] = any (woken);
     woken := array_append(woken, ids[nth]);
@@ -77,7 +81,7 @@ declare
   target        rowbell.subscriptions;
   verdict       jsonb;
   takers        int[];
-  fanned        bigint[];
+  fanned        tid[];
   fanouts       text[];     -- for each of these
   ids           int[];      -- these three have an element for each ready job
   kinds         text[];
@@ -93,9 +97,10 @@ begin
   <<batch>>
   for next in
       -- One query, so that a subscription and its routes are of the same snapshot.
-      select e as event, array(select (select s from rowbell.subscriptions s where s.id = r.subscription_id)
-                                 from rowbell.routes_matching(e.type_id, e.scope) r
-                                order by r.subscription_id limit most_targets + 1) as targets
+      select e as event, e.ctid as row_id,
+             array(select (select s from rowbell.subscriptions s where s.id = r.subscription_id)
+                     from rowbell.routes_matching(e.type_id, e.scope) r
+                    order by r.subscription_id limit most_targets + 1) as targets
         from rowbell.events e
        where e.seq = any (seqs) and coalesce(e.fanned_out_at, e.poisoned_at, e.retry_at) is null order by e.seq loop
     event := next.event;
@@ -128,7 +133,7 @@ begin
     end loop;
 
     events := events + 1;
-    fanned := array_append(fanned, event.seq);
+    fanned := array_append(fanned, next.row_id);
     fanouts := array_append(fanouts, takers::text);
     foreach target in array next.targets loop
       continue when target.id <> all (takers);
@@ -146,8 +151,8 @@ begin
   end loop;
 
   update rowbell.events e
-     set fanned_out_at = now(), fanout = fanouts[array_position(fanned, e.seq)]::int[], fanout_via = null
-   where e.seq = any (fanned) and (e.fanned_out_at is null) is true;
+     set fanned_out_at = now(), fanout = fanouts[array_position(fanned, e.ctid)]::int[], fanout_via = null
+   where e.ctid = any (fanned) and (e.fanned_out_at is null) is true;
   get diagnostics jobs = row_count;
   if jobs < events then   -- only the transaction that marks an event gives it jobs (G3)
     raise exception 'another transaction has fanned out an event of this pass' using errcode = 'serialization_failure';
