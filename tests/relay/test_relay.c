@@ -252,7 +252,7 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) {
                       "'{\"condition\": \"$.key != \\\"0\\\"\"}')");
     }
     if (kind != SHORT) { // after a large batch, the relay expects another
-        sql_run(conn, "insert into posts select i, 'x', null from generate_series(100, 199) i");
+        sql_run(conn, "insert into posts select i, 'x', null from generate_series(100, 249) i");
         sql_wait(conn, 10000, ALL_FANNED);
     }
     // The claim calls this function when it reads the first event: after its snapshot, before its locks.
