@@ -2,11 +2,10 @@
 -- the first unusual event, and those behind it, to the other passes.
 -- Parameters:
 --   @window  see window.sql
---   @most    if it claims more events, it defers all
 -- Rows: one, with the columns of enqueue.sql up to `folded`, and then commit_ms: how long before this transaction the
 -- newest event was captured. Covered events count as `locked`, but not as claimed.
 -- Locks: the claimed events, FOR UPDATE SKIP LOCKED. Index: events_claim.
-select c.claim_ms, pg_current_snapshot() as snapshot, coalesce(p.uncovered, cardinality(c.seqs)) as claimed,
+select c.claim_ms, pg_current_snapshot() as snapshot, p.uncovered as claimed,
        c.seqs[1] as lowest, c.seqs[cardinality(c.seqs)] as highest, p.events, p.jobs,
        date_part('epoch', clock_timestamp() - p.oldest) as oldest_age_s,
        0 as poisoned, false as own_poisoned, false as special, 0 as put_aside,
@@ -20,4 +19,4 @@ select c.claim_ms, pg_current_snapshot() as snapshot, coalesce(p.uncovered, card
           from (
 \ir claim.sql
                ) l) c
- cross join rowbell.pass_few(c.flagged, case when cardinality(c.seqs) <= @most::int then c.seqs end) p
+ cross join rowbell.pass_few(c.flagged, c.seqs) p

@@ -75,7 +75,7 @@ declare
   -- Above these, the general pass is cheaper.
   small_bytes   constant int := 65536;   -- it need not read an event's data
   most_targets  constant int := 8;       -- of one event
-  verdicts_left int := 6;
+  verdicts_left int := case when cardinality(seqs) <= 20 then 6 else 0 end;
   next          record;
   event         rowbell.events;
   target        rowbell.subscriptions;

@@ -108,7 +108,7 @@ begin
     expected := fan_out_of(seqs);
     raise sqlstate 'UNDO0';
   exception when sqlstate 'UNDO0' then
-    execute format('execute pass_few(%L, 20)', whole_outbox) into short;
+    execute format('execute pass_few(%L)', whole_outbox) into short;
   end;
   insert into seen select case when nth <= short.events then 'fanned' else 'deferred' end
                      from generate_series(1, short.claimed) as nth;

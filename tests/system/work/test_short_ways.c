@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PASS_FEW "execute pass_few('{\"highest\": 9223372036854775807, \"floors\": {\"1\": 0}}', 20)"
+#define PASS_FEW "execute pass_few('{\"highest\": 9223372036854775807, \"floors\": {\"1\": 0}}')"
 
 static PGconn *set_up(void) {
     fixture_database();
