@@ -1,6 +1,23 @@
 -- The steps of an upgrade that need today's functions. Runs whenever the files of schema/ do, after them.
 set local check_function_bodies = on;   -- see upgrade_functions.sql
 
+-- A helper that a group no longer needs loses its grants. Those who still need it get it again below.
+do $$
+declare
+  granted record;
+begin
+  if current_setting('rowbell.upgraded_from')::int >= 68 then
+    for granted in
+        select f.oid::regprocedure as routine, a.grantee::regrole as role
+          from (select name from rowbell.function_table_before_0() e join rowbell.function_table() today using (name)
+                 where e.kind = 'helper' and not today.audience @> e.audience offset 0) h
+          join pg_proc f on f.proname = h.name cross join aclexplode(f.proacl) a
+         where f.pronamespace = 'rowbell'::regnamespace and a.grantee not in (0, f.proowner) loop
+      execute format('revoke execute on routine %s from %s cascade', granted.routine, granted.role);
+    end loop;
+  end if;
+end $$;
+
 -- A retired function is named NAME_before_VERSION (upgrade_retired.sql). Its grants go to the function NAME. Then it is
 -- dropped, unless a view or a function of the application depends on it: in that case it calls NAME, with the caller's rights.
 do $$
