@@ -135,6 +135,7 @@ begin
   changes := format('rowbell.%s(%L, $1, %L, array[%s]::jsonb[])',
                     case when is_known then 'builder_changes' else 'object_changes' end, plans, streams,
                     array_to_string(lookups, ', '));
+  changes := format('rowbell.builder_long_values(%L, %s)', plans, changes);
   foreach plan in array plans loop
     continue when plan.fault is not null;
     settings := (plan.declared).settings;

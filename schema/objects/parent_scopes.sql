@@ -28,28 +28,6 @@ begin
            where n.id = (declared.settings -> 'scope_node')::int);
 end $$;
 
--- Returns the events by which a row may have left a scope since an event of another table: its deletes, and the
--- collection events of its table. One that was fanned out before that event occurred had been committed before it.
-create or replace function rowbell.departures_since(publication rowbell.published, row_key text, event rowbell.events)
-returns setof rowbell.events
-language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
-begin
-  return query
-  select e.*
-    from (select s.seq from rowbell.steps s
-           where s.op = 'delete' and s.subject = any (array(
-                   select rowbell.event_table(t.type, 'delete') || part
-                     from rowbell.event_types t cross join unnest(array['', '/' || row_key]) as part
-                    where t.published_id = publication.id and t.type like '%.delete'))
-          union all
-          select w.event_seq from rowbell.rewrites w
-           where w.published_id = publication.id
-             and (w.suspects && rowbell.published_address(publication)) is not false) d
-   cross join lateral (
-     select * from rowbell.events x where x.seq = d.seq and not rowbell.event_is_covered(x) offset 0) e
-   where (e.fanned_out_at < event.occurred_at and e.seq < event.seq and e.xact <> event.xact) is not true;
-end $$;
-
 -- Returns the scope that a parent had when an event was committed, or the reason to doubt it. `present` has the scope
 -- of each parent that exists, and was read before this statement. Raises 55006 while a relay has yet to fold a delete.
 create or replace function rowbell.parent_scope(

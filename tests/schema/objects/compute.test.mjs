@@ -161,10 +161,10 @@ const CASES = {
     await shop.gets({ a: [event(113, 'create', { nap: 0 })] });
   },
 
-  async 'a large value or result is omitted'(shop) {
+  async 'a large result is omitted'(shop) {
     await set(shop, { size: 'length(new.note)', big: "repeat('x', 2000000)", id: 'new.id' });
     await shop.sql("insert into orders (id, note) values (115, repeat('x', 70000))");
-    await shop.gets({ a: [event(115, 'create', { id: 115 }, 'big', 'size')] });
+    await shop.gets({ a: [event(115, 'create', { id: 115, size: 70000 }, 'big')] });
     assert.equal((await shop.sql('select from rowbell.objects_cut()')).length, 1);
   },
 
