@@ -126,6 +126,7 @@ declare
   found_count bigint;
   lowest      bigint;
   seqs_taken  bigint[];
+  seqs_failed bigint[];
 begin
   with selected as materialized (
     select w.at
@@ -146,7 +147,7 @@ begin
                   from rowbell.events e where e.seq = s.seq limit 1))
      order by s.seq limit most),
   chosen as materialized (
-    select w.ctid as at, w.event_seq,
+    select w.ctid as at, w.event_seq, w.state,
            case when (w.state = 'poisoned' or matching) and w.last_class = 'condition' or w.last_class = 'expired'
                 then rowbell.condition_wants(target, w.event_seq) end is false as unwanted
       from rowbell.jobs_waiting w
@@ -166,8 +167,10 @@ begin
      where target.state <> 'active' and w.ctid = any (array(select c.at from chosen c where not c.unwanted))
     returning 1)
   select case when dry_run then (select count(*) from selected) else count(*) + (select count(*) from due) + (select count(*) from ended) end,
-         min(m.event_seq), array(select c.event_seq from chosen c)
-    into found_count, lowest, seqs_taken from moved m;
+         min(m.event_seq), array(select c.event_seq from chosen c),
+         array(select c.event_seq from chosen c where c.state in ('poisoned', 'cancelled') and not c.unwanted)
+    into found_count, lowest, seqs_taken, seqs_failed from moved m;
+  perform rowbell.documents_restore(target.id, seqs_failed);
   perform rowbell.expiry_restart(target, seqs_taken, now());
   if lowest is not null then
     perform rowbell.jobs_announce(target, lowest);

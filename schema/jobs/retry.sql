@@ -35,6 +35,7 @@ begin
   elsif found then
     update rowbell.jobs_waiting w set state = 'waiting', run_at = now(), uncounted = w.attempts + 1
      where w.subscription_id = target.id and w.event_seq = seq;
+    perform rowbell.documents_restore(target.id, array[seq]) where was.state in ('poisoned', 'cancelled');
     perform rowbell.expiry_restart(target, array[seq], now());
     perform rowbell.jobs_announce_requeue(target.id);
     return was.state;

@@ -2,7 +2,8 @@
 -- dispatcher, or of who tests or previews a type.
 
 -- Takes the members that read tables from each of a type's changes whose root has not stayed with its tenant. It must
--- follow the reads: a move that they could see is then visible, in the root's row or as a step.
+-- follow the reads: a move that they could see is then visible, in the root's row or as a step. The delete of a
+-- root that is gone loses only the members of its children.
 create or replace function rowbell.compute_confirmed(plan rowbell.object_plan, changes rowbell.object_change[])
 returns rowbell.object_change[]
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -21,6 +22,8 @@ begin
                        or change.op = 'delete' and (plan.root).soft_delete is null end) then
         change.object := change.object - array(
           select jsonb_path_query(settings, '$.computed.members ? (exists (@.tables[*])).name') #>> '{}');
+      elsif not present.scopes ? change.key then
+        change.object := rowbell.object_without_children(plan, change.object);
       end if;
       change.object := change.object - 'rowbell_parent';
       change.problem := coalesce(change.problem, present.problem);

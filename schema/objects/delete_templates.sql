@@ -1,5 +1,5 @@
--- The event of a delete has no joins, so a template that reads one poisons its job. These functions tell that when the
--- template or the type is saved. The deletes of a tracked type are whole.
+-- The event of a delete has no joins or children, so a template that reads one poisons its job. These functions tell
+-- that when the template or the type is saved. The deletes of a tracked type are whole.
 
 -- True if a condition leaves out all deletes by comparing $.op. It only reads the text, because a
 -- customer's condition may be slow to run. It is false if a negation or another alternative may let a delete in.
@@ -18,16 +18,22 @@ returns text
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 declare
   fields  constant text[] := rowbell.call_texts(declared.settings, 'fields');
-  deleted constant jsonb :=
-    '{"key": "1", "op": "delete"}'
-    || rowbell.object_document(rowbell.object_members(declared.settings), jsonb_object(fields, fields), '');
+  members text[] := rowbell.object_members(declared.settings);
 begin
   if declared.source ? 'track' or not rowbell.object_takes(declared, 'delete')
      or rowbell.condition_rejects_deletes(target.condition) then
     return null;
   end if;
-  return format('a delete of type %s has no joins, so its job will be poisoned: ', type)
-         || rowbell.template_omission(rowbell.template_parts(rowbell.template_of(target.settings, type)), deleted);
+  if declared.settings ? 'computed' then
+    members := members || array(
+      select m.name from rowbell.published_named(declared.source ->> 'from') root
+       cross join rowbell.compute_child_members(declared.settings, root) m
+       where m.is_certain and root.soft_delete is null);
+  end if;
+  return format('a delete of type %s has no joins or children, so its job will be poisoned: ', type)
+         || rowbell.template_omission(
+              rowbell.template_parts(rowbell.template_of(target.settings, type)),
+              '{"key": "1", "op": "delete"}' || rowbell.object_document(members, jsonb_object(fields, fields), ''));
 end $$;
 
 -- Warns the caller of the subscriptions whose templates cannot send the deletes of a type's new source. Those that are

@@ -51,6 +51,9 @@ begin
     end if;
     if declared.settings #> '{computed,tables}' <> '[]' then
       change := (rowbell.compute_confirmed(plan, array[change]))[1];
+      if op = 'delete' and (plan.root).soft_delete is null then
+        change.object := rowbell.object_without_children(plan, change.object);
+      end if;
     end if;
   end if;
   perform rowbell.refuse('rowbell', change.problem);

@@ -10,6 +10,7 @@ const TABLES = `create table orders (id int primary key, tenant text default 'a'
   create table lines (id serial primary key, order_id int references orders on delete cascade, sku text);
   create table tasks (id int primary key, order_id int references orders, note text);
   create table buyers (id int primary key, email text, last_order int references orders on delete set null);
+  create table remarks (order_id int, remark text);
   create index on lines (order_id);
   reset role; grant create on schema public to typer; select rowbell.trust_role('typer');
   select rowbell.publish_table('lines', '{"include": ["order_id"]}'),
@@ -85,6 +86,55 @@ const CASES = {
     await late(shop, "insert into orders (id, note) select i, repeat('x', 250000) from generate_series(100, 139) i");
     const sizes = new Map((await shop.settled()).map(({ data }) => [data.key, data.object.note?.length]));
     assert.deepEqual([...sizes.values()], Array(40).fill(250000));
+  },
+
+  async 'a delete omits the members of children, and keeps those of rows that remain'(shop) {
+    await shop.sql(`insert into orders (id, buyer) values (8, 1), (9, 1); insert into lines (order_id, sku) values (8, 'rope');
+      insert into buyers values (1, 'kept', 8); insert into remarks values (8, 'kept')`);
+    await shop.settled();
+    await set(shop, { columns: [], operations: ['delete'], compute: {
+      count: 'select count(*) from lines where order_id = new.id', email: 'select email from buyers where id = new.buyer',
+      remarks: "select coalesce(jsonb_agg(remark), '[]') from remarks where order_id = new.id" } });
+    const [{ data }] = await shop.sql("select data from rowbell.object_preview('order.paid', '8')");
+    assert.deepEqual(data.omitted, ['count']);
+    const [{ problem }] = await shop.sql(`select rowbell.template_delete_problem(
+        jsonb_populate_record(s, '{"settings": {"format": "template", "body": "[\\"{{data.object}}\\"]"}}'),
+        'order.paid', rowbell.object_type_named('order.paid')) as problem from rowbell.subscriptions s where name = 'a'`);
+    assert.match(problem, /the template reads count,/);
+    await shop.sql('delete from orders where id in (8, 9)');
+    await shop.gets({ a: [event(8, 'delete', { email: 'kept', remarks: ['kept'] }, 'count'),
+      event(9, 'delete', { email: 'kept' }, 'count', 'remarks')] });
+  },
+
+  async 'a raised limit completes only the failed jobs, unless their root has left or they are erased'(shop) {
+    const limit = (/** @type {number} */ bytes) => shop.sql(`update rowbell.installation set event_bytes = ${bytes}`);
+    const requeue = () => shop.sql("select rowbell.requeue_jobs('whole')");
+    await set(shop, { columns: ['total', 'note'], operations: ['create'] });
+    await shop.addWebhook('whole', 'order.paid', 'a', { body: '{"id": "{{id}}", "data": {"object": "{{data.object}}"}}' });
+    await limit(50000);
+    await shop.sql([10, 11, 12, 13].map(insert).join(';'));
+    const ids = new Map((await shop.settled()).map(({ id, data }) => [data.key, id]));
+    await limit(60000);
+    await requeue();
+    assert.deepEqual(await shop.settled(), []);
+
+    await shop.sql("update orders set note = 'newer' where id = 10; delete from orders where id = 12");
+    await shop.sql("call rowbell.erase_events(scope => 'a', subject => 'orders/13', force => true)");
+    await limit(100000);
+    const again = (/** @type {string} */ name, /** @type {number} */ key) => shop.sql(`select rowbell.retry_job('${name}', seq)
+      from rowbell.events where subject = 'orders/${key}' and op is null`);
+    const whole = (/** @type {string} */ key) => [{ path: 'whole', id: ids.get(key), data: { object: { total: 1, note: LONG } } }];
+    await again('whole', 11);
+    assert.deepEqual(await shop.settled(), whole('11'));
+    await requeue();
+    assert.deepEqual(await shop.settled(), whole('10'));
+    assert.equal((await shop.poisoned()).length, 1);
+    await again('a', 10);
+    assert.deepEqual((await shop.settled()).map(({ data }) => data.omitted), [['note']]);
+
+    await shop.sql("call rowbell.erase_events(scope => 'a', subject => 'orders/10', force => true)");
+    assert.deepEqual(await shop.sql(`select e.subject from rowbell.event_values v join rowbell.events e on e.seq = v.event_seq
+      where e.subject in ('orders/10', 'orders/13')`), []);
   },
 };
 

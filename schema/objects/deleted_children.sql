@@ -1,0 +1,39 @@
+-- The event of a delete is built when the root's children are gone too, or have lost their link. A computed member that
+-- looks for them would say that the root had none, so it is omitted, as a join is.
+
+-- Returns the computed members that read a table and use the root's key, or other columns that a foreign key refers to.
+--   is_certain  foreign keys lead from one of its tables to these columns, so no child is left after a delete
+create or replace function rowbell.compute_child_members(settings jsonb, root rowbell.published)
+returns table (name text, is_certain boolean)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select m.name, linked.is_certain
+      from jsonb_to_recordset(settings #> '{computed,members}') as m (name text, columns text[], tables jsonb)
+     cross join lateral (   -- an expression need not name the scope
+       select array(select rowbell.included_column(root, c) from unnest(m.columns) as c)
+              || rowbell.column_to_read(root, root.scope) as columns) used
+     cross join lateral (
+       with recursive referred (relation, numbers) as (
+         select part::oid, null::int2[] from jsonb_array_elements(m.tables) as named
+          cross join rowbell.table_tree(rowbell.compute_relation(named)) as part
+         union
+         select k.confrelid, k.confkey from referred r join pg_constraint k on k.conrelid = r.relation
+          where k.contype = 'f' and (r.relation <> root.relation or r.numbers is null))
+       select exists (
+         select from referred r
+          where r.relation = root.relation and r.numbers is not null and used.columns @> array(
+                  select a.attname from pg_attribute a
+                   where a.attrelid = r.relation and a.attnum = any (r.numbers))) as is_certain) linked
+     where m.tables <> '[]' and m.name <> 'rowbell_parent'
+       and (linked.is_certain or used.columns::text[] @> rowbell.columns_to_read(root, root.key)::text[]);
+end $$;
+
+-- Returns the object of a root that is gone without these members. The application may delete children that have no
+-- foreign key, so an empty list of them is not believed either.
+create or replace function rowbell.object_without_children(plan rowbell.object_plan, object jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return object - array(select m.name from rowbell.compute_child_members((plan.declared).settings, plan.root) m
+                         where m.is_certain or object -> m.name = '[]');
+end $$;
