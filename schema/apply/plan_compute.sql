@@ -24,6 +24,9 @@ begin
                           || ': its function is written again for the present tables'];
     step.effects := '{}'::text[];
     step.broken := null;
+  elsif not stored.source ? 'of' and step.action is distinct from 'change' and rowbell.track_lacks_link(stored) then
+    step.action := 'change';
+    step.changes := array['join: a link is derived for a table that an expression reads'];
   end if;
   return step;
 end $$;

@@ -26,6 +26,9 @@ begin
     declared.source := source;
     declared.settings :=
       rowbell.object_settings(source, rowbell.published_planned(source ->> 'from', planned), planned);
+  elsif source ? 'track' then
+    declared.settings := rowbell.object_settings_linked(
+      source, declared.settings, rowbell.published_planned(source ->> 'from', planned), planned);
   end if;
   declared.settings := declared.settings || jsonb_build_object('fields', coalesce(source -> 'columns', '[]'));
   perform rowbell.object_row_condition(declared);   -- it may be no jsonpath

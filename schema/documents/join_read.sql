@@ -12,6 +12,7 @@
 --   child         true if this node's table refers to the parent's. Otherwise many parents may share its rows.
 --   many          the field is an array
 --   through       a join table: the array has the values of its only child
+--   derived       no path has asked for it (objects/track_links.sql)
 
 -- Returns the name of the root table, or NULL if the index has no joins.
 create or replace function rowbell.join_root(settings jsonb) returns text

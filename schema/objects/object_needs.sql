@@ -40,7 +40,10 @@ begin
       select 'gate', c
         from rowbell.join_nodes(declared.settings) n
         left join rowbell.join_nodes(declared.settings) m on m.parent = n.id
-       cross join unnest(n.columns || m.ours) as c
+       -- A whole row gets no gate: its events would have to store every column.
+       cross join unnest(n.columns || m.ours || array(
+         select unnest(k.columns) from jsonb_array_elements(declared.settings #> '{computed,members}') as member
+          cross join rowbell.compute_columns(member) k where k.relation = publication.relation)) as c
        where n.name = publication.name and not declared.settings -> 'children' @> to_jsonb(n.id)
          and c is distinct from publication.scope;
     return;

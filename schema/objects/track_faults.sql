@@ -6,7 +6,10 @@ returns table (source rowbell.published, columns text[])
 language plpgsql stable rows 5 set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    with nodes as materialized (select * from rowbell.join_sources(root, settings))
+    with nodes as materialized (select * from rowbell.join_sources(root, settings)),
+    computed as materialized (
+      select c.* from jsonb_array_elements(settings #> '{computed,members}') as m
+       cross join rowbell.compute_columns(m) c)
     select distinct on ((j.source).name) j.source, array(
              select unnest(rowbell.columns_to_read(k.source, k.reads)) from nodes k
               where (k.source).name = (j.source).name
@@ -15,9 +18,9 @@ begin
                from jsonb_array_elements_text(settings -> 'fields'
                                               || coalesce(settings #> '{computed,columns}', '[]')) as c
               where (j.source).name = root.name
-             union   -- an expression can use a whole row
-             select c::text from unnest(rowbell.table_columns((j.source).relation)) as c
-              where (j.source).relation = any (rowbell.compute_relations(settings))
+             union
+             select unnest(coalesce(c.columns, rowbell.table_columns(c.relation)::text[])) from computed c
+              where c.relation = (j.source).relation
              except select null order by 1)
       from nodes j where (j.source).relation is not null order by (j.source).name;
 end $$;
@@ -70,12 +73,8 @@ begin
        from (select k.*, lag(k.token, 1, '') over o as before, lead(k.token) over o as after,
                     lower(lead(k.token, 3, '') over o) as cast_to
                from rowbell.compute_tokens(member ->> 'text') k window o as (order by k.place)) w),
-    (select format('a change of table %1$s would make no event: %2$sadd it to `join`. A join with this '
-                   'name is followed and not sent, as in %3$s=%4$s.id',
-                   t ->> 'name', case when p.name is null then 'publish it, and ' end,
-                   replace(member ->> 'name', 'rowbell_where', 'where'), coalesce(p.name, t ->> 'name'))
+    (select rowbell.track_join_advice(member, rowbell.compute_relation(t))
        from jsonb_array_elements(member -> 'tables') as t
-       left join rowbell.published_tables() p on p.relation = rowbell.compute_relation(t)
       where not exists (select from rowbell.join_nodes(settings) n
                          where (rowbell.published_named(n.name)).relation = rowbell.compute_relation(t)) limit 1));
 end $$;

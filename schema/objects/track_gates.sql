@@ -25,5 +25,6 @@ begin
      where v.event_seq = seq and v.subscription_id = 0
        and (seq <= (select p.reused_seq from rowbell.published p where p.id = v.published_id)) is not true
        and not exists (select from jsonb_array_elements_text(gate) as c, array_position(v.columns, c) as place
-                        where (before[place] = v.new[place]) is not true));
+                        -- An expression can tell 1.0 from 1.00.
+                        where (before[place]::text = v.new[place]::text) is not true));
 end $$;

@@ -87,6 +87,7 @@ begin atomic
     ('object type cannot work', '', 'warning', false, false, 'Change the table or the type. Then requeue the poisoned jobs of its builder.'),
     ('tracking has stopped', '', 'warning', false, false, 'Fix that first. The type then sends all differences by itself.'),
     ('tracking has not begun', '', 'notice', false, false, 'A dispatcher or the next apply continues the walk.'),
+    ('expression is not followed', '', 'warning', false, false, 'Until then, receivers can keep an outdated value.'),
     ('object type misses updates', '', 'notice', false, false, 'Add the column to the table''s option watch, unless that is what you want.'),
     ('object type misses its change', '', 'warning', false, false, 'Add the column to the table''s option watch. If a file declares the table and the type, the next apply does that.'),
     ('object type cannot match', '', 'warning', false, false, 'Correct the type''s becomes or condition.'),

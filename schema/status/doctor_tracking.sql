@@ -14,6 +14,14 @@ begin atomic
    where (t.problem is not null or t.begun_at is null)
      and t.id in (select o.subscription_id from rowbell.object_types o)
   union all
+  select 'expression is not followed', 'type', r.name,
+         case when rowbell.track_lacks_link(o)
+              then split_part(u.detail, ', because', 1) || ' until you run rowbell apply, or set the source again'
+              else u.detail end,
+         rowbell.remedy_of(command => array['type', 'show', r.name])
+    from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.track_unfollowed(o) u
+   where o.source ? 'track' and not o.source ? 'of'
+  union all
   select 'process cannot track', null, p.program, min(p.detail),
          rowbell.process_remedy('upgrade', p.program)
     from rowbell.processes_without_tracking() p

@@ -174,7 +174,7 @@ test('what could change without an event is refused', async t => {
     ...['now()', 'current_date', "'today'::date"].map(x => [{ compute: { x } }, /compute x: .* clock/]),
     [{ compute: { x: 'random()' } }, /random/], [{ track: { where: 'old.n > 1' } }, /track: where: .* no `old`/],
     [{ track: { where: 'new.n' } }, /track: where: .* boolean/], [{ track: { where: 'true) or (true' } }, /parentheses/],
-    [{ join: [], compute: { x: 'select count(*) from files where comment_id = new.id' } }, /no event: add it to `join`.* x=files.id/],
+    [{ join: [], compute: { x: 'select count(*) from files where comment_id = new.id' } }, /no event, .* add a join .* x=files.id/],
     [{ compute: { x: 'select count(*) from attachments' } }, /"attachments" does not exist: .* name in the database/],
     [{ track: { settle: 2 } }, /with its unit/], [{ track: { settle: '2h' } }, /at most 1h/], [{ track: { wait: 1 } }, /no key 'wait'/],
     [{ track: false }, /only a type with `track`/], [{ scope: 'cards(card_id).views' }, /not the scope/],
