@@ -136,6 +136,16 @@ const CASES = {
     assert.deepEqual(await shop.sql(`select e.subject from rowbell.event_values v join rowbell.events e on e.seq = v.event_seq
       where e.subject in ('orders/10', 'orders/13')`), []);
   },
+
+  async 'a raised limit also completes the delete of a tracked type'(shop) {
+    await shop.sql("select rowbell.remove_subscription('a'); update rowbell.installation set event_bytes = 50000");
+    await set(shop, { track: true, operations: ['delete'] });
+    await shop.untilNone('the type has begun', 'select from rowbell.trackers where begun_at is null');
+    await shop.sql('delete from orders where id = 11');
+    await shop.untilNone('a second job is poisoned', "select from rowbell.jobs_waiting where state = 'poisoned' having count(*) < 2");
+    await shop.sql("update rowbell.installation set event_bytes = 100000; select rowbell.requeue_jobs('whole')");
+    assert.deepEqual((await shop.settled()).map(({ data }) => data.object), [{ note: LONG }]);
+  },
 };
 
 test('whole objects', async t => {
