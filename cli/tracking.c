@@ -45,9 +45,10 @@ static void show_progress(struct walk *walk, const PGresult *trackers, int row) 
 }
 
 static void take_step(struct cli *cli, struct walk *walk, const char *tracker) {
+    static const char limit[] = "select pg_catalog.set_config('statement_timeout', '5s', true)"; // as in a dispatcher
     PGresult *result;
     walk->is_ours = false;
-    if (cli_query(cli, &sql_apply_walk, DB_VALUES(tracker), &result, &walk->refusal)) {
+    if (cli_query_after(cli, limit, &sql_apply_walk, DB_VALUES(tracker), &result, &walk->refusal)) {
         walk->is_ours = db_bool(result, 0, 0);
         PQclear(result);
     }

@@ -119,6 +119,7 @@ begin
                      (54, 'index_read_rows', 'object_links'), (54, 'index_read_rows', 'object_changes'),
                      (54, 'index_read_rows', 'objects_store'), (63, 'index_read_rows', 'object_plans'),
                      (71, 'index_write', 'builder_changes'), (71, 'index_write', 'builder_store'),
+                     (71, 'index_write', 'overrun_last'),
                      (71, 'index_read_rows', 'object_long_columns'),
                      (63, 'index_write', 'build_announce'), (65, 'index_read_rows', 'track_open'),
                      (65, 'index_read_rows', 'track_choose'), (65, 'index_read_rows', 'track_page'),

@@ -149,12 +149,17 @@ bool cli_query(struct cli *cli, const struct db_statement *statement, int value_
                        ret_error);
 }
 
-bool cli_query_brin(struct cli *cli, const struct db_statement *statement, int value_count, const char *const *values,
-                    PGresult **ret_result, struct error *ret_error) {
-    static const char *const settings[] = {name_sql, settings_sql,
-                                           "select pg_catalog.set_config('enable_bitmapscan', 'on', true)", NULL};
+bool cli_query_after(struct cli *cli, const char *setting, const struct db_statement *statement, int value_count,
+                     const char *const *values, PGresult **ret_result, struct error *ret_error) {
+    const char *const settings[] = {name_sql, settings_sql, setting, NULL};
     PGresult *result = run(cli->conn, settings + db_url_named(cli->conn), statement->sql, value_count, values);
     return take_result(cli, result, ret_result, ret_error);
+}
+
+bool cli_query_brin(struct cli *cli, const struct db_statement *statement, int value_count, const char *const *values,
+                    PGresult **ret_result, struct error *ret_error) {
+    return cli_query_after(cli, "select pg_catalog.set_config('enable_bitmapscan', 'on', true)", statement, value_count,
+                           values, ret_result, ret_error);
 }
 
 bool cli_script(struct cli *cli, const char *sql, struct error *ret_error) {

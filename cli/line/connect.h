@@ -32,6 +32,9 @@ bool cli_query(struct cli *cli, const struct db_statement *statement, int value_
 // The same with bitmap scans allowed, which a BRIN index needs.
 bool cli_query_brin(struct cli *cli, const struct db_statement *statement, int value_count, const char *const *values,
                     PGresult **ret_result, struct error *ret_error);
+// Like cli_query, after a statement that changes a setting for the transaction.
+bool cli_query_after(struct cli *cli, const char *setting, const struct db_statement *statement, int value_count,
+                     const char *const *values, PGresult **ret_result, struct error *ret_error);
 // Runs several statements without parameters and discards their rows.
 bool cli_script(struct cli *cli, const char *sql, struct error *ret_error);
 // Fills an error from a failed result: its message and hint, with a remedy where there is a usual one.

@@ -177,7 +177,7 @@ void index_batch_start(struct index_queue *queue, struct index_item *items) {
     for (const struct index_item *item = items; item; item = item->next) {
         db_array_int(&seqs, item->delivery->event_seq);
     }
-    index_turns_query(&queue->io->turns, items->delivery->subscription->owner, batch->target->computes,
+    index_turns_query(&queue->io->turns, items->delivery->subscription->owner, batch->target->builds_objects,
                       batch->target->builds_objects        ? &sql_index_build_objects
                       : batch->target->engine->in_database ? &sql_index_write
                                                            : &sql_index_read,

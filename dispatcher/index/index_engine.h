@@ -95,7 +95,6 @@ struct index_target {
     bool allow_http;
     struct index_checked *checked; // owned: the tables whose mapping was checked
     bool builds_objects;           // the setting `objects`
-    bool computes;                 // the setting of that name: its types have SQL of their owner
     struct json_object *unindexed; // owned; the setting of that name, or NULL
 };
 void index_target_name(const struct index_target *target, const char *table, struct buffer *name); // appends

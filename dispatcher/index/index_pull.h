@@ -4,7 +4,6 @@
 
 struct index_pull {
     const char *owner; // a view, valid until done is called
-    bool computes;
     int most;
     int64_t lowest;
     sink_pulled *done;

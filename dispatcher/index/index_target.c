@@ -111,7 +111,6 @@ static bool read_settings(struct index_target *target, struct json_object *setti
         return false;
     }
     target->builds_objects = json_object_get_boolean(json_object_object_get(settings, "objects"));
-    target->computes = json_object_get_boolean(json_object_object_get(settings, "computes"));
     target->unindexed = json_object_get(json_object_object_get(settings, "unindexed"));
     if (target->engine->in_database) {
         return true;

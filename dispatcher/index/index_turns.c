@@ -10,8 +10,9 @@
 
 enum {
     SHARED_TURN_MS = 200,
-    LONE_TURN_MS = 4000, // well within the deadline
-    COMPUTE_MS = 5000,   // a statement_timeout; unlike the deadline, SQL can handle it
+    LONE_TURN_MS = 4000,      // well within the deadline
+    BUILD_TURN_MS = 800,      // well within INDEX_BUILD_MS
+    TIMEOUT_MARGIN_MS = 1000, // so the deadline comes first
     VALUES_MAX = 5,
 };
 
@@ -26,7 +27,7 @@ struct index_turn {
     struct index_turns *turns;
     struct index_owner *owner;
     const struct db_statement *statement;
-    bool computes;
+    bool builds;
     int value_count;
     char *values[VALUES_MAX]; // owned
     uint64_t began_ms;
@@ -63,17 +64,21 @@ static void on_reply(void *arg, const struct db_reply *reply, const struct error
     advance(turns);
 }
 
+struct db_batch *index_turns_long_batch(const struct index_turns *turns) {
+    struct db_batch *batch = db_batch_begin(turns->conn);
+    db_batch_add(batch, &sql_index_time_limit, DB_VALUES(DB_INT(turns->deadline_ms + TIMEOUT_MARGIN_MS)));
+    return batch;
+}
+
 static void begin(struct index_turns *turns, struct index_turn *turn) {
     DL_DELETE(turns->waiting, turn);
     turns->running = turn;
     turns->level_ms = turn->owner->used_ms;
     turn->began_ms = clock_ms();
-    turn->values[turn->value_count++] =
-        memory_copy_text(DB_INT(turns->shared || turn->computes ? SHARED_TURN_MS : LONE_TURN_MS));
-    struct db_batch *batch = db_batch_begin(turns->conn);
-    if (turn->computes) {
-        db_batch_add(batch, &sql_index_time_limit, DB_VALUES(DB_INT(COMPUTE_MS)));
-    }
+    turn->values[turn->value_count++] = memory_copy_text(DB_INT(turns->shared  ? SHARED_TURN_MS
+                                                                : turn->builds ? BUILD_TURN_MS
+                                                                               : LONE_TURN_MS));
+    struct db_batch *batch = turn->builds ? db_batch_begin(turns->conn) : index_turns_long_batch(turns);
     db_batch_add(batch, turn->statement, turn->value_count, (const char *const *)turn->values);
     db_batch_send(batch, turns->deadline_ms, on_reply, turn);
 }
@@ -88,15 +93,14 @@ static void advance(struct index_turns *turns) {
     }
 }
 
-void index_turns_query(struct index_turns *turns, const char *owner, bool computes,
-                       const struct db_statement *statement, int value_count, const char *const *values, db_done *done,
-                       void *arg) {
+void index_turns_query(struct index_turns *turns, const char *owner, bool builds, const struct db_statement *statement,
+                       int value_count, const char *const *values, db_done *done, void *arg) {
     assert(value_count < VALUES_MAX);
     struct index_turn *turn = memory_alloc(sizeof *turn);
     *turn = (struct index_turn){.turns = turns,
                                 .owner = owner_named(turns, owner),
                                 .statement = statement,
-                                .computes = computes,
+                                .builds = builds,
                                 .value_count = value_count,
                                 .done = done,
                                 .arg = arg};

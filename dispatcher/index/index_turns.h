@@ -5,6 +5,9 @@
 #pragma once
 #include "common/db/db_conn.h"
 
+// The session's statement_timeout, so builders need no statement to set it. Unlike the deadline, SQL can handle it.
+enum { INDEX_BUILD_MS = 5000 };
+
 // Zeroed memory with a conn and a deadline is a valid start.
 struct index_turns {
     struct db_conn *conn; // borrows
@@ -17,10 +20,11 @@ struct index_turns {
 };
 
 // Runs the statement like db_query, in a turn of this owner. The turn's length is added as the last parameter.
-// computes: it runs the owner's SQL, so it gets a short turn and a timeout (schema/objects/compute_read.sql).
-void index_turns_query(struct index_turns *turns, const char *owner, bool computes,
-                       const struct db_statement *statement, int value_count, const char *const *values, db_done *done,
-                       void *arg);
+// builds: it is a builder's, so it keeps the session's timeout.
+void index_turns_query(struct index_turns *turns, const char *owner, bool builds, const struct db_statement *statement,
+                       int value_count, const char *const *values, db_done *done, void *arg);
+// Begins a batch whose next statement may run until the deadline. The reply has one result before that statement's.
+struct db_batch *index_turns_long_batch(const struct index_turns *turns);
 // Passes all statements to the conn, which is about to close and will cancel them.
 void index_turns_stop(struct index_turns *turns);
 // Call it after the conn has closed.

@@ -115,7 +115,7 @@ static void on_reply(void *arg, const struct db_reply *reply, const struct error
     } else if (error) {
         walk_end(walk, index_outcome_of_error(error));
     } else {
-        walk->on_result(walk, reply->results[0]);
+        walk->on_result(walk, reply->results[reply->count - 1]);
     }
 }
 
@@ -123,7 +123,9 @@ static void query(struct index_walk *walk, const struct db_statement *statement,
                   const char *const *values, void (*on_result)(struct index_walk *walk, const PGresult *result)) {
     walk->on_result = on_result;
     walk->reading = index_io_begin_reading(walk->io);
-    db_query(walk->io->conn, statement, value_count, values, INDEX_DEADLINE_MS, on_reply, walk);
+    struct db_batch *batch = index_turns_long_batch(&walk->io->turns);
+    db_batch_add(batch, statement, value_count, values);
+    db_batch_send(batch, INDEX_DEADLINE_MS, on_reply, walk);
 }
 
 // The same for a statement that reads documents.

@@ -67,23 +67,34 @@ end $$;
 
 -- The same for the keys $1, in the scope $2 (NULL: all). A row has the place of its key, the key, its scope, its
 -- document and a problem. The document is NULL if the row is deleted, outside the scope, or too large: the problem.
--- Keys that come after the end of the turn (index_turn.sql) have no row. Here the turn counts from the second key, so
--- that slow planning cannot use it up.
-create or replace function rowbell.documents_sql(reading rowbell.reading, publication rowbell.published) returns text
+-- The rows come one by one, and end with the turn (index_turn.sql) or once they have `room` bytes. Here the turn counts
+-- from the second key, so that slow planning cannot use it up.
+create or replace function rowbell.documents_sql(
+  reading rowbell.reading, publication rowbell.published, room int default null)
+returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   return rowbell.fill($sql$
-    select asked.i, asked.key, found.scope,
-           case when size.bytes <= {most bytes} then found.document end as document,
-           case when size.bytes > {most bytes}
-                then 'the row has ' || size.bytes || ' bytes, more than a document may have ({most bytes})'
+    with recursive done (i, key, scope, document, bytes, total) as (
+      select 0::bigint, null::text, null::text, null::jsonb, 0::bigint, 0::bigint
+      union all
+      select done.i + 1, asked.key collate "default", found.scope collate "default",
+             case when size.bytes <= {most bytes} then found.document end, size.bytes,
+             done.total + case when size.bytes > {most bytes} then {room} else coalesce(size.bytes, 0) end
+        from done cross join lateral (select ($1::text[])[done.i + 1] as key offset 0) as asked
+        left join lateral ({document}) as found on true
+       cross join lateral (select greatest(found.bytes, octet_length(found.document::text)) as bytes offset 0) as size
+       where done.i < cardinality($1::text[])
+         and (done.i = 0 or (done.total >= {room} or rowbell.timeout_is_used(0.5)
+                             or (select clock_timestamp() + rowbell.index_turn_length()) <= clock_timestamp())
+                            is not true))
+    select done.i, done.key, done.scope, done.document,
+           case when done.bytes > {most bytes}
+                then 'the row has ' || done.bytes || ' bytes, more than a document may have ({most bytes})'
            end as problem
-      from unnest($1::text[]) with ordinality as asked (key, i)
-      left join lateral ({document}) as found on true
-     cross join lateral (select greatest(found.bytes, octet_length(found.document::text)) as bytes offset 0) as size
-     where asked.i = 1
-        or ((select clock_timestamp() + rowbell.index_turn_length()) <= clock_timestamp()) is not true$sql$,
+      from done where done.i > 0$sql$,
     'most bytes', rowbell.index_document_max_bytes()::text,
+    'room', quote_nullable(room) || '::int',
     'document', rowbell.document_sql(reading, publication, 'asked.key', '$2::text'));
 end $$;
 
@@ -97,18 +108,22 @@ return rowbell.stamp_sql((publication).name || array(select n.name from rowbell.
 -- Returns the rows of the query `around` documents_sql, which stands there as %s. `links` is its third parameter: see
 -- join_links_given_sql. A dispatcher keeps the query, but a large batch is planned for the tables as they are now.
 -- A kept query locks its tables only when it runs, so this waits no longer than table_open.
+-- With `room`, the timeout is no error. The rows before it stay in the result, and so tell which key was slow. A last
+-- row then has no place, and the slow computed member or '' as its problem.
 create or replace function rowbell.documents_query(
-  reading rowbell.reading, publication rowbell.published, around text, keys text[], scope text, links jsonb)
+  reading rowbell.reading, publication rowbell.published, around text, keys text[], scope text, links jsonb,
+  room int default null)
 returns setof record
 language plpgsql rows 10 set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan
 set lock_timeout = '1ms' as $$
 declare
   most_keys constant int := 50;
-  kept      constant text :=
-    case when cardinality(keys) <= most_keys then rowbell.kept_name(row(reading, publication)::text || around) end;
+  kept      constant text := case when cardinality(keys) <= most_keys
+                                  then rowbell.kept_name(row(reading, publication, room)::text || around) end;
   ignored   constant text := rowbell.table_settings();
   begun     text[];
   query     text;
+  member    text;
 begin
   if kept is not null then
     begin
@@ -122,62 +137,81 @@ begin
       end if;
     end;
   end if;
-  query := format(around, rowbell.documents_sql(reading, publication));
+  query := format(around, rowbell.documents_sql(reading, publication, room));
   if begun is not null then
     perform rowbell.keep_query(kept, begun, rowbell.reading_stamp(reading, publication), '{text[],text,jsonb}', query);
   end if;
   return query execute query using keys, scope, links;
-exception when lock_not_available then
-  raise exception 'an index of table % or of its joins is locked by another transaction', publication.relation
-    using errcode = 'object_in_use';
+exception
+  when lock_not_available then
+    raise exception 'an index of table % or of its joins is locked by another transaction', publication.relation
+      using errcode = 'object_in_use';
+  when query_canceled then
+    if room is null or not rowbell.timeout_is_used(1) then
+      raise;
+    end if;
+    get stacked diagnostics member = column_name;
+    return query select null::bigint, null::text, null::text, null::text, member;
 end $$;
 
 -- Returns a row for each key, in their order. After an error it goes on with one key, then two, four and so on. A key
 -- that fails alone has a problem. Errors that no single row causes are raised.
---   is_large   the problem is the document's size
---   postponed  the turn is over, or the earlier documents have too many bytes. The first key is never postponed.
+-- With `room`, it reads nothing after so many bytes, or after a key that is large or has used up the timeout.
+--   is_large     the problem is the document's size
+--   postponed    the turn is over, or the earlier documents have too many bytes. The first key is never postponed.
+--   slow_member  the problem is the timeout, in this computed member or else in ''
 create or replace function rowbell.documents_read(
   reading rowbell.reading, publication rowbell.published, keys text[], tenant text default null,
-  links jsonb default null)
-returns table (key text, scope text, document text, problem text, is_large boolean, postponed boolean)
+  links jsonb default null, room int default null)
+returns table (key text, scope text, document text, problem text, is_large boolean, postponed boolean, slow_member text)
 language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
-#variable_conflict use_column
 declare
   most_bytes constant int := 16777216;   -- bounds a dispatcher's memory
-  -- The sort computes all rows before it returns one. Rows returned before an error would stay in the result.
-  -- Its first key is always 0, but depends on the documents, so no planner can leave the sort out.
-  around constant text := format(
-    'select a.key, r.scope, case when r.before < %1$s then r.document end, r.problem, r.problem is not null, '
-    '       r.i is null or r.before >= %1$s and r.document is not null '
-    'from (select d.*, coalesce(sum(octet_length(d.document)) over ('
-    '        order by d.i rows between unbounded preceding and 1 preceding), 0) as before '
-    'from (select r.i, r.key, r.scope, r.document::text, r.problem from (%%s) as r offset 0) as d) as r '
-    'right join unnest($1) with ordinality as a (key, i) on a.i = r.i order by least(r.before, 0), a.i', most_bytes);
-  first  int := 1;
-  last   int;
-  width  int := cardinality(keys);
+  around     constant text := 'select r.i, r.key, r.scope, r.document::text, r.problem from (%s) as r';
+  total      int := cardinality(keys);
+  bytes      bigint := 0;
+  done       int := 0;
+  first      int;
+  last       int;
+  width      int := total;
+  read       record;
 begin
-  while first <= cardinality(keys) loop
-    if first > 1 and rowbell.index_turn_is_over() then
-      return query select k, null, null, null, false, true from unnest(keys[first:]) as k;
-      return;
-    end if;
-    last := least(first + width - 1, cardinality(keys));
+  while done < total loop
+    exit when done > 0 and (rowbell.index_turn_is_over() or room is not null and (is_large or bytes >= room));
+    first := done + 1;
+    last := least(done + width, total);
     begin
-      return query select * from rowbell.documents_query(reading, publication, around, keys[first:last], tenant, links)
-        as (key text, scope text, document text, problem text, is_large boolean, postponed boolean);
-      first := last + 1;
+      for read in select * from rowbell.documents_query(reading, publication, around, keys[first:last], tenant, links,
+                                                        room)
+                    as (i bigint, key text, scope text, document text, problem text) loop
+        continue when read.i <= done - first + 1 or done = last;   -- a kept query may have failed halfway
+        done := done + 1;
+        key := keys[done];
+        scope := read.scope;
+        postponed := bytes >= most_bytes and read.document is not null;
+        document := case when not postponed then read.document end;
+        bytes := bytes + coalesce(octet_length(document), 0);
+        slow_member := case when read.i is null then read.problem end;
+        problem := case when read.i is null then 'it took too long' else read.problem end;
+        is_large := read.i is not null and read.problem is not null;
+        return next;
+      end loop;
+      exit when done < last or slow_member is not null;
       width := 2 * width;
     exception when others then
       if rowbell.error_spares_no_row(sqlstate) then
         raise;
       elsif first = last then
-        return query select keys[first], null, null, sqlerrm, sqlstate = '54R01', false;
-        first := last + 1;
+        is_large := sqlstate = '54R01';
+        return query select keys[first], null, null, sqlerrm, is_large, false, null;
+        done := last;
       end if;
       width := 1;
     end;
   end loop;
+  if done < total then
+    return query select k, null, null, null, false, true, null from unnest(keys[done + 1:]) as k;
+  end if;
 end $$;
 
 -- Returns the next keys of a table, for a walk.

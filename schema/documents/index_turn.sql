@@ -22,3 +22,10 @@ return nullif(current_setting('rowbell.index_turn', true), '')::interval;
 create or replace function rowbell.index_turn_is_over() returns boolean
 language sql
 return (clock_timestamp() >= statement_timestamp() + rowbell.index_turn_length()) is true;
+
+-- True if a statement with a turn has used this share of its timeout. A timeout fires only once, so a read that could
+-- be slow begins only in the first half. After 57014, less than the whole means that a person has cancelled it.
+create or replace function rowbell.timeout_is_used(share float8) returns boolean
+language sql
+return rowbell.index_turn_length() is not null and current_setting('statement_timeout') <> '0'
+   and clock_timestamp() >= statement_timestamp() + current_setting('statement_timeout')::interval * share * 0.99;

@@ -127,10 +127,11 @@ begin
         '%s/%s is too large, so changes of its omitted members make no event', (plan.root).name, root.key));
     end if;
   end loop;
-  if root.due_at is not null and cardinality(roots) > 1 then
+  if root.due_at is not null or nth < cardinality(roots) then
     update rowbell.trackers t set last_tenant = root.tenant
      where t.subscription_id = tracker and t.last_tenant <> root.tenant;
-  elsif nth < cardinality(roots) then
+  end if;
+  if root.due_at is null and nth < cardinality(roots) then
     perform rowbell.due_roots_store(tracker, roots[nth + 1:], '0');
   end if;
   if failed <> '{}' then
