@@ -6,22 +6,40 @@ create or replace function rowbell.entry_has_expressions(given jsonb) returns bo
 language sql immutable
 return jsonb_typeof(given -> 'compute') = 'object' or given #>> '{track,where}' is not null;
 
--- Returns the step of a type that equals its entry as a change, if its function must be written again. `tables` has the
--- steps of the tables that change.
+-- True if a function that a tracked type calls was replaced, and its tracker has no job at which it would notice that.
+create or replace function rowbell.plan_calls_replaced(stored rowbell.object_types) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  tracker constant int := stored.subscription_id;
+  noted   constant text := (select (rowbell.track_shape_stored(tracker, t.shape)).outline ->> 'calls'
+                              from rowbell.trackers t where t.subscription_id = tracker);
+begin
+  return noted is not null and noted is distinct from rowbell.compute_calls_digest(stored.settings)
+     and not exists (select from rowbell.job_states j
+                      where j.subscription_id = tracker and j.state not in ('poisoned', 'cancelled'));
+end $$;
+
+-- Returns the step of a type that equals its entry as a change, if its function must be written again, or its tracker
+-- must walk. `tables` has the steps of the tables that change.
 create or replace function rowbell.plan_compute_renewed(step rowbell.plan_step, tables rowbell.plan_step[])
 returns rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   stored constant rowbell.object_types := rowbell.object_type_named(step.name);
+  change text;
 begin
-  if stored.settings ? 'computed' and not stored.source ? 'of' and step.action is distinct from 'change'
-     and (exists (select from unnest(tables) t
-                   where t.relation = any (rowbell.compute_relations(stored.settings))
-                      or t.unique_name = any (rowbell.object_tables(stored)))
-          or rowbell.compute_is_outdated(stored)) then
+  if stored.settings ? 'computed' and not stored.source ? 'of' and step.action is distinct from 'change' then
+    change := case
+      when exists (select from unnest(tables) t
+                    where t.relation = any (rowbell.compute_relations(stored.settings))
+                       or t.unique_name = any (rowbell.object_tables(stored)))
+           or rowbell.compute_is_outdated(stored) then 'its function is written again for the present tables'
+      when rowbell.plan_calls_replaced(stored)
+        then 'a function that it calls was replaced, so a walk sends the differences' end;
+  end if;
+  if change is not null then
     step.action := 'change';
-    step.changes := array[case when stored.source ? 'compute' then 'compute' else 'where' end
-                          || ': its function is written again for the present tables'];
+    step.changes := array[case when stored.source ? 'compute' then 'compute: ' else 'where: ' end || change];
     step.effects := '{}'::text[];
     step.broken := null;
   elsif not stored.source ? 'of' and step.action is distinct from 'change' and rowbell.track_lacks_link(stored) then

@@ -197,14 +197,19 @@ language sql stable
 return nullif(concat_ws('; ', rowbell.object_owner_denied(declared), rowbell.object_distrust(declared),
                         rowbell.dispatchers_denied(rowbell.object_tables_read(declared))), '');
 
+-- Returns the first reason of any kind why a stored type cannot work, or NULL.
+create or replace function rowbell.object_any_fault(declared rowbell.object_types) returns text
+language sql stable
+return coalesce(rowbell.object_fault(declared), rowbell.compute_fault(declared),
+                rowbell.object_missing_rights(declared));
+
 -- Returns the types that cannot work, with the reason. With a table's name, it examines only the types that read it.
 create or replace function rowbell.object_faults(table_name text default null)
 returns table (type text, owner name, fault text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   select f.*
-    from (select t.type, t.owner,
-                 coalesce(rowbell.object_fault(o), rowbell.compute_fault(o), rowbell.object_missing_rights(o)) as fault
+    from (select t.type, t.owner, rowbell.object_any_fault(o) as fault
             from rowbell.object_types o   -- a join may read the types of all tables
            cross join lateral (select * from rowbell.event_types y where y.id = o.type_id offset 0) t
            where table_name is null or table_name = any (rowbell.object_tables(o)) offset 0) f

@@ -58,6 +58,17 @@ begin
   return built;
 end $$;
 
+-- Returns the argument `cause` of track_compare. The walk for a new shape has no cause, but a root that has failed may
+-- have changed before it.
+create or replace function rowbell.track_cause(root rowbell.due_roots, copy rowbell.tracked_copies) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return case when copy.failed_seq is not null then 'change' when root.first_seq = 0 then null
+              when root.first_seq = (select t.walk_seq from rowbell.trackers t
+                                      where t.subscription_id = copy.subscription_id) then 'walk'
+              else 'change' end;
+end $$;
+
 -- Returns the events for the difference between a copy and its root's present object, and tells live pages what the
 -- root's own events do not. A root that changes its scope is a delete and a create. With a `problem`, it has done
 -- nothing.
@@ -66,14 +77,18 @@ create or replace function rowbell.track_send(
   present rowbell.object_change, out events rowbell.built_object[], out problem text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  former   constant record := rowbell.track_compare(plan, copy, present.object);
+  stays    constant boolean :=
+    copy.object is not null and present.object is not null and copy.scope is not distinct from present.scope;
+  cause    constant text := case when copy.shape <> rowbell.track_shape(plan) then rowbell.track_cause(root, copy) end;
+  former   constant record := rowbell.track_compare(plan, copy, case when stays then present.object end, cause);
+  judged   rowbell.object_change;
   side     rowbell.object_change := rowbell.object_change_of(null, root.last_seq, root.key, 'delete', copy.scope);
   sides    rowbell.object_change[] := '{}'::rowbell.object_change[];
   wanted   rowbell.object_change[] := '{}'::rowbell.object_change[];
 begin
   present.seq := root.last_seq;
   present.key := root.key;
-  if copy.object is not null and present.object is not null and copy.scope is not distinct from present.scope then
+  if stays then
     present.op := 'update';
     present.old := former.object;
     sides := case when former.changed is null then sides else array[present] end;
@@ -84,9 +99,14 @@ begin
                    || case when present.object is not null then array[present] end;
   end if;
   foreach side in array sides loop
+    judged := side;
+    if cause = 'change' and stays then   -- a condition must also see the change of a redefined member
+      judged.old := side.old || (select coalesce(jsonb_object_agg(m, copy.object -> m), '{}')
+                                   from unnest(former.changed) as m where copy.object ? m);
+    end if;
     for nth in 1 .. cardinality(types) loop
       side.plan := nth;
-      side.is_wanted := rowbell.track_wants(types[nth], root, side, former.changed);
+      side.is_wanted := rowbell.track_wants(types[nth], root, judged, former.changed);
       if side.is_wanted is null then
         problem := format('the condition of %s is neither true nor false', (rowbell.object_head(types[nth])).name);
         return;

@@ -103,6 +103,17 @@ begin
    where t.subscription_id = tracker and not found;
 end $$;
 
+-- Ends a tracker's walk where it is, and asks for the next one, if any.
+create or replace function rowbell.track_walk_end(tracker int, next_cause bigint, settle interval) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  update rowbell.trackers t
+     set walk_phase = null, walk_key = null, walk_seq = null, walk_asked_at = null, walk_due_at = null,
+         next_walk_seq = null
+   where t.subscription_id = tracker;
+  perform rowbell.track_walk_ask(tracker, next_cause, settle) where next_cause is not null;
+end $$;
+
 -- Gives each tracker with tenants a walk for one whose rows have come or left without being captured. Otherwise the
 -- source's next walk would send deletes of them all, and the target would miss their real deletes.
 create or replace function rowbell.trackers_follow_move(tenant text) returns void
@@ -142,13 +153,65 @@ begin
     return;
   end if;
   update rowbell.trackers t
-     set walk_phase = null, walk_key = null, walk_seq = null, walk_asked_at = null, walk_due_at = null,
-         next_walk_seq = null, rows_done = t.rows_done + passed,
+     set rows_done = t.rows_done + passed,
          moved_tenants = case when t.next_walk_seq is not null then t.moved_tenants end
    where t.subscription_id = tracker.subscription_id;
   perform rowbell.tracker_begin(tracker.subscription_id) where tracker.begun_at is null;
-  perform rowbell.track_walk_ask(tracker.subscription_id, tracker.next_walk_seq, settle)
-    where tracker.next_walk_seq is not null;
+  perform rowbell.track_walk_end(tracker.subscription_id, tracker.next_walk_seq, settle);
+end $$;
+
+-- True while a tracker has yet to take a change from before the transaction `edit`. It will get another batch then.
+create or replace function rowbell.tracker_awaits_changes(tracker int, edit xid8) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  routed constant int[] := array(select r.type_id from rowbell.routes r where r.subscription_id = tracker);
+  awaits record;
+begin
+  select exists (select from rowbell.events e
+                  where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+                    and e.seq >= (select rowbell.events_start()) and e.xact < edit and e.type_id = any (routed))
+         or exists (select from rowbell.jobs_waiting w
+                     where w.subscription_id = tracker and w.state not in ('poisoned', 'cancelled')
+                       and (select e.xact < edit and e.data -> 'keys' is distinct from '[]' from rowbell.events e
+                             where e.seq = w.event_seq)) as comes,
+         exists (select from rowbell.jobs j
+                  where j.subscription_id = tracker
+                    and (select e.xact < edit and e.data -> 'keys' is distinct from '[]' from rowbell.events e
+                          where e.seq = j.event_seq)) as has_jobs
+    into awaits;
+  perform rowbell.tracker_wake(tracker) where awaits.has_jobs and not awaits.comes;   -- they may be this batch's own
+  return awaits.comes or awaits.has_jobs;
+end $$;
+
+-- Asks for the walk of a tracker that has begun and has a new shape. Returns false if that must wait.
+--
+-- This walk has the cause 0, and sends no difference of a redefined member (track_compare). So it must not pass a root
+-- that has changed before the edit. It waits until these roots are due. If they are unknown, it gets another cause.
+create or replace function rowbell.track_walk_for_shape(tracker rowbell.trackers, plan rowbell.object_plan)
+returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  id     constant int := tracker.subscription_id;
+  settle constant interval := rowbell.track_settle((plan.declared).source);
+  cause  bigint := least(nullif(tracker.walk_seq, 0), nullif(tracker.next_walk_seq, 0));
+begin
+  if not exists (select from rowbell.tracked_shapes s
+                  where s.subscription_id = id and s.shape = coalesce(tracker.shape, s.shape)
+                    and rowbell.track_redefined(plan, s.outline) <> '{}') then
+    perform rowbell.track_walk_ask(id, coalesce(cause, 0), settle);
+    return true;
+  end if;
+  -- A fork has not had the jobs of its former tracker, and one that has stopped could not search their roots.
+  if cause is null and (tracker.shape is null or tracker.problem is not null and tracker.walk_seq = 0) then
+    cause := rowbell.track_job_event(id, '{}');
+  end if;
+  if cause is null and rowbell.tracker_awaits_changes(
+       id, (rowbell.track_shape_stored(id, rowbell.track_shape(plan))).noted_by) then
+    perform rowbell.track_walk_end(id, null, settle) where tracker.walk_phase is not null;
+    return false;
+  end if;
+  perform rowbell.track_walk_end(id, coalesce(cause, 0), settle);
+  return true;
 end $$;
 
 -- Locks a tracker. It asks for a walk if its shape is new, and for a new baseline if its copies
@@ -173,8 +236,17 @@ begin
   end if;
   update rowbell.trackers t set begun_at = null, walk_phase = null, walk_key = null, next_walk_seq = null
    where t.subscription_id = id and (is_lost or t.begun_at is null);   -- a baseline must be of one shape
+  -- A shape that returns is noted anew, because its note tells track_walk_for_shape when the edit was.
+  delete from rowbell.tracked_shapes s
+   where s.subscription_id = id and s.shape = rowbell.track_shape(plan) and s.noted_by < (
+           select f.noted_by from rowbell.track_shape_stored(id, tracker.shape) f
+            where f.noted_by < pg_current_xact_id());
   perform rowbell.track_shape_note(plan) where plan.fault is null;
-  perform rowbell.track_walk_ask(id, 0, rowbell.track_settle((plan.declared).source));
+  if is_lost or tracker.begun_at is null then
+    perform rowbell.track_walk_ask(id, 0, '0');
+  elsif not rowbell.track_walk_for_shape(tracker, plan) then
+    return;
+  end if;
   update rowbell.trackers t set shape = rowbell.track_shape(plan) where t.subscription_id = id;
 end $$;
 

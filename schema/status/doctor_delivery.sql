@@ -163,6 +163,12 @@ begin atomic
          rowbell.remedy_of(command => array['job', 'list', '--state', 'poisoned'])
     from rowbell.object_faults() f
   union all
+  select 'object type cannot work', 'type', b.name, b.fault, rowbell.remedy_of(command => '{plan}')
+    from (select r.name, rowbell.compute_breakage(o) as fault
+            from rowbell.object_types o cross join rowbell.object_head(o) r
+           where o.settings ? 'computed' and rowbell.object_any_fault(o) is null offset 0) b
+   where b.fault is not null
+  union all
   select case when f.problem <> 'column is not watched' then 'object type cannot match'
               when exists (select from rowbell.condition_follows(rowbell.object_condition(o))) then 'object type misses its change'
               else 'object type misses updates' end,
