@@ -1,5 +1,6 @@
 // A seeded model of G11. Three writers change the forum while two dispatchers work and are killed. After each round, all
-// that each receiver has got is audited. Rounds are short, because a root's next change would hide one that was missed.
+// that each receiver has got is audited. A root's next change would hide one that was missed, so rounds are short, and
+// each kind of write is also audited alone.
 // dev/test --seed gives other runs. A seed fixes the writes, but not the timing.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,17 +15,31 @@ import { SOURCE, TABLES, declare } from './forum.mjs';
 const { ROWBELL_TEST_SEED: FIRST_SEED = 1, ROWBELL_TEST_SEEDS: SEEDS = 1 } = process.env;
 const PLAIN_ROUNDS = 12; // besides those with an incident
 const WRITERS = 3, TRANSACTIONS = 4; // of a writer in a round
-const TENANTS = ['a', 'b', 'c'], BOARDS = 4, CARDS = 10, USERS = 6, COMMENTS = 40;
-const CONFLICTS = ['23505', '40P01']; // between the writers: a key that is taken, and a deadlock
+const TENANTS = ['a', 'b', 'c'], BOARDS = 4, CARDS = 10, USERS = 6, LABELS = 4, COMMENTS = 40;
+const CONFLICTS = ['23503', '23505', '40P01']; // between the writers: a key that is gone or taken, and a deadlock
 
-const ROWS = `insert into boards values (3, 'c'), (4, 'a');
+// Expressions read these tables, and see their soft-deleted rows.
+const READ_TABLES = `set role shop; create table labels (id int primary key, name text, deleted_at timestamptz, views int);
+  alter table comments add label_id int references labels on delete set null, add pin_id int, add editor_id int;
+  create table votes (id serial primary key, comment_id int, gone bool);
+  create index on comments (label_id); create index on comments (pin_id); create index on comments (editor_id);
+  create index on votes (comment_id); reset role;
+  select rowbell.publish_table('labels', '{"soft_delete": "deleted_at", "include": ["name"]}'),
+    rowbell.publish_table('votes', '{"soft_delete": "gone", "include": ["comment_id"]}')`;
+const ROWS = `insert into labels select i, 'label ' || i, case when i % 2 = 0 then now() end from generate_series(1, ${LABELS}) i;
+  insert into boards values (3, 'c'), (4, 'a');
   insert into cards select i, 1 + i % ${BOARDS} from generate_series(3, ${CARDS}) i;
   insert into users select i, 'user ' || i from generate_series(3, ${USERS}) i;
   insert into comments select i, 1 + i % ${CARDS}, 1 + i % ${USERS}, 'first ' || i from generate_series(1, ${COMMENTS} - 5) i;
-  insert into files (comment_id, name) select id, 'first' from comments`;
+  insert into files (comment_id, name) select id, 'first' from comments;
+  update comments set label_id = 1 + id % ${LABELS}, pin_id = 1, editor_id = 1 + id / 2 % ${USERS};
+  insert into votes (comment_id, gone) select id, id % 2 = 0 from comments`;
 const TRUTH = `select b.tenant, c.id::text as key, jsonb_build_object('body', c.body, 'n', c.n,
     'by', (select jsonb_build_object('name', name) from users where id = c.user_id),
     'files', array(select jsonb_build_object('name', name) from files where comment_id = c.id order by id),
+    'pin', (select jsonb_build_object('name', name) from labels where id = c.pin_id and deleted_at is null),
+    'label', (select name from labels where id = c.label_id), 'editor', (select name from users where id = c.editor_id),
+    'votes', (select count(*) from votes where comment_id = c.id),
     'sum', (select sum(size) + c.n from files where comment_id = c.id)) as object
   from comments c join cards k on k.id = c.card_id join boards b on b.id = k.board_id
   where not c.hidden and b.deleted_at is null`;
@@ -33,21 +48,36 @@ const END_LEASES = `update rowbell.jobs set lease_until = now()
 
 // Two trackers have the same objects. The types prompt.* share one by `of`, and the type settled.* has the other.
 const FAMILIES = ['prompt', 'settled'];
-const DEFINITION = { ...SOURCE, compute: { sum: 'select sum(size) + new.n from files where comment_id = new.id' } };
+const DEFINITION = {
+  ...SOURCE,
+  join: [...SOURCE.join, 'pin=labels(pin_id).name', 'editor=users(editor_id).id', 'votes=votes[comment_id].id'],
+  compute: {
+    sum: 'select sum(size) + new.n from files where comment_id = new.id',
+    label: 'select name from labels where id = new.label_id', // its link is derived
+    editor: 'select name from users where id = new.editor_id',
+    votes: 'select count(*) from votes where comment_id = new.id',
+  },
+};
 /** @param {string} name */
 const typesNamed = name => declare(`prompt.${name}`, { ...DEFINITION, operations: ['create'] })
   + ['update', 'delete'].map(op => declare(`prompt.${op}d`, { of: `prompt.${name}`, operations: [op] })).join('')
   + declare(`settled.${name}`, { ...DEFINITION, track: { ...SOURCE.track, settle: '100ms' } });
 
-/** Returns a statement. @param {Dice} dice */
-function anyWrite(dice) {
+/** Returns a statement of each kind, with its weight. @param {Dice} dice @returns {[number, string][]} */
+function writes(dice) {
   const upTo = (/** @type {number} */ most) => 1 + dice.number() % most;
-  const [comment, other, card, board, user, fresh] = [COMMENTS, COMMENTS, CARDS, BOARDS, USERS, 1e9].map(upTo);
+  const [comment, other, card, board, user, label, fresh] = [COMMENTS, COMMENTS, CARDS, BOARDS, USERS, LABELS, 1e9].map(upTo);
   const set = (/** @type {string} */ change) => `update comments set ${change} where id = ${comment}`;
   const create = `insert into comments values (${comment}, ${card}, ${user}, '${fresh}') on conflict do nothing`;
   const remove = `delete from comments where id = ${comment}`;
-  /** @type {[weight: number, statement: string][]} */
-  const writes = [
+  return [
+    [4, `insert into labels values (${label}, '${fresh}') on conflict (id) do update set name = excluded.name`],
+    [2, `update labels set name = '${fresh}' where deleted_at is not null`], [1, `delete from labels where id = ${label}`],
+    [2, `update labels set deleted_at = ${dice.pick(['now()', 'null'])}, views = ${fresh} where id = ${label}`],
+    [4, set(`label_id = (select id from labels where id = ${label}), editor_id = ${user}`)],
+    [3, `insert into votes (comment_id, gone) values (${comment}, ${dice.chance(0.5)})`],
+    [3, `update votes set comment_id = ${other}, gone = ${dice.chance(0.5)} where comment_id = ${comment}`],
+    [2, `delete from votes where comment_id = ${comment}`],
     [8, create], [2, remove], [2, `${remove}; ${create}`], [3, set(`id = ${other}`)],
     [8, set(`n = ${upTo(2)}`)], [3, set(`user_id = ${user}`)], [4, set(`hidden = ${dice.pick([true, null, false, false, false])}`)],
     [5, set(`card_id = ${card}, body = '${fresh}'`)],
@@ -63,8 +93,10 @@ function anyWrite(dice) {
     [2, `savepoint part; ${set("body = 'rolled back'")}; rollback to part`],
     [2, `${set("body = 'overwritten'")}; ${set(`body = '${fresh}'`)}`],
   ];
-  return dice.pick(writes.flatMap(([weight, statement]) => Array(weight).fill(statement)));
 }
+
+/** Returns a statement. @param {Dice} dice */
+const anyWrite = dice => dice.pick(writes(dice).flatMap(([weight, statement]) => Array(weight).fill(statement)));
 
 /** Returns statements whose events do not name their rows. @param {Dice} dice @param {boolean} truncates */
 function bulkWrite(dice, truncates) {
@@ -138,7 +170,7 @@ class Model {
 
 /** @param {import('node:test').TestContext} t @param {number} seed */
 async function play(t, seed) {
-  const forum = await openTables(t, `${TABLES}; delete from comments`), model = new Model(forum), dice = new Dice(seed);
+  const forum = await openTables(t, `${TABLES}; ${READ_TABLES}; delete from comments`), model = new Model(forum), dice = new Dice(seed);
   const writers = await Promise.all(Array.from({ length: WRITERS }, forum.connect));
   for (const writer of writers) await writer("set deadlock_timeout = '50ms'; set session authorization shop");
   await forum.sql(typesNamed('first'));
@@ -146,7 +178,16 @@ async function play(t, seed) {
   forum.start('relay');
   const dispatchers = [forum.start('dispatcher'), forum.start('dispatcher')];
   await forum.gets({});
-  await model.transact(writers[0], [ROWS]);
+  /** @param {string} what */
+  async function check(what) {
+    const faults = await model.audit();
+    assert.ok(faults.length === 0, `${what} fails; `
+      + `dev/test tests/schema/objects/tracking/model.test.mjs --seed ${seed} plays it again.\n${faults.slice(0, 10).join('\n')}`);
+  }
+  for (const statement of [ROWS, ...writes(dice).map(([, write]) => write)]) {
+    await model.transact(writers[0], [statement]);
+    await check(statement);
+  }
 
   /** What happens in the middle of a round. Most have no bulk write, because its walk would hide a missed change. */
   const incidents = {
@@ -172,9 +213,7 @@ async function play(t, seed) {
         await model.transact(writer, Array.from({ length: own.pick([1, 1, 2, 3]) }, () => anyWrite(own)), own.chance(0.95));
       }
     }));
-    const faults = await model.audit();
-    assert.ok(faults.length === 0, `round ${round} (${incident?.name ?? 'only writes'}) fails; `
-      + `dev/test tests/schema/objects/tracking/model.test.mjs --seed ${seed} plays it again.\n${faults.slice(0, 10).join('\n')}`);
+    await check(`round ${round} (${incident?.name ?? 'only writes'})`);
   }
   t.diagnostic(`seed ${seed}: ${model.bodies.length} deliveries`);
   for (const op of ['create', 'update', 'delete', 'read']) assert.ok(model.bodies.some(({ data }) => data.op === op), `no ${op} was checked`);
