@@ -67,6 +67,7 @@ CALLS = (
     "capture_check_sql(stock)",
     "capture_context_sql(stock, 'insert into rowbell.events ...')",
     "capture_cursors_sql(users)",
+    "capture_deleted_sql(tags, 'delete', '{7}', '{}')",
     "capture_end_sql(tags)",
     "capture_entry_sql(stock, 'update')",
     "capture_event_key_sql(posts, 'r')",

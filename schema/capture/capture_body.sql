@@ -330,7 +330,7 @@ begin
     exit changes;{collection}{journal}
     end if;
   end if;{usual}
-  end changes;{moved rows}$sql$,
+  end changes;{moved rows}{deleted rows}$sql$,
     'label', case when includes then format($sql$
   label := %s;$sql$, rowbell.capture_check_sql(given)) end,
     'id', given.id::text,
@@ -349,6 +349,8 @@ begin
     elsif noting then%s
     exit changes;$sql$, rowbell.capture_value_pairing_sql(present, event_op)) end,   -- only the pairing writes it
     'usual', coalesce(rows_sql, rowbell.capture_scopes_sql(present, event_op)),
+    'deleted rows', (select rowbell.capture_deleted_sql(present, event_op, r.trackers, r.links)
+                       from rowbell.deleted_rows_readers(given) r),
     'moved rows', case when event_op = 'update' and rowbell.is_partitioned(given.relation)
                        then rowbell.capture_moved_sql(given) end);
 end $$;

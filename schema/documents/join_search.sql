@@ -26,7 +26,7 @@ begin atomic
         from unnest((publication).key) with ordinality as k (name, place)
        where rowbell.column_noted(publication, k.name) = rowbell.column_noted(publication, c.name) limit 1),
      (select s.cells[f.place] from rowbell.values_find(v.stored, array[c.name]) f))) as x (value)
-   where (event).op <> case side.name when 'old' then 'create' else 'delete' end
+   where (event).op is distinct from case side.name when 'old' then 'create' else 'delete' end
    group by side.name;
 end;
 

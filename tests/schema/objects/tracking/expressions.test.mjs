@@ -130,3 +130,22 @@ test('changes of the rows that expressions read are sent', async t => {
   assert.deepEqual(await changes('insert into notes values (1, 1)'), ['1 notes 1']);
   assert.deepEqual(await changes('update notes set issue_id = 2'), ['1 notes 0', '2 notes 1']);
 });
+
+test('soft-deleted rows are followed, and no other subscriber learns of them', async t => {
+  const { changes, sql } = await openIssues(t);
+  await sql(`select rowbell.add_webhook('rows', replace(settings ->> 'url', '/a', '/rows'), '{users.*}', options => '{"allow_http": true}')
+    from rowbell.subscriptions where name = 'a'`);
+  assert.deepEqual(await changes('update users set deleted_at = now() where id = 2'), ['rows delete']);
+  assert.deepEqual(await changes("update users set name = 'anonymous' where id = 2"), ['1 assignee anonymous']);
+  assert.deepEqual(await sql(`select from rowbell.event_values v join rowbell.events e on e.seq = v.event_seq
+    where e.subject = 'users/2' and v.new::text ~ 'anonymous'`), []);
+  await sql("select rowbell.replay('rows', now() - interval '1 hour')");
+  assert.deepEqual(await changes('insert into notes values (1, 1, 1, null, true)'), ['1 notes 1']);
+  assert.deepEqual(await changes('update notes set issue_id = 2'), ['1 notes 0', '2 notes 1']);
+  assert.deepEqual(await changes('update notes set issue_id = 1, gone = false'), ['1 notes 1', '2 notes 0']);
+  assert.deepEqual(await changes('update notes set issue_id = 2, gone = true'), ['1 notes 0', '2 notes 1']);
+  assert.deepEqual(await changes('alter table notes rename gone to is_gone; delete from notes'), ['2 notes 0']);
+
+  await sql(saved({ id: 'new.id' }));
+  assert.deepEqual(await sql("select from pg_proc where proname ~ '^capture_[0-9]' and prosrc ~ 'capture_deleted_rows'"), []);
+});
