@@ -201,7 +201,12 @@ begin
   if node = 1 and reading.inputs is not null then
     value := rowbell.json_object_sql((rowbell.row_members(sources[1], array(
       select coalesce(rowbell.included_column(sources[1], i), i)::text from unnest(reading.inputs) as i),
-      reading.inputs)).members);
+      reading.inputs)).members || array(   -- in JSON, a column with the value null looks like one that is NULL
+      select format('''rowbell_not_null'', to_jsonb(array[%s])',
+                    string_agg(format('case when "rowbell$r".%I is not null then %L end', present, i), ', '))
+        from unnest(reading.inputs) as i cross join rowbell.included_column(sources[1], i) as present
+       where reading.computes_by is not null and rowbell.column_is_json(sources[1].relation, present)
+      having count(*) > 0));
     members := members || case when reading.computes_by is null then '''rowbell_inputs'', ' || value else format(
       '''rowbell_computed'', %s(%L, %s, "rowbell$d".scope)', reading.computes_by, reading.computed, value) end;
   end if;

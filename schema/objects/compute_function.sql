@@ -56,16 +56,22 @@ begin
 end $$;
 
 -- Writes the WITH query that stands for a table. If the table has a scope, it has only the rows of the event's tenant.
+--
+-- That test must run before the expression's conditions, which could fail on another tenant's value. A fence would keep
+-- them from their indexes. PostgreSQL sorts a scan's conditions by cost, and in a tie the inner one stays first. So the
+-- test calls only one function, and compares by a subscript, which counts as free.
 create or replace function rowbell.compute_table_query(named jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return concat(format('select * from %I.%I', named ->> 'schema', named ->> 'name'),
                 case when named ? 'scope' then format(
-    ' where coalesce(nullif(%s collate "C", ''*''), '''') = ($1).scope',
+    ' where (select case ($1).scope when '''' then ''{"": 1, "*": 1}'' else jsonb_build_object(($1).scope, 1) end)'
+    '[%s] is not null',
+    -- The text is that of capture_text_sql. Only these types have a cast that differs from their output.
     format(case when exists (select from pg_attribute a
                               where a.attrelid = rowbell.compute_relation(named) and a.attname = named ->> 'scope'
-                                and a.atttypid < 16384)   -- as in capture_text_sql
-                then '%I::text' else 'concat(%I)' end, named ->> 'scope')) end);
+                                and a.atttypid = any ('{bool,bpchar,inet}'::regtype[]))
+                then 'coalesce(%I::text, '''')' else 'concat(%I)' end, named ->> 'scope')) end);
 end $$;
 
 -- Writes the query for one member's value. A probe has the same names and types, but names no table in a FROM clause.
@@ -79,7 +85,8 @@ declare
              else rowbell.compute_table_query(t) end), e',\n')
       from jsonb_array_elements(member -> 'tables') as t);
   -- The columns have the types that the table has when the query is planned. A row of NULLs as the base keeps the
-  -- NOT NULL domains of other columns from failing.
+  -- NOT NULL domains of other columns from failing. jsonb_populate_record takes JSON's null for NULL, so a tracker
+  -- says which of them are values.
   sides  constant text := (
     select string_agg(format('(select %s from %s as r) as %s', c.list, case
              when is_probe then format('(select (null::%s).*)', root.relation)
@@ -87,7 +94,11 @@ declare
                          'case when ($1).%2$s is not null then %3$s end)',
                          root.relation, side, rowbell.json_object_sql(c.pairs)) end, side), e',\n')
       from unnest('{new,old}'::text[]) as side cross join lateral (
-        select string_agg(format('r.%I as %I', present, field), ', ') as list,
+        select string_agg(format(case
+                 when not is_probe and rowbell.column_is_json(root.relation, present)
+                   then 'case when ($1).%3$s -> %2$L = ''null'' and ($1).%3$s -> ''rowbell_not_null'' ? %2$L '
+                        'then ''null'' else r.%1$I end as %2$I'
+                 else 'r.%I as %I' end, present, field, side), ', ') as list,
                array_agg(format('%L, ($1).%s -> %L', present, side, field)) as pairs
           from jsonb_array_elements_text(member -> 'columns') as field
          cross join coalesce(rowbell.included_column(root, field), field) as present) c

@@ -56,7 +56,7 @@ async function poisons(shop, message) {
 const REFUSED = [
   ['1) as value, (2', /parentheses/], ['1 -- (\n), (2 -- )', /parentheses/], ["'(' ), ( ')'", /parentheses/],
   ["e'\\'' ), ( e'\\''", /backslash/], ['1 /* ( */', /comment/], ['$$a$$', /\$ outside/], ['$2', /\$ outside/],
-  ['select 1;', /semicolon/], ["'a", /not closed/], [' -- x', /empty/], ['1'.repeat(4001), /4000 bytes/],
+  ['select 1;', /semicolon/], ["'a", /not closed/], [' -- x', /empty/], ['1'.repeat(65537), /65537 bytes.*65536/],
   ['1 +', /syntax error/], ['1, 2', /one value/], ['total', /new\.NAME/], ['to_jsonb(new)', /whole rows/],
   ['row(new.*)', /whole rows/], ['new.totl', /no column totl/], ['new.code', /does not include code/],
   ['select count(*) from lines where order_id = id', /no column of new or old/],
