@@ -24,13 +24,21 @@ create or replace function rowbell.acts_as(caller name, owner name) returns bool
 language sql stable
 return pg_has_role(to_regrole(quote_ident(caller))::oid, to_regrole(quote_ident(owner))::oid, 'usage') is true;
 
+-- Returns how a role can come to change what another one owns.
+create or replace function rowbell.owner_advice(caller name, owner name) returns text
+language sql stable
+return concat(case when to_regrole(quote_ident(owner)) is not null then format('connect as %I, or ', owner) end,
+              format('let an operator move all that %I has in Rowbell: select rowbell.reassign_owned(%1$L, %2$L)',
+                     owner, caller));
+
 -- Raises an error unless the caller has the rights of the owner. Operators may manage every object, but must not decide
 -- what is done with another role's rights. `purpose` completes "with whose rights ...".
 create or replace function rowbell.acts_as_check(called text, caller name, owner name, purpose text) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if not rowbell.acts_as(caller, owner) then
-    raise exception '%: must be a member of role %, with whose rights %', called, quote_ident(owner), purpose
+    raise exception '%: must be a member of role %, with whose rights %', called, quote_ident(owner),
+      concat(purpose, case when called = 'rowbell.set_type_source' then ': ' || rowbell.owner_advice(caller, owner) end)
       using errcode = 'insufficient_privilege';
   end if;
 end $$;

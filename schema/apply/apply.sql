@@ -13,7 +13,8 @@ end $$;
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
 -- Notes that a file manages the object of a step, which must be the caller's. For a subscription, it also stores the
--- references and fingerprints of its `entry`. For an edit that the CLI has left out, it only alerts.
+-- references and fingerprints of its `entry`. For an edit that the CLI has left out, it only alerts. It takes over
+-- a type whose step has an `owner`.
 create or replace function rowbell.apply_note_as(
   step rowbell.plan_step, entry jsonb, ticket text default rowbell.caller_ticket())
 returns void
@@ -36,6 +37,7 @@ begin
       on conflict (published_id) do update set file = excluded.file, derived = excluded.derived;
     perform rowbell.structure_note() where step.derived <> before and not rowbell.is_rehearsal();
   elsif step.object = 'type' then
+    perform rowbell.type_take_over(caller, step.name) where step.owner is not null;
     update rowbell.object_types o set file = step.file from rowbell.event_types t
      where t.id = o.type_id and t.type = step.name and rowbell.may_manage(caller, t.owner);
     if found and step.action = 'none' then   -- no other call has checked it since its tables were changed
@@ -116,6 +118,7 @@ create or replace function rowbell.step_apply(step rowbell.plan_step) returns vo
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if step.object = 'type' then
+    perform rowbell.apply_note_as(step, null, rowbell.ticket_of(step.caller)) where step.owner is not null;
     -- A type for webhooks may have no private source, not even between two of these calls.
     perform rowbell.declare_type_as(step.name, step.options ->> 'description', step.options -> 'webhook' = 'true',
                                     rowbell.ticket_of(step.caller))

@@ -48,6 +48,28 @@ begin
   return options || jsonb_build_object('source', rowbell.type_source_checked(source));
 end $$;
 
+-- Returns a line for each computed member that differs. Of an expression, it leaves out the equal lines at both ends.
+create or replace function rowbell.plan_member_lines(before jsonb, after jsonb) returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(
+    select 'compute ' || member || case
+             when was is null then ': ' || (after -> member)::text
+             when now is null then ': removed'
+             else format('%s: %s -> %s', case when head + tail > 0 then ', from line ' || head + 1 end,
+                         to_jsonb(array_to_string(was[head + 1:cardinality(was) - tail], e'\n')),
+                         to_jsonb(array_to_string(now[head + 1:cardinality(now) - tail], e'\n'))) end
+      from unnest(rowbell.options_differing(before, coalesce(after, '{}'))) with ordinality as m (member, place)
+     cross join string_to_array(before ->> member, e'\n') as was
+     cross join string_to_array(after ->> member, e'\n') as now
+     cross join least(cardinality(was), cardinality(now)) as most
+     cross join lateral (select coalesce(min(n) - 1, most) from generate_series(1, most) as n
+                          where was[n] <> now[n]) as h (head)
+     cross join lateral (select coalesce(min(n), most - head) from generate_series(0, most - head - 1) as n
+                          where was[cardinality(was) - n] <> now[cardinality(now) - n]) as t (tail)
+     order by m.place);
+end $$;
+
 -- Returns the step for an event type.
 --   given  its entry, or {"remove": true} for an object type that the document no longer has
 --   adopt  allows taking its source from another file, and ending one that was set by hand
@@ -59,9 +81,10 @@ declare
   manager constant text := (select o.file from rowbell.object_types o where o.type_id = stored.id);
   before  constant jsonb := case when stored.id is not null then rowbell.type_declared(stored) end;
   is_ours constant boolean := stored.id is null or rowbell.may_manage(step.caller, stored.owner);
+  alien   constant text := 'another role has declared it: choose another name, or apply it as that role';
   after   jsonb;
 begin
-  perform rowbell.plan_refuse('another role has declared it') where rowbell.has_source(before) and not is_ours;
+  perform rowbell.plan_refuse(alien) where rowbell.has_source(before) and not is_ours;
   perform rowbell.plan_check_manager(manager, step.file, adopt);
   if given = '{"remove": true}' then
     step.action := case when manager is not null then 'remove' end;
@@ -74,7 +97,7 @@ begin
   after := step.options - 'source' || coalesce(step.options -> 'source', '{}');
   perform rowbell.plan_refuse(case
     when stored.published_id is not null then 'it is a row change of a published table: choose another name'
-    when before <> after and not is_ours then 'another role has declared it'
+    when before <> after and not is_ours then alien
     when rowbell.has_source(before) and not rowbell.has_source(after) and manager is null and not adopt then format(
       'it was given the source %s by hand, and the file gives none: declare that, or apply with adopt to end it',
       rowbell.type_source_options(stored.id)) end);
@@ -84,8 +107,9 @@ begin
   step.action := case when stored.id is null then 'add' when before <> after then 'change'
                       when rowbell.has_source(after) and manager is distinct from step.file then 'none' end;
   step.sets_schema := rowbell.options_differing(before, after) && '{schema,example,from,of}';
-  step.changes := rowbell.plan_changes(before, case when stored.id is null then given else after end,
-                                       '{schema,example}');
+  step.changes := rowbell.plan_changes(before - 'compute', case when stored.id is null then given else after end
+                                                           - 'compute', '{schema,example}')
+                  || rowbell.plan_member_lines(before -> 'compute', after -> 'compute');
   step.effects := rowbell.plan_type_effects(before, after);
   return step;
 end $$;
@@ -147,6 +171,31 @@ begin
   return step;
 end $$;
 
+-- True if a plan may write an unchanged type's function again. Without the owner's rights, it leaves one that works
+-- alone, even if this release would write it differently.
+create or replace function rowbell.plan_may_renew(step rowbell.plan_step, tables rowbell.plan_step[]) returns boolean
+language sql stable
+return (select rowbell.acts_as(step.caller, (rowbell.object_head(o)).owner)
+               or exists (select from unnest(tables) t where t.relation = any (rowbell.compute_relations(o.settings))
+                                                          or t.unique_name = any (rowbell.object_tables(o)))
+               or rowbell.compute_fault(o) is not null
+          from rowbell.object_type_named(step.name) o);
+
+-- Returns the step that sets a source, with the `owner` who takes the type over (objects/type_takeover.sql).
+create or replace function rowbell.plan_type_heir(step rowbell.plan_step) returns rowbell.plan_step
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  former constant name := (select t.owner from rowbell.event_types t where t.type = step.name);
+begin
+  step.owner := rowbell.type_heir(step.caller, former);
+  if step.owner is not null then
+    step.effects := step.effects || format(
+      'role %I takes over from %I, and reads with its own rights for: %s', step.owner, former,
+      (select string_agg(t.type, ', ' order by t.type) from rowbell.types_built_together(step.name) t));
+  end if;
+  return step;
+end $$;
+
 -- Returns the steps, with what object types and their tables mean for each other.
 create or replace function rowbell.plan_with_sources(steps rowbell.plan_step[]) returns rowbell.plan_step[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -155,8 +204,12 @@ declare
     select s from unnest(steps) s where s.relation is not null and s.action in ('add', 'change', 'remove'));
   types  rowbell.plan_step[];
 begin
-  steps := array(select case when s.options -> 'source' <> 'null' and coalesce(s.action, 'none') = 'none'
-                             then rowbell.plan_compute_renewed(rowbell.plan_type_following(s, tables), tables)
+  steps := array(select case when (s.options -> 'source' <> 'null' and coalesce(s.action, 'none') = 'none') is not true
+                               then s
+                             when rowbell.plan_may_renew(s, tables)
+                               then rowbell.plan_compute_renewed(rowbell.plan_type_following(s, tables), tables)
+                             else rowbell.plan_type_following(s, tables) end from unnest(steps) s);
+  steps := array(select case when s.options -> 'source' <> 'null' and s.action = 'change' then rowbell.plan_type_heir(s)
                              else s end from unnest(steps) s);
   types := array(select s from unnest(steps) s where s.object = 'type');
   steps := array(select case when s.options -> 'source' ? 'of' then rowbell.plan_follower(s, types) else s end

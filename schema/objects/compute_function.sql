@@ -5,6 +5,7 @@
 -- settings.computed describes it:
 --   schema, function  where it is
 --   members           the results of compute_parse, each with its `name`
+--   owner             of the function, if the type has been taken over since (type_takeover.sql)
 --   columns, tables   what all members read
 --   types             of these columns; with those in `tables`, they tell apply that it must examine the members again
 
@@ -109,6 +110,11 @@ begin
                 format(' where %L::regclass is not null', root.relation));
 end $$;
 
+-- Returns the name of the function with this body.
+create or replace function rowbell.compute_name(body text) returns text
+language sql stable
+return 'rowbell_compute_' || left(encode(sha256(convert_to(body, 'UTF8')), 'hex'), 32);
+
 -- Writes the body of a type's function. It returns the wanted members as an object. Its errors name the member as their
 -- column.
 create or replace function rowbell.compute_body(declared rowbell.object_types) returns text
@@ -116,8 +122,10 @@ language plpgsql stable set search_path = pg_catalog, pg_temp set standard_confo
 declare
   root    constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
   members constant jsonb := declared.settings #> '{computed,members}';
+  moved   constant text := e'-- The type has had another owner.\n';
+  body    text;
 begin
-  return rowbell.fill($body$
+  body := rowbell.fill($body$
 -- Rowbell computes members of the type {type} with this function. Change the type, and not the function.
 #variable_conflict use_column
 declare
@@ -147,12 +155,14 @@ $body$,
            then 'case pg_typeof(q.value) when ''timestamp''::regtype then to_jsonb(q.value::text::timestamptz) '
                 'else to_jsonb(q.value) end' else 'q.value' end,
       rowbell.compute_query_sql(m, root, is_probe => false)), '') from jsonb_array_elements(members) as m));
+  -- A former owner's function may have the name of this body, and the present owner could not replace it.
+  return case when declared.settings #>> '{computed,function}' = rowbell.compute_name(body || moved) or exists (
+                     select from pg_proc f join pg_namespace n on n.oid = f.pronamespace
+                      where f.proname = rowbell.compute_name(body)::name
+                        and n.nspname = declared.settings #>> '{computed,schema}'
+                        and not rowbell.acts_as((rowbell.object_head(declared)).owner, pg_get_userbyid(f.proowner)))
+              then body || moved else body end;
 end $$;
-
--- Returns the name of the function with this body.
-create or replace function rowbell.compute_name(body text) returns text
-language sql stable
-return 'rowbell_compute_' || left(encode(sha256(convert_to(body, 'UTF8')), 'hex'), 32);
 
 -- Returns a type's settings with the name of the function that it needs today.
 create or replace function rowbell.compute_named(declared rowbell.object_types) returns jsonb
@@ -177,7 +187,8 @@ begin
              and oidvectortypes(f.proargtypes) = 'rowbell.compute_input, text'
              and f.proname = rowbell.compute_name(f.prosrc) and f.prosecdef and f.provolatile = 's'
              and f.proconfig = rowbell.compute_config()
-             and pg_get_userbyid(f.proowner) = (rowbell.object_head(declared)).owner);
+             and pg_get_userbyid(f.proowner) in ((rowbell.object_head(declared)).owner,
+                                                 declared.settings #>> '{computed,owner}'));
 end $$;
 
 -- True if setting a type's source again would change its function, or could find other types of results.
@@ -188,6 +199,7 @@ declare
 begin
   today.settings :=
     rowbell.compute_settings(declared.source, rowbell.published_named(declared.source ->> 'from'), declared.settings);
+  today.settings := jsonb_set(today.settings, '{computed,function}', declared.settings #> '{computed,function}');
   return rowbell.compute_function(declared) is null or rowbell.compute_named(today) <> declared.settings;
 end $$;
 

@@ -176,6 +176,10 @@ begin atomic
     from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_type_flaws(null, o) f
    where f.problem in ('column is not watched', 'condition cannot match')
   union all
+  select 'object type may be misread', 'type', r.name, detail,
+         rowbell.remedy_of(command => array['type', 'show', r.name])
+    from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_misreadings(o) as detail
+  union all
   select 'object is too large', 'type', c.type,
          format('the event of %s lacks %s, because an object may have only %s bytes', c.subject,
                 array_to_string(c.omitted, ', '), rowbell.object_most_bytes()),
