@@ -97,12 +97,14 @@ end $$;
 -- the item `other`, or of `new` if that is 0. They are the terms `a = b` of a WHERE or an ON that has only ANDs.
 create or replace function rowbell.compute_equalities(member jsonb, root rowbell.published)
 returns table (item bigint, theirs text, other bigint, ours text)
-language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp as $$
+language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp
+set enable_nestloop = off set jit = off as $$   -- the planner cannot know that an expression is long
 #variable_conflict use_column
 begin
   return query
     with words as materialized (select * from rowbell.compute_words(member ->> 'text')),
-    items as materialized (select * from rowbell.compute_items(member) i where i.is_plain),
+    items as materialized (
+      select i.*, rowbell.table_columns(i.relation) as columns from rowbell.compute_items(member) i where i.is_plain),
     parts as materialized (
       select w.*, max(w.place) filter (where w.word in ('from', ',')) over q as tree,
              lag(w.place) over q as joined, lag(w.word) over q as former,
@@ -144,12 +146,12 @@ begin
     select i.place, s.name::text, o.place, o.name::text
       from sides s
       join items i on i.query = s.query and i.place between s.limits_from and s.place
-                  and i.alias = coalesce(s.owner, i.alias) and s.name = any (rowbell.table_columns(i.relation))
+                  and i.alias = coalesce(s.owner, i.alias) and s.name = any (i.columns)
      cross join lateral (
        select 0::bigint, rowbell.included_column(root, s.other_name) where s.other_owner = 'new'
        union all
        select k.place, s.other_name from items k
-        where k.place <> i.place and s.other_name = any (rowbell.table_columns(k.relation))
+        where k.place <> i.place and s.other_name = any (k.columns)
           and case when k.query = s.query
                      then k.place between s.sees_from and s.place and k.alias = coalesce(s.other_owner, k.alias)
                    -- The item of an outer query counts if nothing else has its name.

@@ -134,7 +134,7 @@ begin
            exists (select from joins j where j.relation = r)
       from jsonb_array_elements(declared.settings #> '{computed,members}') as m
      cross join jsonb_array_elements(m -> 'tables') as t cross join rowbell.compute_relation(t) as r
-     where declared.source ? 'track' and r is not null
+     where declared.source ? 'track' and root.relation is not null and r is not null
        and case when exists (select from joins j where j.relation = r and j.field = rowbell.track_join_name(m))
                   then false
                 else (select bool_and(i.node is not null) from rowbell.track_item_nodes(m, tree, root, '{}') i
