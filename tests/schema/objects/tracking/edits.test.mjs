@@ -85,6 +85,24 @@ test('a migration that breaks an expression stops the tracker, and doctor finds 
   assert.deepEqual(await forum.poisoned(), []);
 });
 
+test('a renamed label of an enum stops the tracker, but bad values do not', HANG, async t => {
+  const forum = await openForum(t);
+  const keys = (/** @type {string} */ label) => ({ columns: [], join: [], compute: {
+    is_high: `new.body::public.mood = '${label}'`, query: "to_tsquery('simple', concat(new.n, ' & ', new.user_id))" } });
+  await forum.sql("create type mood as enum ('hi', 'high')");
+  await forum.set(keys('high'));
+  await forum.settled();
+  await forum.sql("update comments set body = 'bad' where id = 1; update comments set n = null where id = 2");
+  await forum.settled();
+  assert.equal((await forum.poisoned()).length, 2);
+  await forum.sql(`alter type mood rename value 'high' to 'top'; update comments set body = 'top', n = 1;
+    alter table comments add more int`);
+  await forum.untilNone('it stops', 'select from rowbell.trackers where problem is null');
+  await forum.set(keys('top'));
+  assert.deepEqual((await forum.settled()).map(({ data }) => data.object.is_high), [true, true]);
+  assert.deepEqual(await forum.poisoned(), []);
+});
+
 test('a replaced function sends the real differences, also if another calls it', HANG, async t => {
   const forum = await openForum(t);
   const inner = (/** @type {string} */ body) => forum.sql(`set local role shop;
