@@ -174,12 +174,15 @@ end $$;
 -- True if a plan may write an unchanged type's function again. Without the owner's rights, it leaves one that works
 -- alone, even if this release would write it differently.
 create or replace function rowbell.plan_may_renew(step rowbell.plan_step, tables rowbell.plan_step[]) returns boolean
-language sql stable
-return (select rowbell.acts_as(step.caller, (rowbell.object_head(o)).owner)
-               or exists (select from unnest(tables) t where t.relation = any (rowbell.compute_relations(o.settings))
-                                                          or t.unique_name = any (rowbell.object_tables(o)))
-               or rowbell.compute_fault(o) is not null
-          from rowbell.object_type_named(step.name) o);
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  stored constant rowbell.object_types := rowbell.object_type_named(step.name);
+begin
+  return rowbell.acts_as(step.caller, (rowbell.object_head(stored)).owner)
+      or exists (select from unnest(tables) t where t.relation = any (rowbell.compute_relations(stored.settings))
+                                                 or t.unique_name = any (rowbell.object_tables(stored)))
+      or rowbell.compute_fault(stored) is not null or rowbell.plan_calls_replaced(stored);
+end $$;
 
 -- Returns the step that sets a source, with the `owner` who takes the type over (objects/type_takeover.sql).
 create or replace function rowbell.plan_type_heir(step rowbell.plan_step) returns rowbell.plan_step
