@@ -57,7 +57,7 @@ Each call runs as `select rowbell.CALL`, followed by:
 ```"""
 
 CALLS = (
-    "builder_loop_sql('CHANGES', ' CLAUSES', computes => true)",
+    "builder_loop_sql('CHANGES', ' CLAUSES')",
     "builder_read_sql((rowbell.object_plans(large.subscription_id))[1], alone => true)",
     "builder_sql(large.subscription_id, alone => false)",
     "backup_grants_sql('backup')",

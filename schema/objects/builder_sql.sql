@@ -89,7 +89,7 @@ end $$;
 -- Writes the query that completes the array `changes` one by one, by the `clauses` of their types. When the objects
 -- fill the batch or the turn is over, the next job gets the problem `later`, and is the last. The turn counts from the
 -- second job, so that slow planning cannot use it up.
-create or replace function rowbell.builder_loop_sql(changes text, clauses text, computes boolean) returns text
+create or replace function rowbell.builder_loop_sql(changes text, clauses text) returns text
 language sql stable
 return rowbell.fill($sql$array(
   with recursive built (nth, change, bytes) as (
@@ -97,7 +97,7 @@ return rowbell.fill($sql$array(
     union all
     select b.nth + 1,
            case when (n.c).seq > (b.change).seq
-                     and (b.bytes + pg_column_size(b.change) > rowbell.builder_room(){timeout}
+                     and (b.bytes + pg_column_size(b.change) > rowbell.builder_room() or rowbell.timeout_is_used(0.5)
                           or clock_timestamp() > (select clock_timestamp() + rowbell.index_turn_length()))
                   then rowbell.object_change_of((n.c).plan, (n.c).seq, problem => 'later')
                 when not (n.c).is_wanted or (n.c).problem is not null then n.c{clauses}
@@ -106,7 +106,7 @@ return rowbell.fill($sql$array(
       from built b cross join lateral (select (select {changes})[b.nth + 1] as c offset 0) n
      where (n.c).seq is not null and (b.change).problem is distinct from 'later')
   select b.change from built b where b.nth > 0 order by b.nth)$sql$,
-  'timeout', case when computes then ' or rowbell.compute_has_used(0.5)' end, 'clauses', clauses, 'changes', changes);
+  'clauses', clauses, 'changes', changes);
 
 -- Checks a builder's types and their tables, and writes its statement. It returns the rows of build_batch.
 -- alone: see builder_read_sql.
@@ -151,8 +151,7 @@ begin
   end loop;
   if clauses <> '' then
     perform rowbell.builder_confirmed(plans, '{}');
-    changes := rowbell.builder_loop_sql(
-      changes, clauses, exists (select from unnest(plans) p where (p.declared).settings ? 'computed'));
+    changes := rowbell.builder_loop_sql(changes, clauses);
   end if;
   foreach plan in array plans loop
     if (plan.declared).settings #> '{computed,tables}' <> '[]' then   -- its tables are locked only while it computes

@@ -36,14 +36,11 @@ begin
               '{"key": "1", "op": "delete"}' || rowbell.object_document(members, jsonb_object(fields, fields), ''));
 end $$;
 
--- Warns the caller of the subscriptions whose templates cannot send the deletes of a type's new source. Those that are
--- alike are examined once, because there may be thousands of them.
-create or replace function rowbell.object_templates_warn(caller name, type text, declared rowbell.object_types)
-returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  ids     int[];
-  problem text;
+-- Returns the subscriptions whose templates cannot send the deletes of a type. Those that are alike are examined once,
+-- because there may be thousands of them.
+create or replace function rowbell.object_template_problems(type text, declared rowbell.object_types)
+returns table (ids int[], problem text)
+language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 begin
   for ids in
       select array_agg(s.id) from rowbell.routes r join rowbell.subscriptions s on s.id = r.subscription_id
@@ -52,7 +49,19 @@ begin
     select rowbell.template_delete_problem(s, type, declared) into problem
       from rowbell.subscriptions s where s.id = ids[1];
     if problem is not null then
-      raise warning 'rowbell: %: %', rowbell.subscriptions_named(caller, ids), problem;
+      return next;
     end if;
+  end loop;
+end $$;
+
+-- Warns the caller of these, for a type's new source.
+create or replace function rowbell.object_templates_warn(caller name, type text, declared rowbell.object_types)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  alike record;
+begin
+  for alike in select * from rowbell.object_template_problems(type, declared) loop
+    raise warning 'rowbell: %: %', rowbell.subscriptions_named(caller, alike.ids), alike.problem;
   end loop;
 end $$;

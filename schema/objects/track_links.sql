@@ -117,7 +117,7 @@ return (select case when p.name is null
 -- Returns a text for each table that a member of a tracked type reads and does not follow. is_joined: the source joins
 -- that table under another name.
 create or replace function rowbell.track_unfollowed(declared rowbell.object_types)
-returns table (detail text, is_joined boolean)
+returns table (label text, detail text, is_joined boolean)
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 declare
   tree constant jsonb := declared.settings -> 'joined';
@@ -130,7 +130,8 @@ begin
       union all
       select n.id, w.field from written w join rowbell.join_nodes(declared.settings) n on n.parent = w.id),
     joins as (select w.field, (rowbell.published_named(tree -> (w.id - 1) ->> 'name')).relation from written w)
-    select rowbell.compute_label(m ->> 'name') || ': ' || rowbell.track_join_advice(m, r),
+    select rowbell.compute_label(m ->> 'name'),
+           rowbell.compute_label(m ->> 'name') || ': ' || rowbell.track_join_advice(m, r),
            exists (select from joins j where j.relation = r)
       from jsonb_array_elements(declared.settings #> '{computed,members}') as m
      cross join jsonb_array_elements(m -> 'tables') as t cross join rowbell.compute_relation(t) as r

@@ -91,6 +91,7 @@ begin atomic
     ('object type misses updates', '', 'notice', false, false, 'Add the column to the table''s option watch, unless that is what you want.'),
     ('object type misses its change', '', 'warning', false, false, 'Add the column to the table''s option watch. If a file declares the table and the type, the next apply does that.'),
     ('object type cannot match', '', 'warning', false, false, 'Correct the type''s becomes or condition.'),
+    ('template cannot send deletes', '', 'notice', false, false, 'Send {{data.omitted}} too, or leave out the deletes.'),
     ('object type may be misread', '', 'notice', false, false, 'Correct the type.'),
     ('object is too large', '', 'warning', false, false, 'Join fewer columns, or raise rowbell.installation.event_bytes (an object can have up to 1 MiB). After you raise it, requeue the receivers'' poisoned jobs: they get the members that fit then.'),
     ('index mapping', '', 'warning', false, false, 'If the index must be made again, first pause the subscription, delete the index in the engine, and resume.'),

@@ -16,7 +16,8 @@ begin atomic
   union all
   select 'expression is not followed', 'type', r.name,
          case when rowbell.track_lacks_link(o)
-              then split_part(u.detail, ', because', 1) || ' until you run rowbell apply, or set the source again'
+              then u.label || ': a change of its rows may make no event until you '
+                           || 'run rowbell apply, or set the source again'
               else u.detail end,
          rowbell.remedy_of(command => array['type', 'show', r.name])
     from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.track_unfollowed(o) u

@@ -97,10 +97,9 @@ const CASES = {
       remarks: "select coalesce(jsonb_agg(remark), '[]') from remarks where order_id = new.id" } });
     const [{ data }] = await shop.sql("select data from rowbell.object_preview('order.paid', '8')");
     assert.deepEqual(data.omitted, ['count']);
-    const [{ problem }] = await shop.sql(`select rowbell.template_delete_problem(
-        jsonb_populate_record(s, '{"settings": {"format": "template", "body": "[\\"{{data.object}}\\"]"}}'),
-        'order.paid', rowbell.object_type_named('order.paid')) as problem from rowbell.subscriptions s where name = 'a'`);
-    assert.match(problem, /the template reads count,/);
+    await shop.addWebhook('strict', 'order.paid', 'c', { format: 'template', body: '["{{data.object}}"]' });
+    const [{ detail }] = await shop.sql("select detail from rowbell.doctor() where problem = 'template cannot send deletes'");
+    assert.match(detail, /the template reads count,/);
     await shop.sql('delete from orders where id in (8, 9)');
     await shop.gets({ a: [event(8, 'delete', { email: 'kept', remarks: ['kept'] }, 'count'),
       event(9, 'delete', { email: 'kept' }, 'count', 'remarks')] });
