@@ -23,9 +23,9 @@ begin
       type, most, builder.name;
   end if;
   seqs := array(select job from unnest(seqs[:most]) as job
-                 where (select true from rowbell.attempts_stored a
-                         where a.event_seq = job and a.subscription_id = builder.id
-                           and strpos(a.error, format('type %s: ', type)) > 0 limit 1));
+                 where (select true from rowbell.objects_made m
+                         where m.event_seq = job and (m.type_id = new.type_id and m.change ^@ 'poison ') is true
+                         limit 1));
   if seqs <> '{}' then
     perform rowbell.requeue_seqs(builder, seqs, since => null, until => null, dry_run => false, states => '{poisoned}',
                                  most => null, matching => false);

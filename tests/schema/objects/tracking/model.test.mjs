@@ -58,10 +58,15 @@ const DEFINITION = {
     votes: 'select count(*) from votes where comment_id = new.id',
   },
 };
-/** @param {string} name */
-const typesNamed = name => declare(`prompt.${name}`, { ...DEFINITION, operations: ['create'] })
+// Each edit keeps a member's meaning, and follows a write that changes only that member.
+const EDITS = {
+  sum: ['update files set size = size + 1', 'select new.n + sum(size) from files where comment_id = new.id'],
+  votes: ['insert into votes (comment_id) select id from comments', 'select count(id) from votes where comment_id = new.id'],
+};
+/** @param {string} name @param {object} compute */
+const typesNamed = (name, compute) => declare(`prompt.${name}`, { ...DEFINITION, compute, operations: ['create'] })
   + ['update', 'delete'].map(op => declare(`prompt.${op}d`, { of: `prompt.${name}`, operations: [op] })).join('')
-  + declare(`settled.${name}`, { ...DEFINITION, track: { ...SOURCE.track, settle: '100ms' } });
+  + declare(`settled.${name}`, { ...DEFINITION, compute, track: { ...SOURCE.track, settle: '100ms' } });
 
 /** Returns a statement of each kind, with its weight. @param {Dice} dice @returns {[number, string][]} */
 function writes(dice) {
@@ -153,10 +158,17 @@ class Model {
     return writer('commit');
   }
 
-  /** Waits for all deliveries, and returns a line for each fault. */
-  async audit() {
+  /** Waits for all deliveries, and returns a line for each fault. @param {string} [redefined] a member */
+  async audit(redefined) {
     await this.forum.untilNone('the backfills end', 'table rowbell.backfills');
-    this.bodies.push(...await this.forum.settled());
+    const arrived = await this.forum.settled();
+    // `previous` lacks a member that was just redefined, so it gets the value that the receiver has.
+    for (const { path, data } of redefined ? arrived : []) {
+      const held = this.bodies.filter(body => body.path === path && body.data.key === data.key)
+        .reduce((a, b) => (a.data.version > b.data.version ? a : b));
+      data.previous = { [redefined]: held.data.object[redefined], ...data.previous };
+    }
+    this.bodies.push(...arrived);
     const rows = await this.forum.sql(TRUTH);
     return [...await this.forum.poisoned(), ...this.#receivers.flatMap(({ name, tenant, isLate }) => {
       const bodies = this.bodies.filter(({ path }) => path === name);
@@ -173,14 +185,15 @@ async function play(t, seed) {
   const forum = await openTables(t, `${TABLES}; ${READ_TABLES}; delete from comments`), model = new Model(forum), dice = new Dice(seed);
   const writers = await Promise.all(Array.from({ length: WRITERS }, forum.connect));
   for (const writer of writers) await writer("set deadlock_timeout = '50ms'; set session authorization shop");
-  await forum.sql(typesNamed('first'));
+  const compute = { ...DEFINITION.compute };
+  await forum.sql(typesNamed('first', compute));
   for (const tenant of TENANTS) await model.addReceivers(tenant, false);
   forum.start('relay');
   const dispatchers = [forum.start('dispatcher'), forum.start('dispatcher')];
   await forum.gets({});
-  /** @param {string} what */
-  async function check(what) {
-    const faults = await model.audit();
+  /** @param {string} what @param {string} [redefined] */
+  async function check(what, redefined) {
+    const faults = await model.audit(redefined);
     assert.ok(faults.length === 0, `${what} fails; `
       + `dev/test tests/schema/objects/tracking/model.test.mjs --seed ${seed} plays it again.\n${faults.slice(0, 10).join('\n')}`);
   }
@@ -188,12 +201,21 @@ async function play(t, seed) {
     await model.transact(writers[0], [statement]);
     await check(statement);
   }
+  const setTrackers = (/** @type {string} */ state) =>
+    forum.sql(`select rowbell.set_subscription_state(name, '${state}') from rowbell.subscriptions where kind = 'index'`);
+  for (const [member, [statement, expression]] of Object.entries(EDITS)) {
+    await setTrackers('paused');
+    await model.transact(writers[0], [statement]);
+    await forum.sql(typesNamed('first', Object.assign(compute, { [member]: expression })));
+    await setTrackers('active');
+    await check(`the edit of ${member}`, member);
+  }
 
   /** What happens in the middle of a round. Most have no bulk write, because its walk would hide a missed change. */
   const incidents = {
     bulk: () => model.transact(writers[0], [bulkWrite(dice, false)]),
     truncate: () => model.transact(writers[0], [bulkWrite(dice, true)]),
-    rename: () => forum.sql(FAMILIES.map(family => declare(`${family}.first`, null)).join('') + typesNamed('second')),
+    rename: () => forum.sql(FAMILIES.map(family => declare(`${family}.first`, null)).join('') + typesNamed('second', compute)),
     join: () => model.addReceivers(dice.pick(TENANTS), true),
     async kill() {
       await dispatchers.shift()?.();
