@@ -10,7 +10,8 @@ begin
     for granted in
         select f.oid::regprocedure as routine, a.grantee::regrole as role
           from (select name from rowbell.function_table_before_0() e join rowbell.function_table() today using (name)
-                 where e.kind = 'helper' and not today.audience @> e.audience offset 0) h
+                 where to_jsonb(e) ->> 'kind' = 'helper' and not to_jsonb(today.audience) @> (to_jsonb(e) -> 'audience')
+                offset 0) h
           join pg_proc f on f.proname = h.name cross join aclexplode(f.proacl) a
          where f.pronamespace = 'rowbell'::regnamespace and a.grantee not in (0, f.proowner) loop
       execute format('revoke execute on routine %s from %s cascade', granted.routine, granted.role);
