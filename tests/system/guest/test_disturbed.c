@@ -211,7 +211,7 @@ START_TEST(revoked_rights_are_named_and_come_back_by_migrate) {
     five_events();
     expect_status(RUN("subscription", "add", "webhook", "w", "http://127.0.0.1:1/", "--type", "*", "--allow-http"), 0);
     ck_assert_int_eq(ONCE("rowbell-relay", database_url), 0);
-    sql_run(conn, "insert into posts select generate_series(6, 40)"); // the short pass needs fewer rights
+    sql_run(conn, "insert into posts select generate_series(6, 300)"); // a first, short pass needs fewer rights
     const char *program = groups[revocations[_i].group][0], *url = fixture_login(groups[revocations[_i].group][1]);
     sql_run(conn, revocations[_i].sql);
     expect_end(program, url, revocations[_i].status, revocations[_i].says);
