@@ -57,11 +57,11 @@ begin
              when was is null then ': ' || (after -> member)::text
              when now is null then ': removed'
              else format('%s: %s -> %s', case when head + tail > 0 then ', from line ' || head + 1 end,
-                         to_jsonb(array_to_string(was[head + 1:cardinality(was) - tail], e'\n')),
-                         to_jsonb(array_to_string(now[head + 1:cardinality(now) - tail], e'\n'))) end
+                         to_jsonb(array_to_string(was[head + 1:cardinality(was) - tail], chr(10))),
+                         to_jsonb(array_to_string(now[head + 1:cardinality(now) - tail], chr(10)))) end
       from unnest(rowbell.options_differing(before, coalesce(after, '{}'))) with ordinality as m (member, place)
-     cross join string_to_array(before ->> member, e'\n') as was
-     cross join string_to_array(after ->> member, e'\n') as now
+     cross join string_to_array(before ->> member, chr(10)) as was
+     cross join string_to_array(after ->> member, chr(10)) as now
      cross join least(cardinality(was), cardinality(now)) as most
      cross join lateral (select coalesce(min(n) - 1, most) from generate_series(1, most) as n
                           where was[n] <> now[n]) as h (head)

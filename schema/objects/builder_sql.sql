@@ -147,7 +147,7 @@ begin
     if settings ? 'computed' then
       clause := format('rowbell.compute_change(%L, %s, (n.c).seq <= all ($1))', plan, coalesce(clause, 'n.c'));
     end if;
-    clauses := concat(clauses, format(e'\n                when (n.c).plan = %s then ', plan.place) || clause);
+    clauses := concat(clauses, format('%s                when (n.c).plan = %s then ', chr(10), plan.place) || clause);
   end loop;
   if clauses <> '' then
     perform rowbell.builder_confirmed(plans, '{}');
