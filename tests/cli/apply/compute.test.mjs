@@ -20,7 +20,7 @@ const file = (compute = COMPUTE, tables = {}, keys = {}) => JSON.stringify({
 /** Returns the object of a new order, as an application's test gets it. @param {Project} p */
 const built = p => JSON.parse(p.sql(`begin; insert into orders (id, due) values (7, '2030-01-02');
   insert into lines values (1, 'acme', 7, 'rope'), (2, 'other', 7, 'anvil'); select from rowbell.make_jobs();
-  select data -> 'object' from rowbell.worker_fetch('mail'); rollback`));
+  select data -> 'object' from rowbell.worker_fetch('mail')`));
 const ORDER = { id: 'ord_7', state: 'paid', skus: ['anvil', 'rope'] };
 
 test('compute: a file is planned, applied, previewed, changed and uninstalled', HANG, async t => {

@@ -10,10 +10,13 @@ const file = (tables, keys) => JSON.stringify({
   types: { 'order.saved': { from: 'orders', columns: [], ...keys } },
   subscriptions: { mail: { kind: 'worker', types: ['order.*'] } },
 });
-/** Returns the objects of a write, and then the result of a query. @param {Project} p @param {string} write */
+/**
+ * Returns the objects of a write, and then the result of a query. psql 14 prints only its last result, so the
+ * transaction ends with the session. @param {Project} p @param {string} write
+ */
 const built = (p, write, query = '0') => JSON.parse(p.sql(`begin; ${write}; select from rowbell.make_jobs();
   create temp table got as select data from rowbell.worker_fetch('mail', 100);
-  select jsonb_build_array((select jsonb_agg(data -> 'object' order by data ->> 'key') from got), (${query})); rollback`));
+  select jsonb_build_array((select jsonb_agg(data -> 'object' order by data ->> 'key') from got), (${query}))`));
 
 /** The scope of tenant n, for each type. */
 const SCOPES = { text: "'t' || n", int8: 'n', 'char(9)': "'t' || n" };
