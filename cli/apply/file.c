@@ -137,7 +137,7 @@ static json_object *references_of(json_object *options) {
 static void note_reference(json_object *options, const struct file_key *key, json_object *node) {
     json_object *written = json_object_new_object();
     json_object_object_add(references_of(options), key->rule.key, written);
-    if (key->rule.type != VALUE_HEADERS && key->rule.type != VALUE_TEMPLATES) {
+    if (!file_key_hides_headers(key) && key->rule.type != VALUE_TEMPLATES) {
         json_object_object_add(written, key->name,
                                key->rule.type == VALUE_TEMPLATE ? file_value_template_written(node)
                                                                 : json_object_get(node));
@@ -167,7 +167,7 @@ static bool read_key(struct reading *reading, const struct file_key *key, bool n
     }
     // An export writes null for a value that it withholds. The stored one stays (schema/apply/references.sql).
     if (reading->keeps_references && yaml_tree_is_null(node) && key->rule.type != VALUE_SECRET &&
-        key->rule.type != VALUE_SEALED && key->rule.type != VALUE_HEADERS) {
+        key->rule.type != VALUE_SEALED && !file_key_hides_headers(key)) {
         json_object_object_add(references_of(json), key->rule.key, NULL);
         return true;
     }

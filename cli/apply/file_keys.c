@@ -155,3 +155,7 @@ enum key_shape file_key_shape(const struct file_key *key) {
         return SHAPE_ONE;
     }
 }
+
+bool file_key_hides_headers(const struct file_key *key) {
+    return key->rule.type == VALUE_HEADERS && (key->rule.traits & TRAIT_HIDDEN);
+}

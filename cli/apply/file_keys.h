@@ -30,3 +30,5 @@ enum key_shape {
     SHAPE_SWITCH, // a boolean or a map
 };
 enum key_shape file_key_shape(const struct file_key *key);
+// True for headers whose values may be credentials. An export has only their names.
+bool file_key_hides_headers(const struct file_key *key);

@@ -69,7 +69,7 @@ static bool read_pairs(struct reading *reading, const struct file_key *key, json
     json_object_object_add(json, key->rule.key, pairs);
     bool is_header = key->rule.type == VALUE_HEADERS;
     json_object_object_foreach(map, name, node) {
-        bool keeps = is_header && yaml_tree_is_empty(node);
+        bool keeps = file_key_hides_headers(key) && yaml_tree_is_empty(node);
         char *value = keeps ? memory_copy_text("") : text_of(reading, key, node);
         if (!value) {
             return false;

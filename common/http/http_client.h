@@ -13,7 +13,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-enum { HTTP_CALL_MAX_HEADERS = 48 };
+enum { HTTP_CALL_MAX_HEADERS = 80 };
 
 struct http_client;
 

@@ -14,7 +14,7 @@ enum {
     OWN_HEADERS = 11, // content type; id, timestamp and signature, each twice; type, source, scope and traceparent
 };
 
-_Static_assert(WEBHOOK_HEADERS_MAX + OWN_HEADERS < HTTP_CALL_MAX_HEADERS, "a call must take these and a token");
+_Static_assert(2 * WEBHOOK_HEADERS_MAX + OWN_HEADERS < HTTP_CALL_MAX_HEADERS, "a call must take these and a token");
 
 // ---- settings
 
@@ -148,6 +148,7 @@ bool webhook_settings_init(struct webhook_settings *settings, const char *json, 
         values->deadline_ms = SETTINGS_DEADLINE_MS;
     }
     return http_url_check(values->url, values->allow_http, ret_error) && check_own_headers(values, ret_error) &&
+           (!values->fixed_headers || read_headers(settings, values->fixed_headers, ret_error)) &&
            (!values->headers || read_headers(settings, values->headers, ret_error)) &&
            (!values->statuses || status_policy_read(&settings->statuses, values->statuses, ret_error)) &&
            read_tls(settings, seal_id, keys, ret_error) &&

@@ -14,7 +14,7 @@
 
 struct webhook_settings {
     struct settings values;
-    char *headers[WEBHOOK_HEADERS_MAX]; // "name: value"
+    char *headers[2 * WEBHOOK_HEADERS_MAX]; // "name: value", the fixed ones first
     size_t header_count;
     struct status_policy statuses;
     bool secret_has_blanks;     // at its ends; they sign too

@@ -22,7 +22,7 @@ begin
     return (select jsonb_object_agg(h.key, kept)
               from jsonb_each(written) h cross join rowbell.reference_without_defaults(h.value) as kept
              where kept is not null);
-  elsif written::text ~ 'PRIVATE KEY' or spelling !~ '_file$' and exists (
+  elsif written::text ~ 'PRIVATE KEY' or spelling !~ '_file$' and option <> 'fixed_headers' and exists (
           select from rowbell.option_table() o where o.key = option and o.rule ->> 'type' in ('headers', 'secret')) then
     return rowbell.reference_without_defaults(written);
   end if;

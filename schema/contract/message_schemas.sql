@@ -156,6 +156,7 @@ begin atomic
        rowbell.signature_description('{}')),
       ('{webhook-source}', 'source', true, false, 'The installation that sent it.'),
       ('{webhook-scope}', 'scope', (target).scope is null, false, 'The tenant, percent-encoded, or * for all.'),
+      ('{fixed_headers}', null, true, true, 'It has the same value in each request.'),
       ('{type_header}', 'type', true, true, 'The type of the event.'),
       (null, 'version', true, true, 'The number of the event in its installation.'),
       (null, 'row-version', (target).settings ? 'include' or rowbell.gets_objects(target), false,

@@ -211,7 +211,9 @@ begin atomic
     ('drop_unrouted', '{rabbitmq}',
      '{"type": "boolean", "since": 58, "traits": []}'),
     ('region', '{sqs}',
-     '{"type": "text", "since": 58, "traits": ["trimmed"]}')
+     '{"type": "text", "since": 58, "traits": ["trimmed"]}'),
+    ('fixed_headers', '{webhook}',
+     '{"type": "headers", "since": 71, "traits": []}')
     -- end
   ) as o (key, kinds, rule);
 end;

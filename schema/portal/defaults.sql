@@ -47,7 +47,12 @@ begin
   perform rowbell.refuse('rowbell.portal_link', case
     when jsonb_typeof(settings) <> 'object' then 'defaults must be a JSON object'
     when settings ? 'expire_after_ms' and expire_after is not null
-      then 'give expire_after or the default expire_after_ms, not both' end);
+      then 'give expire_after or the default expire_after_ms, not both'
+    when settings ?& '{headers,fixed_headers}' then 'give the default headers or fixed_headers, not both' end);
+  -- An endpoint's option `headers` is its customer's, so those of a link are kept apart.
+  if settings ? 'headers' then
+    settings := settings - 'headers' || jsonb_build_object('fixed_headers', settings -> 'headers');
+  end if;
   settings := rowbell.options_read(settings);
   perform rowbell.refuse(called, case
             when o.key = any (rowbell.link_default_keys())

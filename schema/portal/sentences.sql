@@ -85,6 +85,11 @@ begin
       then 'OAuth2 sends its token in the Authorization header. Remove your own header of that name, or the token URL.'
     when key = 'headers' and blamed[2] like '%header'
       then format('We set the header %s ourselves. Remove it from your headers.', wanted ->> blamed[2])
+    when blamed = '{headers,fixed_headers}' then (
+      select format('We set the header %s ourselves. Remove it from your headers.', min(fixed))
+        from jsonb_object_keys(wanted -> 'fixed_headers') fixed, jsonb_object_keys(wanted -> 'headers') own
+       where lower(fixed collate "C") = lower(own collate "C"))
+    when blamed = '{fixed_headers}' then 'OAuth2 is not available: we set the Authorization header ourselves.'
     when key = 'batch_size' and wanted ? 'type_header' then 'Batches are not available: each request names its type.'
     when key = 'oauth_token_url' then format('With a token URL, we also need the %s.', (
       select string_agg(rowbell.member_label(part), ' and the ' order by part) from unnest(blamed) as part

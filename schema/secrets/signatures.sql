@@ -8,13 +8,17 @@ begin atomic
   select settings ->> key, key from unnest('{signature_header,id_header,timestamp_header,type_header}'::text[]) key
    where settings ? key
   union all
+  select name, 'fixed_headers' from jsonb_object_keys(settings -> 'fixed_headers') name
+  union all
   select h.name, null from (values
     ('webhook-id', not settings ? 'id_header' or settings @> '{"standard_headers": true}'),
     ('webhook-timestamp', not settings ? 'timestamp_header' or settings @> '{"standard_headers": true}'),
     ('webhook-signature', not settings ? 'signature_header' and not settings @> '{"signature": "body"}'
                           or settings @> '{"standard_headers": true}'),
     ('x-hub-signature-256', not settings ? 'signature_header' and settings @> '{"signature": "body"}'),
-    ('webhook-source', true), ('webhook-scope', true), ('traceparent', true), ('user-agent', true),
+    ('webhook-source', true), ('webhook-scope', true), ('traceparent', true),
+    ('user-agent', not exists (select from jsonb_object_keys(settings -> 'fixed_headers') name
+                                where lower(name collate "C") = 'user-agent')),
     ('authorization', settings ? 'oauth_token_url')) as h (name, is_sent)
    where h.is_sent;
 end;
@@ -41,7 +45,8 @@ begin
      from rowbell.own_headers(settings) h
      join (select * from rowbell.own_headers(settings)
            union all select name, 'headers' from jsonb_object_keys(settings -> 'headers') name) other
-       on lower(other.name collate "C") = lower(h.name collate "C") and other.option is distinct from h.option
+       on lower(other.name collate "C") = lower(h.name collate "C")
+      and (other.option, other.name) is distinct from (h.option, h.name)
     where h.option is not null;
 end $$;
 

@@ -43,8 +43,9 @@ declare
   place text;
 begin
   for place in
-      select 'the header ' || h.key from jsonb_each_text(wanted.settings -> 'headers') h
-       where strpos(h.value, '{{') > 0 and h.value is distinct from was.settings -> 'headers' ->> h.key
+      select 'the header ' || h.key
+        from unnest('{headers,fixed_headers}'::text[]) as option, jsonb_each_text(wanted.settings -> option) h
+       where strpos(h.value, '{{') > 0 and h.value is distinct from was.settings -> option ->> h.key
       union all
       select u.title from (values ('url', 'the URL'), ('oauth_token_url', 'the token URL')) as u (key, title)
        where strpos(wanted.settings ->> u.key, '{{') > 0

@@ -1,7 +1,9 @@
 // The options that a link gives to new endpoints (schema/portal/defaults.sql).
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { test } from 'node:test';
+import { promisify } from 'node:util';
 import Ajv from 'ajv/dist/2020.js';
 import { LONG } from '../../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
@@ -72,7 +74,46 @@ test('a link refuses defaults that are wrong, or that read more than it offers',
     [{ body: '{"a": "{{data.new.margin}}"}' }, /has no data.new.margin/],
     [{ signature_digest: 'sha1' }, /standard signature is fixed/], [{ format: 'supabase' }, /offer their columns/, { include: [] }],
     [{ expire_after_ms: 60000 }, /not both/, { options: { expire_after: '1 day', defaults: { expire_after_ms: 60000 } } }],
-    ...['url', 'include', 'scope', 'all_scopes', 'secret', 'headers', 'allow_http', 'client_key', 'oauth_scope', 'topic']
+    [{ headers: 'x' }, /headers must be/], [{ headers: { Host: 'x' } }, /Host is reserved/], [{ headers: { A: 'x\ny' } }, /line break/],
+    [{ headers: { A: 'x', a: 'y' } }, /another header/], [{ headers: { A: 'x' }, type_header: 'a' }, /another header/],
+    [{ headers: { A: 'x' }, fixed_headers: { B: 'y' } }, /not both/],
+    ...['url', 'include', 'scope', 'all_scopes', 'secret', 'allow_http', 'client_key', 'oauth_scope', 'topic']
       .map(key => [{ [key]: 'x' }, /cannot be a default: these can: .*signature/]),
   ]) await assert.rejects(link('acme', { options: { defaults }, ...more }), message, JSON.stringify(defaults));
+});
+
+test('the headers of a link stay, whatever the customer does with its own', HANG, async t => {
+  const { admin, env, link, receiver } = await shop(t);
+  const acme = await link('acme', { options: { defaults: { headers: { 'X-Algorithm': 'hmac', 'User-Agent': 'Shop/2' } } } });
+  const at = await acme.add({ url: 'https://former.example/', headers: { 'X-Key': 'first' } });
+  let id = 0;
+  for (const [changes, own] of [[{ ...acme.usual, headers: { 'X-Key': 'second' } }, 'second'], [{ headers: null }, undefined]]) {
+    assert.deepEqual((await acme.ok('change_endpoint', at, changes)).header_names, own ? ['X-Key'] : []);
+    await admin("insert into orders values ($1, 'acme', 25, 5)", ++id);
+    await promisify(execFile)('rowbell', ['deliver', '--allow-egress', '127.0.0.1'], { env });
+    const { headers } = receiver.last;
+    assert.deepEqual([headers['x-algorithm'], headers['user-agent'], headers['x-key']], ['hmac', 'Shop/2', own]);
+  }
+  await acme.ok('change_endpoint', at, { url: 'https://next.example/' });
+  const clash = { headers: { 'x-algorithm': 'none' } };
+  for (const { answer } of [await acme.call('change_endpoint', at, clash), await acme.call('add_endpoint', {}, { ...acme.usual, ...clash })]) {
+    assert.deepEqual([answer.field, answer.detail], ['headers', 'We set the header X-Algorithm ourselves. Remove it from your headers.']);
+  }
+});
+
+test('an import and a file give fixed headers, which stay readable when others are sealed', { ...HANG, ...LONG }, async t => {
+  const { admin, sh } = await shop(t);
+  const run = script => sh(`export ROWBELL_SECRET_KEY=${'k'.repeat(42)}A=; cd "$(mktemp -d)"; trap 'rm -r "$PWD"' EXIT; ${script}`);
+  const imported = header => run(`echo '{"customer": "acme", "url": "https://acme.example/", "headers": {"${header}": "own"}}' |
+    rowbell endpoint import - --type orders.create --new-secrets --fixed-header 'X-Algorithm: hmac'`);
+  assert.throws(() => imported('x-algorithm'), /another header X-Algorithm, among its custom headers/);
+  imported('X-Key');
+  const [{ settings }] = await admin("select settings from rowbell.subscriptions where customer = 'acme'");
+  assert.deepEqual([settings.fixed_headers, Object.keys(settings.headers['X-Key'])], [{ 'X-Algorithm': 'hmac' }, ['sealed']]);
+
+  const exported = run(`export VERSION=2
+    echo 'subscriptions: {own: {kind: webhook, url: "https://own.example/", types: [orders.create],
+      fixed_headers: {X-Algorithm: hmac, X-Version: "\${VERSION}"}}}' >rowbell.yaml
+    rowbell apply >log; rowbell export >again.yaml; rowbell plan -f again.yaml >log; cat again.yaml`);
+  assert.match(exported, /X-Version: \$\{VERSION\}\s+X-Algorithm: hmac/);
 });
