@@ -158,10 +158,6 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
     if (option_given(cli, "webhook") && option_given(cli, "no-webhook")) {
         return error_set(ret_error, ERROR_USAGE, "give --webhook or --no-webhook, not both");
     }
-    const char *source = option_given(cli, "of") ? "of" : "from";
-    if (option_given(cli, source) && (option_given(cli, "schema") || option_given(cli, "example"))) {
-        return error_set(ret_error, ERROR_USAGE, "with --%s, the schema and the example come from the columns", source);
-    }
     const char *name = cli->arguments[0];
     const char *webhook = option_given(cli, "webhook") ? "true" : option_given(cli, "no-webhook") ? "false" : NULL;
     struct buffer schema = {0}, example = {0};
@@ -171,10 +167,12 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
               cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
     char *file = ok ? managed_file(cli, "type", name) : NULL;
     ok = ok && cli_script(cli, "begin", ret_error) &&
-         cli_query(cli, &sql_type_declare,
-                   DB_VALUES(name, option_value(cli, "description"), webhook, schema.bytes, example.bytes), NULL,
+         cli_query(cli, &sql_type_declare, DB_VALUES(name, option_value(cli, "description"), webhook), NULL,
                    ret_error) &&
-         change_source(cli, changes.json, ret_error) && cli_script(cli, "commit", ret_error);
+         change_source(cli, changes.json, ret_error) &&
+         (!(schema.bytes || example.bytes || json_object_object_length(changes.json) > 0) ||
+          cli_query(cli, &sql_type_schema, DB_VALUES(name, schema.bytes, example.bytes), NULL, ret_error)) &&
+         cli_script(cli, "commit", ret_error);
     if (ok) {
         output_done(cli->json, FIELDS("declared", name), "declared %s", name);
         managed_warn(file, "type", name);

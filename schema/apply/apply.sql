@@ -128,9 +128,10 @@ begin
       where step.action <> 'none' and step.options ? 'source';
     perform rowbell.declare_type_as(step.name, step.options ->> 'description', true, rowbell.ticket_of(step.caller))
       where step.action = 'change' and step.options -> 'webhook' = 'true';
-    perform rowbell.set_type_schema_as(step.name, step.options -> 'schema', step.options -> 'example',
+    perform rowbell.set_type_schema_as(step.name, wanted -> 'schema', wanted -> 'example',
                                        rowbell.ticket_of(step.caller))
-      where step.sets_schema;
+       from (select case when step.sets_schema then '{"schema": null, "example": null}' || step.options end) w (wanted)
+      where step.sets_schema or step.options -> 'source' <> 'null';
   elsif step.object = 'subscription' then
     perform rowbell.step_apply_subscription(step);
   elsif step.object = 'schedule' then

@@ -7,7 +7,7 @@
 create or replace function rowbell.type_declared(stored rowbell.event_types) returns jsonb
 language sql stable
 return jsonb_build_object('description', (stored).description, 'webhook', (stored).webhook)
-       || coalesce(rowbell.type_source_options((stored).id), rowbell.type_schema_options((stored).type));
+       || coalesce(rowbell.type_source_options((stored).id), '{}') || rowbell.type_schema_options((stored).type);
 
 -- Returns the side effects of changing a type's entry.
 create or replace function rowbell.plan_type_effects(before jsonb, after jsonb) returns text[]
@@ -42,9 +42,6 @@ begin
   if source = '{}' then
     return options;
   end if;
-  perform rowbell.plan_refuse(format('with %s, its schema and example come from its columns: leave them out',
-                                     case when source ? 'of' then 'of' else 'from' end))
-    where rowbell.has_source(source) and options ?| '{schema,example}';
   return options || jsonb_build_object('source', rowbell.type_source_checked(source));
 end $$;
 

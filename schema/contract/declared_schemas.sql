@@ -62,38 +62,41 @@ return (select coalesce(jsonb_object_agg(o.key, o.value), '{}')
          where s.type = type_name and o.value is not null);
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
--- Does the work of rowbell.set_type_schema.
+-- Does the work of rowbell.set_type_schema. NULL keeps what the type has, and a JSON null removes it. So a call with two
+-- NULLs, which follows each new source, only compares them with the type.
 create or replace function rowbell.set_type_schema_as(
   type_name text, new_schema jsonb, new_example jsonb, ticket text default rowbell.caller_ticket())
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
-  caller   constant name := rowbell.caller_of(ticket, 'rowbell.set_type_schema');
+  caller   constant name := rowbell.caller_of(ticket, case
+    when coalesce(new_schema, new_example) is null then 'rowbell.set_type_source'::regproc
+    else 'rowbell.set_type_schema' end);
   declared constant rowbell.event_types := (select t from rowbell.event_types t where t.type = type_name);
   stored   constant jsonb := rowbell.type_schema_options(type_name);
 begin
+  new_schema := nullif(coalesce(new_schema, stored -> 'schema'), 'null');
+  new_example := nullif(coalesce(new_example, stored -> 'example'), 'null');
   perform rowbell.type_schema_check(new_schema, new_example);
   if declared.id is null or declared.published_id is not null or starts_with(type_name, 'rowbell.') then
     raise exception 'rowbell.set_type_schema: % is not a declared type', quote_nullable(type_name)
       using errcode = 'undefined_object',
             hint = 'Call rowbell.declare_type first. The schema of a row change comes from its table.';
-  elsif (stored -> 'schema', stored -> 'example') is not distinct from (new_schema, new_example) then
-    return;
-  elsif not rowbell.may_manage(caller, declared.owner) then
-    raise exception 'rowbell.set_type_schema: % was declared by another role', quote_literal(type_name)
-      using errcode = 'insufficient_privilege', hint = 'Only its owner or an operator may change it.';
-  elsif coalesce(new_schema, new_example) is not null and rowbell.type_source_options(declared.id) is not null then
-    raise exception 'rowbell.set_type_schema: % is an object type', quote_literal(type_name)
-      using errcode = 'invalid_parameter_value', hint = 'Its schema and example come from its columns.';
+  elsif (stored -> 'schema', stored -> 'example') is distinct from (new_schema, new_example) then
+    if not rowbell.may_manage(caller, declared.owner) then
+      raise exception 'rowbell.set_type_schema: % was declared by another role', quote_literal(type_name)
+        using errcode = 'insufficient_privilege', hint = 'Only its owner or an operator may change it.';
+    end if;
+    insert into rowbell.type_schemas (type, schema, example) values (type_name, new_schema, new_example)
+      on conflict (type) do update set schema = excluded.schema, example = excluded.example;
   end if;
-  insert into rowbell.type_schemas (type, schema, example) values (type_name, new_schema, new_example)
-    on conflict (type) do update set schema = excluded.schema, example = excluded.example;
 end $$;
 
 -- PUBLIC for record, operator.
--- Sets the JSON Schema and the example of a declared type's data. NULL removes one. Events are not checked by it.
+-- Sets the JSON Schema and the example of a declared type's data, or of an object type's object. NULL removes one.
+-- Events are not checked by it.
 create or replace function rowbell.set_type_schema(type text, schema jsonb, example jsonb default null) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  perform rowbell.set_type_schema_as(type, schema, example);
+  perform rowbell.set_type_schema_as(type, coalesce(schema, 'null'), coalesce(example, 'null'));
 end $$;

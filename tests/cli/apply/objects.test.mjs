@@ -98,7 +98,6 @@ test('a file whose type would not work is refused at the type\'s line, and chang
   for (const [text, wrong, problem] of [
     ['net: true', 'net: false', 'net'], ['[total]', '[sum]', 'sum'], ['  customers: {}', '', 'customers'],
     ['lines.sku', 'lines.skew', 'skew'], ['from: orders', '', 'from'], ['columns: [total]', 'operations: [insert]', 'create'],
-    ['columns: [total]', 'example: {}', 'come from its columns'],
   ]) {
     await p.refuses(FILE.replace(text, wrong), new RegExp(`rowbell.yaml:6: type order.paid: .*${problem}`), '--prune');
   }
@@ -155,7 +154,7 @@ test('type declare changes the keys that it names, and a file does not end its s
   await declare(0, 'order.saved --columns total --unset operations');
   assert.deepEqual(await sourceOf(p, 'order.saved'), { from: 'orders', columns: ['total'], join: ['lines.sku'] });
   assert.match((await p.exits(0, 'type', 'list')).out, /order.saved +object +orders/);
-  for (const wrong of ['--unset form', '--unset join --join lines.id', '--unset from --columns total', '--example {}']) {
+  for (const wrong of ['--unset form', '--unset join --join lines.id', '--unset from --columns total', '--example []']) {
     await declare(2, `order.saved ${wrong}`);
   }
   assert.deepEqual(await p.plan('--prune'), []);

@@ -1,0 +1,7 @@
+-- Sets a type's schema and example, and compares them with its source. NULL keeps one, and a JSON null removes it.
+-- Parameters:
+--   @type
+--   @schema
+--   @example
+-- Locks: the type's row in type_schemas. Index: its primary key.
+select rowbell.set_type_schema_as(@type, @schema::jsonb, @example::jsonb);
