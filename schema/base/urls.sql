@@ -35,3 +35,11 @@ exception
   when invalid_text_representation then
     return '[ and ] must enclose an IPv6 address';
 end $$;
+
+-- INTERNAL for everybody. The view subscription_health calls it with the reader's rights.
+-- Returns the URL of a subscription as it may be shown. A secret one, even if malformed, ends after its host, in /...
+create or replace function rowbell.url_visible(settings jsonb) returns text
+language sql immutable parallel safe
+return case when settings @> '{"secret_url": true}'
+            then substring((settings ->> 'url') collate "C" from '^(?:[A-Za-z]+://)?[][A-Za-z0-9._:@-]*') || '/...'
+            else settings ->> 'url' end collate "default";

@@ -6,6 +6,17 @@ create or replace function rowbell.path_text(path text[]) returns text
 language sql stable
 return regexp_replace(array_to_string(path, '.'), '[.]-?[0-9]+(?=[.]|$)', '[0]', 'g');
 
+-- Returns the paths of a template that all events have.
+create or replace function rowbell.template_fixed_paths() returns text[]
+language sql stable
+return array(select jsonb_object_keys(rowbell.template_envelope(0, now(), '', '', '', '', false, '{}')))
+       || '{endpoint,endpoint.id,endpoint.url}'::text[];
+
+-- Returns the path whose schema a placeholder has. That of `previous` already allows every member of the object.
+create or replace function rowbell.template_schema_path(path text[]) returns text[]
+language sql immutable
+return case path[1] when 'previous_object' then '{data,previous}'::text[] || path[2:] else path end;
+
 -- Returns the paths that the data of a schema can have. Only those that lead to one of `wanted` are followed, or all
 -- if it is NULL. A path has a row for each alternative. is_open: it may have members that the schema does not list.
 create or replace function rowbell.schema_paths(schema jsonb, wanted text[])
@@ -48,12 +59,14 @@ declare
   nearest text;
 begin
   select k.path into nearest
-    from (select p.path from unnest(schemas) as schema cross join rowbell.schema_paths(schema, null) p
-          union select jsonb_object_keys(rowbell.template_envelope(0, now(), '', '', '', '', false, '{}'))) k (path)
+    from (select unnest(array[p.path, regexp_replace(p.path, '^data[.]previous(?=[.]|$)', 'previous_object')])
+            from unnest(schemas) as schema cross join rowbell.schema_paths(schema, null) p
+          union select unnest(rowbell.template_fixed_paths())) k (path)
    order by rowbell.text_similarity(k.path, wrong)
             + rowbell.text_similarity(split_part(k.path, '.', -1), split_part(wrong, '.', -1)) desc, k.path
    limit 1;
   return concat('the nearest is ', nearest, case
+    when steps[1] = 'previous_object' then '. Only the updates of a tracked type have previous_object'
     when target.id is null or steps[1] <> 'data' then null
     when steps[2] in ('context', 'traceparent') and target.settings -> 'context' is distinct from 'true'
       then '. The context needs the option context'
@@ -71,8 +84,9 @@ returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 declare
   parts    constant rowbell.template_part[] := rowbell.template_parts(template);
-  wanted   constant text[] := array(select rowbell.path_text(p.path) from unnest(parts) p where p.path[1] = 'data');
-  envelope constant jsonb := rowbell.template_envelope(0, now(), '', '', '', '', false, '{}');
+  wanted   constant text[] := array(select rowbell.path_text(steps)
+                                      from unnest(parts) p, rowbell.template_schema_path(p.path) as steps
+                                     where steps[1] = 'data');
   used     record;
   gaps     text[];
 begin
@@ -80,22 +94,26 @@ begin
       with known as materialized (
         select t.type, p.* from unnest(types, schemas) as t (type, schema)
          cross join rowbell.schema_paths(t.schema, wanted) p where wanted <> '{}')
-      select u.steps, u.path, u.needs_time, f.holders, f.may_be_text
+      select u.steps, u.path, u.needs_time, f.holders, f.may_be_text,
+             u.steps[1] in ('data', 'previous_object') as varies
         from (select p.path as steps, rowbell.path_text(p.path) as path, min(p.ordinality) as place,
+                     rowbell.path_text(rowbell.template_schema_path(p.path)) as sought,
                      bool_or(rowbell.template_filter_type(p.filter) = 'integer') as needs_time
                 from unnest(parts) with ordinality p where p.path is not null group by p.path) u
        cross join lateral (
-         select array_agg(distinct k.type) as holders, bool_or(k.may_be_text or k.path <> u.path) as may_be_text
+         select array_agg(distinct k.type) as holders, bool_or(k.may_be_text or k.path <> u.sought) as may_be_text
            from known k
-          where k.path = u.path or k.is_open and left(u.path, length(k.path) + 1) in (k.path || '.', k.path || '[')) f
+          where (k.path = u.sought
+                 or k.is_open and left(u.sought, length(k.path) + 1) in (k.path || '.', k.path || '['))
+            and (u.sought = u.path or (rowbell.object_type_named(k.type)).source ? 'track')) f
        order by u.place loop
     continue when used.path = 'data.omitted';   -- it asks for collection events, also without values
-    if (case when used.steps[1] = 'data' then types is not null and used.holders is null
-             else not envelope ? used.path end) then
+    if (case when used.varies then types is not null and used.holders is null
+             else used.path <> all (rowbell.template_fixed_paths()) end) then
       perform rowbell.option_refuse(called, format(
         '%s: %s has no %s: %s', option, case when cardinality(types) = 1 then types[1] else 'the event' end,
         left(used.path, 200), rowbell.path_advice(target, used.steps, schemas)), 'body', 'bodies');
-    elsif used.needs_time and not coalesce(used.may_be_text, used.steps[1] = 'data' or used.path = 'timestamp') then
+    elsif used.needs_time and not coalesce(used.may_be_text, used.varies or used.path = 'timestamp') then
       perform rowbell.option_refuse(called, format('%s: %s is not a time', option, used.path), 'body', 'bodies');
     elsif not types <@ used.holders then
       gaps := gaps || format('%s in %s', used.path,

@@ -58,10 +58,12 @@ declare
   schema jsonb := rowbell.schema_object(
     '{"id": {"type": "string", "format": "uuid"}, "timestamp": {"type": "string", "format": "date-time"},
       "subject": {"type": ["string", "null"]}, "scope": {"type": ["string", "null"]}, "source": {"type": "string"},
+      "endpoint": {"type": "object", "properties": {"id": {"type": "string"}, "url": {"type": "string"}},
+                   "required": ["id", "url"]},
       "test": {"type": "boolean"}}' || jsonb_build_object('type', rowbell.schema_constant(type), 'data', data));
   step   text;
 begin
-  foreach step in array placeholder.path loop
+  foreach step in array rowbell.template_schema_path(placeholder.path) loop
     schema := rowbell.schema_member(whole, schema, step, is_row or type ^@ 'rowbell.');
   end loop;
   if placeholder.filter is null or schema = '{"type": "null"}' then

@@ -41,8 +41,9 @@ begin
   parts := rowbell.template_parts(rowbell.template_of(target.settings, type, content ->> 'table'));
   if parts is not null then
     select case when is_marked then rowbell.test_marked(f.body, parts) else f.body end, f.problem into data, problem
-      from rowbell.template_filled(parts, rowbell.template_envelope(
-             event.seq, event.occurred_at, type, event.subject, event.scope, rowbell.source(), is_marked, content)) f;
+      from rowbell.template_filled(parts, rowbell.template_extended(rowbell.template_envelope(
+             event.seq, event.occurred_at, type, event.subject, event.scope, rowbell.source(), is_marked, content),
+             parts, target, event.data ->> 'kind' = 'object')) f;
     problem := coalesce(case when event.data ->> 'kind' = 'object' then rowbell.template_omission(parts, content) end,
                         problem);
   elsif event.data @> '{"is_row": true}' and rowbell.format_needs_values(target.settings) then

@@ -1,5 +1,6 @@
 -- The format `template`: a body of one's own, as JSON with placeholders (docs/delivery/templates.md). This is its only
--- parser and its only renderer. A path starts at the envelope, which rowbell.template_envelope makes.
+-- parser and its only renderer. A path starts at the envelope, which rowbell.template_envelope makes, and
+-- rowbell.template_extended completes.
 --
 --   {"total": "{{data.new.total}}", "text": "Paid by {{data.new.buyer|slack}}"}
 --
@@ -110,7 +111,7 @@ begin
     end if;
   end loop;
   return (with used as (select p.path from unnest(rowbell.template_parts(template)) p
-                         where p.path[1] in ('data', 'subject'))
+                         where p.path[1] in ('data', 'subject', 'previous_object'))
           select format('it has more than %s copies of %s', most_copies, left(array_to_string(value.path, '.'), 100))
             from (select distinct u.path from used u) value
             join used on used.path = value.path[:cardinality(used.path)]
@@ -130,6 +131,51 @@ return jsonb_build_object(
   'id', rowbell.event_id(occurred_at, seq)::text, 'type', type, 'subject', subject,
   'timestamp', to_char(coalesce(event_time, occurred_at) at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
   'scope', rowbell.scope_tenant(scope), 'source', source, 'test', is_test, 'data', data);
+
+-- True if a template has a placeholder that begins with one of these members of the envelope.
+create or replace function rowbell.template_reads(parts rowbell.template_part[], variadic members text[])
+returns boolean
+language plpgsql immutable strict as $$
+declare
+  part rowbell.template_part;
+begin
+  foreach part in array parts loop
+    if part.path[1] = any (members) then
+      return true;
+    end if;
+  end loop;
+  return false;
+end $$;
+
+-- Returns an envelope with the members that cost time, if the template reads them.
+--   endpoint         as the portal shows it, so never with a secret URL or a login. A preview may have no endpoint
+--   previous_object  of a tracked update. A member whose former value is unknown is named in data.omitted instead
+create or replace function rowbell.template_extended(
+  envelope jsonb, parts rowbell.template_part[], target rowbell.subscriptions, is_object boolean)
+returns jsonb
+language plpgsql stable as $$
+declare
+  data    jsonb;
+  unknown text[];
+begin
+  if rowbell.template_reads(parts, 'endpoint') then
+    envelope := envelope || jsonb_build_object('endpoint', jsonb_build_object(
+      'id', coalesce(target.name, 'ep_example'),
+      'url', case when target.settings ->> 'url' is null then 'https://example.com/hooks'
+                  when strpos(split_part(split_part(target.settings ->> 'url', '/', 3), '?', 1), '@') = 0
+                    then rowbell.url_visible(target.settings) end));
+  end if;
+  if is_object and envelope -> 'data' ? 'previous' and rowbell.template_reads(parts, 'previous_object') then
+    data := envelope -> 'data';
+    unknown := array(select m from jsonb_array_elements_text(data -> 'changed') m where not data -> 'previous' ? m);
+    envelope := envelope || jsonb_build_object('previous_object', (data -> 'object') - unknown || (data -> 'previous'));
+    if unknown <> '{}' then
+      envelope := jsonb_set(envelope, '{data,omitted}',
+                            coalesce((data -> 'omitted') - unknown, '[]') || to_jsonb(unknown));
+    end if;
+  end if;
+  return envelope;
+end $$;
 
 -- Returns the seconds since 1970 of a date or time in ISO 8601, or NULL for another text. Without a zone it is UTC.
 create or replace function rowbell.template_seconds(moment text) returns numeric
@@ -259,7 +305,8 @@ begin
                        else 'this event omits' end)
       from (select name from unnest(parts) p cross join jsonb_array_elements_text(data -> 'omitted') as name
              where p.path[1] = 'data' and p.path[2] in ('old', 'new', 'object') and coalesce(p.path[3], name) = name
-               and not (data -> p.path[2]) ? name
+                   and not (data -> p.path[2]) ? name
+                or p.path[1] = 'previous_object' and coalesce(p.path[2], name) = name and not data -> 'previous' ? name
             union all
             select 'the key' from unnest(parts) p
              where p.path = '{data,key}' and data ->> 'key' = ''
@@ -293,5 +340,10 @@ begin
   perform rowbell.option_refuse(called, format('the body of %s: ', b.key) || rowbell.template_problem(b.value),
                                 'bodies')
      from jsonb_each_text(settings -> 'bodies') b where b.value is distinct from was -> 'bodies' ->> b.key;
+  perform rowbell.option_refuse(called, 'a template cannot send the URL, because secret_url makes it a secret: '
+                                        'send {{endpoint.id}} instead', 'secret_url', 'body', 'bodies')
+     from (select settings ->> 'body' union select b.value from jsonb_each_text(settings -> 'bodies') b) as t (template)
+    cross join unnest(rowbell.template_parts(t.template)) p
+    where settings @> '{"secret_url": true}' and p.path in ('{endpoint}', '{endpoint,url}');
   return settings || '{"format": "template"}';
 end $$;

@@ -88,6 +88,8 @@ declare
   template   text;
   parsed     text;   -- the template that `parts` is of
   parts      rowbell.template_part[];
+  extends    boolean;
+  envelope   jsonb;
   filled     record;
 begin
   foreach target in array targets loop
@@ -117,6 +119,7 @@ begin
       if template is distinct from parsed then
         parts := rowbell.template_parts(template);
         parsed := template;
+        extends := rowbell.template_reads(parts, 'endpoint', 'previous_object');
       end if;
     end if;
     seq := job.seq;
@@ -130,9 +133,14 @@ begin
     elsif denied is not null then
       data := null;
     elsif template is not null then
-      filled := rowbell.template_filled(parts, rowbell.template_envelope(
+      envelope := rowbell.template_envelope(
         job.seq, job.occurred_at, type_name, job.subject, job.scope, source, type_name = 'rowbell.test',
-        coalesce(job.data, job.printed::jsonb), job.event_time));
+        coalesce(job.data, job.printed::jsonb), job.event_time);
+      if extends then
+        envelope := rowbell.template_extended(envelope, parts, target, not job.of_table and row_version is not null);
+        job.data := envelope -> 'data';
+      end if;
+      filled := rowbell.template_filled(parts, envelope);
       denied := coalesce(case when (job.of_table or job.row_version is not null)
                                    and (job.data ? 'omitted' or job.data ->> 'key' = '')
                               then rowbell.template_omission(parts, job.data) end, filled.problem);

@@ -117,3 +117,33 @@ test('an import and a file give fixed headers, which stay readable when others a
     rowbell apply >log; rowbell export >again.yaml; rowbell plan -f again.yaml >log; cat again.yaml`);
   assert.match(exported, /X-Version: \$\{VERSION\}\s+X-Algorithm: hmac/);
 });
+
+test('a template sends the id and the URL of each endpoint, but no URL that is a secret', HANG, async t => {
+  const { admin, app, link, receiver, settled } = await shop(t, { delivers: true });
+  const body = '{"id": "{{endpoint.id}}", "to": "{{endpoint.url}}"}';
+  const acme = await link('acme', { options: { defaults: { body } } });
+  const urls = ['first', 'second?x=1'].map(path => `${receiver.url}/${path}`);
+  const [first, second] = [await acme.add({ url: urls[0] }), await acme.add({ url: urls[1] })];
+  await admin("insert into orders values (1, 'acme', 25, 5)");
+  await acme.ok('send_test', first);
+  await settled();
+  assert.deepEqual(receiver.got.map(({ path, id, to }) => [path, id, to]).sort(),
+    [['/first', first.endpoint, urls[0]], ['/first', first.endpoint, urls[0]], ['/second?x=1', second.endpoint, urls[1]]]);
+  const [shown] = (await acme.ok('list_types')).data, fits = new Ajv({ strict: false }).compile(shown.body_schema);
+  assert.deepEqual([JSON.parse(shown.body_example), { id: 1, to: '' }].map(it => fits(it)), [true, false]);
+
+  const set = changes => app('select rowbell.set_webhook($1, $2)', first.endpoint, changes), refusal = /cannot send the URL/;
+  await assert.rejects(set({ body: '"{{endpoint.secret}}"' }), /has no endpoint.secret/);
+  await assert.rejects(set({ secret_url: true }), refusal);
+  await set({ secret_url: true, body: '"{{endpoint.id}}"' });
+  await assert.rejects(set({ bodies: { 'orders.*': '"{{ endpoint }}"' } }), refusal);
+  await assert.rejects(link('acme', { options: { defaults: { body, secret_url: true } } }), refusal);
+  await assert.rejects(admin("select rowbell.add_webhook('w', 'https://w.example/', '{*}', 'acme', $1)",
+    { body: '"{{previous_object}}"' }), /has no previous_object/);
+
+  // The renderer does not rely on these checks.
+  for (const [url, sent] of [[urls[0], `${receiver.url}/...`], ['https://ann:pass@w.example/', null]]) {
+    await admin('update rowbell.subscriptions set settings = settings || $2 where name = $1', first.endpoint, { body, url });
+    assert.equal(JSON.parse((await app('select rowbell.preview_body($1) as body', first.endpoint))[0].body).to, sent);
+  }
+});

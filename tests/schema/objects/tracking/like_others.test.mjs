@@ -70,6 +70,30 @@ test('like others: subscribers of a tracked type', async t => {
     cli('subscription remove picky');
   });
 
+  await t.test('get the whole former object in a template, and never a part that passes for it', async () => {
+    await sql("insert into comments values (9)").then(forum.settled);
+    await forum.addWebhook('former', 'comment.edited', 'a', { body: '{"data": "{{previous_object}}"}' });
+    await forum.addWebhook('number', 'comment.edited', 'a', { body: '{"data": "{{previous_object.n}}"}' });
+    await forum.addWebhook('told', 'comment.saved', 'a', { body: '{"data": ["{{previous_object}}", "{{data.omitted}}"]}' });
+    /** @param {string} write */
+    const bodies = async write => Object.fromEntries((await sql(write).then(forum.settled)).map(({ path, data }) => [path, data]));
+    const rest = { n: 1, spot: '(1)', files: [], by: { name: 'ann' } }, former = { ...rest, body: 'hi' };
+    let got = await bodies("update comments set body = repeat('x', 200000) where id = 9");
+    assert.deepEqual([got.former, got.number, got.told], [former, 1, [former, null]]);
+    const [{ body_schema: schema }] = await sql("select body_schema from rowbell.describe_types('former', '{comment.edited}')");
+    assert.deepEqual([former, { n: 'one' }].map(data => compile(schema)({ data })), [true, false]);
+    assert.equal(JSON.parse(cli('subscription preview former --type comment.edited --key 1')).data.by.name, 'ann');
+
+    got = await bodies("update comments set body = repeat('y', 200000) where id = 9"); // the event has no room for both texts
+    assert.deepEqual([got.former, got.number, got.told], [undefined, 1, [rest, ['body']]]);
+    assert.match(JSON.stringify(await forum.poisoned()), /the template reads body, which this event omits/);
+    assert.deepEqual((await bodies('delete from comments where id = 9')).told, [null, null]);
+
+    assert.throws(() => cli(`subscription set number --body '"{{previous_object.bodi}}"'`), /the nearest is previous_object.body/);
+    assert.throws(() => cli('subscription set number --type comment.gone'), /Only the updates of a tracked type have previous_object/);
+    for (const name of ['former', 'number', 'told']) cli(`subscription remove ${name}`);
+  });
+
   await t.test('find it in the portal, and in what commands show', async () => {
     const [{ token }] = await sql(`select token from
       rowbell.portal_link('https://portal.example', 'c', '{comment.*}', owner => 'partner')`);
