@@ -8,8 +8,8 @@ import { PYTHON, pythonEnv, queue } from '../schema/workers/queue.mjs';
 export const PYTEST = 'python -m pytest -q -p no:cacheprovider';
 
 /** A database, and a folder with these files, in which `python` and `pip` are those under test. */
-export async function application(t, files = {}) {
-  const q = await queue(t), cwd = mkdtempSync(`${tmpdir()}/rowbell-python-`);
+export async function application(t, files = {}, login = {}) {
+  const q = await queue(t, {}, login), cwd = mkdtempSync(`${tmpdir()}/rowbell-python-`);
   q.atEnd(() => rmSync(cwd, { recursive: true }));
   const write = more => {
     for (const [name, text] of Object.entries(more)) {

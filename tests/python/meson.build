@@ -8,4 +8,5 @@ test_scripts += {
   'python/django.test.mjs': {'needs': ['python']},
   'python/package.test.mjs': {'needs': ['python']},
   'python/scenarios.test.mjs': {'source': 'schema/workers/scenarios.test.mjs', 'variables': ['ROWBELL_TEST_WORKER=python']},
+  'python/serializer.test.mjs': {'needs': ['python']},
 }

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict';
 import { existsSync, renameSync } from 'node:fs';
 import { test } from 'node:test';
+import { openReceiver } from '../../support/receiver.mjs';
+import { root } from '../../support/world.mjs';
 import { besideTests, openSite } from './site.mjs';
 
 const HOME = process.env.ROWBELL_TEST_PRETIX;
@@ -39,6 +41,8 @@ async function openShop(api, organizer) {
   const { id: item } = await post('items', { name: 'Ticket', internal_name: `${organizer} ticket`, default_price: 1 });
   await post('quotas', { name: 'Hall', size: null, items: [item] });
   return {
+    item,
+    read: path => api('GET', `${organizer}/events/concert/${path}`),
     place: (code, status, prices) =>
       post('orders', { code, status, payment_provider: 'manual', positions: prices.map(price => ({ item, price })) }),
     mark: (code, status) => post(`orders/${code}/mark_${status}`, { send_email: false }),
@@ -78,5 +82,52 @@ test('pretix: each organizer gets one order.paid, with the committed total and i
     await acme.comment('AAAAA', 'Comes late');
     await globex.mark('GGGGG', 'canceled');
     await site.expectWebhooks({});
+  });
+});
+
+test('pretix: orders and items arrive through its own serializers, as its API shows them', async t => {
+  const site = await openSite(t), { url, requests } = await openReceiver(t);
+  configure(site);
+  await makeEarlierSchema(site);
+  await site.run(PYTHON, '-m', 'pretix', 'migrate');
+  await site.addRowbell(besideTests('pretix_serializer.yaml'), [], {});
+  for (const [organizer, scope] of Object.entries(ORGANIZERS)) {
+    await site.run('rowbell', 'subscription', 'add', 'webhook', organizer, `${url}/${organizer}`, '--allow-http',
+      '--scope', scope, '--type', 'order.*,item.*', '--type-header', 'x-event', '--body', '"{{data}}"');
+  }
+  const worker = site.start('env', `PYTHONPATH=${root}python`, PYTHON, '-B', besideTests('pretix_worker.py'));
+
+  // expected: each webhook since the last call, as its organizer, its type and its body, in the order of the organizers.
+  async function expectBodies(...expected) {
+    await site.untilDelivered().catch(error => assert.fail(`${error.message}\n${worker.log}`));
+    const sent = requests.splice(0).map(({ path, headers, body }) => [path.slice(1), headers['x-event'], JSON.parse(body)]);
+    assert.deepEqual(sent.sort(([one], [other]) => one.localeCompare(other)), expected);
+  }
+  const api = site.openApi(PYTHON, besideTests('pretix_api.py'), JSON.stringify(ORGANIZERS));
+  const acme = await openShop(api, 'acme'), globex = await openShop(api, 'globex');
+  const expectItems = async type => expectBodies(
+    ['acme', type, await acme.read(`items/${acme.item}`)], ['globex', type, await globex.read(`items/${globex.item}`)]);
+  const expectOrders = async type => expectBodies(
+    ['acme', type, await acme.read('orders/AAAAA')], ['globex', type, await globex.read('orders/GGGGG')]);
+
+  await t.test('writes through the API', async () => {
+    await expectItems('item.created');
+    await acme.place('AAAAA', 'n', [40, 29]);
+    await globex.place('GGGGG', 'n', [10, 2.5]);
+    await expectOrders('order.created');
+  });
+  await t.test('bulk updates in psql, also of the lines alone', async () => {
+    site.sql('update pretixbase_item set default_price = 19.90');
+    await expectItems('item.updated');
+    site.sql(`update pretixbase_order set comment = 'Größe "L"'`);
+    await expectOrders('order.updated');
+    site.sql(`update pretixbase_orderposition set attendee_email = 'guest@shop.example'`);
+    await expectOrders('order.updated');
+  });
+  await t.test('an item that is deleted', async () => {
+    const items = 'acme/events/concert/items', { id } = await api('POST', items, { name: 'Poster', default_price: 5 });
+    await expectBodies(['acme', 'item.created', await acme.read(`items/${id}`)]);
+    await api('DELETE', `${items}/${id}`);
+    await expectBodies(['acme', 'item.deleted', { id }]);
   });
 });

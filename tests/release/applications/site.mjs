@@ -75,12 +75,16 @@ export async function openSite(t) {
     };
   }
 
+  async function untilDelivered() {
+    await until('all is delivered', () => sql(IDLE) === 't', 3).catch(error => assert.fail(`${error.message}\n${sql(FAILING)}`));
+    assert.equal(sql(FAILING), '');
+    assert.deepEqual(fleet.problems, []);
+  }
+
   // Waits until all is delivered. Then each customer must have got exactly these events since the last call, each as
   // its type and its data without the version. A customer that is not named must have got none.
   async function expectWebhooks(expected) {
-    await until('all is delivered', () => sql(IDLE) === 't', 3);
-    assert.equal(sql(FAILING), '');
-    assert.deepEqual(fleet.problems, []);
+    await untilDelivered();
     for (const [customer, { channel }] of receivers) {
       const events = [...channel.deliveries.values()].map(({ body }) => {
         const { type, data } = JSON.parse(body);
@@ -93,5 +97,5 @@ export async function openSite(t) {
     }
   }
 
-  return { folder, env, sql, run, start, addRowbell, openApi, expectWebhooks };
+  return { folder, env, sql, run, start, addRowbell, openApi, untilDelivered, expectWebhooks };
 }
