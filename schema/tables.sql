@@ -602,7 +602,7 @@ create table rowbell.answers (
   primary key (event_seq, subscription_id, started_at)
 );
 
--- What the owners of declared types say about their data. Events are not checked by it.
+-- What the owners of types say about their data or objects. No event is checked by it.
 create table rowbell.type_schemas (
   type    text primary key,                             -- The name in event_types.
   schema  jsonb,                                        -- The JSON Schema of the data; NULL if there is none.

@@ -29,8 +29,8 @@ static const struct option_rule table_rules[] = {
 static const struct option_rule type_rules[] = {
     KEY(description, TEXT, "what the event means"),
     KEY(webhook, BOOLEAN, "its events may be sent to webhooks and brokers"),
-    KEY(schema, JSON, "the JSON Schema of its data"),
-    KEY(example, JSON, "data for documents and test events"),
+    KEY(schema, JSON, "the JSON Schema of its data, or of its object"),
+    KEY(example, JSON, "data, or an object, for documents and test events"),
 #define SOURCE_OPTION ROW
 #include "common/rules/source_options.def"
     {0},

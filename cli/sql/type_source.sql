@@ -1,13 +1,14 @@
--- Changes some keys of a type's source, and keeps the others.
+-- Changes some keys of a type's source, and keeps the others. Unlike rowbell.set_type_source, it leaves the check of
+-- the example to type_schema.sql, which may bring a new one.
 -- Parameters:
 --   @type
 --   @changes  a JSON null removes a key; for `from` and `of`, it removes all stored ones. Each of these two replaces
 --             the other.
 --   @allows_deletes
 -- Locks: those of rowbell.set_type_source. Index: event_types_type_key.
-select rowbell.set_type_source(@type, (select jsonb_object_agg(o.key, o.value)
-                                         from jsonb_each(coalesce(kept.source, '{}') || @changes::jsonb) o
-                                        where o.value <> 'null'))
+select rowbell.compute_install(rowbell.set_type_source_as(@type, (
+         select jsonb_object_agg(o.key, o.value) from jsonb_each(coalesce(kept.source, '{}') || @changes::jsonb) o
+          where o.value <> 'null')))
   from (select jsonb_object_agg(o.key, o.value)
           from rowbell.type_source_shown(@type) as stored cross join jsonb_each(stored) o
          where case when @changes::jsonb ->> 'of' is not null then o.key in ('operations', 'condition', 'becomes')

@@ -167,7 +167,7 @@ begin
   perform rowbell.subscription_warn_unread(s)
      from rowbell.managed m join rowbell.subscriptions s on s.id = m.subscription_id
     where m.file = manager and rowbell.may_manage(caller, s.owner) and 'subscription ' || s.name <> all (changing);
-  perform rowbell.object_times_warn(o), rowbell.object_misreadings_warn(o)
+  perform rowbell.object_times_warn(o), rowbell.object_misreadings_warn(o), rowbell.object_contradictions_warn(o)
      from rowbell.object_types o cross join rowbell.object_head(o) r
     where o.file = manager and rowbell.may_manage(caller, r.owner)
       and not exists (select from unnest(steps) s where s.object = 'type' and s.name = r.name)

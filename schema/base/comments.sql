@@ -220,7 +220,7 @@ begin
       ('ended_types', 'ended_by', 'The transaction that has ended it.'),
       ('ended_types', 'writers_below', 'Only transactions below this one can have a change of it. NULL: unknown yet.'),
 
-      ('type_schemas', null, 'What the owners of declared types say about their data. Events are not checked by it.'),
+      ('type_schemas', null, 'What the owners of types say about their data or objects. No event is checked by it.'),
       ('type_schemas', 'type', 'The name in event_types.'),
       ('type_schemas', 'schema', 'The JSON Schema of the data; NULL if there is none.'),
       ('type_schemas', 'example', 'Data for documents and test events; NULL if there is none.'),

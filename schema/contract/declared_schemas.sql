@@ -62,8 +62,8 @@ return (select coalesce(jsonb_object_agg(o.key, o.value), '{}')
          where s.type = type_name and o.value is not null);
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
--- Does the work of rowbell.set_type_schema. NULL keeps what the type has, and a JSON null removes it. So a call with two
--- NULLs, which follows each new source, only compares them with the type.
+-- Does the work of rowbell.set_type_schema. NULL keeps what the type has, and a JSON null removes it. So a call with
+-- two NULLs, which follows each new source, only compares them with the type.
 create or replace function rowbell.set_type_schema_as(
   type_name text, new_schema jsonb, new_example jsonb, ticket text default rowbell.caller_ticket())
 returns void
@@ -90,6 +90,8 @@ begin
     insert into rowbell.type_schemas (type, schema, example) values (type_name, new_schema, new_example)
       on conflict (type) do update set schema = excluded.schema, example = excluded.example;
   end if;
+  perform rowbell.object_example_warn(o) from rowbell.object_types o
+    where o.type_id = declared.id and rowbell.may_manage(caller, declared.owner);
 end $$;
 
 -- PUBLIC for record, operator.

@@ -1,5 +1,5 @@
--- The schema and the example of an object type's data. They come from the catalog, and no row is read.
--- documents/join_read.sql explains the tree of joins in `settings`.
+-- The schema of an object type's data. It comes from the catalog, and from the schema that the type declares for its
+-- object. documents/join_read.sql explains the tree of joins in `settings`.
 
 -- Returns the schema of a joined column's values, without null. Unlike capture, rowbell.column_json_sql writes every
 -- type that is not built in as its text.
@@ -14,6 +14,25 @@ return (select case
           join pg_type t on t.oid = rowbell.type_base(item)
          cross join rowbell.text_schema(t, options) as as_text);
 
+-- Returns a made-up value of a column with this schema. Only its default tells what a column of JSON holds.
+create or replace function rowbell.column_example(attribute pg_attribute, schema jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if schema = '{}' then
+    return coalesce((select substring(pg_get_expr(d.adbin, 0), '^''([[][]]|[{][}])''::jsonb?$')::jsonb
+                       from pg_attrdef d where d.adrelid = attribute.attrelid and d.adnum = attribute.attnum), 'null');
+  end if;
+  return coalesce(rowbell.column_choices(attribute) -> 0, rowbell.schema_example(schema));
+end $$;
+
+-- Returns the values that the CHECKs of a column list, as events have them.
+create or replace function rowbell.column_choices(attribute pg_attribute) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return to_jsonb(array(select spelt from rowbell.column_check_lists(attribute) c, unnest(c.allowed) as choice,
+                                          rowbell.column_spelling(attribute, choice) as spelt where spelt is not null));
+end $$;
+
 -- Returns the schema and an example of each member that the joins give a node's object. An array has one element in
 -- the example. A single row can be null in spite of its foreign key, as when it has another scope.
 create or replace function rowbell.joined_members(
@@ -25,7 +44,7 @@ declare
   example jsonb;
 begin
   select coalesce(jsonb_object_agg(c.name, rowbell.column_schema(a.attrelid, a.attnum, value)), '{}'),
-         coalesce(jsonb_object_agg(c.name, rowbell.schema_example(value)), '{}')
+         coalesce(jsonb_object_agg(c.name, rowbell.column_example(a, value)), '{}')
     into schemas, examples
     from rowbell.join_nodes(settings) n cross join rowbell.published_named(n.name) p
    cross join unnest(n.columns) as c (name)
@@ -75,40 +94,115 @@ begin
      where declared.source ? 'track' or field = any (rowbell.included_names(p)));
 end $$;
 
+-- Returns the schema that the catalog gives a type's object. `numbers` is that option of a subscription.
+create or replace function rowbell.object_own_schema(declared rowbell.object_types, numbers jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  options constant jsonb :=
+    jsonb_strip_nulls(jsonb_build_object('numbers', numbers, 'utc', declared.settings -> 'utc'));
+begin
+  return rowbell.schema_object(
+    rowbell.field_schemas(declared, options) || rowbell.computed_schemas(declared, options - 'utc')
+    || (rowbell.joined_members(declared.settings, 1, options)).schemas);
+end $$;
+
+-- Returns a part of an object's own schema with what the declared schema says of it, and where the two contradict each
+-- other. There the own schema stays. It also decides which members the object and its joins have.
+create or replace function rowbell.schema_refined(
+  whole jsonb, own jsonb, given jsonb, at text, out schema jsonb, out faults text[])
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  core  constant jsonb := rowbell.schema_core(whole, given);
+  sorts constant text[] := case when own <> '{}' and given is not null then rowbell.schema_sorts(whole, given) end;
+  sort  constant text := replace(jsonb_path_query_first(rowbell.schema_core(own, own), '$.type[*]') #>> '{}',
+                                 'integer', 'number');
+  name  text;
+  below record;
+begin
+  schema := own;
+  if given is null then
+    return;
+  elsif sort <> all (sorts) and sorts <> '{}' then
+    faults := array[format('%s is a JSON %s, and no %s', at, sort, array_to_string(sorts, ' or '))];
+    return;
+  elsif not own ? 'properties' and own #> '{items,properties}' is null then
+    schema := case when own = '{}' or sorts <> '{}' then given else own || core end;
+    return;
+  end if;
+  schema := own || jsonb_strip_nulls(jsonb_build_object('description', core -> 'description'));
+  if own ? 'items' then
+    below := rowbell.schema_refined(whole, own -> 'items', core -> 'items', at || '[0]');
+    schema := jsonb_set(schema, '{items}', below.schema);
+    faults := below.faults;
+    return;
+  end if;
+  for name in select jsonb_object_keys(own -> 'properties') union select jsonb_object_keys(core -> 'properties')
+              union select unnest(rowbell.call_texts(core, 'required')) order by 1 loop
+    if not own -> 'properties' ? name then
+      faults := faults || format('%s.%s is unknown', at, left(name, 63));
+    elsif core -> 'properties' ? name then
+      below := rowbell.schema_refined(whole, own -> 'properties' -> name, core -> 'properties' -> name,
+                                      at || '.' || name);
+      schema := jsonb_set(schema, array['properties', name], below.schema);
+      faults := faults || below.faults;
+    elsif core -> 'additionalProperties' = 'false' then
+      faults := faults || format('%s lacks %s, and allows no other members', at, name);
+    end if;
+  end loop;
+end $$;
+
+-- Returns the keys `schema` and `example` that hold for a type. One with `of` takes those that it lacks from the other.
+create or replace function rowbell.object_schema_options(declared rowbell.object_types) returns jsonb
+language sql stable
+return rowbell.type_schema_options((declared).source ->> 'of')
+       || rowbell.type_schema_options((rowbell.object_head(declared)).name);
+
+-- Returns the flat schema of a type's object, given its own, and the faults of the declared one.
+create or replace function rowbell.object_schema(
+  declared rowbell.object_types, own jsonb, out schema jsonb, out faults text[])
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  flat constant jsonb := rowbell.schema_flat(rowbell.object_schema_options(declared) -> 'schema');
+  top  constant jsonb := coalesce(flat #> rowbell.schema_reference_path(flat ->> '$ref'), flat);
+begin
+  if top ?| '{allOf,anyOf,oneOf}' then
+    schema := own;
+    faults := '{"schema must list the members under properties, without allOf, anyOf or oneOf around them"}'::text[];
+    return;
+  end if;
+  select rowbell.schema_with_definitions(r.schema, flat), r.faults into schema, faults
+    from rowbell.schema_refined(flat, own, top, 'schema') r;
+end $$;
+
 -- Returns the schema and an example of an object type's data. As for a row event, the data has one of two forms: the
 -- whole object, or the member `omitted` and a part of it.
 create or replace function rowbell.object_contract(
   target rowbell.subscriptions, type text, out schema jsonb, out example jsonb)
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   stored  constant rowbell.object_types := rowbell.object_type_named(type);
-  options constant jsonb :=
-    jsonb_strip_nulls(jsonb_build_object('numbers', target.settings -> 'numbers', 'utc', stored.settings -> 'utc'));
-  joined  constant record := rowbell.joined_members(stored.settings, 1, options);
+  own     constant jsonb := rowbell.object_own_schema(stored, null);
+  object  jsonb := (rowbell.object_schema(stored, own)).schema;
   extras  jsonb := rowbell.context_members(target);
   address constant jsonb := jsonb_build_object(
     'key', '{"type": "string", "examples": ["rowbell-test"]}'::jsonb,
     'op', jsonb_build_object('type', 'string', 'enum', rowbell.object_event_ops(stored)),
     'version', rowbell.version_schema());
-  columns jsonb;
   whole   jsonb;
 begin
-  columns := rowbell.field_schemas(stored, options) || rowbell.computed_schemas(stored, options - 'utc');
-  whole := jsonb_build_object('object', rowbell.schema_object(columns || joined.schemas));
+  example := (rowbell.object_example(stored, own, object)).data;
+  if target.settings ->> 'numbers' = 'strings' then
+    example := rowbell.numbers_as_strings(example);
+    object := case when object = own then rowbell.object_own_schema(stored, '"strings"')
+                   else rowbell.schema_numbers_as_strings(object) end;
+  end if;
+  whole := jsonb_build_object('object', object - '$defs');
   if rowbell.object_has_changes(stored) then
     extras := extras || jsonb_build_object('changed', '{"type": "array", "items": {"type": "string"}}'::jsonb,
                                            'previous', (whole -> 'object') - 'required');
   end if;
-  schema := rowbell.schema_union(
+  schema := rowbell.schema_with_definitions(rowbell.schema_union(
     rowbell.schema_object(address || whole, extras || '{"omitted": {"not": {}}}'),
     rowbell.schema_object(address || (whole #- '{object,required}')
-                          || '{"omitted": {"type": "array", "items": {"type": "string"}}}', extras));
-
-  example := rowbell.schema_example(
-    rowbell.schema_object(address || jsonb_build_object('object', rowbell.schema_object(columns))));
-  if example ->> 'op' = 'delete' and joined.examples <> '{}' and not stored.source ? 'track' then
-    example := example || jsonb_build_object('omitted', array(select jsonb_object_keys(joined.examples)));
-  else
-    example := rowbell.object_sample(stored, jsonb_set(example, '{object}', example -> 'object' || joined.examples));
-  end if;
+                          || '{"omitted": {"type": "array", "items": {"type": "string"}}}', extras)), object);
 end $$;

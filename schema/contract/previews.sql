@@ -75,19 +75,16 @@ declare
   called constant text := 'rowbell.preview_body';
   caller constant name := rowbell.caller_of(ticket);
   target constant rowbell.subscriptions := rowbell.contract_target(caller, subscription);
-  event  rowbell.events := rowbell.sample_event(caller, target, type);
+  event  rowbell.events := rowbell.sample_event(caller, target, type, case target.settings ->> 'numbers'
+    when 'strings' then rowbell.document_numbers_as_strings(data) else data end);
   shown  record;
 begin
   perform rowbell.refuse(called, case
     when target.kind = 'worker' then format('%s is a worker, which gets no body', subscription)
     when target.scope is not null and (rowbell.scope_tenant(scope) in (target.scope, '*')) is not true
       then format('%s gets only the scope %L, and the row has the scope %L', subscription, target.scope, scope) end);
-  if target.settings ->> 'numbers' = 'strings' then
-    data := rowbell.document_numbers_as_strings(data);
-  end if;
   event.scope := scope;
   event.subject := format('%s/%s', (rowbell.object_type_named(type)).source ->> 'from', data ->> 'key');
-  event.data := event.data || jsonb_build_object('example', data);
   shown := rowbell.body_text(rowbell.preview_target(caller, target, type, template), event, 1, is_marked => false);
   perform rowbell.refuse(called, shown.problem);
   return shown.body;

@@ -30,8 +30,9 @@ begin
   return event;
 end $$;
 
--- The same for a type that a subscription gets, or for rowbell.test.
-create or replace function rowbell.sample_event(caller name, target rowbell.subscriptions, type text)
+-- The same for a type that a subscription gets, or for rowbell.test. `data` is used instead of the type's example.
+create or replace function rowbell.sample_event(
+  caller name, target rowbell.subscriptions, type text, data jsonb default null)
 returns rowbell.events
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
@@ -42,15 +43,16 @@ begin
     return rowbell.example_event(target, type, null, false, null);
   end if;
   select * into sample from rowbell.contract_schemas(caller, target, array[type]) t where t.type = type;
+  data := coalesce(data, sample.example);
   if not found then
     raise exception 'rowbell: % event type %', coalesce(target.name || ' gets no', 'there is no'), quote_literal(type)
       using errcode = 'undefined_object',
             hint = concat('See rowbell type list', ' --subscription ' || target.name, '.');
-  elsif sample.example is null and sample.schema <> '{}' then
+  elsif data is null and sample.schema <> '{}' then
     raise exception 'rowbell: the type % has a schema but no example', quote_literal(type)
       using errcode = 'object_not_in_prerequisite_state', hint = 'Give it one where it is declared.';
   end if;
-  return rowbell.example_event(target, type, sample.kind, sample.is_row, sample.example);
+  return rowbell.example_event(target, type, sample.kind, sample.is_row, data);
 end $$;
 
 -- INTERNAL for operator.

@@ -17,23 +17,17 @@ create or replace function rowbell.template_delete_problem(
 returns text
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 declare
-  fields  constant text[] := rowbell.call_texts(declared.settings, 'fields');
-  members text[] := rowbell.object_members(declared.settings);
+  fields constant text[] := rowbell.call_texts(declared.settings, 'fields');
 begin
   if declared.source ? 'track' or not rowbell.object_takes(declared, 'delete')
      or rowbell.condition_rejects_deletes(target.condition) then
     return null;
   end if;
-  if declared.settings ? 'computed' then
-    members := members || array(
-      select m.name from rowbell.published_named(declared.source ->> 'from') root
-       cross join rowbell.compute_child_members(declared.settings, root) m
-       where m.is_certain and root.soft_delete is null);
-  end if;
   return format('a delete of type %s has no joins or children, so its job will be poisoned: ', type)
          || rowbell.template_omission(
               rowbell.template_parts(rowbell.template_of(target.settings, type)),
-              '{"key": "1", "op": "delete"}' || rowbell.object_document(members, jsonb_object(fields, fields), ''));
+              '{"key": "1", "op": "delete"}'
+              || rowbell.object_document(rowbell.delete_omits(declared), jsonb_object(fields, fields), ''));
 end $$;
 
 -- Returns the subscriptions whose templates cannot send the deletes of a type. Those that are alike are examined once,

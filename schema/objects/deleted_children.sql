@@ -37,3 +37,13 @@ begin
   return object - array(select m.name from rowbell.compute_child_members((plan.declared).settings, plan.root) m
                          where m.is_certain or object -> m.name = '[]');
 end $$;
+
+-- Returns the members that every delete of an untracked type omits.
+create or replace function rowbell.delete_omits(declared rowbell.object_types) returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (rowbell.object_members(declared.settings))[jsonb_array_length(declared.settings -> 'fields') + 1:] || array(
+    select m.name from rowbell.published_named(declared.source ->> 'from') root
+     cross join rowbell.compute_child_members(declared.settings, root) m
+     where m.is_certain and root.soft_delete is null);
+end $$;

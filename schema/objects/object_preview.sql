@@ -1,6 +1,6 @@
 -- Shows what an event of an object type would have for a row.
 
--- Completes the data of an example or a preview. The update of a tracked type pretends that its first member has
+-- Completes the data of a preview. The update of a tracked type pretends that its first member has
 -- changed. The former value is the present one, which is sure to fit the schema.
 create or replace function rowbell.object_sample(declared rowbell.object_types, data jsonb) returns jsonb
 language sql stable

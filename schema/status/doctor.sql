@@ -93,6 +93,7 @@ begin atomic
     ('object type cannot match', '', 'warning', false, false, 'Correct the type''s becomes or condition.'),
     ('template cannot send deletes', '', 'notice', false, false, 'Send {{data.omitted}} too, or leave out the deletes.'),
     ('object type may be misread', '', 'notice', false, false, 'Correct the type.'),
+    ('example contradicts its type', '', 'notice', false, false, 'Correct the type''s schema or example.'),
     ('object is too large', '', 'warning', false, false, 'Join fewer columns, or raise rowbell.installation.event_bytes (an object can have up to 1 MiB). After you raise it, requeue the receivers'' poisoned jobs: they get the members that fit then.'),
     ('index mapping', '', 'warning', false, false, 'If the index must be made again, first pause the subscription, delete the index in the engine, and resume.'),
     ('timers cannot fire', '', 'warning', false, false, 'Fix the cause, or cancel them. They are tried again within an hour: see docs/events/timers.md.'),

@@ -187,6 +187,11 @@ begin atomic
          rowbell.remedy_of(command => array['type', 'show', r.name])
     from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_misreadings(o) as detail
   union all
+  select 'example contradicts its type', 'type', r.name, detail,
+         rowbell.remedy_of(command => array['type', 'show', r.name])
+    from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_contradictions(o) as detail
+   where detail is not null
+  union all
   select 'object is too large', 'type', c.type,
          format('the event of %s lacks %s, because an object may have only %s bytes', c.subject,
                 array_to_string(c.omitted, ', '), rowbell.object_most_bytes()),

@@ -46,6 +46,7 @@ test_programs += {
 
 short_scripts += [
   'schema/contract/contract.test.mjs',
+  'schema/contract/examples.test.mjs',
   'schema/erasure/guide.test.mjs',
   'schema/jobs/deliveries.test.mjs',
   'schema/objects/delivery.test.mjs',
