@@ -57,7 +57,7 @@ const formFields = {
     { name: "max-in-flight", key: "max_in_flight", holds: "integer", label: "Concurrent requests", example: "adaptive" },
     { name: "rate", key: "rate", holds: "rate", label: "Requests per second", example: "no limit" },
     { name: "batch-size", key: "batch_size", holds: "integer", label: "Events in a batch", example: "no batches" },
-    { name: "signature", key: "signature", holds: "text", label: "Signature style", example: "standard (default)", choices: ["standard", "timestamp", "body"] },
+    { name: "signature", key: "signature", holds: "text", label: "Signature style", example: "standard (default)", choices: ["standard", "timestamp", "body", "secret"] },
     { name: "allow-http", key: "allow_http", holds: "boolean", label: "Allow an http: URL" },
     { name: "signature-header", key: "signature_header", holds: "text", label: "Signature header", example: "that of the style" },
     { name: "id-header", key: "id_header", holds: "text", label: "Id header", example: "webhook-id" },

@@ -86,7 +86,8 @@ export function changeSubscription(subscription) {
   }
   return actionButton({
     label: "Change",
-    says: "An empty field means the default. Use the command line for custom headers, logins, certificates and the bodies of single types.",
+    says: "An empty field means the default. Use the command line for custom headers, logins, certificates and the bodies of single types, "
+      + "and to choose the signature style secret or change its host, which needs a new secret.",
     warning: managedWarning(subscription.file),
     command: "subscription set",
     fields: shown,
@@ -98,7 +99,7 @@ export function changeSubscription(subscription) {
 
 export const rotateSecret = (name) => actionButton({
   label: "Rotate secret",
-  says: "Requests are signed with a new secret. The old one also signs until the grace period ends, except in the header of the signature style body.",
+  says: "Requests are signed with a new secret. The old one also signs until the grace period ends, except in the header of the signature styles body and secret.",
   command: "subscription rotate-secret",
   args: [name],
   fields: [

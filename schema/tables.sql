@@ -767,7 +767,7 @@ create table rowbell.sealed_destinations (
   subscription_id int not null references rowbell.subscriptions(id) on delete cascade,
                                                         -- The subscription for which it is sealed.
   digest          bytea not null,                       -- The SHA-256 of its sealed form.
-  destination     jsonb not null,                       -- The origin of the URL, and the token URL, with which it was stored.
+  destination     jsonb not null,                       -- The origin and the token URL or signature with which it was stored.
   primary key (subscription_id, digest)
 );
 

@@ -16,6 +16,8 @@ struct table {
 
 static const struct command_option credentials_flag =
     FLAG("credentials-file", "FILE", "for nats: a .creds file, instead of --user, --mechanism and --password-file");
+static const struct command_option sent_secret_flag = FLAG(
+    "secret-file", "FILE", "for webhook: with the signature secret, its first line is the new secret; not for many");
 
 static struct command_option *add_flag(struct table *table, struct command_option flag) {
     assert(table->count < FLAGS_MOST);
@@ -111,6 +113,7 @@ static const struct command_option *flags_to_set(void) {
         }
     }
     add_flag_beside(&table, credentials_flag, "password");
+    add_flag_beside(&table, sent_secret_flag, "secret");
     return table.flags;
 }
 

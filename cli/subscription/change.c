@@ -209,6 +209,11 @@ struct shared_changes {
 
 // Refuses the options that many subscriptions cannot share, and finds the kinds that have the others.
 static bool check_shared(const struct cli *cli, struct shared_changes *shared, struct error *ret_error) {
+    if (option_given(cli, "secret-file")) {
+        return error_set(ret_error, ERROR_USAGE,
+                         "--secret-file cannot be changed for many subscriptions, because each receiver would learn "
+                         "the secret of the others");
+    }
     shared->kinds = FOR_ALL;
     for (const struct command_option *option = option_flags_of(cli->command); option->flag; option++) {
         const struct option_rule *rule = option->rule ? option_rule_find(option->rule->key) : NULL;
@@ -273,25 +278,30 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
 
 // ---- subscription rotate-secret
 
-// A login may rotate a secret without the right to read its style. So if the secret does not suit the standard
-// style, the database is asked to take a harmless text with the same fault, and that rotation is rolled back.
+// A login may rotate a secret without the right to read its style. So if the secret does not suit every
+// style, the database is asked to take a harmless text with the same faults, and that rotation is rolled back.
 static bool check_rotated(struct cli *cli, const struct secret_place *place, const char *text,
                           struct error *ret_error) {
     struct error unsuited = {0};
-    if (secret_check(place->kind, NULL, text, &unsuited)) {
+    bool is_standard = secret_check(place->kind, NULL, text, &unsuited);
+    bool can_be_sent = secret_check(place->kind, "secret", text, &(struct error){0});
+    if (is_standard && can_be_sent) {
         return true;
     }
+    const char *trial = is_standard   ? "plain:whsk_AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
+                        : can_be_sent ? "plain:trial"
+                                      : "plain:a\ttrial";
     if (!secret_check(place->kind, "body", text, ret_error)) {
         return false;
     }
-    bool ok = cli_script(cli, "begin", ret_error) &&
-              cli_query(cli, &sql_subscription_rotate_secret, DB_VALUES(cli->arguments[0], "0", "plain:trial"), NULL,
-                        ret_error) &&
-              cli_script(cli, "rollback", ret_error);
-    if (!ok && strcmp(ret_error->sqlstate, "22023") == 0) {
+    bool ok =
+        cli_script(cli, "begin", ret_error) &&
+        cli_query(cli, &sql_subscription_rotate_secret, DB_VALUES(cli->arguments[0], "0", trial), NULL, ret_error) &&
+        cli_script(cli, "rollback", ret_error);
+    if (!ok && strcmp(ret_error->sqlstate, "22023") == 0 && strstr(ret_error->text, "standard signature")) {
         *ret_error = unsuited;
     }
-    return ok;
+    return ok || as_usage(ret_error);
 }
 
 // A signature with room for one secret ends the old one at once. A login that may not ask gets only the warning of SQL.

@@ -56,8 +56,13 @@ static bool read_secret(struct credentials *credentials, struct cli *cli, json_o
                         struct error *ret_error) {
     struct buffer *text = &credentials->secret.text;
     const char *nats_path = path_of(cli, "credentials-file");
-    if (option_find(cli, "secret-file")) {
+    if (option_find(cli, "ed25519")) {
         return new_secret_make(cli, &credentials->keys, KIND_SECRET_SIGNING, &credentials->secret, ret_error);
+    }
+    if (path_of(cli, "secret-file")) {
+        return nats_path || path_of(cli, "password-file")
+                   ? error_set(ret_error, ERROR_USAGE, "--secret-file is for a webhook, which has no password")
+                   : read_line(cli, "secret-file", "the secret", SEAL_TEXT_MAX_BYTES, text, ret_error);
     }
     if (!nats_path) {
         return read_line(cli, "password-file", "the password", SEAL_TEXT_MAX_BYTES, text, ret_error) &&
@@ -134,10 +139,13 @@ bool credentials_read(struct credentials *credentials, struct cli *cli, json_obj
     if (!ok || credentials->secret.text.length == 0) {
         return ok;
     }
-    const char *kind = option_find(cli, "secret-file")      ? "webhook"
-                       : path_of(cli, "authorization-file") ? "index"
-                                                            : "broker";
-    const char *signature = json_object_get_string(json_object_object_get(options, "signature"));
+    bool is_new_webhook = option_find(cli, "ed25519") != NULL;
+    const char *kind = is_new_webhook || path_of(cli, "secret-file") ? "webhook"
+                       : path_of(cli, "authorization-file")          ? "index"
+                                                                     : "broker";
+    // The database lets a change replace the secret only in the style `secret`.
+    const char *signature =
+        is_new_webhook ? json_object_get_string(json_object_object_get(options, "signature")) : "secret";
     if (!secret_check(kind, signature, credentials->secret.text.bytes, ret_error)) {
         return false;
     }

@@ -131,6 +131,10 @@ static bool read_settings(struct test *test, const PGresult *row) {
     test->https = strncasecmp(test->settings.values.url, "https:", 6) == 0;
     const char *url = test->settings.values.secret_url ? PQgetvalue(row, 0, PQfnumber(row, "url_visible"))
                                                        : test->settings.values.url;
+    if (webhook_signer_sent_secret(test->settings.signer)) {
+        return step(test, true, "settings", "%s, with the secret in %s", url,
+                    webhook_signer_header(test->settings.signer));
+    }
     return step(test, true, "settings", "%s, signed in %s by %d secret%s", url,
                 webhook_signer_header(test->settings.signer), count, count == 1 ? "" : "s");
 }

@@ -14,6 +14,7 @@
 #include "common/base/plain_text.h"
 #include "common/http/http_answer.h"
 #include "common/http/http_connection.h"
+#include "common/http/http_quote.h"
 #include "common/http/http_target.h"
 #include "common/net/resolver.h"
 #include "common/rules/states.h"
@@ -59,7 +60,7 @@ struct call {
 
     struct known_url *url;
     char *ca_pem, *certificate_pem, *key_pem; // owned; NULL
-    char *secret_words;                       // owned; NULL
+    char *secret_words, *secret;              // owned; NULL
     struct buffer request;
     size_t sent;
     struct http_connection *connection; // may be NULL
@@ -115,6 +116,7 @@ static void call_release(struct call *call) {
     free_text(&call->certificate_pem);
     free_text(&call->key_pem);
     free_text(&call->secret_words);
+    free_text(&call->secret);
     DL_DELETE(client->active, call);
     call->next_free = client->free_calls;
     client->free_calls = call;
@@ -170,6 +172,10 @@ static void call_finish(struct call *call) {
     outcome->delivery_control = answer->has_delivery_control ? answer->delivery_control : NULL;
     plain_text_make(answer->head,
                     answer->body_bytes < HTTP_ANSWER_HEAD_BYTES ? answer->body_bytes : HTTP_ANSWER_HEAD_BYTES);
+    if (call->secret) { // first, while it is whole
+        http_quote_hide(call->secret, answer->head, !answer->complete || answer->body_bytes > HTTP_ANSWER_HEAD_BYTES);
+        http_quote_hide(call->secret, answer->location, false);
+    }
     if (call->url_is_secret && call->url) {
         http_target_hide_resource(&call->url->target, answer->head);
         http_target_hide_resource(&call->url->target, answer->location);
@@ -529,6 +535,7 @@ void http_client_send(struct http_client *client, const struct http_call *spec, 
     call->connect_ms = spec->connect_ms;
     call->url_is_secret = spec->url_is_secret;
     call->secret_words = memory_copy_text(spec->secret_words);
+    call->secret = memory_copy_text(spec->secret);
     call->ca_pem = memory_copy_text(spec->ca_pem);
     call->certificate_pem = memory_copy_text(spec->certificate_pem);
     call->key_pem = memory_copy_text(spec->key_pem);

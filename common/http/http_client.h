@@ -37,6 +37,7 @@ struct http_call {
     bool allow_http;
     bool url_is_secret;          // response_head and location get asterisks where they quote its path or query
     const char *secret_words;    // the same where they quote one of these, which spaces separate; NULL. Copied
+    const char *secret;          // the same where they quote this (http_quote.h); NULL. Copied
     bool get;                    // a GET: body is not sent
     bool put;                    // a PUT
     const char *ca_pem;          // certificates that this call trusts instead of the client's; NULL. Copied

@@ -115,6 +115,7 @@ static void request_copy_call(struct request *request, const struct http_call *c
     request->call.url = memory_copy_text(call->url);
     request->call.body = memcpy(memory_alloc(call->body_length + 1), call->body, call->body_length);
     request->call.secret_words = memory_copy_text(call->secret_words);
+    request->call.secret = memory_copy_text(call->secret);
     request->call.ca_pem = memory_copy_text(call->ca_pem);
     request->call.certificate_pem = memory_copy_text(call->certificate_pem);
     request->call.key_pem = memory_copy_text(call->key_pem);
@@ -130,6 +131,7 @@ static void request_free(uv_handle_t *deadline) {
     free((char *)request->call.url);
     free((char *)request->call.body);
     free((char *)request->call.secret_words);
+    free((char *)request->call.secret);
     free((char *)request->call.ca_pem);
     free((char *)request->call.certificate_pem);
     free((char *)request->call.key_pem);

@@ -112,6 +112,9 @@ static bool read_secrets(struct webhook_settings *settings, char *const *stored,
         settings->signer = webhook_signer_new_for(values, secrets, count, ret_error);
         good = settings->signer != NULL;
     }
+    if (good && webhook_signer_sent_secret(settings->signer) && strncasecmp(values->url, "https:", 6) != 0) {
+        good = error_set(ret_error, ERROR_USAGE, "the signature secret cannot be used without https");
+    }
     if (good && values->standard_headers && values->signature && strcmp(values->signature, "standard") != 0) {
         settings->beside = webhook_signer_new_beside(secrets, count, ret_error);
         good = settings->beside != NULL;
@@ -254,6 +257,7 @@ struct http_call webhook_settings_call(const struct webhook_settings *settings, 
         .allow_http = settings->values.allow_http,
         .url_is_secret = settings->values.secret_url,
         .secret_words = settings->sealed_words.bytes,
+        .secret = webhook_signer_sent_secret(settings->signer),
         .ca_pem = settings->values.ca,
         .certificate_pem = settings->values.client_certificate,
         .key_pem = settings->values.client_certificate ? settings->client_key.bytes : NULL,

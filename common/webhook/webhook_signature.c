@@ -20,15 +20,16 @@ enum {
     MAX_SIGNATURE_BYTES = 64,
 };
 
-// One secret, ready to sign: one of the two is set.
+// One secret, ready to sign: one of the three is set.
 struct key {
+    char *sent;
     EVP_MAC_CTX *hmac;
     EVP_PKEY *ed25519;
     int64_t end_s; // INT64_MAX: never
 };
 
 typedef bool key_reader(struct key *key, const char *secret, const char *digest, struct error *ret_error);
-static key_reader read_standard, read_text, read_any;
+static key_reader read_standard, read_text, read_any, read_sent;
 
 // How a signature is written. `content`, `opening` and `prefix` are templates (see expand).
 struct style {
@@ -47,6 +48,7 @@ static const struct style styles[] = {
     {"timestamp", "webhook-signature", read_text, "{timestamp}.{body}", "t={timestamp},", "v1=", ',', "hex", "sha256",
      "seconds"},
     {"body", "x-hub-signature-256", read_text, "{body}", "", NULL, 0, "hex", "sha256", "seconds"},
+    {"secret", "webhook-signature", read_sent, "", "", "", 0, "", "", "seconds"},
 };
 
 struct webhook_signer {
@@ -105,6 +107,20 @@ static bool read_text(struct key *key, const char *secret, const char *digest, s
     }
     hmac_key(key, digest, (const unsigned char *)secret, strlen(secret));
     return true;
+}
+
+// A receiver drops the spaces around a header's value, so the secret can have none there.
+static bool read_sent(struct key *key, const char *secret, const char *digest, struct error *ret_error) {
+    (void)digest;
+    size_t length = strlen(secret);
+    bool fits = length > 0 && secret[0] != ' ' && secret[length - 1] != ' ' && strncmp(secret, "whsk_", 5) != 0;
+    for (size_t i = 0; i < length; i++) {
+        fits &= secret[i] >= ' ' && secret[i] <= '~';
+    }
+    key->sent = memory_copy_text(secret);
+    return fits || error_set(ret_error, ERROR_USAGE,
+                             "secret: it is sent in a header, so it must be printable ASCII without spaces at its "
+                             "ends, and no Ed25519 key");
 }
 
 // False unless the secret is whsec_ and the base64 of `least` to `most` bytes.
@@ -237,7 +253,7 @@ struct webhook_signer *webhook_signer_new_for(const struct settings *settings, c
         }
         return signer_new(style, secrets, secret_count, ret_error);
     }
-    error_set(ret_error, ERROR_USAGE, "signature: %.40s is not one of standard, timestamp, body", name);
+    error_set(ret_error, ERROR_USAGE, "signature: %.40s is not one of standard, timestamp, body, secret", name);
     return NULL;
 }
 
@@ -258,6 +274,10 @@ void webhook_signer_free(struct webhook_signer *signer) {
         return;
     }
     for (size_t i = 0; i < signer->key_count; i++) {
+        if (signer->keys[i].sent) {
+            OPENSSL_cleanse(signer->keys[i].sent, strlen(signer->keys[i].sent));
+        }
+        free(signer->keys[i].sent);
         EVP_MAC_CTX_free(signer->keys[i].hmac);
         EVP_PKEY_free(signer->keys[i].ed25519);
     }
@@ -274,6 +294,10 @@ void webhook_signer_end(struct webhook_signer *signer, int index, int64_t end_s)
 
 const char *webhook_signer_header(const struct webhook_signer *signer) {
     return signer->style.header;
+}
+
+const char *webhook_signer_sent_secret(const struct webhook_signer *signer) {
+    return signer->keys[0].sent;
 }
 
 void webhook_signer_write_timestamp(const struct webhook_signer *signer, int64_t timestamp_s, struct buffer *text) {
@@ -315,6 +339,11 @@ void webhook_signer_sign(struct webhook_signer *signer, const char *id, int64_t 
                          size_t body_length, struct buffer *value) {
     const struct style *style = &signer->style;
     const struct message head = {.id = id, .timestamp_s = timestamp_s};
+    if (signer->keys[0].sent) {
+        expand(signer, style->prefix, &head, value);
+        buffer_text(value, signer->keys[0].sent);
+        return;
+    }
     buffer_clear(&signer->content);
     expand(signer, style->content, &(struct message){id, timestamp_s, body, body_length}, &signer->content);
 

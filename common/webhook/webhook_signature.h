@@ -5,8 +5,9 @@
 //              over "{id}.{timestamp}.{body}". One per secret, separated by spaces. Standard Webhooks 1.0.
 //   timestamp  webhook-signature: "t=<timestamp>,v1=<hex>[,v1=<hex>]", HMAC-SHA256 over "{timestamp}.{body}"
 //   body       x-hub-signature-256: "sha256=<hex>", HMAC-SHA256 over the body, with the newest secret only
-// The last two styles use the secret as written, including its prefix. Further settings replace their digest, encoding,
-// prefix, content and the format of their timestamp.
+//   secret     the newest secret itself, in the header that the settings name
+// The last three styles use the secret as written, including its prefix. Further settings replace their digest,
+// encoding, prefix, content and the format of their timestamp.
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/error.h"
@@ -31,6 +32,8 @@ struct webhook_signer *webhook_signer_new_beside(const char *const *secrets, int
 void webhook_signer_end(struct webhook_signer *signer, int index, int64_t end_s);
 void webhook_signer_free(struct webhook_signer *signer);                // NULL is allowed
 const char *webhook_signer_header(const struct webhook_signer *signer); // its name; a view
+// Returns the secret if requests carry it (a view), and else NULL.
+const char *webhook_signer_sent_secret(const struct webhook_signer *signer);
 // Appends the time as the signature has it.
 void webhook_signer_write_timestamp(const struct webhook_signer *signer, int64_t timestamp_s, struct buffer *text);
 // Appends the header's value.

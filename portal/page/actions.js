@@ -9,22 +9,29 @@ import { code, notice, paragraph } from "./parts.js";
 
 const DAY_MS = 86_400_000;
 
-/** @param {?string} secret null if the API repeats an answer that was lost */
-export function showSecret(secret) {
-  const libraries = make("a", { href: "https://www.standardwebhooks.com/", target: "_blank" }, "Standard Webhooks");
+/** @param {Endpoint} endpoint */
+function howToCheck({ signature, signature_header }) {
+  if (signature === "secret") return ["We send it in the header ", code(signature_header), ", so compare the two."];
+  if (signature !== "standard") return ["The signature is in the header ", code(signature_header), "."];
+  return ["Any ", make("a", { href: "https://www.standardwebhooks.com/", target: "_blank" }, "Standard Webhooks"), " library can do that."];
+}
+
+/** @param {?string} secret null if the API repeats an answer that was lost @param {Endpoint} endpoint */
+export function showSecret(secret, endpoint) {
   openDialog("Your signing secret", secret
-    ? [paragraph("Your server uses this secret to check that a request comes from us. Any ", libraries, " library can do that."),
+    ? [paragraph("Your server uses this secret to check that a request comes from us. ", ...howToCheck(endpoint)),
       snippet(secret), notice("warn", "Copy it now. It is shown only once.")]
     : notice("warn", "Your first try succeeded, but its answer with the secret was lost. Rotate the secret to get a new one."),
   { closeLabel: "Done" });
 }
 
 /** @param {Endpoint} endpoint */
-export function rotateSecret({ id, secrets_overlap }) {
+export function rotateSecret(endpoint) {
+  const { id, secrets_overlap } = endpoint;
   /** @param {FormData} values */
   async function action(values) {
     const { secret } = await request("POST", `${endpointPath(id)}/secret`, { grace_seconds: Number(values.get("grace_seconds")) });
-    showSecret(secret);
+    showSecret(secret, endpoint);
   }
   openDialog("Rotate the signing secret", !secrets_overlap ? [
     paragraph("You get a new secret, and the old one ends at once. Your server will refuse requests until it has the new one, ",
@@ -52,7 +59,7 @@ export async function sendExample({ id }) {
   const types = typesMatching(catalog.data, endpoint.types).map((it) => it.type);
   if (types.length === 0) throw new Problem("None of this endpoint's event types has an example. Send a test instead.");
   openDialog("Send an example event", [
-    paragraph("Your server gets a signed event of this type with made-up data. Its body has ",
+    paragraph("Your server gets an event of this type with made-up data. Its body has ",
       code('"test": true'), ", so that your server can tell it from a real one. It is tried once."),
     field("Event type", select("type", types.map(choiceOf))),
   ], { submit: { label: "Send", action: (values) => sendTest(endpoint, `${values.get("type")}`) } });

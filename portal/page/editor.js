@@ -114,24 +114,27 @@ export async function editorView(session, id) {
   if (session.rights !== "manage") throw new Problem("This link lets you view endpoints, but not change them.", { status: 403 });
   /** @type {[List<EventType>, Partial<Endpoint>]} */
   const [catalog, endpoint] = await Promise.all([request("GET", "/types"), id ? request("GET", endpointPath(id)) : {}]);
+  const sendsSecret = endpoint.signature === "secret";
 
   /** @param {FormData} values */
   async function add(values) {
     const added = await request("POST", "/endpoints", changesOf(initial, values));
     location.replace(`#${endpointPath(added.id)}`);
-    showSecret(added.secret);
+    showSecret(added.secret, added);
   }
   /** @param {FormData} values */
   async function save(values) {
-    await request("PATCH", endpointPath(id), changesOf(initial, values));
+    const saved = await request("PATCH", endpointPath(id), { ...changesOf(initial, values), ...sendsSecret && { allow_new_secret: true } });
     location.replace(`#${endpointPath(id)}`);
-    toast("Your changes were saved.");
+    if (saved.secret) showSecret(saved.secret, saved);
+    else toast("Your changes were saved.");
   }
   const cancel = link(id ? endpointPath(id) : "/", "Cancel", { className: "button" });
   const condition = conditionFields(endpoint.condition);
   const types = typeChoices(session, catalog.data, endpoint.types);
   const editor = form([
-    field("Endpoint URL", input("url", endpoint.url, { type: "url", required: true, placeholder: "https://example.com/webhooks" })),
+    field("Endpoint URL", input("url", endpoint.url, { type: "url", required: true, placeholder: "https://example.com/webhooks" }),
+      sendsSecret ? "Requests carry your secret. If you change the host or the port, you get a new secret, and the old one ends at once." : undefined),
     field("Description", input("description", endpoint.description, { placeholder: "Optional" })),
     types,
     !(endpoint.has_fixed_body ?? session.has_fixed_body) && columnChoices(session, endpoint.include),

@@ -70,7 +70,7 @@ export async function endpointsView({ rights, limits }) {
   const add = rights === "manage" && (data.length < limits.max_endpoints
     ? link("/new", "Add endpoint", { className: "button primary" })
     : small("You have reached your limit of endpoints."));
-  const top = heading("Endpoints", "We send a signed request to these URLs when something happens in your account.", data.length > 0 && add);
+  const top = heading("Endpoints", "We send a request to these URLs when something happens in your account.", data.length > 0 && add);
   if (data.length === 0) {
     return [top, section(null, div("welcome",
       div("sketch", code("event"), make("span"), code("POST https://…")),

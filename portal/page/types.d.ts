@@ -60,6 +60,8 @@ export interface Endpoint {
   expire_after_seconds: number | null;
   has_fixed_body: boolean;
   secrets_overlap: boolean;
+  signature: "standard" | "timestamp" | "body" | "secret";
+  signature_header: string;
 }
 
 export interface Attempt {

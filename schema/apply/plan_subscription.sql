@@ -185,8 +185,9 @@ begin
       when to_regrole(quote_ident(step.owner)) is null then format('there is no role %I', step.owner)
       when not rowbell.may_manage(step.caller, step.owner) then 'its owner must be one of your roles' end);
   end if;
-  -- set_webhook and set_index take no secret, so rotate_secret gets it.
-  if was.id is not null and 'secret' = any (rowbell.option_keys('add_only', was.kind)) then
+  -- set_webhook and set_index take no secret, so rotate_secret gets it. One that is sent must change with the URL.
+  if was.id is not null and 'secret' = any (rowbell.option_keys('add_only', was.kind))
+     and not rowbell.sends_secret(was.settings || passed) then
     step.rotation := passed ->> 'secret';
     passed := passed - 'secret';
   end if;

@@ -542,7 +542,7 @@ begin
       ('sealed_destinations', null, 'Where each sealed credential, also a former one, may be sent.'),
       ('sealed_destinations', 'subscription_id', 'The subscription for which it is sealed.'),
       ('sealed_destinations', 'digest', 'The SHA-256 of its sealed form.'),
-      ('sealed_destinations', 'destination', 'The origin of the URL, and the token URL, with which it was stored.'),
+      ('sealed_destinations', 'destination', 'The origin and the token URL or signature with which it was stored.'),
       ('search', null, 'The documents of index subscriptions with the target postgres, one for each row.'),
       ('search', 'subscription_id', 'The index subscription.'),
       ('search', 'name', 'The published name of the table.'),

@@ -122,6 +122,8 @@ create or replace function rowbell.signature_description(settings jsonb) returns
 language sql stable
 return (select case when style = 'standard'
           then 'Signatures of Standard Webhooks, separated by spaces: v1 is an HMAC-SHA256, and v1a is Ed25519.'
+          when style = 'secret'
+          then concat(settings ->> 'signature_prefix', '{secret}, the secret itself. Compare it in constant time.')
           else format('%s%s{signature}, where the signature is the HMAC-%s of %s with the secret, in %s.',
                       case style when 'timestamp' then 't={timestamp},' end,
                       coalesce(settings ->> 'signature_prefix',

@@ -74,7 +74,7 @@ begin atomic
      '{"type": "statuses", "since": 6, "traits": ["tuning"]}'),
     ('signature', '{webhook}',
      '{"type": "text", "since": 6, "traits": ["word", "trimmed"],
-       "choices": ["standard", "timestamp", "body"],
+       "choices": ["standard", "timestamp", "body", "secret"],
        "default": "standard"}'),
     ('ca', '{webhook, kafka, nats, redis, rabbitmq, sqs}',
      '{"type": "certificates", "since": 6, "traits": ["hidden"]}'),

@@ -23,7 +23,9 @@ begin
                 'health', rowbell.life_state(s.state, h.failing_since),
                 'include', coalesce(s.settings -> 'include', '[]'), 'condition', s.condition::text,
                 'has_fixed_body', rowbell.body_is_fixed(s.settings),
-                'secrets_overlap', s.settings ->> 'signature' is distinct from 'body',
+                'signature', coalesce(s.settings ->> 'signature', 'standard'),
+                'signature_header', rowbell.signature_header(s),
+                'secrets_overlap', coalesce(s.settings ->> 'signature', 'standard') in ('standard', 'timestamp'),
                 'header_names', array(select jsonb_object_keys(s.settings -> 'headers') order by 1),
                 'created_at', s.created_at, 'last_success_at', h.last_success_at, 'failing_since', h.failing_since)
            || rowbell.endpoint_backlog(s)
@@ -152,6 +154,10 @@ begin
   changes := rowbell.changes_without_gone(link, was, rowbell.changes_with_defaults(link, was, changes));
   perform rowbell.refuse('rowbell',
                          rowbell.subscription_release_problem('webhook', was.settings, jsonb_strip_nulls(changes)));
+  if given -> 'allow_new_secret' = 'true'
+     and rowbell.secret_exposure(was.settings, was.settings || rowbell.options_read(changes)) is not null then
+    changes := changes || jsonb_build_object('secret', 'plain:' || rowbell.new_secret());
+  end if;
   perform rowbell.endpoint_check(link, was, changes);
   return changes;
 exception when sqlstate 'RBP00' then
@@ -213,7 +219,8 @@ begin
     where new_state <> endpoint.state;
   update rowbell.subscriptions s set description = nullif(given ->> 'description', '')
    where s.id = endpoint.id and given ? 'description';
-  return rowbell.endpoint_json(endpoint.id);
+  return rowbell.endpoint_json(endpoint.id)
+         || jsonb_strip_nulls(jsonb_build_object('secret', substring(changes ->> 'secret', '^plain:(.*)')));
 end $$;
 
 -- Answers rotate_secret.

@@ -21,7 +21,7 @@ begin atomic
       ('get_attempt',     200, 'attempt_log',         true,  null,      null),
       ('add_endpoint',    201, 'add_webhook',         false, 'changes', rowbell.endpoint_shape()),
       ('change_endpoint', 200, 'set_webhook',         true,  'changes',
-       rowbell.endpoint_shape() || '{"state": "string"}'),
+       rowbell.endpoint_shape() || '{"state": "string", "allow_new_secret": "boolean"}'),
       ('remove_endpoint', 204, 'remove_subscription', true,  'changes', '{}'),
       ('rotate_secret',   200, 'rotate_secret',       true,  'changes', '{"grace_seconds": "number"}'),
       ('send_test',       202, 'retry_job',           true,  'tests',   '{"type": "string"}'),

@@ -79,6 +79,10 @@ declare
 begin
   return case
     when blamed in ('{url}', '{oauth_token_url}') then rowbell.url_sentence(key, was, changes)
+    when blamed = '{url,signature}' then 'Requests carry your secret, so the endpoint URL must begin with https://.'
+    when blamed = '{url,secret}'
+      then 'The new URL leads to another server, which must not get the present secret. Send allow_new_secret too, '
+           'and the answer has a new one.'
     when blamed = '{ca,client_certificate}'
       then 'This endpoint has its own certificates, so its URL must begin with https://.'
     when blamed = '{oauth_token_url,headers}'

@@ -46,6 +46,20 @@ return case
   when coalesce(settings ->> 'oauth_token_url', '') <> new_settings ->> 'oauth_token_url'
     then 'oauth_token_url is another URL' end;
 
+-- True if requests carry the signing secret itself.
+create or replace function rowbell.sends_secret(settings jsonb) returns boolean
+language sql immutable
+return settings ->> 'signature' is not distinct from 'secret';
+
+-- Returns how new settings would send the signing secret to a place that does not get it yet, or NULL.
+create or replace function rowbell.secret_exposure(settings jsonb, new_settings jsonb) returns text
+language sql immutable set search_path = pg_catalog, pg_temp
+return case
+  when not rowbell.sends_secret(new_settings) then null
+  when not rowbell.sends_secret(settings) then 'the signature secret sends it as it is'
+  when rowbell.url_origin(settings ->> 'url') is distinct from rowbell.url_origin(new_settings ->> 'url')
+    then 'the URL leads to another host' end;
+
 -- Returns a problem if a change would send a webhook's stored credentials to another host, otherwise NULL. A role that may change the
 -- URL is not always allowed to know the credentials.
 create or replace function rowbell.redirect_problem(settings jsonb, new_settings jsonb, changes jsonb) returns text

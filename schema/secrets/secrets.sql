@@ -14,6 +14,8 @@ begin
            then 'a password or an authorization has at most 8192 bytes' end
     when secret !~ '^plain:.' or octet_length(convert_to(secret, 'UTF8')) > 518 then
       'a secret is given as whsec_..., or stored as plain:... (at most 512 bytes) or sealed:2:...'
+    when signature = 'secret' and secret collate "C" !~ '^plain:(?!whsk_| )[ -~]*[!-~]$' then
+      'the secret is sent in a header, so it must be printable ASCII without spaces at its ends, and no Ed25519 key'
     when signature <> 'standard' then null
     -- Only the canonical form, as in common/webhook/webhook_signature.c: padded, and with no bits left over.
     when not exists (
@@ -93,7 +95,7 @@ begin
   elsif secret is null then
     new_secret := rowbell.new_secret();
   end if;
-  if grace_s > 0 and found_row.settings @> '{"signature": "body"}' then
+  if grace_s > 0 and found_row.settings ->> 'signature' in ('body', 'secret') then
     raise warning 'rowbell.rotate_secret: the header % has room for one signature, so it gets no grace period: '
                   'the receiver needs the new secret now',
                   coalesce(found_row.settings ->> 'signature_header', 'x-hub-signature-256');

@@ -26,7 +26,8 @@ end;
 -- True if the request has room for several signatures, so that an old secret can sign during a grace period.
 create or replace function rowbell.signature_has_grace(settings jsonb) returns boolean
 language sql immutable
-return not settings @> '{"signature": "body"}' or settings @> '{"standard_headers": true}';
+return coalesce(settings ->> 'signature', 'standard') in ('standard', 'timestamp')
+    or settings @> '{"standard_headers": true}';
 
 -- Raises an error unless the chosen names of headers are valid, and differ from those of all other headers.
 create or replace function rowbell.own_headers_check(called text, settings jsonb) returns void
@@ -64,7 +65,12 @@ begin
      from unnest('{signature_content,signature_digest,signature_encoding,signature_prefix,
                    timestamp_format}'::text[]) key
     where style = 'standard' and settings ? key;
+  perform rowbell.option_refuse(called, format('the signature secret signs nothing, so it has no %s', key), key)
+     from unnest('{signature_content,signature_digest,signature_encoding}'::text[]) key
+    where style = 'secret' and settings ? key;
   perform rowbell.option_refuse(called, p.problem, p.key) from (values
+    ('signature', 'the signature secret needs signature_header, such as X-Gitlab-Token',
+     style = 'secret' and not settings ? 'signature_header'),
     ('signature_prefix', 'signature_prefix has at most 100 printable ASCII characters, and no space at its start',
      prefix collate "C" !~ '^(?! )[ -~]{0,100}$'),
     ('signature_prefix', 'signature_prefix can have only the placeholders {timestamp} and {id}',
@@ -75,7 +81,7 @@ begin
      cardinality(string_to_array(content, '{body}')) <> 2 or length(content) > 200),
     ('timestamp_format', 'timestamp_format needs timestamp_header, because webhook-timestamp always has seconds',
      settings ->> 'timestamp_format' <> 'seconds' and not settings ? 'timestamp_header'
-       and style = 'body' and (prefix ~ '[{]timestamp[}]') is not true),
+       and style in ('body', 'secret') and (prefix ~ '[{]timestamp[}]') is not true),
     ('standard_headers', 'the standard signature would share webhook-signature with the signature timestamp: '
                          'name another header for that with signature_header',
      settings @> '{"standard_headers": true}' and style = 'timestamp' and not settings ? 'signature_header'),

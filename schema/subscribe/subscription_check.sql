@@ -86,6 +86,8 @@ begin
       end if;
     elsif change.traits ? 'add_only' and not is_new then
       perform rowbell.refuse(called, case
+        when kind = 'webhook' and change.key = 'secret' and change.value <> 'null'
+         and rowbell.sends_secret(was.settings || changes) then null   -- see rowbell.webhook_check
         when change.traits ? 'secret' then format('the %s is changed by rotate_secret', change.key)
         when change.value <> 'null' then format('%s is only an option of a new subscription', change.key) end);
     end if;
@@ -146,7 +148,7 @@ begin
   if is_new or changes ? 'coalesce' or was.settings ? 'join' then   -- a join has switched it off
     wanted."coalesce" := coalesce(options -> 'coalesce', rules #> '{coalesce,default}', 'false')::boolean;
   end if;
-  if is_new or sets_password then
+  if is_new or sets_password or changes ->> 'secret' is not null then
     wanted.secrets := array_remove(array[coalesce('plain:' || (options ->> 'password'), options ->> 'secret',
                                                   'plain:' || (options ->> 'authorization'))], null);
   end if;
@@ -176,7 +178,9 @@ return array(select unnest(array_remove(array[key, broker, key || ' for ' || bro
                from jsonb_object_keys(settings) key
                left join rowbell.broker_of(settings ->> 'url') broker on kind = 'broker'
              union
-             select 'the header ' || lower(name collate "C") from jsonb_object_keys(settings -> 'headers') name);
+             select 'the header ' || lower(name collate "C") from jsonb_object_keys(settings -> 'headers') name
+             union
+             select 'the signature secret' where rowbell.sends_secret(settings));
 
 -- Returns each option, broker and header that is newer than a running process which applies it, with that process.
 -- An option that a broker gained later is named as in "headers for kafka".
@@ -193,7 +197,7 @@ begin
                    case when t.rule -> 'traits' ? 'of_relay' then 'relay' else 'dispatcher' end
               from rowbell.option_table() t cross join unnest(t.kinds) as kind
             union all
-            select 'the header user-agent', 58, 'dispatcher'
+            values ('the header user-agent', 58, 'dispatcher'), ('the signature secret', 71, 'dispatcher')
             union all
             select b.name, b.since, 'dispatcher' from rowbell.broker_table() b) as o (key, since, program)
         on o.since > d.schema_version and d.program = 'rowbell-' || o.program;

@@ -18,6 +18,14 @@ begin
   perform rowbell.option_refuse(called, 'ca and client_certificate cannot be used without https',
                                 'ca', 'client_certificate')
     where url ~* '^http:' and wanted.settings ?| '{ca,client_certificate}';
+  perform rowbell.option_refuse(called, 'the signature secret cannot be used without https', 'url', 'signature')
+    where url ~* '^http:' and rowbell.sends_secret(wanted.settings);
+  -- Whoever may change a webhook could else read its secret at a server of their own.
+  perform rowbell.option_refuse(called, format(
+      'the stored secret must not be revealed, and %s: give a new one with this change, as secret or --secret-file',
+      exposure), 'url', 'secret')
+     from rowbell.secret_exposure(was.settings, wanted.settings) as exposure
+    where was.id is not null and exposure is not null and not changes ? 'secret';
   perform rowbell.oauth_check(called, wanted.settings) where wanted.settings ? 'oauth_token_url';
   perform rowbell.option_refuse(called, rowbell.redirect_problem(was.settings, wanted.settings, changes), case
     when rowbell.url_origin(was.settings ->> 'url') = rowbell.url_origin(url) then 'oauth_token_url' else 'url' end)

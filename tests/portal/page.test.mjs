@@ -476,3 +476,20 @@ test('with a body and a signature of the application, the page shows that body a
   await confirm('Rotate');
   await sees('whsec_');
 });
+
+test('a customer whose requests carry the secret is told so, and gets a new one for another server', LONG, async () => {
+  await page.goto((await link('plain', { options: { defaults: { signature: 'secret', signature_header: 'X-Token' } } })).link);
+  await click('Add endpoint');
+  await fill('Endpoint URL', 'https://127.0.0.1:1/');
+  await tick('orders.create');
+  await click('Add endpoint');
+  await sees('We send it in the header X-Token');
+  const first = await page.getByText('whsec_').textContent();
+  await click('Done');
+  await page.getByText('whsec_').waitFor({ state: 'detached' });
+  await click('Edit');
+  await sees('you get a new secret');
+  await page.locator('[name=url]').fill('https://127.0.0.1:2/');
+  await click('Save');
+  assert.notEqual(await page.getByText('whsec_').textContent(), first);
+});

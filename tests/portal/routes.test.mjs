@@ -72,8 +72,8 @@ test('the document has only forms that the generators of clients understand', ()
     return node;
   });
   for (const { name, responses } of operations) assert.ok(responses['4XX'] && responses['5XX'], `${name}: they read only the errors that it lists`);
-  const { NewEndpoint, EndpointChange } = document.components.schemas, { state } = EndpointChange.properties;
-  assert.deepEqual(EndpointChange.properties, { state, ...NewEndpoint.properties });
+  const { NewEndpoint, EndpointChange } = document.components.schemas, { state, allow_new_secret } = EndpointChange.properties;
+  assert.deepEqual(EndpointChange.properties, { state, allow_new_secret, ...NewEndpoint.properties });
 });
 
 test('PATCH takes what GET returned, and keeps what GET does not show', async () => {

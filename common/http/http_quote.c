@@ -1,0 +1,54 @@
+#include "common/http/http_quote.h"
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { ESCAPE_MOST_BYTES = 6 };
+
+// Returns the length of an escape of this character at the start of the text, or 0. A backslash is already skipped.
+static size_t escape_length(const char *text, char character) {
+    static const char *const names[] = {"&&amp;", "<&lt;", ">&gt;", "\"&quot;", "'&apos;", " +"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (names[i][0] == character && strncmp(text, names[i] + 1, strlen(names[i] + 1)) == 0) {
+            return strlen(names[i] + 1);
+        }
+    }
+    unsigned code = 0;
+    int length = 0;
+    if (*text == '%' || *text == 'u') {
+        sscanf(text, *text == '%' ? "%%%2x%n" : "u00%2x%n", &code, &length);
+    } else if (text[0] == '&' && text[1] == '#') {
+        sscanf(text, text[2] == 'x' ? "&#x%2x;%n" : "&#%3u;%n", &code, &length);
+    }
+    return code == (unsigned char)character ? (size_t)length : 0;
+}
+
+// Returns the length of the quotation at the start of the text, or 0. Backslashes do not count on either side.
+static size_t quotation_length(const char *secret, const char *text) {
+    if (strncmp(text, secret, strlen(secret)) == 0) {
+        return strlen(secret);
+    }
+    const char *at = text;
+    for (; *secret; secret++) {
+        at += strspn(at, "\\");
+        size_t escaped = escape_length(at, *secret);
+        if (escaped > 0 || tolower((unsigned char)*at) == tolower((unsigned char)*secret)) {
+            at += escaped > 0 ? escaped : 1;
+        } else if (*secret != '\\') {
+            return 0;
+        }
+    }
+    return (size_t)(at - text);
+}
+
+void http_quote_hide(const char *secret, char *text, bool is_cut) {
+    size_t length = strlen(text), unsure = is_cut ? ESCAPE_MOST_BYTES * strlen(secret) : 0;
+    for (char *at = text; *at; at++) {
+        memset(at, '*', quotation_length(secret, at));
+    }
+    size_t kept = length > unsure ? length - unsure : 0;
+    while (kept > 0 && (text[kept] & 0xc0) == 0x80) { // within a character of UTF-8
+        kept--;
+    }
+    text[kept] = '\0';
+}
