@@ -3,6 +3,7 @@
 # [--endpoints N,...] (10,100,1000,10000); [--rate N] commits a second (200); [--seconds N] of each load (8);
 # [--rounds N] (2); [--idle-seconds N] without events (60; 0 skips it); [--alone] without graphile-worker;
 # [--quiet-seconds N] at 20 commits a second (25; 0 skips it); [--paces DURATION,...] also measures these values of --pace;
+# [--bodies] also measures recorded events with templates, once on the endpoints and once on the types;
 # [--beside release|PROGRAM] also measures the last release, or the build of this cli/rowbell.
 set -euo pipefail
 # shellcheck source=bench/lib.sh

@@ -95,6 +95,7 @@ begin
                      (40, 'search_documents', 'search_page'),
                      (40, 'attempt_log', 'job_body'), (40, 'attempt_log', 'job_answers'),
                      (40, 'attempt_code', 'job_answers'), (40, 'declare_type', 'set_type_schema'),
+                     (72, 'declare_type', 'set_type_body'),
                      (40, 'condition_alone', 'runs_supersede'),
                      (45, 'values_of_jobs', 'claim_values'),
                      (61, 'values_of_jobs', 'cause_time'), (61, 'doctor', 'cause_time'),

@@ -30,6 +30,7 @@ begin
       ('event_types',        'share row exclusive', null, 2),
       ('publish_defaults',   'share row exclusive', null, 2),
       ('object_types',       'share row exclusive', null, 2),
+      ('type_schemas',       'share row exclusive', null, 2),
       ('dumped_sources',     'share row exclusive', null, 2),
       ('heartbeats',         'share row exclusive', null, 2),
       ('events_set_aside',   'share row exclusive', null, 2),
@@ -37,7 +38,7 @@ begin
     -- The last table migration that takes each lock. Those that the application's writes need come last.
       ('caller_key',         'access exclusive',    43,   1),
       ('portal_links',       'access exclusive',    43,   1),   -- a request must wait before it makes a ticket
-      ('subscriptions',      'access exclusive',    56,   1),   -- also ends the calls of functions that are removed
+      ('subscriptions',      'access exclusive',    72,   1),   -- also ends the calls of functions that are removed
       ('ended_types',        'access exclusive',    65,   1),
       ('objects_made',       'access exclusive',    63,   1),
       ('answers',            'access exclusive',    54,   1),

@@ -153,7 +153,8 @@ create table rowbell.subscriptions (
   own_alerts        boolean not null default false,     -- It is a worker without a scope that gets only the events about its owner's
                                                         -- subscriptions.
   changed_by        name[],                             -- Operators who changed it. It gets only objects that they may read.
-  takes_turns       boolean not null default false      -- Whether it has the option fair. Relays may not read the settings.
+  takes_turns       boolean not null default false,     -- Whether it has the option fair. Relays may not read the settings.
+  keeps_body        boolean not null default false      -- It ignores the bodies of types, as one from before 0.7.0 does.
 );
 create index subscriptions_awaiting_sealing on rowbell.subscriptions (id) where awaits_sealing;
 create index subscriptions_customer on rowbell.subscriptions (customer, scope) where customer is not null;
@@ -1030,6 +1031,14 @@ create table rowbell.stranded_changes (
 );
 create index stranded_changes_next on rowbell.stranded_changes (needs_reset, event_seq);
 alter table rowbell.stranded_changes replica identity full;
+
+-- The templates that the webhooks of a type's owner send for it.
+create table rowbell.type_bodies (
+  type       text primary key,                          -- The name in event_types.
+  body       text,                                      -- The template; NULL if it was removed.
+  changed_at timestamptz not null default clock_timestamp()
+                                                        -- When it was last set or removed.
+);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

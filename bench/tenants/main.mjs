@@ -8,7 +8,7 @@ import { percentile, printRatio, printTable, sum } from '../report/table.mjs';
 import { DEAD_EVERY } from './application.mjs';
 import { counters, growth, means } from './counters.mjs';
 import { admin, backends, connect, preciseSeconds } from './server.mjs';
-import { Graphile, ManyTables, Paced, Rowbell, Unpublished } from './systems.mjs';
+import { Graphile, ManyTables, Paced, Rowbell, Templated, Unpublished } from './systems.mjs';
 import { TOOLS, measureTool } from './tools.mjs';
 import { Writers, arrivals } from './traffic.mjs';
 
@@ -33,6 +33,7 @@ const { values } = parseArgs({
         'idle-seconds': { type: 'string', default: '60' },
         'quiet-seconds': { type: 'string', default: '25' },
         'paces': { type: 'string' },
+        'bodies': { type: 'boolean', default: false },
         'alone': { type: 'boolean', default: false },
     },
 });
@@ -203,7 +204,9 @@ const measureTools = (system) => inCopy(system, async () => {
 const installations = sizes.flatMap((size) => BUILDS.map((build) => new Rowbell(size, build)));
 const manyTables = BUILDS.filter(() => idleSeconds > 0)
     .map((build) => new ManyTables(sizes[0], { ...build, name: `${build.name}, ${ManyTables.TABLES} tables` }));
-const idlers = [...installations, ...manyTables];
+const templated = sizes.filter(() => values.bodies).flatMap((size) =>
+    ['templates', 'bodies'].map((name) => new Templated(size, { ...BUILDS[0], name })));
+const idlers = [...installations, ...templated, ...manyTables];
 const bare = new Unpublished(sizes[0]);
 const graphile = values.alone ? [] : sizes.map((size) => new Graphile(size));
 
@@ -223,7 +226,7 @@ await Promise.all(idlers.map((system) => system.stop()));
 
 const usual = installations.filter(({ endpoints }) => endpoints === USUAL_ENDPOINTS);
 const paced = values.paces?.split(',').map((pace) => new Paced(usual[0], pace)) ?? [];
-const loads = await measureLoads([bare, ...installations, ...paced, ...graphile], busyDay);
+const loads = await measureLoads([bare, ...installations, ...templated, ...paced, ...graphile], busyDay);
 printLoads('for a commit', loads);
 printTimeAndMemory(loads);
 const quiet = await measureLoads(quietSeconds > 0 ? usual : [], quietDay);
@@ -241,6 +244,7 @@ for (const [name, value] of Object.entries({
     tenants_growth: loadCpu('Rowbell', 10_000) / loadCpu('Rowbell', 1000),
     tenants_idle: idleCpu(10_000) / idleCpu(10),
     tenants_idle_tables: idleCpu(sizes[0], manyTables[0]?.name) / idleCpu(sizes[0]),
+    tenants_bodies: loadCpu('bodies', 1000) / loadCpu('templates', 1000),
     tenants_cpu_vs_graphile: loadCpu('Rowbell', 1000) / loadCpu('graphile', 1000),
 })) {
     if (!Number.isNaN(value)) printRatio(name, value); // both of its sides have run

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { fileURLToPath } from 'node:url';
 import { start, stop, until } from '../kafka/processes.mjs';
-import { COLUMNS, COLUMN_LISTS, DEAD_EVERY, columnsOf, conditionSql, ordersSql } from './application.mjs';
+import { COLUMNS, COLUMN_LISTS, DEAD_EVERY, UNWANTED_TOTAL, columnsOf, conditionSql, ordersSql } from './application.mjs';
 import { copyEndpoints } from './endpoints.mjs';
 import { admin, connect, urlOf } from './server.mjs';
 import { RECEIVER } from './traffic.mjs';
@@ -83,7 +83,10 @@ export class Rowbell extends Unpublished {
             alter table orders owner to app;
             set role app;
             select rowbell.publish_table('orders', '${JSON.stringify({ scope: 'tenant', include: COLUMNS })}')`);
-        for (let tenant = 0; tenant < COLUMN_LISTS; tenant++) await addByPortal(session, tenant);
+        for (let tenant = 0; tenant < COLUMN_LISTS; tenant++) {
+            const [{ condition }] = await session.sql(`select ${conditionSql(`${tenant}`)} as condition`);
+            await addByPortal(session, tenant, { types: ['orders.*'], include: columnsOf(tenant), condition }, COLUMNS);
+        }
         await session.sql('reset role');
         await copyEndpoints(session,
             { models: COLUMN_LISTS, endpoints: this.endpoints, receiver: RECEIVER, condition: conditionSql('tenant') });
@@ -166,16 +169,68 @@ export class ManyTables extends Rowbell {
     }
 }
 
-/** @type {(session: Session, tenant: number) => Promise<void>} */
-async function addByPortal(session, tenant) {
-    const endpoint = { url: RECEIVER + tenant, types: ['orders.*'], include: columnsOf(tenant) };
+// The application records its orders, and templates give them the form that the receiver expects. With the name
+// `bodies`, the types have the templates. Otherwise each endpoint has a copy.
+export class Templated extends Rowbell {
+    static TEMPLATES = {
+        'order.insert': '{"id":"{{id}}","at":"{{timestamp}}","data":{"op":"create","new":"{{data.order}}"}}',
+        'order.update':
+            '{"id":"{{id}}","at":"{{timestamp}}","data":{"op":"update","old":"{{data.former}}","new":"{{data.order}}"}}',
+    };
+
+    /** @param {Session} session */
+    async install(session) {
+        const beganMs = performance.now(), onTypes = this.name === 'bodies';
+        const unsent = Array.from({ length: COLUMN_LISTS }, (_, tenant) =>
+            ['id', 'tenant', ...COLUMNS.filter((column) => !columnsOf(tenant).includes(column))]);
+        await session.sql(`
+            update rowbell.installation set most_per_owner = greatest(most_per_owner, ${this.endpoints});
+            create function record_order() returns trigger language plpgsql as $$
+            declare
+              unsent constant text[] := array(
+                select jsonb_array_elements_text('${JSON.stringify(unsent)}'::jsonb -> new.tenant::int % ${COLUMN_LISTS}));
+            begin
+              perform rowbell.record('order.' || lower(tg_op), subject => 'orders/' || new.id, scope => new.tenant,
+                data => jsonb_build_object('order', to_jsonb(new) - unsent, 'former', to_jsonb(old) - unsent));
+              return null;
+            end $$;
+            create trigger record_order after insert or update on orders
+              for each row when (new.total < ${UNWANTED_TOTAL}) execute function record_order();
+            set role app`);
+        for (const [type, body] of Object.entries(Templated.TEMPLATES)) {
+            await session.sql('select rowbell.declare_type($1, webhook => true)', [type]);
+            if (onTypes) await session.sql('select rowbell.set_type_body($1, $2)', [type, body]);
+        }
+        await addByPortal(session, 0, { types: ['order.*'] }, [], onTypes ? {} : { bodies: Templated.TEMPLATES });
+        await session.sql('reset role');
+        await copyEndpoints(session, { models: 1, endpoints: this.endpoints, receiver: RECEIVER });
+        await session.sql('vacuum analyze rowbell.subscriptions, rowbell.routes, rowbell.subscription_state');
+        this.makingSeconds = (performance.now() - beganMs) / 1000;
+    }
+
+    // The answer to a recorded event is part of its attempt.
+    /** @param {Session} session */
+    async stored(session) {
+        const [counts] = await session.sql(
+            `select count(*)::int as delivered from rowbell.attempts where class = 'delivered'`);
+        return { ...(await super.stored(session)), ...counts };
+    }
+}
+
+/**
+ * @param {Session} session
+ * @param {number} tenant
+ * @param {{types: string[], include?: string[], condition?: string}} endpoint
+ * @param {string[]} columns that the link offers
+ * @param {object} defaults of the link
+ */
+async function addByPortal(session, tenant, endpoint, columns, defaults = {}) {
     const [{ token }] = await session.sql(
-        `select token from rowbell.portal_link('http://127.0.0.1', $1, '{orders.*}', include => $2,
-                                               options => '{"allow_http": true}')`, [tenant, COLUMNS]);
+        `select token from rowbell.portal_link('http://127.0.0.1', $1, $2, include => $3, options => $4)`,
+        [tenant, endpoint.types, columns, JSON.stringify({ allow_http: true, defaults })]);
     const [{ status, answer, reason }] = await session.sql(
-        `select * from rowbell.portal_request($1, 'add_endpoint', '{}',
-           ($2::jsonb || jsonb_build_object('condition', ${conditionSql(`${tenant}`)}))::text, null)`,
-        [token, JSON.stringify(endpoint)]);
+        `select * from rowbell.portal_request($1, 'add_endpoint', '{}', $2, null)`,
+        [token, JSON.stringify({ url: RECEIVER + tenant, ...endpoint })]);
     assert.equal(status, 201, `the portal refused an endpoint: ${reason ?? answer}`);
 }
 

@@ -31,6 +31,7 @@ static const struct option_rule type_rules[] = {
     KEY(webhook, BOOLEAN, "its events may be sent to webhooks and brokers"),
     KEY(schema, JSON, "the JSON Schema of its data, or of its object"),
     KEY(example, JSON, "data, or an object, for documents and test events"),
+    KEY(body, TEMPLATE, "the template that webhooks send for it, unless they have a template or a format of their own"),
 #define SOURCE_OPTION ROW
 #include "common/rules/source_options.def"
     {0},

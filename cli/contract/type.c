@@ -160,18 +160,21 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
     }
     const char *name = cli->arguments[0];
     const char *webhook = option_given(cli, "webhook") ? "true" : option_given(cli, "no-webhook") ? "false" : NULL;
-    struct buffer schema = {0}, example = {0};
+    struct buffer schema = {0}, example = {0}, body = {0};
     struct source_changes changes = {json_object_new_object(), ret_error};
-    bool ok = read_json_flag(cli, "schema", &schema, ret_error) &&
+    bool ok = read_json_flag(cli, "schema", &schema, ret_error) && read_json_flag(cli, "body", &body, ret_error) &&
               read_json_flag(cli, "example", &example, ret_error) && read_source_flags(cli, &changes) &&
               cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
     char *file = ok ? managed_file(cli, "type", name) : NULL;
-    ok = ok && cli_script(cli, "begin", ret_error) &&
+    // A new body is set last. The former one need not fit the new schema or source.
+    const char *begin = body.bytes ? "begin; set local rowbell.templates_checked = true" : "begin";
+    ok = ok && cli_script(cli, begin, ret_error) &&
          cli_query(cli, &sql_type_declare, DB_VALUES(name, option_value(cli, "description"), webhook), NULL,
                    ret_error) &&
          change_source(cli, changes.json, ret_error) &&
          (!(schema.bytes || example.bytes || json_object_object_length(changes.json) > 0) ||
           cli_query(cli, &sql_type_schema, DB_VALUES(name, schema.bytes, example.bytes), NULL, ret_error)) &&
+         (!body.bytes || cli_query(cli, &sql_type_body, DB_VALUES(name, body.bytes), NULL, ret_error)) &&
          cli_script(cli, "commit", ret_error);
     if (ok) {
         output_done(cli->json, FIELDS("declared", name), "declared %s", name);
@@ -184,6 +187,7 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
     json_object_put(changes.json);
     buffer_free(&schema);
     buffer_free(&example);
+    buffer_free(&body);
     return ok;
 }
 

@@ -405,6 +405,7 @@ static const struct command_option type_declare_options[] = {
     NO_WEBHOOK_OPTION,
     FLAG("schema", "JSON|FILE", "the JSON Schema of its data, or of its object; null removes it"),
     FLAG("example", "JSON|FILE", "data, or an object, for documents and test events; null removes it"),
+    FLAG("body", "JSON|FILE", "the template that webhooks without one of their own send for it; null removes it"),
 #define SOURCE_OPTION(key, type, name, argument, help) FLAG(name, argument, help, .section = "Object events"),
 #include "common/rules/source_options.def"
     FLAG("unset", "FLAG,FLAG", "restore the default of condition, join, ...; from ends the building of its events",

@@ -119,6 +119,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if step.object = 'type' then
     perform rowbell.apply_note_as(step, null, rowbell.ticket_of(step.caller)) where step.owner is not null;
+    perform set_config('rowbell.templates_checked', 'true', true);   -- the body comes last
     -- A type for webhooks may have no private source, not even between two of these calls.
     perform rowbell.declare_type_as(step.name, step.options ->> 'description', step.options -> 'webhook' = 'true',
                                     rowbell.ticket_of(step.caller))
@@ -132,6 +133,9 @@ begin
                                        rowbell.ticket_of(step.caller))
        from (select case when step.sets_schema then '{"schema": null, "example": null}' || step.options end) w (wanted)
       where step.sets_schema or step.options -> 'source' <> 'null';
+    perform set_config('rowbell.templates_checked', '', true);
+    perform rowbell.set_type_body(step.name, step.options ->> 'body', rowbell.ticket_of(step.caller))
+      where step.options ? 'body';
   elsif step.object = 'subscription' then
     perform rowbell.step_apply_subscription(step);
   elsif step.object = 'schedule' then

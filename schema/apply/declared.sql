@@ -34,6 +34,7 @@ begin
                   and not exists (select from rowbell.managed m where m.published_id = p.id and m.file <> wanted)),
     'types', (select coalesce(jsonb_object_agg(t.type, jsonb_strip_nulls(jsonb_build_object(
                        'description', nullif(t.description, ''), 'webhook', nullif(t.webhook, false)))
+                       || rowbell.type_body_options(t.type)
                        || coalesce(rowbell.type_source_options(t.id), '{}')
                        || rowbell.type_schema_options(t.type)), '{}')
                 from rowbell.event_types t

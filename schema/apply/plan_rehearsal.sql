@@ -71,7 +71,7 @@ begin
   if coalesce(step.broken, step.problem) is not null then
     return step;
   elsif step.action = 'none' and step.object = 'type' then   -- its tables must still suit its stored joins
-    perform rowbell.object_type_check(step.caller, was);
+    perform rowbell.object_type_check(step.caller, was), rowbell.type_body_check('rowbell.plan', step.name);
   elsif step.action in ('none', 'keep') then
     null;
   elsif step.relation is not null then

@@ -1,12 +1,13 @@
 -- The step (plan_step.sql) for an event type. A file manages only a type's source, because a type is never removed.
 --
 -- The step's `options` have description, webhook, schema and example. For an object type they also have `source`, which
--- is a JSON null if the step ends it.
+-- is a JSON null if the step ends it. They have `body` if the type has or gets one, and it is null in the same way.
 
 -- Returns a stored type's entry in a document, with the defaults of description and webhook.
 create or replace function rowbell.type_declared(stored rowbell.event_types) returns jsonb
 language sql stable
 return jsonb_build_object('description', (stored).description, 'webhook', (stored).webhook)
+       || rowbell.type_body_options((stored).type)
        || coalesce(rowbell.type_source_options((stored).id), '{}') || rowbell.type_schema_options((stored).type);
 
 -- Returns the side effects of changing a type's entry.
@@ -25,12 +26,25 @@ return array(select e.effect from (values
    rowbell.has_source(before) and not rowbell.has_source(after))
 ) as e (effect, applies) where e.applies);
 
+-- Returns which webhooks an edit of a type's body changes, and which it does not.
+create or replace function rowbell.plan_body_effects(caller name, type text, owner name) returns text[]
+language sql stable
+return array(
+  select format('%s %s', e.count, case e.count when 1 then e.one else e.many end)
+    from rowbell.type_body_reach(type, owner) r cross join lateral (values
+      (r.following, 'endpoint gets another body', 'endpoints get another body'),
+      (nullif(r.keeping, 0), 'endpoint keeps its own body: see subscription set --follow-types',
+       'endpoints keep their own bodies: see subscription set --follow-types'),
+      (case when rowbell.is_operator(caller) then nullif(r.alien, 0) end,
+       'endpoint of another role keeps the usual body', 'endpoints of other roles keep the usual body')
+    ) as e (count, one, many) where e.count is not null);
+
 -- Returns an entry as the options of its step, or raises an error if its form is wrong.
 create or replace function rowbell.plan_read_type(type text, given jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   own     constant jsonb :=
-    '{"description": "string", "webhook": "boolean", "schema": "object", "example": "object"}'::jsonb;
+    '{"description": "string", "webhook": "boolean", "schema": "object", "example": "object", "body": "string"}';
   source  jsonb;
   options jsonb;
 begin
@@ -39,6 +53,10 @@ begin
   options := '{"description": "", "webhook": false}' || (given - array(select jsonb_object_keys(source)));
   perform rowbell.declare_type_check(type, options ->> 'description');
   perform rowbell.type_schema_check(options -> 'schema', options -> 'example');
+  if options ? 'body' then
+    options := options || jsonb_build_object('body', rowbell.trimmed(options ->> 'body'));
+    perform rowbell.type_body_check_form(type, options ->> 'body');
+  end if;
   if source = '{}' then
     return options;
   end if;
@@ -101,6 +119,9 @@ begin
   if rowbell.has_source(before) then
     step.options := '{"source": null}' || step.options;
   end if;
+  if before ? 'body' then
+    step.options := '{"body": null}' || step.options;
+  end if;
   step.action := case when stored.id is null then 'add' when before <> after then 'change'
                       when rowbell.has_source(after) and manager is distinct from step.file then 'none' end;
   step.sets_schema := rowbell.options_differing(before, after) && '{schema,example,from,of}';
@@ -108,6 +129,10 @@ begin
                                                            - 'compute', '{schema,example}')
                   || rowbell.plan_member_lines(before -> 'compute', after -> 'compute');
   step.effects := rowbell.plan_type_effects(before, after);
+  if before -> 'body' is distinct from after -> 'body' then
+    step.effects := step.effects
+                    || rowbell.plan_body_effects(step.caller, step.name, coalesce(stored.owner, step.caller));
+  end if;
   return step;
 end $$;
 

@@ -220,6 +220,10 @@ begin
       ('ended_types', 'ended_by', 'The transaction that has ended it.'),
       ('ended_types', 'writers_below', 'Only transactions below this one can have a change of it. NULL: unknown yet.'),
 
+      ('type_bodies', null, 'The templates that the webhooks of a type''s owner send for it.'),
+      ('type_bodies', 'type', 'The name in event_types.'),
+      ('type_bodies', 'body', 'The template; NULL if it was removed.'),
+      ('type_bodies', 'changed_at', 'When it was last set or removed.'),
       ('type_schemas', null, 'What the owners of types say about their data or objects. No event is checked by it.'),
       ('type_schemas', 'type', 'The name in event_types.'),
       ('type_schemas', 'schema', 'The JSON Schema of the data; NULL if there is none.'),
@@ -350,6 +354,7 @@ begin
       ('subscriptions', 'chosen_by', 'The role that chose a worker''s types and scope; NULL for an operator.'),
       ('subscriptions', 'changed_by', 'Operators who changed it. It gets only objects that they may read.'),
       ('subscriptions', 'steered_by', 'Operators who chose its condition. It reads only values that they may read.'),
+      ('subscriptions', 'keeps_body', 'It ignores the bodies of types, as one from before 0.7.0 does.'),
       ('subscriptions', 'body_changed_at', 'When an option that shapes its bodies last changed; NULL if none has.'),
       ('subscriptions', 'once_included', 'The columns that it included before such changes. Answers may quote them.'),
       ('subscriptions', 'awaits_sealing',

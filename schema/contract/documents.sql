@@ -123,7 +123,8 @@ declare
   info     json;
 begin
   with types as materialized (
-    select key, t.type, t.description, rowbell.body_schema(target, t.type, t.is_row, data) as body
+    select key, t.type, t.description,
+           rowbell.body_schema(rowbell.body_target(caller, target, t.type), t.type, t.is_row, data) as body
       from rowbell.contract_messages(caller, target, types) t, rowbell.document_key(t.type) as key,
            jsonb_set_lax(t.schema, '{examples}', nullif(jsonb_build_array(t.example), '[null]'), true, 'return_target')
              as data

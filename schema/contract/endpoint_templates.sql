@@ -48,7 +48,7 @@ begin
   return new;
 end $$;
 create or replace trigger added_by_templates before update of settings on rowbell.subscriptions
-  for each row when (old.customer is not null and new.settings ->> 'format' = 'template'
+  for each row when (old.customer is not null and new.settings ?| '{body,bodies}'
                      and (new.settings -> 'body' is distinct from old.settings -> 'body'
                           or new.settings -> 'bodies' is distinct from old.settings -> 'bodies'))
   execute function rowbell.endpoint_include_follow();

@@ -74,13 +74,13 @@ returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   flat     constant jsonb := case when is_row then data else rowbell.schema_flat(data) end;
-  template constant text := rowbell.template_of(target.settings, type);
+  template constant text := rowbell.template_of(target, type);
 begin
   if type = 'rowbell.backfill.read' and target.settings ? 'bodies' then   -- each table can have another template
     return rowbell.schema_choices(array(
       select coalesce(rowbell.template_schema(type, is_row, t.data, t.template),
                       rowbell.envelope_schema(target, type, is_row, t.data))
-        from (select rowbell.template_of(target.settings, type, choice #>> '{properties,table,const}'),
+        from (select rowbell.template_of(target, type, choice #>> '{properties,table,const}'),
                      rowbell.schema_union(variadic array_agg(choice))
                 from jsonb_array_elements(coalesce(flat -> 'anyOf', jsonb_build_array(flat))) as choice
                group by 1) as t (template, data)));
@@ -188,6 +188,6 @@ begin
   return query
     select t.type, t.kind, t.description, t.schema, t.example,
            case when t.webhook and target.kind is distinct from 'worker'
-                then rowbell.body_schema(target, t.type, t.is_row, t.schema) end
+                then rowbell.body_schema(rowbell.body_target(caller, target, t.type), t.type, t.is_row, t.schema) end
       from rowbell.contract_messages(caller, target, types) t;
 end $$;

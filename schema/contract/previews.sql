@@ -1,7 +1,7 @@
 -- Shows the body that an event would have, and sends nothing.
 
 -- Returns a subscription with `template` in place of its own format, after checking the template's paths. Without a
--- template it is unchanged.
+-- template it is that of body_target.
 create or replace function rowbell.preview_target(caller name, target rowbell.subscriptions, type text, template text)
 returns rowbell.subscriptions
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -16,8 +16,9 @@ begin
       when target.id is null or type ^@ 'rowbell.backfill.' then array[type] end);
     target.settings := target.settings || jsonb_build_object(
       'bodies', jsonb_build_object('rowbell.backfill.done', target.settings -> 'body'));
+    return target;
   end if;
-  return target;
+  return rowbell.body_target(caller, target, type);
 end $$;
 
 -- PUBLIC for subscribe, operator.

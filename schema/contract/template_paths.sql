@@ -143,7 +143,9 @@ begin
                array_agg(t.type order by t.type) as types, array_agg(t.schema order by t.type) as schemas
           from rowbell.contract_schemas(caller, target, patterns) t
          cross join rowbell.template_key(bodies, t.type) as key
-         where key is not null or patterns is not null or t.kind <> 'backfill' and t.type <> 'rowbell.test'
+         where (key is not null or patterns is not null or t.kind <> 'backfill' and t.type <> 'rowbell.test')
+           -- The body of a type is checked with the type.
+           and rowbell.template_of(target, t.type) is not distinct from rowbell.template_own(target.settings, t.type)
          group by 1)
       select key, b.template, s.types, s.schemas
         from served s
@@ -188,6 +190,6 @@ begin
   return null;
 end $$;
 create or replace trigger templates_of_subscription after insert or update of types, settings on rowbell.subscriptions
-  for each row when (new.settings ->> 'format' = 'template'
+  for each row when (new.settings ?| '{body,bodies}'
                      and current_setting('rowbell.templates_checked', true) is distinct from 'true')
   execute function rowbell.templates_check_stored();

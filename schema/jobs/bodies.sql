@@ -9,6 +9,7 @@ begin
     array(select nullif(target.settings -> key, 'false') from unnest(rowbell.option_keys('body')) as key order by key),
     target.settings ? 'batch_size',
     case when target.settings ? 'include' then target.owner end,
+    case when target.settings ? 'format' and rowbell.follows_types(target) then target.owner end,
     case when (rowbell.format_of(target.settings)).shows_subscription
          then jsonb_build_array(target.name, target.settings -> 'retry') end);
 end $$;
@@ -104,6 +105,11 @@ begin
     case when target.body_changed_at > attempt.started_at - interval '2 seconds'
          then format('the subscription was changed or upgraded at %s UTC, so the attempt may have sent another body',
                      date_trunc('second', target.body_changed_at at time zone 'UTC')) end,
+    (select format('the body of the type was changed at %s UTC, so the attempt may have sent another',
+                   date_trunc('second', b.changed_at at time zone 'UTC'))
+       from rowbell.event_types t join rowbell.type_bodies b on b.type = t.type
+      where t.id = event.type_id and b.changed_at > attempt.started_at - interval '2 seconds' and t.owner = target.owner
+        and rowbell.follows_types(target) and rowbell.template_own(target.settings, t.type) is null),
     case when rowbell.event_kind(event) in ('row', 'backfill') and data ? 'omitted' and attempt.started_at is not null
          then format('the values of %s are not available now, but may have been sent',
                      array_to_string(rowbell.call_texts(data, 'omitted'), ', ')) end), '');

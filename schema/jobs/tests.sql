@@ -38,7 +38,7 @@ declare
 begin
   type := coalesce(event.data ->> 'type', 'rowbell.test');
   is_sample := event.data ? 'example';
-  parts := rowbell.template_parts(rowbell.template_of(target.settings, type, content ->> 'table'));
+  parts := rowbell.template_parts(rowbell.template_of(target, type, content ->> 'table'));
   if parts is not null then
     select case when is_marked then rowbell.test_marked(f.body, parts) else f.body end, f.problem into data, problem
       from rowbell.template_filled(parts, rowbell.template_extended(rowbell.template_envelope(

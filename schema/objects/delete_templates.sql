@@ -25,7 +25,7 @@ begin
   end if;
   return format('a delete of type %s has no joins or children, so its job will be poisoned: ', type)
          || rowbell.template_omission(
-              rowbell.template_parts(rowbell.template_of(target.settings, type)),
+              rowbell.template_parts(rowbell.template_of(target, type)),
               '{"key": "1", "op": "delete"}'
               || rowbell.object_document(rowbell.delete_omits(declared), jsonb_object(fields, fields), ''));
 end $$;
@@ -39,7 +39,7 @@ begin
   for ids in
       select array_agg(s.id) from rowbell.routes r join rowbell.subscriptions s on s.id = r.subscription_id
        where r.type_id = declared.type_id and s.settings ->> 'format' = 'template'
-       group by rowbell.template_of(s.settings, type), s.condition::text order by min(s.id) loop
+       group by rowbell.template_of(s, type), s.condition::text order by min(s.id) loop
     select rowbell.template_delete_problem(s, type, declared) into problem
       from rowbell.subscriptions s where s.id = ids[1];
     if problem is not null then

@@ -213,7 +213,9 @@ begin atomic
     ('region', '{sqs}',
      '{"type": "text", "since": 58, "traits": ["trimmed"]}'),
     ('fixed_headers', '{webhook}',
-     '{"type": "headers", "since": 71, "traits": []}')
+     '{"type": "headers", "since": 71, "traits": []}'),
+    ('follow_types', '{webhook}',
+     '{"type": "boolean", "since": 72, "traits": ["transient", "set_only"]}')
     -- end
   ) as o (key, kinds, rule);
 end;

@@ -69,11 +69,6 @@ begin
   return settings || jsonb_strip_nulls(jsonb_build_object('expire_after_ms', rowbell.link_expiry_ms(expire_after)));
 end $$;
 
--- True if the settings have a template. It decides what a body has, so the customer chooses no columns.
-create or replace function rowbell.body_is_fixed(settings jsonb) returns boolean
-language sql immutable
-return settings ->> 'format' is not distinct from 'template';
-
 -- Raises an error unless the link offers what its body is made of. Templates are checked here, against the whole offer,
 -- and not for each endpoint: a customer may choose only types that lack one of their paths.
 create or replace function rowbell.link_check_body(link rowbell.portal_links) returns void
@@ -85,11 +80,37 @@ begin
   perform rowbell.refuse(called, format('the format %s carries row values: offer their columns with include',
                                         offer.settings ->> 'format'))
     where rowbell.format_needs_values(offer.settings) and link.columns = '{}';
-  perform rowbell.templates_check(called, link.owner, offer, null) where rowbell.body_is_fixed(offer.settings);
+  perform rowbell.templates_check(called, link.owner, offer, null) where rowbell.has_own_template(offer.settings);
+  perform rowbell.following_warn('rowbell.portal_link', offer);
 end $$;
 
--- Returns a customer's changes with the link's defaults, if the endpoint is new. With a fixed body, the endpoint
--- includes all columns that the link offers for its types.
+-- Returns the templates that an endpoint needs for the types that it gains, so that they arrive as the link shows them.
+-- The link's `bodies` always count. Its `body` only fills the gaps of an endpoint that has templates, and so does the
+-- body of a type if the endpoint does not follow those.
+create or replace function rowbell.bodies_of_added_types(
+  link rowbell.portal_links, was rowbell.subscriptions, types text[])
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  offer  constant rowbell.subscriptions := rowbell.offer_webhook(link);
+  wanted rowbell.subscriptions := was;
+begin
+  if was.settings ->> 'format' <> 'template' or was.settings -> 'scope_in_body' = 'true' then
+    return null;
+  end if;
+  wanted.types := types;
+  return (
+    select jsonb_object_agg(t.type, offered)
+      from rowbell.event_types t cross join rowbell.template_of(offer, t.type) as offered
+     cross join rowbell.template_own(was.settings, t.type) as own
+     where rowbell.route_wanted(wanted, t) and not rowbell.route_wanted(was, t) and not t.type ^@ 'rowbell.'
+       and offered is not null and offered is distinct from own
+       and (rowbell.template_key(offer.settings -> 'bodies', t.type) is not null
+            or own is null and was.settings ? 'format' and (offer.settings ? 'body' or was.keeps_body)));
+end $$;
+
+-- Returns a customer's changes with the link's defaults, if the endpoint is new, or with its templates for added types.
+-- A template decides what a body has, so an endpoint with one includes all columns that the link offers for its types.
 create or replace function rowbell.changes_with_defaults(
   link rowbell.portal_links, was rowbell.subscriptions, changes jsonb)
 returns jsonb
@@ -99,12 +120,17 @@ declare
   chosen   constant jsonb :=
     coalesce(nullif(changes -> 'include', 'null'), '[]') || coalesce(was.settings -> 'include', '[]');
   types    constant jsonb := coalesce(changes -> 'types', to_jsonb(was.types));
+  added    jsonb;
   included jsonb;
 begin
   if was.id is null then
     changes := defaults || changes || jsonb_build_object('scope', link.scope, 'keep_answers', true);
+  elsif changes ? 'types' then
+    added := rowbell.bodies_of_added_types(link, was, rowbell.call_texts(rowbell.options_read(changes), 'types'));
+    changes := changes || jsonb_strip_nulls(jsonb_build_object(
+      'bodies', coalesce(was.settings -> 'bodies', '{}') || added));
   end if;
-  if rowbell.body_is_fixed(coalesce(was.settings, defaults)) and changes ?| '{types,include}' then
+  if rowbell.has_own_template(coalesce(was.settings, '{}') || changes) and changes ?| '{types,include}' then
     link.types := array(select jsonb_array_elements_text(types));
     -- What is not on offer stays, so that offer_check refuses the change. The template may read it.
     included := (select jsonb_agg(name order by name) from (

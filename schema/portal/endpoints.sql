@@ -22,7 +22,7 @@ begin
                 'id', s.name, 'description', s.description, 'state', s.state, 'types', s.types, 'ordered', s.ordered,
                 'health', rowbell.life_state(s.state, h.failing_since),
                 'include', coalesce(s.settings -> 'include', '[]'), 'condition', s.condition::text,
-                'has_fixed_body', rowbell.body_is_fixed(s.settings),
+                'has_fixed_body', rowbell.has_own_template(s.settings),
                 'signature', coalesce(s.settings ->> 'signature', 'standard'),
                 'signature_header', rowbell.signature_header(s),
                 'secrets_overlap', coalesce(s.settings ->> 'signature', 'standard') in ('standard', 'timestamp'),

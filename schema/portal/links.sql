@@ -23,7 +23,7 @@ language sql stable
 return jsonb_build_object(
   'customer', (link).customer, 'rights', (link).rights, 'expires_at', (link).expires_at, 'types', (link).types,
   'columns', (link).columns, 'bodies', (link).options -> 'bodies', 'allow_http', (link).options -> 'allow_http',
-  'customer_id', rowbell.customer_key(link), 'has_fixed_body', rowbell.body_is_fixed((link).options -> 'defaults'),
+  'customer_id', rowbell.customer_key(link), 'has_fixed_body', rowbell.has_own_template((link).options -> 'defaults'),
   'limits', (link).options - '{bodies,allow_http,private_answers,defaults}'::text[]);
 
 -- Returns what is wrong with the name of a customer, or NULL.

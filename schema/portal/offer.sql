@@ -14,6 +14,7 @@ begin
   webhook."coalesce" := false;
   webhook.settings := coalesce(link.options -> 'defaults', '{}')
                       || jsonb_build_object('include', to_jsonb(link.columns) - coalesce(omitted, '{}'));
+  webhook.settings := rowbell.settings_marked(webhook);
   return webhook;
 end $$;
 
@@ -179,8 +180,6 @@ end $$;
 -- the same columns. Usually there is one group.
 create or replace function rowbell.portal_types(link rowbell.portal_links) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  has_own_body constant boolean := link.options -> 'defaults' ? 'format';
 begin
   return jsonb_build_object('data', array(
     with offered as (
@@ -201,6 +200,8 @@ begin
       from (select d.denied, rowbell.offer_webhook(link, d.denied) as offer
               from (select o.denied from offered o union select null) d offset 0) g
      cross join rowbell.contract_schemas(link.owner, g.offer, null) t
+     cross join lateral (select link.options -> 'defaults' ? 'format'
+                                or rowbell.template_of(g.offer, t.type) is not null) as b (has_own_body)
       left join offered c on c.type = t.type
      where rowbell.offer_lists(link, t.type, t.kind) and c.denied is not distinct from g.denied
      order by t.type collate "C"));

@@ -32,7 +32,7 @@ begin
              case when s.settings @> '{"skip_ddl": true}' then 'option'
                   when s.kind = 'webhook' and not (s.settings -> 'include' ?| w.columns or w.address && w.columns)
                     then 'columns' end,
-             case when s.settings ?| '{body,bodies}' then rowbell.template_of(s.settings, w.type) end
+             case when s.settings ?| '{body,bodies}' then rowbell.template_own(s.settings, w.type) end
         from (select u.seq, array_agg(u.id) as ids from unnest(ids, seqs) as u (id, seq) group by u.seq) k
        -- `offset 0` keeps these lookups by key, and computes their columns once.
        cross join lateral (

@@ -64,7 +64,7 @@ begin
                 when not s.settings ? 'include' or s.settings @> '{"skip_ddl": true}' then false
                 -- A condition that reads no old value judges a TRUNCATE as it does each delete.
                 when w.op = 'delete' then s.condition is null or s.condition_sides && '{old,any}'
-                                          or rowbell.body_is_fixed(s.settings)
+                                          or rowbell.has_own_template(s.settings)
                 else w.suspects && (rowbell.values_columns(s) || rowbell.published_address(p)) end
     union all
     select s.id, s.name, j.event_seq, p.id, p.name,

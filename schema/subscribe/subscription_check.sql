@@ -148,6 +148,9 @@ begin
   if is_new or changes ? 'coalesce' or was.settings ? 'join' then   -- a join has switched it off
     wanted."coalesce" := coalesce(options -> 'coalesce', rules #> '{coalesce,default}', 'false')::boolean;
   end if;
+  if changes -> 'follow_types' <> 'null' then
+    wanted.keeps_body := changes -> 'follow_types' = 'false';
+  end if;
   if is_new or sets_password or changes ->> 'secret' is not null then
     wanted.secrets := array_remove(array[coalesce('plain:' || (options ->> 'password'), options ->> 'secret',
                                                   'plain:' || (options ->> 'authorization'))], null);
@@ -257,12 +260,13 @@ begin
   if was.id is null then   -- a missing scope must not mean all scopes
     changes := '{"types": null, "scope": null}' || coalesce(changes, '{}');
   end if;
-  wanted := rowbell.subscription_changed(called, was, changes);
+  wanted := rowbell.subscription_changed(called, was, rowbell.changes_following(was, changes));
   perform rowbell.option_refuse(called, rowbell.subscription_secrets_problem(wanted, changes, planning),
                                 variadic '{secret}' || rowbell.secret_settings());
   wanted.settings := rowbell.template_settings(called, was.settings, wanted.settings, changes);
   perform rowbell.subscription_patterns_check(array(select jsonb_object_keys(wanted.settings -> 'bodies')))
     where changes ? 'bodies' and wanted.settings ? 'bodies';
+  perform rowbell.following_check(called, was, wanted, changes) where changes -> 'follow_types' = 'true';
   perform rowbell.subscription_settings_check(called, wanted.settings);
   perform rowbell.refuse(called, rowbell.subscription_release_problem(was.kind, was.settings, wanted.settings));
   if was.customer is not null and wanted.scope is distinct from was.scope then

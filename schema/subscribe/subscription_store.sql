@@ -24,10 +24,11 @@ begin
   if was.id is null then
     insert into rowbell.subscriptions
         (name, kind, owner, types, scope, chosen_by, condition, ordered, "coalesce", settings, secrets, seal_id,
-         own_alerts, customer, description)
+         own_alerts, customer, description, keeps_body)
       values (wanted.name, wanted.kind, wanted.owner, wanted.types, wanted.scope, wanted.chosen_by, wanted.condition,
               wanted.ordered, wanted."coalesce", wanted.settings, wanted.secrets,
-              coalesce(wanted.seal_id, gen_random_uuid()), wanted.own_alerts, wanted.customer, wanted.description)
+              coalesce(wanted.seal_id, gen_random_uuid()), wanted.own_alerts, wanted.customer, wanted.description,
+              wanted.keeps_body is true)
       on conflict (name) do nothing
       returning * into wanted;
     if not found then
@@ -40,7 +41,7 @@ begin
     update rowbell.subscriptions s
        set types = wanted.types, scope = wanted.scope, chosen_by = wanted.chosen_by, condition = wanted.condition,
            ordered = wanted.ordered, "coalesce" = wanted."coalesce", settings = wanted.settings,
-           secrets = wanted.secrets, own_alerts = wanted.own_alerts
+           secrets = wanted.secrets, own_alerts = wanted.own_alerts, keeps_body = wanted.keeps_body
      where s.id = was.id;
   end if;
   -- These need the routes, which a trigger has just made.

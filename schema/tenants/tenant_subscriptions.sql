@@ -23,6 +23,12 @@ return (
                  'give the type that source there, with a scope'
             from rowbell.subscribed_objects(subscription) o where o.in_scope
           union all
+          select format('the body of type %s with the digest %s', b.type,
+                        left(encode(sha256(convert_to(b.body, 'UTF8')), 'hex'), 12)),
+                 'give the type the same body and owner in both installations'
+            from rowbell.type_bodies_wanted(subscription) b
+           where rowbell.template_of(subscription, b.type) is not null
+          union all
           select 'the type ' || y.type, 'declare it there with rowbell type declare, as it is declared here'
             from rowbell.routes r join rowbell.event_types y on y.id = r.type_id
            where r.subscription_id = (subscription).id and y.published_id is null) as n (need, remedy));
@@ -75,6 +81,8 @@ begin
   perform rowbell.refuse(called, (
     select string_agg(format('in the target it would not get %s: %s', n.key, n.value), '; ')
       from (select * from jsonb_each_text(needs) where not had ? key limit 5) n));
+  perform rowbell.refuse(called, format('only in the target would it get %s: %s', n.key, n.value))
+     from jsonb_each_text(had) n where n.key ^@ 'the body of type ' and not needs ? n.key;
   perform rowbell.refuse(called,
                          rowbell.steering_denied(wanted.owner, wanted.steered_by, rowbell.values_relation(p.id)))
      from rowbell.values_tables(wanted) p where rowbell.included_names(p) && rowbell.values_columns(wanted);

@@ -1,4 +1,8 @@
 -- Which template a subscription has for a type (docs/delivery/templates.md). body_templates.sql parses and renders it.
+--
+-- A webhook has no copy of a type's body: each claim looks it up. Dispatchers of every release ask for bodies only if
+-- the settings have the format `template`, so a webhook that may need the body of a type is *marked* with that format.
+-- subscribe/following.sql keeps the marks.
 
 -- Returns the key of the option `bodies` that applies to a type, or NULL: the type itself, or the longest pattern such
 -- as orders.*, or the longest such as *.delete, or *.
@@ -12,15 +16,54 @@ begin
            order by starts_with(pattern, '*'), length(pattern) desc limit 1);
 end $$;
 
--- Returns the template of a type, or NULL if the type has the usual body. A backfill's row is like a create of its
--- table. Its end is no event that the template of all types was written for, and would pass for one.
-create or replace function rowbell.template_of(settings jsonb, type text, table_name text default null) returns text
+-- True if the settings have a template of their own.
+create or replace function rowbell.has_own_template(settings jsonb) returns boolean
+language sql immutable
+return settings ?| '{body,bodies}' is true;
+
+-- Returns the template that the settings have for a type, or NULL. A backfill's row is like a create of its table. Its
+-- end is no event that the template of all types was written for, and would pass for one.
+create or replace function rowbell.template_own(settings jsonb, type text, table_name text default null) returns text
 language sql immutable
 return coalesce(
   settings -> 'bodies' ->> rowbell.template_key(settings -> 'bodies', type),
   case when type = 'rowbell.backfill.read'
        then settings -> 'bodies' ->> rowbell.template_key(settings -> 'bodies', table_name || '.create') end,
   case when type <> 'rowbell.backfill.done' then settings ->> 'body' end);
+
+-- True if a subscription sends the bodies of its owner's types, where it has no template of its own.
+create or replace function rowbell.follows_types(target rowbell.subscriptions) returns boolean
+language sql immutable
+return ((target).kind = 'webhook' and (target).keeps_body is not true
+        and coalesce((target).settings ->> 'format', 'template') = 'template'
+        and (target).settings -> 'scope_in_body' is distinct from 'true') is true;
+
+-- Returns the types that have a body. The planner inlines it.
+create or replace function rowbell.types_with_body() returns table (type text, owner name, body text)
+language sql stable
+begin atomic
+  select t.type, t.owner, b.body from rowbell.type_bodies b join rowbell.event_types t on t.type = b.type
+   where b.body is not null;
+end;
+
+-- Returns the body of a type under the name of its owner, as {"owner": "body"}, or {} if it has none.
+create or replace function rowbell.type_body_by_owner(type_name text) returns jsonb
+language plpgsql stable as $$
+begin
+  return coalesce((select jsonb_build_object(t.owner, t.body) from rowbell.types_with_body() t
+                    where t.type = type_name), '{}');
+end $$;
+
+-- Returns the template of a type, or NULL if the type has the usual body. A caller that asks for many subscriptions
+-- passes the result of type_body_by_owner as `of_type`.
+create or replace function rowbell.template_of(
+  target rowbell.subscriptions, type text, table_name text default null, of_type jsonb default null)
+returns text
+language sql stable
+return case when (target).settings ->> 'format' = 'template' then coalesce(
+  rowbell.template_own((target).settings, type, table_name),
+  case when rowbell.follows_types(target)
+       then coalesce(of_type, rowbell.type_body_by_owner(type)) ->> (target).owner::text end) end;
 
 -- True if no template of these settings can read data.old or data.changed, or all of the data. Printing these is a
 -- large part of an update's cost. It only searches the texts, and is false when in doubt.

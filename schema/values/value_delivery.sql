@@ -85,6 +85,7 @@ declare
   target     rowbell.subscriptions;
   type_id    int;
   type_name  text;
+  of_type    jsonb;   -- its body
   template   text;
   parsed     text;   -- the template that `parts` is of
   parts      rowbell.template_part[];
@@ -108,14 +109,15 @@ begin
                              from rowbell.events x where x.seq = c.seq limit 1) e on true loop
     if job.reader is distinct from reader or job.type_id is distinct from type_id or job.is_read then
       if job.type_id is distinct from type_id then
-        select t.type into type_name from rowbell.event_types t where t.id = job.type_id;
+        select t.type, rowbell.type_body_by_owner(t.type) into type_name, of_type
+          from rowbell.event_types t where t.id = job.type_id;
       end if;
       reader := job.reader;
       type_id := job.type_id;
       target := targets[reader];
       subscription_id := target.id;
       template := rowbell.template_of(
-        target.settings, type_name, case when job.is_read then coalesce(job.data, job.printed::jsonb) ->> 'table' end);
+        target, type_name, case when job.is_read then coalesce(job.data, job.printed::jsonb) ->> 'table' end, of_type);
       if template is distinct from parsed then
         parts := rowbell.template_parts(template);
         parsed := template;

@@ -1,0 +1,135 @@
+-- Webhooks that follow the bodies of types, and their marks (values/template_choice.sql).
+
+-- Returns the types with a body that a subscription asks for and has no template for, whoever owns them.
+create or replace function rowbell.type_bodies_wanted(target rowbell.subscriptions)
+returns table (type text, owner name, body text)
+language sql stable
+begin atomic
+  select * from rowbell.types_with_body() t
+   where exists (select from unnest((target).types) as pattern where rowbell.type_matches(pattern, t.type))
+     and rowbell.template_own((target).settings, t.type) is null;
+end;
+
+-- Returns the settings of a subscription with or without the mark. One that had it keeps it while its owner has any
+-- body, because it may still have jobs of a type that it no longer asks for.
+create or replace function rowbell.settings_marked(target rowbell.subscriptions, was_marked boolean default false)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if not rowbell.follows_types(target) or rowbell.has_own_template(target.settings) then
+    return target.settings;
+  end if;
+  target.types := case when was_marked then '{*}' else target.types end;
+  return case when exists (select from rowbell.type_bodies_wanted(target) t where t.owner = target.owner)
+              then target.settings || '{"format": "template"}' else target.settings - 'format' end;
+end $$;
+
+-- Marks a webhook when it is stored. The lock is that of routes_of_subscription, for the same reason. The trigger's
+-- name sorts it before the others, which read the settings.
+create or replace function rowbell.mark_of_subscription() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  perform pg_advisory_xact_lock_shared(:LOCK_PUBLICATION, 0);
+  new.settings := rowbell.settings_marked(
+    new, old.settings ->> 'format' = 'template' and not rowbell.has_own_template(old.settings));
+  return new;
+end $$;
+create or replace trigger a_mark_of_subscription before insert or update of types, owner, keeps_body
+  on rowbell.subscriptions for each row when (new.kind = 'webhook') execute function rowbell.mark_of_subscription();
+
+-- Corrects the marks of a role's webhooks, after one of its types has gained or lost a body. It writes only those whose
+-- mark is wrong. A change of a webhook locks its row before it takes the advisory lock, so the first pass does too. The
+-- second finds the webhooks that were added meanwhile.
+create or replace function rowbell.marks_renew(of_owner name) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  for pass in 1 .. 2 loop
+    exit when rowbell.is_rehearsal();
+    perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0) where pass = 2;
+    update rowbell.subscriptions s set keeps_body = s.keeps_body, settings = s.settings   -- the triggers do the work
+     where s.owner = of_owner and s.settings <> rowbell.settings_marked(s, s.settings ? 'format');
+  end loop;
+end $$;
+
+-- A type takes its body along to a new owner.
+create or replace function rowbell.marks_of_heir() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.marks_renew(new.owner) from rowbell.types_with_body() t where t.type = new.type;
+  return null;
+end $$;
+create or replace trigger marks_of_heir after update of owner on rowbell.event_types
+  for each row when (old.owner <> new.owner) execute function rowbell.marks_of_heir();
+
+-- Returns the changes with what the option follow_types implies: the webhook loses the templates that would hide the
+-- body of a type. The changes can name other templates instead.
+create or replace function rowbell.changes_following(was rowbell.subscriptions, changes jsonb) returns jsonb
+language sql stable
+return case when changes -> 'follow_types' = 'true' then jsonb_build_object('body', null, 'bodies', (
+              select jsonb_object_agg(b.key, b.value) from jsonb_each((was).settings -> 'bodies') b
+               where not exists (select from rowbell.types_with_body() t
+                                  where t.owner = (was).owner and rowbell.type_matches(b.key, t.type))))
+            else '{}' end || changes;
+
+-- Raises an error if follow_types would have no effect, or would take away a template and give none in return.
+create or replace function rowbell.following_check(
+  called text, was rowbell.subscriptions, wanted rowbell.subscriptions, changes jsonb)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.option_refuse(called, 'a webhook with format or scope_in_body cannot follow the types: '
+                                        'unset that too', 'follow_types')
+    where not rowbell.follows_types(wanted);
+  wanted.settings := wanted.settings || '{"format": "template"}';
+  perform rowbell.option_refuse(called, format(
+            '%s would get the usual body instead of its template, because role %I has no body for that type: give the '
+            'type one, or set or unset body or bodies in the same change', min(t.type), was.owner), 'follow_types')
+     from rowbell.event_types t
+    where not changes ?| '{body,bodies}' and rowbell.route_wanted(wanted, t) and not t.type ^@ 'rowbell.'
+      and rowbell.template_own(was.settings, t.type) is not null and rowbell.template_of(wanted, t.type) is null
+   having count(*) > 0;
+end $$;
+
+-- True if a template reads what only a subscription with the option context gets.
+create or replace function rowbell.template_needs_context(template text) returns boolean
+language sql stable
+return exists (select from unnest(rowbell.template_parts(template)) p
+                where p.path[1] = 'data' and p.path[2] in ('context', 'traceparent'));
+
+-- Warns if a webhook does not get the body of one of its types, or only with gaps.
+create or replace function rowbell.following_warn(called text, target rowbell.subscriptions) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  alien text;
+  gaps  text;
+begin
+  select string_agg(t.type, ', ' order by t.type) filter (where t.owner <> target.owner),
+         string_agg(t.type, ', ' order by t.type) filter (
+           where t.owner = target.owner and target.settings -> 'context' is distinct from 'true'
+             and rowbell.template_needs_context(t.body))
+    into alien, gaps
+    from rowbell.type_bodies_wanted(target) t join rowbell.event_types y on y.type = t.type
+   where y.webhook and rowbell.follows_types(target);
+  if alien is not null then
+    raise warning '%: the usual body is sent for %, because a type''s body applies only to the webhooks of its owner, '
+                  'which is not role %', called, left(alien, 300), quote_ident(target.owner)
+      using hint = 'Act as the type''s owner, or choose the usual body with the format rowbell.';
+  end if;
+  if gaps is not null then
+    raise warning '%: the body of % has null for the context, which needs the option context', called, left(gaps, 300);
+  end if;
+end $$;
+
+-- Does so when a webhook is stored. A caller that sets rowbell.templates_checked has warned once for many.
+create or replace function rowbell.following_warn_stored() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.following_warn(format('rowbell.%s_webhook', case tg_op when 'INSERT' then 'add' else 'set' end), new)
+    where (new.types, new.owner, rowbell.follows_types(new), new.settings -> 'context')
+          is distinct from (old.types, old.owner, rowbell.follows_types(old), old.settings -> 'context');
+  return null;
+end $$;
+create or replace trigger following_of_subscription after insert or update of types, owner on rowbell.subscriptions
+  for each row when (new.kind = 'webhook'
+                     and current_setting('rowbell.templates_checked', true) is distinct from 'true')
+  execute function rowbell.following_warn_stored();

@@ -1,0 +1,266 @@
+// The bodies of types (schema/contract/type_bodies.sql), and the webhooks and endpoints that follow them.
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { test } from 'node:test';
+import Ajv from 'ajv/dist/2020.js';
+import { LONG } from '../../support/long.mjs';
+import { openReceiver } from '../../support/receiver.mjs';
+import { until } from '../../support/world.mjs';
+import { HANG, shop } from './shop.mjs';
+
+const PAID = '{"event":"paid","cents":"{{data.cents}}"}', VOID = '{"event":"void"}';
+const SCHEMA = { type: 'object', properties: { cents: { type: 'integer' } } };
+const TYPES = ['bill.*', 'order.*', 'orders.*'];
+
+/**
+ * The role `you` has declared bill.paid and bill.void, and makes the links.
+ * @param {import('node:test').TestContext} t
+ * @param {boolean} delivers
+ */
+async function billing(t, delivers = true) {
+  const site = await shop(t, { delivers }), { admin } = site, receiver = await openReceiver(t);
+  const folder = mkdtempSync(`${tmpdir()}/rowbell-bodies-`);
+  t.after(() => rmSync(folder, { recursive: true }));
+  await admin("select rowbell.declare_type('bill.paid', webhook => true), rowbell.declare_type('bill.void', webhook => true)");
+  await admin("select rowbell.set_type_schema('bill.paid', $1, '{\"cents\": 1}')", SCHEMA);
+  /** @type {(...words: string[]) => {status: number | null, said: string}} */
+  const cli = (...words) => {
+    const { status, stdout, stderr } = spawnSync('rowbell', words, { env: site.env, cwd: folder, encoding: 'utf8' });
+    return { status, said: stdout + stderr };
+  };
+  /** @type {(...words: string[]) => string} */
+  const rowbell = (...words) => {
+    const { status, said } = cli(...words);
+    assert.equal(status, 0, said);
+    return said;
+  };
+  /** @type {(name: string, statement: string) => Promise<string>} the body that a write sends to this path */
+  const sent = async (name, statement) => {
+    // A dispatcher reads the changes of subscriptions in order, so it knows the others once it knows this one.
+    const probe = `probe${receiver.requests.length}`;
+    await add(probe, {}, admin, ['audit.seen']);
+    await admin("select rowbell.record('audit.seen', 'x', scope => 'acme')");
+    await until('the probe has arrived', () => receiver.requests.some(({ path }) => path === `/${probe}`));
+    await admin('select rowbell.remove_subscription($1)', probe);
+    await site.settled();
+    const from = receiver.requests.length, arrived = () => receiver.requests.slice(from).find(({ path }) => path === `/${name}`);
+    await admin(statement);
+    await until(`a request to ${name}`, arrived);
+    await site.settled();
+    return String(arrived()?.body);
+  };
+  /** @type {(name: string, options?: object, by?: typeof admin, types?: string[]) => Promise<unknown>} */
+  const add = (name, options = {}, by = admin, types = ['bill.*']) => by(
+    "select rowbell.add_webhook($1, $2, $3, 'acme', $4)", name, `${receiver.url}/${name}`, types, { allow_http: true, ...options });
+  return { ...site, cli, rowbell, sent, add,
+    /** @type {(type: string, body: string | null, by?: typeof admin) => Promise<unknown>} */
+    setBody: (type, body, by = admin) => by('select rowbell.set_type_body($1, $2)', type, body),
+    /** @type {(defaults?: object) => ReturnType<typeof site.link>} */
+    offer: (defaults = {}) => site.link('acme', { by: admin, types: TYPES, options: { defaults } }),
+    /** @type {(text: string) => void} */
+    file: text => writeFileSync(`${folder}/rowbell.yaml`, text),
+    /** @type {(name: string) => string} */
+    url: name => `${receiver.url}/${name}`,
+    /** @type {(name: string) => string | undefined} */
+    last: name => receiver.requests.findLast(({ path }) => path === `/${name}`)?.body,
+    /** @type {(name: string, type: string) => Promise<string>} */
+    preview: async (name, type) => (await admin('select rowbell.preview_body($1, $2) as body', name, type))[0].body };
+}
+
+/** @param {string} type */
+const record = type => `select rowbell.record('${type}', 'x', data => '{"cents": 5}', scope => 'acme')`;
+/** @param {string | undefined} body */
+const isUsual = body => JSON.parse(String(body)).data !== undefined;
+// What the migration does to the webhooks that it finds.
+const MAKE_OLD = "update rowbell.subscriptions set keeps_body = true where kind = 'webhook'";
+
+test('endpoints follow the bodies in the file, also for a type that a customer adds later', HANG, async t => {
+  const { admin, file, cli, rowbell, offer, url, sent, sh } = await billing(t);
+  /** @param {string} event */
+  const write = event => file(`
+tables:
+  orders: {scope: tenant, include: [total, margin]}
+types:
+  bill.paid: {webhook: true, example: {cents: 1}, body: {event: ${event}, cents: "{{data.cents}}"}}
+  order.placed: {webhook: true, from: orders, columns: [total], body: '{"order": "{{data.object}}"}'}`);
+  const acme = await offer(), at = await acme.add({ url: url('early'), types: ['bill.paid'] });
+  write('paid');
+  rowbell('apply');
+  assert.equal(await sent('early', record('bill.paid')), '{"event":"paid","cents":5}');
+  await acme.ok('change_endpoint', at, { types: ['bill.paid', 'order.placed'] });
+  assert.equal(await sent('early', "insert into orders values (1, 'acme', 25, 5)"), '{"order": {"total":25}}');
+
+  const versions = () => admin('select xmin::text from rowbell.subscriptions where customer is not null');
+  const before = await versions();
+  write('settled');
+  assert.match(cli('plan').said, /1 endpoint gets another body/);
+  rowbell('apply');
+  assert.deepEqual(await versions(), before, 'an edit writes no endpoint');
+  assert.equal(await sent('early', record('bill.paid')), '{"event":"settled","cents":5}');
+  file(sh('rowbell export'));
+  assert.equal(cli('plan').status, 0);
+});
+
+test('only the webhooks of the owner that have no template or format send it', { ...HANG, ...LONG }, async t => {
+  const { admin, app, as, add, setBody, sent, last, warnings, rowbell } = await billing(t);
+  await add('old');
+  await admin(MAKE_OLD);
+  await setBody('bill.paid', PAID);
+  await add('new');
+  await add('batched', { batch_size: 5 });
+  await add('own', { body: '{"own":1}' });
+  await add('partly', { bodies: { 'bill.void': VOID } });
+  await add('formatted', { format: 'rowbell' });
+  await add('scoped', { scope_in_body: true });
+  assert.deepEqual(warnings, []);
+  await add('alien', {}, app);
+  assert.match(warnings.join(), /the usual body is sent for bill.paid, .* not role shop/);
+  const body = await sent('new', record('bill.paid'));
+  assert.deepEqual([body, ...['batched', 'partly', 'own'].map(last)], ['{"event":"paid","cents":5}', `[${body}]`, body, '{"own":1}']);
+  assert.deepEqual(['old', 'formatted', 'scoped', 'alien'].filter(name => !isUsual(last(name))), []);
+  assert.ok(isUsual(await sent('new', record('bill.void'))));
+  assert.doesNotMatch(rowbell('export'), /format: template/);
+  assert.match(rowbell('export'), /keep the usual body.*"old"/);
+
+  for (const by of [app, await as('support')]) await assert.rejects(setBody('bill.paid', VOID, by), /must be a member of role you/);
+  await assert.rejects(setBody('orders.create', VOID), /not a declared type/);
+  await app("select rowbell.declare_type('own.type', webhook => true)");
+  await setBody('own.type', VOID, await as('blue'));
+  await add('heir', {}, admin, ['own.type']);
+  await (await as('postgres'))("select rowbell.reassign_owned('shop', 'you')");
+  assert.equal(await sent('heir', record('own.type')), VOID);
+  await setBody('bill.paid', null);
+  assert.ok(isUsual(await sent('new', record('bill.paid'))));
+});
+
+test('all that shows a body agrees with what is sent', { ...HANG, ...LONG }, async t => {
+  const { admin, offer, url, setBody, sent, last, preview, rowbell } = await billing(t);
+  await setBody('bill.paid', PAID);
+  const acme = await offer(), at = await acme.add({ url: url('acme'), types: ['bill.paid', 'orders.*'], include: ['total'] });
+  const body = await sent('acme', record('bill.paid')), example = '{"event":"paid","cents":1}';
+  const shown = async () => (await admin(`select b.* from rowbell.events e, rowbell.job_body($1, e.seq) b
+    where e.data ? 'cents'`, at.endpoint))[0];
+  assert.equal((await shown()).body, body);
+  assert.deepEqual([await preview(at.endpoint, 'bill.paid'), rowbell('subscription', 'preview', '--type', 'bill.paid').trim()],
+    [example, example]);
+  await acme.ok('send_test', at, { type: 'bill.paid' });
+  await until('the test has arrived', () => last('acme') !== body);
+  assert.equal(last('acme'), '{"event":"paid","cents":1,"test":true}');
+
+  /** @type {{type: string, body_schema: object, body_example: string}[]} */
+  const catalog = (await acme.ok('list_types')).data;
+  assert.deepEqual(catalog.filter(it => it.body_schema).map(it => [it.type, it.body_example]), [['bill.paid', example]]);
+  const documents = [['openapi'], ['asyncapi', '--subscription', at.endpoint]].map(words => JSON.parse(rowbell('generate', ...words)));
+  for (const schema of [catalog[0].body_schema, ...documents.map(it => it.components.schemas['bill.paid'])]) {
+    const fits = new Ajv({ strict: false }).compile(schema);
+    assert.deepEqual([fits(JSON.parse(body)), fits({ event: 'other', cents: 5 })], [true, false]);
+  }
+  const changed = await acme.ok('change_endpoint', at, { include: null });
+  assert.deepEqual([changed.has_fixed_body, changed.include], [false, []], 'the customer still chooses the columns of rows');
+  await setBody('bill.paid', VOID);
+  assert.match((await shown()).caveat, /the body of the type was changed/);
+
+  await acme.ok('change_endpoint', at, { state: 'paused' });
+  await admin(record('bill.paid'));
+  await until('the job is held', async () => (await admin('select from rowbell.jobs_waiting')).length === 1);
+  await acme.ok('change_endpoint', at, { types: ['orders.*'] });
+  assert.equal(await sent('acme', `select rowbell.set_subscription_state('${at.endpoint}', 'active')`), VOID,
+    'a job that outlasts its type');
+});
+
+test('a body is checked when it is saved, and when its type changes', { ...HANG, ...LONG }, async t => {
+  const { admin, as, add, setBody, file, cli, rowbell, warnings } = await billing(t, false);
+  await assert.rejects(setBody('bill.paid', '{"a": {{data}}}'), /body: it is not JSON/);
+  await assert.rejects(setBody('bill.paid', '{"a": "{{data.cent}}"}'), /bill.paid has no data.cent: the nearest is data.cents/);
+  await add('plain');
+  await setBody('bill.paid', '{"by": "{{data.context.actor}}"}');
+  assert.match(warnings.join(), /without the option context: 1/);
+  await setBody('bill.paid', PAID);
+  const renamed = JSON.stringify(SCHEMA).replace('cents', 'sum');
+  await assert.rejects(admin("select rowbell.set_type_schema('bill.paid', $1)", renamed), /has no data.cents/);
+  rowbell('type', 'declare', 'bill.paid', '--schema', renamed, '--body', '{"sum": "{{data.sum}}"}');
+  rowbell('type', 'declare', 'bill.paid', '--schema', JSON.stringify(SCHEMA), '--body', 'null');
+
+  /** @type {(column: string, path: string) => void} */
+  const write = (column, path) => file(`
+tables:
+  orders: {scope: tenant, include: [total, margin]}
+types:
+  order.changed: {webhook: true, from: orders, track: true, columns: [${column}], body: {n: "{{data.object.${column}}}"}}
+  order.new: {webhook: true, of: order.changed, operations: [create], body: {n: "{{data.object.${path}}}"}}`);
+  write('total', 'total');
+  rowbell('apply', '--no-wait');
+  assert.match(cli('type', 'declare', 'order.changed', '--columns', 'margin', '--no-wait').said, /has no data.object.total/);
+  write('margin', 'total');
+  assert.match(cli('plan').said, /order.new has no data.object.total/);
+  write('margin', 'margin');
+  rowbell('apply', '--no-wait');
+
+  await (await as('postgres'))(`insert into rowbell.heartbeats (program, id, host, pid, version, gauges, clock_offset_seconds)
+    values ('rowbell-dispatcher', 1, 'host', 1, '0.6.0', 'schema_version 68', 0)`);
+  await assert.rejects(setBody('bill.void', VOID), /a dispatcher of version 0.6.0 is running/);
+  assert.equal(cli('plan').status, 0, 'a body that stays is not refused');
+});
+
+test('webhooks of an earlier release keep their bodies until they are told to follow', { ...HANG, ...LONG }, async t => {
+  const { admin, offer, setBody, preview, file, cli, rowbell } = await billing(t, false);
+  const OLD = '{"old":1}', types = ['bill.paid', 'orders.create'];
+  const [usual, copied, general] = await Promise.all([{}, { bodies: { 'bill.*': OLD, 'orders.*': OLD } }, { body: OLD }]
+    .map(offer)).then(async links => [await links[0].add({ types }), await links[1].add({ types }), await links[2].add({ types })]
+    .map(at => at.endpoint));
+  await admin(MAKE_OLD);
+  file(`types: {bill.paid: {webhook: true, body: '${VOID}'}}`);
+  assert.match(cli('plan').said, /0 endpoints get another body[^]*3 endpoints keep their own bodies/);
+  await setBody('bill.paid', VOID);
+  const bodies = async () => {
+    const all = [];
+    for (const name of [usual, copied, general]) for (const type of types) all.push(await preview(name, type));
+    return all.map(body => isUsual(body) ? 'usual' : body);
+  };
+  const follow = ['subscription', 'set', '--all-customers', '--follow-types'];
+  cli(...follow, '--dry-run');
+  assert.deepEqual(await bodies(), ['usual', 'usual', OLD, OLD, OLD, OLD]);
+  assert.match(cli(...follow).said, /orders.create would get the usual body instead of its template/);
+  assert.deepEqual(await bodies(), [VOID, 'usual', VOID, OLD, OLD, OLD]);
+  rowbell('subscription', 'set', general, '--follow-types', '--unset', 'body');
+  assert.deepEqual((await bodies()).slice(4), [VOID, 'usual']);
+  assert.match(cli('subscription', 'set', usual, '--follow-types', '--format', 'cloudevents').said, /cannot follow the types/);
+});
+
+test('a type that a customer adds arrives as the link shows it', { ...HANG, ...LONG }, async t => {
+  const { admin, offer, setBody, preview } = await billing(t, false);
+  const OWN = '{"own":1}', LINKED = '{"linked":1}', partly = { bodies: { 'bill.paid': OWN } };
+  await setBody('bill.void', VOID);
+  for (const [first, isOld, later, expected] of /** @type {[object, boolean, object, string][]} */ ([
+    [partly, false, { bodies: { 'bill.*': LINKED } }, LINKED],
+    [partly, false, { body: LINKED }, LINKED],
+    [partly, true, {}, VOID],
+    [{ body: OWN }, false, { body: LINKED }, OWN],
+    [{ body: OWN }, false, { bodies: { 'bill.void': LINKED } }, LINKED],
+    [{}, true, { body: LINKED }, 'usual'],
+    [{}, true, { bodies: { 'bill.void': LINKED } }, LINKED],
+    [{ format: 'cloudevents' }, false, { body: LINKED }, 'usual'],
+  ])) {
+    const at = await (await offer(first)).add({ types: ['bill.paid'] });
+    if (isOld) await admin(`${MAKE_OLD} and name = $1`, at.endpoint);
+    await (await offer(later)).ok('change_endpoint', at, { types: ['bill.paid', 'bill.void'] });
+    const [paid, added] = [await preview(at.endpoint, 'bill.paid'), await preview(at.endpoint, 'bill.void')];
+    assert.deepEqual([isUsual(added) ? 'usual' : added, isUsual(paid) || paid === OWN], [expected, true], JSON.stringify([first, later]));
+  }
+});
+
+test('a webhook that is added while its type gets a body follows it', { ...HANG, ...LONG }, async t => {
+  const { admin, as, add, setBody, preview } = await billing(t, false), [adder, watcher] = [await as('you'), await as('postgres')];
+  await adder('begin');
+  await add('racing', {}, adder);
+  const setting = setBody('bill.paid', VOID);
+  await until('the body waits', async () => (await watcher(`select from pg_stat_activity
+    where datname = current_database() and wait_event = 'advisory'`)).length > 0);
+  await adder('commit');
+  await setting;
+  assert.equal(await preview('racing', 'bill.paid'), VOID);
+  assert.deepEqual(await admin("select settings ->> 'format' as format from rowbell.subscriptions where name = 'racing'"),
+    [{ format: 'template' }], 'by which dispatchers of every release ask for its bodies');
+});
