@@ -129,9 +129,11 @@ begin
   perform rowbell.portal_refuse('invalid', format('An endpoint needs %s.', r.words), r.key)
      from (values ('url', 'a URL'), ('types', 'at least one event type')) as r (key, words)
     where coalesce(given -> r.key, before -> r.key, 'null') in ('null', '""', '[]');
-  -- These two do not change by themselves, so another value is an attempt to set them.
+  -- These do not change by themselves, so another value is an attempt to set them.
   perform rowbell.portal_refuse('invalid', 'The id is not that of this endpoint, and cannot be changed.', 'id')
     where given -> 'id' <> before -> 'id';
+  perform rowbell.portal_refuse('invalid', format('The member "%s" cannot be set here.', key), key)
+     from unnest('{signature,signature_header}'::text[]) as key where given -> key <> before -> key;
   perform rowbell.portal_refuse('invalid', 'header_names cannot be changed. Set headers instead.', 'header_names')
     where given -> 'header_names' <> before -> 'header_names' and not given ? 'headers';
   select jsonb_object_agg(m.key, case
