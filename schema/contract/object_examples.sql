@@ -69,9 +69,12 @@ declare
   shown   pg_attribute;
   member  record;
 begin
-  for member in select * from jsonb_each(own -> 'properties') m where not made_up ? m.key loop
+  for member in select m.*, btrim(declared.source -> 'compute' ->> m.key) as expression
+                  from jsonb_each(own -> 'properties') m where not made_up ? m.key loop
     shown := rowbell.member_column(declared, member.key);
     made_up := made_up || jsonb_build_object(member.key, case
+      when member.expression ~ '^(true|false|0|[1-9][0-9]*)$' then member.expression::jsonb
+      when member.expression ~ '^''[^'']*''$' then to_jsonb(btrim(member.expression, ''''))
       when shown.attname is not null then coalesce(
         to_jsonb((rowbell.type_labels(rowbell.type_base(shown.atttypid)))[1]),
         rowbell.column_example(shown, member.value))
@@ -87,8 +90,8 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if attribute.attname is null or value = 'null'
      or rowbell.type_json_kind(rowbell.type_base(attribute.atttypid)) is null
-     or rowbell.column_spelling(attribute, value #>> '{}') is not null and not exists (
-          select from rowbell.column_check_lists(attribute) c where value #>> '{}' <> all (c.allowed)) then
+     or rowbell.column_spelling(attribute, value #>> '{}') is not null
+        and (nullif(rowbell.column_choices(attribute), '[]') @> value) is not false then
     return null;
   end if;
   return format('is never %s: ', left(value::text, 100)) || rowbell.column_value_fault(attribute, value);

@@ -20,17 +20,21 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if schema = '{}' then
     return coalesce((select substring(pg_get_expr(d.adbin, 0), '^''([[][]]|[{][}])''::jsonb?$')::jsonb
-                       from pg_attrdef d where d.adrelid = attribute.attrelid and d.adnum = attribute.attnum), 'null');
+                       from pg_attrdef d where d.adrelid = attribute.attrelid and d.adnum = attribute.attnum
+                        and attribute.attgenerated = ''), 'null');
   end if;
   return coalesce(rowbell.column_choices(attribute) -> 0, rowbell.schema_example(schema));
 end $$;
 
--- Returns the values that the CHECKs of a column list, as events have them.
+-- Returns the values that the CHECKs of a column list, as events have them. Printing a CHECK locks its table, and no
+-- example is worth waiting for a migration.
 create or replace function rowbell.column_choices(attribute pg_attribute) returns jsonb
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set lock_timeout = 1 as $$
 begin
   return to_jsonb(array(select spelt from rowbell.column_check_lists(attribute) c, unnest(c.allowed) as choice,
                                           rowbell.column_spelling(attribute, choice) as spelt where spelt is not null));
+exception when lock_not_available then
+  return '[]'::jsonb;
 end $$;
 
 -- Returns the schema and an example of each member that the joins give a node's object. An array has one element in

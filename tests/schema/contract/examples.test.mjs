@@ -1,6 +1,7 @@
 // The schema and the example of an object type (docs/reference/type-keys.md): what a receiver is shown is true.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import pg from 'pg';
 import { HANG, project } from '../../cli/apply/project.mjs';
 import { shop } from '../../portal/sql/shop.mjs';
 import { LONG } from '../../support/long.mjs';
@@ -12,7 +13,7 @@ const SLOW = { ...HANG, ...LONG };
 const TABLES = `create type state as enum ('draft', 'paid', 'void');
   create table orders (id int primary key, tenant text, state state not null, total int not null, paid_at timestamp(3),
     kind text not null check (kind in ('web', 'shop')), rush bool not null, note text, extra jsonb,
-    tags jsonb not null default '[]');
+    tags jsonb not null default '[]', copy jsonb generated always as (extra -> 'a') stored);
   create table lines (id int primary key, order_id int references orders, sku text not null);
   create index on lines (order_id);
   insert into orders values (1, 'acme', 'paid', 4711, now(), 'shop', true, 'real row')`;
@@ -101,14 +102,14 @@ test('a computed member is made up only if its SQL type tells what it looks like
   const p = await project(t, TABLES, { roles: false });
   const known = { status: ['new.state', 'paid'], channel: ['new.kind', 'web'], ref: ["'ord_' || new.id", 'example'],
     count: ['select count(*) from lines where order_id = new.id', 0], day: ['new.paid_at::date', '2000-01-01'],
-    skus: ['array(select sku from lines where order_id = new.id)', []] };
+    object: ["'order'", 'order'], live: ['true', true], skus: ['array(select sku from lines where order_id = new.id)', []] };
   const unknown = { cast: 'new.paid_at::text', amount: "to_char(new.total, 'FM990.00')", inner: "new.extra ->> 'at'",
     json: 'json_build_array(new.id)', done: "new.state = 'paid'", name: 'upper(new.state::text)' };
   const compute = { ...unknown, ...Object.fromEntries(Object.entries(known).map(([name, [sql]]) => [name, sql])) };
-  const { error } = await p.apply(file({ columns: ['extra'], becomes: { state: 'paid' }, compute }));
-  assert.match(error, /value of amount, cast, done, extra, inner, json, name, so/);
+  const { error } = await p.apply(file({ columns: ['extra', 'copy'], becomes: { state: 'paid' }, compute }));
+  assert.match(error, /value of amount, cast, copy, done, extra, inner, json, name, so/);
   assert.deepEqual(described(p).object, Object.fromEntries([...Object.keys(unknown).map(name => [name, null]),
-    ...Object.entries(known).map(([name, [, value]]) => [name, value]), ['extra', null]]));
+    ...Object.entries(known).map(([name, [, value]]) => [name, value]), ['extra', null], ['copy', null]]));
 
   await p.apply(file({ columns: ['total'], operations: ['delete'], join: ['lines.sku'], compute: { items: ITEMS } }));
   const { op, object, omitted } = described(p).example;
@@ -178,6 +179,19 @@ test('an example that a migration or an edit has outdated is reported', SLOW, as
   assert.deepEqual(described(p).object, { total: 'example' });
   p.sql('drop table orders cascade');
   assert.match(await findings(p), /example.note is unknown/);
+});
+
+test('an example does not wait for a migration', SLOW, async t => {
+  const p = await project(t, TABLES, { roles: false }), migration = new pg.Client(p.url);
+  await p.apply(file({ columns: ['kind', 'tags'], example: { kind: 'shop' } }));
+  await migration.connect();
+  try {
+    await migration.query('begin; lock orders');
+    const { out } = await p.exits(0, 'subscription', 'preview', '--type', 'order.paid');
+    assert.deepEqual(JSON.parse(out).data.object, { kind: 'shop', tags: [] });
+  } finally {
+    await migration.end();
+  }
 });
 
 test('a schema alone gives an example that fits it, or none', SLOW, async t => {
