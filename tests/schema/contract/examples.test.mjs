@@ -225,7 +225,9 @@ test('a type with `of` takes the example of the other, and meets its own becomes
 
 test('documents, generated types, templates and export have the same schema and example', SLOW, async t => {
   const p = await project(t, TABLES, { roles: false });
-  await p.apply(file({ ...COMPUTED, schema: SCHEMA, example: EXAMPLE }));
+  const keys = { ...COMPUTED, schema: SCHEMA, example: EXAMPLE };
+  await p.refuses(file({ ...keys, body: '"{{data.object.items[0].skew}}"' }), /nearest is data.object.items\[0\].sku/);
+  await p.apply(file(keys));
   const out = async (/** @type {string[]} */ ...words) => (await p.exits(0, ...words)).out;
   const hook = ['subscription', 'add', 'webhook', 'acme', 'https://acme.example/', '--scope', 'acme', '--type', 'order.paid'];
   assert.match((await p.exits(2, ...hook, '--body', '{"a": "{{data.object.items[0].skew}}"}')).error,
