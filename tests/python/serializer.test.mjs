@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync, readFileSync, symlinkSync } from 'node:fs';
 import { test } from 'node:test';
 import pg from 'pg';
-import { HANG } from '../schema/workers/queue.mjs';
+import { HANG, numbers } from '../schema/workers/queue.mjs';
 import { openReceiver } from '../support/receiver.mjs';
 import { blocks, psql, root } from '../support/world.mjs';
 import { application } from './application.mjs';
@@ -120,114 +120,122 @@ async function openShop(t, { command, files }) {
   };
 }
 
-for (const [language, program] of Object.entries(WORKERS)) {
-  test(`serializer: the recipe in ${language}`, HANG, async t => {
-    const shop = await openShop(t, program), { commit, expect } = shop;
-    let worker = shop.startWorker();
-    const stopWorker = () => worker.kill('SIGTERM') && worker.ended;
+async function playStory(t, program) {
+  const shop = await openShop(t, program), { commit, expect } = shop;
+  let worker = shop.startWorker();
+  const stopWorker = () => worker.kill('SIGTERM') && worker.ended;
 
-    await t.test('a transaction makes one webhook, for its tenant, also if it changes only a line', async () => {
-      await commit(`insert into shop_order values (1, 1, 'new'), (2, 2, 'open'), (3, 1, 'open');
-        insert into shop_line (order_id, sku) values (1, 'anvil'), (1, 'rope'); update shop_order set status = 'open' where id = 1`);
-      await expect('1 order.created 1 open anvil rope', '1 order.created 3 open', '2 order.created 2 open');
-      await commit(`delete from shop_line where sku = 'rope'`);
-      await expect('1 order.updated 1 open anvil');
-      await commit('update shop_order set status = status');
+  await t.test('a transaction makes one webhook, for its tenant, also if it changes only a line', async () => {
+    await commit(`insert into shop_order values (1, 1, 'new'), (2, 2, 'open'), (3, 1, 'open');
+      insert into shop_line (order_id, sku) values (1, 'anvil'), (1, 'rope'); update shop_order set status = 'open' where id = 1`);
+    await expect('1 order.created 1 open anvil rope', '1 order.created 3 open', '2 order.created 2 open');
+    await commit(`delete from shop_line where sku = 'rope'`);
+    await expect('1 order.updated 1 open anvil');
+    await commit('update shop_order set status = status');
+    await expect();
+  });
+
+  await t.test('a bulk write that is captured as a collection event', async () => {
+    await commit(`set local rowbell.capture = 'collection'; update shop_order set status = 'held' where id < 3`);
+    await expect('1 order.updated 1 held anvil', '2 order.updated 2 held');
+  });
+
+  await t.test('orders that are gone or have moved before the worker reads them', async () => {
+    await stopWorker();
+    await commit(`update shop_order set status = 'paid' where account_id = 1`);
+    await commit(`delete from shop_order where id = 3; update shop_order set account_id = 2, status = 'secret' where id = 1`);
+    worker = shop.startWorker();
+    await expect('1 order.deleted 1', '1 order.deleted 3', '2 order.created 1 secret anvil');
+  });
+
+  await t.test('an order that moves while the serializer reads it', async () => {
+    await shop.closeGate();
+    await commit(`update shop_order set status = 'leaving' where id = 1`);
+    await shop.untilAtGate(1);
+    await commit(`update shop_order set account_id = 1, status = 'open' where id = 1; update shop_line set sku = 'secret'`);
+    await shop.openGate();
+    await expect('1 order.created 1 open secret', '2 order.deleted 1');
+  });
+
+  await t.test('a slow job is not overtaken by the next one of its order', async () => {
+    await shop.closeGate();
+    await commit(`update shop_order set status = 'first' where id = 1`);
+    await shop.untilAtGate(1);
+    await commit(`update shop_order set status = 'second' where id = 1`);
+    await commit(`update shop_order set status = 'beside' where id = 2`);
+    await shop.untilAtGate(2);
+    assert.equal(await shop.value(`select count(*)::int from rowbell.job_states where state = 'running'`), 2);
+    await shop.openGate();
+    const requests = (await shop.delivered()).filter(({ path }) => path === '/1');
+    assert.deepEqual(requests.map(({ body }) => JSON.parse(body).order.status), ['first', 'second']);
+    assert.ok(requests[0].headers['webhook-id'] < requests[1].headers['webhook-id']);
+  });
+
+  for (const [fate, signal] of [['is killed', 'SIGKILL'], ['stalls beyond its lease', 'SIGSTOP']]) {
+    await t.test(`one webhook, if the worker ${fate}`, async () => {
+      const former = worker;
+      await shop.closeGate();
+      await commit(`update shop_order set status = '${signal}' where id = 2`);
+      await shop.untilAtGate(1);
+      former.kill(signal);
+      shop.expireLeases();
+      worker = shop.startWorker();
+      await shop.openGate();
+      await expect(`2 order.updated 2 ${signal}`);
+      former.kill('SIGCONT');
+      former.kill('SIGTERM'); // it finishes its handler first
+      await former.ended;
       await expect();
     });
+  }
 
-    await t.test('a bulk write that is captured as a collection event', async () => {
-      await commit(`set local rowbell.capture = 'collection'; update shop_order set status = 'held' where id < 3`);
-      await expect('1 order.updated 1 held anvil', '2 order.updated 2 held');
-    });
-
-    await t.test('orders that are gone or have moved before the worker reads them', async () => {
-      await stopWorker();
-      await commit(`update shop_order set status = 'paid' where account_id = 1`);
-      await commit(`delete from shop_order where id = 3; update shop_order set account_id = 2, status = 'secret' where id = 1`);
-      worker = shop.startWorker();
-      await expect('1 order.deleted 1', '1 order.deleted 3', '2 order.created 1 secret anvil');
-    });
-
-    await t.test('an order that moves while the serializer reads it', async () => {
-      await shop.closeGate();
-      await commit(`update shop_order set status = 'leaving' where id = 1`);
-      await shop.untilAtGate(1);
-      await commit(`update shop_order set account_id = 1, status = 'open' where id = 1; update shop_line set sku = 'secret'`);
-      await shop.openGate();
-      await expect('1 order.created 1 open secret', '2 order.deleted 1');
-    });
-
-    await t.test('a slow job is not overtaken by the next one of its order', async () => {
-      await shop.closeGate();
-      await commit(`update shop_order set status = 'first' where id = 1`);
-      await shop.untilAtGate(1);
-      await commit(`update shop_order set status = 'second' where id = 1`);
-      await commit(`update shop_order set status = 'beside' where id = 2`);
-      await shop.untilAtGate(2);
-      assert.equal(await shop.value(`select count(*)::int from rowbell.job_states where state = 'running'`), 2);
-      await shop.openGate();
-      const requests = (await shop.delivered()).filter(({ path }) => path === '/1');
-      assert.deepEqual(requests.map(({ body }) => JSON.parse(body).order.status), ['first', 'second']);
-      assert.ok(requests[0].headers['webhook-id'] < requests[1].headers['webhook-id']);
-    });
-
-    for (const [fate, signal] of [['is killed', 'SIGKILL'], ['stalls beyond its lease', 'SIGSTOP']]) {
-      await t.test(`one webhook, if the worker ${fate}`, async () => {
-        const former = worker;
-        await shop.closeGate();
-        await commit(`update shop_order set status = '${signal}' where id = 2`);
-        await shop.untilAtGate(1);
-        former.kill(signal);
-        shop.expireLeases();
-        worker = shop.startWorker();
-        await shop.openGate();
-        await expect(`2 order.updated 2 ${signal}`);
-        former.kill('SIGCONT');
-        former.kill('SIGTERM'); // it finishes its handler first
-        await former.ended;
-        await expect();
-      });
+  await t.test('a job that fails holds up only its order, and a requeue sends it', async () => {
+    const poisoned = async (status, message) => {
+      await commit(`update shop_order set status = ${status} where id = 1`);
+      await expect();
+      const seq = await shop.value(`select event_seq from rowbell.job_states where state = 'poisoned'`);
+      assert.match(await shop.run(`rowbell job show serializer ${seq}`), message);
+    };
+    for (const [status, message] of [
+      ["'broken'", /cannot serialize/], ["'raw [NaN]'", /invalid input syntax for type json/],
+      [String.raw`'raw ["\u0000"]'`, /unsupported Unicode escape sequence/],
+    ]) {
+      await poisoned(status, message);
+      await commit(`update shop_order set status = 'good', total = total + 1`);
+      await expect('2 order.updated 2 good');
+      await shop.run(requeue);
+      await expect('1 order.updated 1 good secret', '1 order.updated 1 good secret');
     }
+    await poisoned("repeat('x', 300000)", /the data of 'order.updated' has \d+ bytes, more than 262144/);
+    await shop.run(`${raiseLimit}; ${requeue}`);
+    await expect(`1 order.updated 1 ${'x'.repeat(300000)} secret`);
+  });
 
-    await t.test('a job that fails holds up only its order, and a requeue sends it', async () => {
-      const poisoned = async (status, message) => {
-        await commit(`update shop_order set status = ${status} where id = 1`);
-        await expect();
-        const seq = await shop.value(`select event_seq from rowbell.job_states where state = 'poisoned'`);
-        assert.match(await shop.run(`rowbell job show serializer ${seq}`), message);
-      };
-      for (const [status, message] of [
-        ["'broken'", /cannot serialize/], ["'raw [NaN]'", /invalid input syntax for type json/],
-        [String.raw`'raw ["\u0000"]'`, /unsupported Unicode escape sequence/],
-      ]) {
-        await poisoned(status, message);
-        await commit(`update shop_order set status = 'good', total = total + 1`);
-        await expect('2 order.updated 2 good');
-        await shop.run(requeue);
-        await expect('1 order.updated 1 good secret', '1 order.updated 1 good secret');
-      }
-      await poisoned("repeat('x', 300000)", /the data of 'order.updated' has \d+ bytes, more than 262144/);
-      await shop.run(`${raiseLimit}; ${requeue}`);
-      await expect(`1 order.updated 1 ${'x'.repeat(300000)} secret`);
-    });
+  await t.test('JSON arrives as the table says', async () => {
+    const rows = [...readFileSync(root + PAGE, 'utf8').matchAll(/^\| `([[{].*?)` \| `(.*?)` \|/gm)];
+    assert.equal(rows.length, 4);
+    for (const [, written, arriving] of rows) {
+      await commit(`update shop_order set status = 'raw ${written}' where id = 1`);
+      assert.deepEqual((await shop.delivered()).map(({ body }) => body), [`{"event":"order.updated","order":${arriving}}`]);
+    }
+  });
 
-    await t.test('JSON arrives as the table says', async () => {
-      const rows = [...readFileSync(root + PAGE, 'utf8').matchAll(/^\| `([[{].*?)` \| `(.*?)` \|/gm)];
-      assert.equal(rows.length, 4);
-      for (const [, written, arriving] of rows) {
-        await commit(`update shop_order set status = 'raw ${written}' where id = 1`);
-        assert.deepEqual((await shop.delivered()).map(({ body }) => body), [`{"event":"order.updated","order":${arriving}}`]);
-      }
-    });
+  await t.test('TRUNCATE', async () => {
+    await commit(`update shop_order set status = 'last'`);
+    await expect('1 order.updated 1 last secret', '2 order.updated 2 last');
+    await commit('truncate shop_line');
+    await expect('1 order.updated 1 last');
+    await commit('truncate shop_order cascade');
+    await expect('1 order.deleted 1', '2 order.deleted 2');
+  });
 
-    await t.test('TRUNCATE', async () => {
-      await commit(`update shop_order set status = 'last'`);
-      await expect('1 order.updated 1 last secret', '2 order.updated 2 last');
-      await commit('truncate shop_line');
-      await expect('1 order.updated 1 last');
-      await commit('truncate shop_order cascade');
-      await expect('1 order.deleted 1', '2 order.deleted 2');
-    });
+  await t.test('a statement with more rows than a batch', async () => {
+    const ids = numbers(1200);
+    await commit(`insert into shop_order select n, 2, 'imported' from generate_series(1, ${ids.length}) n`);
+    await expect(...ids.map(id => `2 order.created ${id} imported`));
   });
 }
+
+test('serializer: the recipe in Django', HANG, t => playStory(t, WORKERS.Django));
+test('serializer: the recipe in Python', HANG, t => playStory(t, WORKERS.Python));
+test('serializer: the recipe in Node', HANG, t => playStory(t, WORKERS.Node));
