@@ -35,7 +35,7 @@ const WORKERS = {
 from django.conf import settings
 from django.core.management import execute_from_command_line
 settings.configure(INSTALLED_APPS=["rowbell.django", "shop"], DEFAULT_AUTO_FIELD="django.db.models.AutoField",
-                   DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"]}})
+                   DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"], "CONN_MAX_AGE": 600}})
 execute_from_command_line()`,
       'shop/__init__.py': '',
       'shop/models.py': `from django.db import models
