@@ -87,7 +87,7 @@ async function openShop(t, { command, files }) {
   q.atEnd(() => gate.end());
   q.sql(TABLES);
   await q.run(`rowbell apply; rowbell subscription set serializer --retry 10ms
-    for n in 1 2; do rowbell subscription add webhook account$n ${url}/$n --allow-http --scope $n --type 'order.*' --ordered --body '{"event":"{{type}}","order":"{{data}}"}'; done`);
+    for n in 1 2; do rowbell subscription add webhook account$n ${url}/$n --allow-http --scope $n --type 'order.*' --ordered; done`);
   q.start('exec rowbell-relay');
   q.start('exec rowbell-dispatcher --allow-egress 127.0.0.1');
 

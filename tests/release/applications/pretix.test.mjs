@@ -93,7 +93,7 @@ test('pretix: orders and items arrive through its own serializers, as its API sh
   await site.addRowbell(besideTests('pretix_serializer.yaml'), [], {});
   for (const [organizer, scope] of Object.entries(ORGANIZERS)) {
     await site.run('rowbell', 'subscription', 'add', 'webhook', organizer, `${url}/${organizer}`, '--allow-http',
-      '--scope', scope, '--type', 'order.*,item.*', '--type-header', 'x-event', '--body', '"{{data}}"');
+      '--scope', scope, '--type', 'order.*,item.*', '--type-header', 'x-event');
   }
   const worker = site.start('env', `PYTHONPATH=${root}python`, PYTHON, '-B', besideTests('pretix_worker.py'));
 

@@ -14,11 +14,11 @@ types:
     track: true
     scope: events.organizer_id
     columns: [id, name, default_price, active]
-  order.created: {webhook: true}
-  order.updated: {webhook: true}
-  order.deleted: {webhook: true}
-  item.created: {webhook: true}
-  item.updated: {webhook: true}
-  item.deleted: {webhook: true}
+  order.created: &public {webhook: true, body: '"{{data}}"'}
+  order.updated: *public
+  order.deleted: *public
+  item.created: *public
+  item.updated: *public
+  item.deleted: *public
 subscriptions:
   serializer: {kind: worker, types: [order.written, item.written], ordered: true, keep_answers: true}
