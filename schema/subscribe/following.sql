@@ -42,12 +42,14 @@ create or replace trigger a_mark_of_subscription before insert or update of type
 -- second finds the webhooks that were added meanwhile.
 create or replace function rowbell.marks_renew(of_owner name) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  has_any constant boolean := exists (select from rowbell.types_with_body() t where t.owner = of_owner);
 begin
   for pass in 1 .. 2 loop
     exit when rowbell.is_rehearsal();
     perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0) where pass = 2;
     update rowbell.subscriptions s set keeps_body = s.keeps_body, settings = s.settings   -- the triggers do the work
-     where s.owner = of_owner and s.settings <> rowbell.settings_marked(s, s.settings ? 'format');
+     where s.owner = of_owner and (s.settings ? 'format') <> has_any and s.settings <> rowbell.settings_marked(s);
   end loop;
 end $$;
 

@@ -65,6 +65,8 @@ async function billing(t, delivers = true) {
     url: name => `${receiver.url}/${name}`,
     /** @type {(name: string) => string | undefined} */
     last: name => receiver.requests.findLast(({ path }) => path === `/${name}`)?.body,
+    /** @type {(name: string) => string[]} */
+    received: name => receiver.requests.filter(({ path }) => path === `/${name}`).map(({ body }) => body),
     /** @type {(name: string, type: string) => Promise<string>} */
     preview: async (name, type) => (await admin('select rowbell.preview_body($1, $2) as body', name, type))[0].body };
 }
@@ -115,7 +117,7 @@ test('only the webhooks of the owner that have no template or format send it', {
   await add('formatted', { format: 'rowbell' });
   await add('scoped', { scope_in_body: true });
   assert.deepEqual(warnings, []);
-  await add('alien', {}, app);
+  await add('alien', { bodies: { 'bill.void': VOID } }, app);
   assert.match(warnings.join(), /the usual body is sent for bill.paid, .* not role shop/);
   const body = await sent('new', record('bill.paid'));
   assert.deepEqual([body, ...['batched', 'partly', 'own'].map(last)], ['{"event":"paid","cents":5}', `[${body}]`, body, '{"own":1}']);
@@ -168,6 +170,18 @@ test('all that shows a body agrees with what is sent', { ...HANG, ...LONG }, asy
   await acme.ok('change_endpoint', at, { types: ['orders.*'] });
   assert.equal(await sent('acme', `select rowbell.set_subscription_state('${at.endpoint}', 'active')`), VOID,
     'a job that outlasts its type');
+});
+
+test('a backfill of a tracked type has its body', { ...HANG, ...LONG }, async t => {
+  const { admin, add, file, rowbell, last, received } = await billing(t);
+  await admin("insert into orders values (1, 'acme', 25, 5)");
+  file(`
+tables: {orders: {scope: tenant, include: [total, margin]}}
+types: {order.saved: {webhook: true, from: orders, track: true, columns: [total], body: {op: "{{data.op}}", n: "{{data.object.total}}"}}}`);
+  rowbell('apply');
+  await add('plain', { backfill: true }, admin, ['order.saved']);
+  await until('the backfill has ended', () => last('plain')?.includes('rowbell.backfill.done'));
+  assert.deepEqual(received('plain').slice(0, -1), ['{"op":"read","n":25}']);
 });
 
 test('a body is checked when it is saved, and when its type changes', { ...HANG, ...LONG }, async t => {
@@ -263,4 +277,20 @@ test('a webhook that is added while its type gets a body follows it', { ...HANG,
   assert.equal(await preview('racing', 'bill.paid'), VOID);
   assert.deepEqual(await admin("select settings ->> 'format' as format from rowbell.subscriptions where name = 'racing'"),
     [{ format: 'template' }], 'by which dispatchers of every release ask for its bodies');
+});
+
+test('a thousand endpoints get a first body, and follow, each in one command', { ...HANG, ...LONG }, async t => {
+  const { admin, setBody, rowbell } = await billing(t, false);
+  const following = async () => (await admin(`select count(*)::int as n from rowbell.subscriptions s
+    where rowbell.template_of(s, 'bill.paid') = $1`, VOID))[0].n;
+  await admin(`update rowbell.installation set most_per_owner = 5000;
+    set rowbell.templates_checked = true;
+    select rowbell.add_webhook('ep_' || n, 'https://hooks.example', '{bill.paid}', n::text,
+                               case when n > 1000 then '{"body": "{}"}' else '{}' end::jsonb) from generate_series(1, 2000) n;
+    update rowbell.subscriptions set customer = scope, keeps_body = settings ? 'body' where kind = 'webhook';
+    reset rowbell.templates_checked`);
+  await setBody('bill.paid', VOID);
+  assert.equal(await following(), 1000);
+  rowbell('subscription', 'set', '--all-customers', '--follow-types');
+  assert.equal(await following(), 2000);
 });

@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { LONG, SLOW } from '../../support/long.mjs';
+import { openReceiver } from '../../support/receiver.mjs';
 import {
   assertAllDelivered, assertCallsKept, assertFollowsDdl, assertRekeys, assertRowsKept, doubtfulMappings, migrateLine, MODES, openShop, readRows,
   stopWithoutComplaints,
@@ -200,6 +201,30 @@ test('the processes of the last release work on the new schema', { skip }, async
       await assertKeepsHouse(shop);
     });
   }
+});
+
+test('a webhook of the last release keeps its body, and its dispatcher sends that of a type to a new one', { skip }, async t => {
+  const old = await buildRelease(LAST), shop = await openShop(t, LAST, MODES['without roles']), receiver = await openReceiver(t);
+  const add = name => shop.sql('app', `select rowbell.add_webhook('${name}', '${receiver.url}/${name}', '{bill.paid}',
+    options => '{"allow_http": true}', all_scopes => true)`);
+  const setBody = body => shop.sql('app', `select rowbell.set_type_body('bill.paid', '${body}')`);
+  const send = async () => {
+    receiver.requests.length = 0;
+    await shop.sql('app', "select rowbell.record('bill.paid', 'bills/1')");
+    await eventually(() => assert.equal(receiver.requests.length, 2));
+    return ['/earlier', '/later'].map(name => JSON.parse(receiver.requests.find(({ path }) => path === name).body).type);
+  };
+  await shop.sql('app', "select rowbell.declare_type('bill.paid', webhook => true)");
+  await add('earlier');
+  await shop.rowbell('admin', migrateLine(shop));
+  await add('later');
+  await setBody('{"type": "paid"}');
+  shop.build = old;
+  await shop.start('relay');
+  await shop.start('dispatcher');
+  assert.deepEqual(await send(), ['bill.paid', 'paid']);
+  await eventually(async () => assert.equal((await shop.values('app', "select 1 from rowbell.processes where program ~ 'dispatcher'")).length, 1));
+  await assert.rejects(setBody('{}'), /a dispatcher of version .* is running/);
 });
 
 // Takes the logins of the processes and the operator out of their groups, and grants them each privilege instead.

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
 import { blocks, psql, until } from '../../support/world.mjs';
+import { LONG } from '../../support/long.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
 import { poolerStart } from '../workers/queue.mjs';
 import { shards } from './shards.mjs';
@@ -212,6 +213,25 @@ test('under one key, the old sealed password cannot be sent to another host from
   assert.match((await move(0, eu, us, ACME)).warnings.join(), /nothing in the target shows that .* is its key/);
   await assert.rejects(us.rows(`select rowbell.set_broker('bus', $1)`, { url: 'redis://other.example:6379', secret: sealed }),
     /was stored for another destination/);
+});
+
+test('an endpoint moves only if it gets the same bodies in the target', { ...HANG, ...LONG }, async t => {
+  const { eu, us, move } = await shards(t, { roles: true }, ['', '']);
+  const BODY = '{"event":"paid"}';
+  for (const shard of [eu, us]) await shard.rows(`select rowbell.declare_type('bill.paid', webhook => true)`);
+  await eu.rows(`select rowbell.add_webhook(name, 'https://ann.example', '{bill.paid}', 'acme') from unnest('{new,old}'::text[]) name`);
+  await eu.rows(`select rowbell.set_webhook('old', '{"follow_types": false}')`);
+  /** @type {(status: number, here: string | null, there: string | null) => Promise<string>} */
+  const problems = async (status, here, there) => {
+    await eu.rows(`select rowbell.set_type_body('bill.paid', $1)`, here);
+    await us.rows(`select rowbell.set_type_body('bill.paid', $1)`, there);
+    return (await move(status, eu, us, ACME)).problems.join('\n');
+  };
+  assert.match(await problems(1, BODY, '{}'), /^.*new: in the target it would not get the body of type bill.paid.*$/);
+  assert.match(await problems(1, null, BODY), /^.*new: only in the target would it get the body of type bill.paid.*$/);
+  await problems(0, BODY, BODY);
+  assert.deepEqual(await us.rows(`select rowbell.preview_body(name, 'bill.paid') = $1 from unnest('{new,old}'::text[]) name`, BODY),
+    [true, false]);
 });
 
 test('the plan refuses what the target cannot take, and warns of what stays', HANG, async t => {

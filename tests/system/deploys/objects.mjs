@@ -27,7 +27,7 @@ export async function checkObjects(site, { id, tenant, customer, status, total, 
   await commit(`delete from lines where order_id = ${key} and sku = 'anvil'`, 'update', ['rope']);
   const payments = new Map(site.requests
     .filter(({ path, body }) => path === '/objects' && body.type === PAID_TYPE && body.data.key === String(key))
-    .map(({ body }) => [body.id, body.data.object]));
+    .map(({ body }) => [body.id, body.payment])); // a member of the type's body
   assert.deepEqual([...payments.values()], [{ id: key }]);
 
   const received = [...site.requests, ...await site.messages()];

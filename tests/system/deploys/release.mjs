@@ -65,7 +65,8 @@ export function fileOf({ columns, name: published, hook, formerHook, keepsNames,
     file.tables.orders.net = true;
     if (keepsNames) file.tables.orders.include.push(entry('customer'));
     file.tables.lines = keepsNames ? { include: ['order_id'] } : {}; // apply derives the link
-    file.types[PAID_TYPE] = { webhook: true, from: published, becomes: { status: 'paid' }, columns: ['id'] };
+    file.types[PAID_TYPE] = { webhook: true, from: published, becomes: { status: 'paid' }, columns: ['id'],
+      body: '{"id": "{{id}}", "type": "{{type}}", "data": "{{data}}", "payment": "{{data.object}}"}' };
     file.types[OBJECT_TYPE] = { webhook: true, from: published, columns: ['status', 'total'], join: ['customers.name', 'lines[order_id].sku'] };
     file.subscriptions.objects = { ...webhook('/objects'), types: [OBJECT_TYPE, PAID_TYPE], include: undefined, backfill: undefined };
   }
