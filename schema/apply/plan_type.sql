@@ -44,7 +44,7 @@ create or replace function rowbell.plan_read_type(type text, given jsonb) return
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   own     constant jsonb :=
-    '{"description": "string", "webhook": "boolean", "schema": "object", "example": "object", "body": "string"}';
+    '{"description": "string", "webhook": "boolean", "schema": "object", "example": "object", "body": "string"}'::jsonb;
   source  jsonb;
   options jsonb;
 begin

@@ -52,20 +52,17 @@ end $$;
 create or replace function rowbell.type_body_check_changed() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-  if current_setting('rowbell.templates_checked', true) = 'true' then
-    null;
-  elsif tg_table_name = 'type_schemas' then
-    perform rowbell.type_body_check('rowbell.set_type_schema', new.type);
-  else
-    perform rowbell.type_body_check('rowbell.set_type_source', t.type) from rowbell.event_types t
-      where t.id = new.type_id;
+  if current_setting('rowbell.templates_checked', true) is distinct from 'true' then
+    perform rowbell.type_body_check(tg_argv[0], t.type)
+       from jsonb_to_record(to_jsonb(new)) as changed (type text, type_id int)   -- each table has one of the two
+       join rowbell.event_types t on t.type = changed.type or t.id = changed.type_id;
   end if;
   return null;
 end $$;
 create or replace trigger body_of_type after insert or update of schema on rowbell.type_schemas
-  for each row execute function rowbell.type_body_check_changed();
+  for each row execute function rowbell.type_body_check_changed('rowbell.set_type_schema');
 create or replace trigger body_of_type after insert or update of source on rowbell.object_types
-  for each row execute function rowbell.type_body_check_changed();
+  for each row execute function rowbell.type_body_check_changed('rowbell.set_type_source');
 
 -- Raises an error if a body has a wrong form, or is new while an older dispatcher runs.
 create or replace function rowbell.type_body_check_form(type_name text, body text) returns void
