@@ -71,6 +71,7 @@ table_migrations = [
   '0070_stranded_changes.sql',
   '0071_readings.sql',
   '0072_type_bodies.sql',
+  '0073_erasures.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

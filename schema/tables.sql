@@ -1040,6 +1040,15 @@ create table rowbell.type_bodies (
                                                         -- When it was last set or removed.
 );
 
+-- The erasures that have begun and not ended.
+create table rowbell.erasures (
+  began_at timestamptz not null,                        -- When it began.
+  scope    text,                                        -- Its tenant; NULL for any.
+  subject  text,                                        -- Its subject; NULL for any.
+  digest   bytea                                        -- A salted hash of its texts, by which a repeat is known; NULL without a text.
+);
+alter table rowbell.erasures replica identity full;
+
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (
   name            text primary key,                     -- The name of the file, without its extension.
@@ -1170,21 +1179,31 @@ create type rowbell.erasure as (
   scope         text,                                   -- The tenant, as rowbell.scope_of stores it; NULL for any.
   subject       text,                                   -- The subject; NULL for any.
   row_subject   text,                                   -- The same as row events spell it, with a percent-encoded key.
-  is_forced     boolean,                                -- Whether it also cancels undelivered deletes.
+  is_forced     boolean,                                -- Whether it also cancels the jobs that it protects.
   began_at      timestamptz,                            -- When it began.
   phases        text[],                                 -- The present phase and those after it; empty at the end.
   before_seq    bigint,                                 -- The phase continues below this seq; NULL at its beginning.
   lowest_seq    bigint,                                 -- The oldest event that it has counted.
-  waiting_since timestamptz,                            -- Since when the step has waited for a lock or a tracker.
+  waiting_since timestamptz,                            -- Since when the step has waited for a lock, or for a change that is under way.
   has_events    boolean,                                -- Whether the count has found an event, also one that was erased before.
   tenants       text[],                                 -- Some tenants of its events.
-  unscoped      text[],                                 -- The names of the values that events without a scope have.
+  unscoped      text[],                                 -- The names of the values that events without a scope keep.
   abandoned     int[],                                  -- The trackers that lose their copies and jobs of these roots.
   events        bigint,                                 -- How many events it has counted, or after the confirmation erased.
   jobs          bigint,                                 -- How many open jobs they had.
   running       bigint,                                 -- How many of these jobs were being sent.
   deletes       bigint,                                 -- How many of these jobs were deletes.
-  named_deletes text[]                                  -- The first of those, for a message.
+  has_text      boolean,                                -- Whether it selects only what has a text of rowbell.erasure_hold.
+  patient_until timestamptz,                            -- Until then it waits for changes that are under way.
+  known_seq     bigint,                                 -- Builders must have read the changes up to this seq.
+  after_copy    text[],                                 -- The tracker and the key after which the search of copies continues.
+  groups        jsonb,                                  -- The number of its events for each type and tenant.
+  newest        bigint,                                 -- How many of its jobs had the last state of a subject.
+  named_jobs    text[],                                 -- The first jobs that it protects, for a message.
+  stale         int[],                                  -- The subscriptions and builders that lose a last state.
+  holders       int[],                                  -- The trackers with copies of rows that still have the text.
+  related       text[],                                 -- The types whose stored objects were read from the table of its subject.
+  unbuilt       text[]                                  -- Some subjects without a scope whose values a job still needs.
 );
 
 -- What the documents of a table have: see schema/documents/.

@@ -7,23 +7,47 @@
 #include "cli/line/progress.h"
 #include "cli/line/question.h"
 #include "cli/sql.h"
+#include "common/base/text_file.h"
 #include "common/db/db_row.h"
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
-enum { STEP_ERASURE, STEP_PHASE, STEP_EVENTS, STEP_SEQ }; // the columns of erase_step.sql
-enum { NAMES_SHOWN = 20 };
+enum { STEP_ERASURE, STEP_PHASE, STEP_EVENTS, STEP_SEQ, BEGIN_HOLD }; // the columns of erase_step.sql, erase_begin.sql
+enum { NAMES_SHOWN = 20, TEXTS_MOST_BYTES = 8192 };
 
-// Runs steps until the phase `last` is next; NULL means the end. *step is the latest result, also after a failure.
-static bool run_steps(struct cli *cli, PGresult **step, const char *last, const char *verb, struct error *ret_error) {
+#define INCOMPLETE "the erasure is incomplete, so run it again"
+
+struct erasure {
+    struct cli *cli;
+    PGresult *step;      // the latest, also after a failure
+    struct buffer texts; // of --text-file
+    int64_t hold;        // the function that takes them; 0 without texts
+};
+
+// Runs a statement about the erasure. Its texts last only for one transaction, and are no parameter, which the server
+// might log.
+static bool query(struct erasure *erasure, const struct db_statement *statement, PGresult **ret_result,
+                  struct error *ret_error) {
+    struct cli *cli = erasure->cli;
+    return (!erasure->hold || (cli_script(cli, "begin isolation level read committed", ret_error) &&
+                               cli_call_unlogged(cli, erasure->hold, buffer_cstr(&erasure->texts), ret_error))) &&
+           cli_query(cli, statement, DB_VALUES(db_text(erasure->step, 0, STEP_ERASURE)), ret_result, ret_error) &&
+           (!erasure->hold || cli_script(cli, "commit", ret_error));
+}
+
+// Runs steps until the phase `last` is next; NULL means the end.
+static bool run_steps(struct erasure *erasure, const char *last, const char *verb, struct error *ret_error) {
     bool ok = true;
-    while (ok && db_text(*step, 0, STEP_PHASE) && !(last && strcmp(db_text(*step, 0, STEP_PHASE), last) == 0)) {
+    const char *phase = NULL;
+    while (ok && (phase = db_text(erasure->step, 0, STEP_PHASE)) && !(last && strcmp(phase, last) == 0)) {
         PGresult *next = NULL;
-        ok = cli_query(cli, &sql_erase_step, DB_VALUES(db_text(*step, 0, STEP_ERASURE)), &next, ret_error);
-        if (ok) {
-            PQclear(*step);
-            *step = next;
+        ok = query(erasure, &sql_erase_step, &next, ret_error);
+        if (next) {
+            PQclear(erasure->step);
+            erasure->step = next;
             const char *seq = db_text(next, 0, STEP_SEQ);
             progress_show("%" PRId64 " events %s%s%s", db_int64(next, 0, STEP_EVENTS), verb, seq ? ", at event " : "",
                           seq ? seq : "");
@@ -33,21 +57,26 @@ static bool run_steps(struct cli *cli, PGresult **step, const char *last, const 
     return ok;
 }
 
-static int64_t count_of(const json_object *report, const char *name) {
-    return json_object_get_int64(json_object_object_get(report, name));
+static void on_signal(int number) {
+    static const char words[] = "\nrowbell: interrupted: " INCOMPLETE "\n";
+    ssize_t ignored = write(STDERR_FILENO, words, sizeof words - 1);
+    (void)ignored;
+    raise(number); // with its default action again
 }
 
-static void print_counts(const json_object *report, bool is_done) {
-    int64_t events = count_of(report, "events"), jobs = count_of(report, "jobs");
-    printf("%" PRId64 " event%s %s, %" PRId64 " open job%s %s\n", events, events == 1 ? "" : "s",
-           is_done ? "erased" : "to erase", jobs, jobs == 1 ? "" : "s", is_done ? "cancelled" : "to cancel");
-    if (count_of(report, "deletes") > 0) {
-        printf("deletes among these jobs, of which their receivers will not learn: %" PRId64 "\n",
-               count_of(report, "deletes"));
+// After SIGKILL, only doctor can tell.
+static void announce_interruptions(void) {
+    static const int numbers[] = {SIGHUP, SIGINT, SIGTERM};
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+        struct sigaction was;
+        if (sigaction(numbers[i], NULL, &was) == 0 && was.sa_handler != SIG_IGN) { // as under nohup
+            sigaction(numbers[i], &(struct sigaction){.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND}, NULL);
+        }
     }
-    if (count_of(report, "running") > 0) {
-        printf("jobs that were being sent, and may still arrive: %" PRId64 "\n", count_of(report, "running"));
-    }
+}
+
+static int64_t count_of(const json_object *report, const char *name) {
+    return json_object_get_int64(json_object_object_get(report, name));
 }
 
 static void print_names(const json_object *names) {
@@ -62,6 +91,41 @@ static void print_names(const json_object *names) {
     putchar('\n');
 }
 
+static void print_groups(const json_object *groups) {
+    size_t count = json_object_array_length(groups);
+    for (size_t i = 0; i < count && i < NAMES_SHOWN; i++) {
+        const json_object *group = json_object_array_get_idx(groups, i);
+        const char *type = json_object_get_string(json_object_object_get(group, "type"));
+        const char *scope = json_object_get_string(json_object_object_get(group, "scope"));
+        printf("%8" PRId64 "  ", count_of(group, "events"));
+        output_text(type ? type : "a removed type");
+        fputs(scope ? " of " : " without a scope", stdout);
+        output_text(scope ? scope : "");
+        putchar('\n');
+    }
+    if (count > NAMES_SHOWN) {
+        printf("          and %zu more, which --json lists\n", count - NAMES_SHOWN);
+    }
+}
+
+static void print_counts(const json_object *report, bool is_done) {
+    int64_t events = count_of(report, "events"), jobs = count_of(report, "jobs");
+    printf("%" PRId64 " event%s %s, %" PRId64 " open job%s %s\n", events, events == 1 ? "" : "s",
+           is_done ? "erased" : "to erase", jobs, jobs == 1 ? "" : "s", is_done ? "cancelled" : "to cancel");
+    print_groups(json_object_object_get(report, "groups"));
+    if (count_of(report, "deletes") > 0) {
+        printf("deletes among these jobs, of which their receivers will not learn: %" PRId64 "\n",
+               count_of(report, "deletes"));
+    }
+    if (count_of(report, "running") > 0) {
+        printf("jobs that were being sent, and may still arrive: %" PRId64 "\n", count_of(report, "running"));
+    }
+    if (json_object_array_length(json_object_object_get(report, "stale")) > 0) {
+        puts("these receivers miss a last state, so they stay stale and may keep the values:");
+        print_names(json_object_object_get(report, "stale"));
+    }
+}
+
 static void print_remains(const json_object *report) {
     const json_object *remains = json_object_object_get(report, "remains");
     puts("\nwhat this command cannot reach:");
@@ -74,37 +138,66 @@ static void print_remains(const json_object *report) {
     }
 }
 
-static bool print_report(struct cli *cli, const PGresult *step, bool as_json, struct error *ret_error) {
+static bool print_report(struct erasure *erasure, struct error *ret_error) {
     PGresult *result = NULL;
-    if (!cli_query(cli, &sql_erase_report, DB_VALUES(db_text(step, 0, STEP_ERASURE)), &result, ret_error)) {
-        return false;
-    }
-    if (as_json) {
+    bool ok = query(erasure, &sql_erase_report, &result, ret_error);
+    if (ok && erasure->cli->json) {
         output_json(output_json_verbatim(db_text(result, 0, 0)));
-    } else {
+    } else if (ok) {
         json_object *report = json_tokener_parse(db_text(result, 0, 0));
-        print_counts(report, !db_text(step, 0, STEP_PHASE));
+        const char *next = json_object_get_string(json_object_object_get(report, "next_command"));
+        print_counts(report, !db_text(erasure->step, 0, STEP_PHASE));
         print_remains(report);
+        if (next) {
+            fputs("\nTo erase a person from the events of other subjects too, give their address or name to:\n  ",
+                  stdout);
+            output_text(next);
+            putchar('\n');
+        }
         json_object_put(report);
     }
     PQclear(result);
-    return true;
+    return ok;
 }
 
-static bool confirm(struct cli *cli, const PGresult *counted, struct error *ret_error) {
-    if (!print_report(cli, counted, cli->json, ret_error)) {
+static bool confirm(struct erasure *erasure, struct error *ret_error) {
+    if (!print_report(erasure, ret_error)) {
         return false;
     }
-    if (cli->json || !question_can_be_asked()) {
+    if (erasure->cli->json || !question_can_be_asked()) {
         return error_set(ret_error, ERROR_USAGE, "nothing was erased: add --yes to confirm");
     }
     return question_ask("\nErase these events?") || error_set(ret_error, ERROR_CANCELLED, "nothing was erased");
 }
 
-static bool begin(struct cli *cli, PGresult **ret_step, struct error *ret_error) {
-    const char *force = option_given(cli, "force") ? "true" : "false";
-    if (cli_query(cli, &sql_erase_begin, DB_VALUES(option_value(cli, "scope"), option_value(cli, "subject"), force),
-                  ret_step, ret_error)) {
+static bool check_flags(const struct cli *cli, struct error *ret_error) {
+    bool has_scope = option_given(cli, "scope"), all_scopes = option_given(cli, "all-scopes");
+    if (option_given(cli, "text-file")) {
+        return has_scope != all_scopes ||
+               error_set(ret_error, ERROR_USAGE, "--text-file needs either --scope or --all-scopes");
+    }
+    if (all_scopes) {
+        return error_set(ret_error, ERROR_USAGE, "--all-scopes needs --text-file");
+    }
+    return has_scope || option_given(cli, "subject") ||
+           error_set(ret_error, ERROR_USAGE, "give --scope, --subject, or both");
+}
+
+static bool read_texts(const char *path, struct buffer *ret_texts, struct error *ret_error) {
+    if (strcmp(path, "-") == 0 && question_can_be_asked()) {
+        fputs("The text to erase, such as an address: ", stderr);
+    }
+    return text_file_read_given(path, TEXTS_MOST_BYTES, ret_texts, ret_error) || error_wrap(ret_error, "--text-file");
+}
+
+static bool begin(struct erasure *erasure, struct error *ret_error) {
+    struct cli *cli = erasure->cli;
+    bool has_text = option_given(cli, "text-file");
+    if (cli_query(cli, &sql_erase_begin,
+                  DB_VALUES(option_value(cli, "scope"), option_value(cli, "subject"),
+                            option_given(cli, "force") ? "t" : "f", has_text ? "t" : "f"),
+                  &erasure->step, ret_error)) {
+        erasure->hold = has_text ? db_int64(erasure->step, 0, BEGIN_HOLD) : 0;
         return true;
     }
     if (strcmp(ret_error->sqlstate, "42501") == 0) { // the usual advice is to become an operator
@@ -115,19 +208,23 @@ static bool begin(struct cli *cli, PGresult **ret_step, struct error *ret_error)
     return false;
 }
 
+static bool erase(struct erasure *erasure, struct error *ret_error) {
+    return run_steps(erasure, NULL, "erased", ret_error) || error_wrap(ret_error, INCOMPLETE);
+}
+
 bool run_event_erase(struct cli *cli, struct error *ret_error) {
-    if (!option_given(cli, "scope") && !option_given(cli, "subject")) {
-        return error_set(ret_error, ERROR_USAGE, "give --scope, --subject, or both");
+    struct erasure erasure = {.cli = cli};
+    const char *path = option_value(cli, "text-file");
+    bool is_dry = option_given(cli, "dry-run");
+    bool ok = check_flags(cli, ret_error) && (!path || read_texts(path, &erasure.texts, ret_error)) &&
+              cli_connect(cli, CONNECT_FOR_WORK, ret_error);
+    if (!is_dry) {
+        announce_interruptions();
     }
-    PGresult *step = NULL;
-    bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) && begin(cli, &step, ret_error) &&
-              run_steps(cli, &step, "confirm", "counted", ret_error);
-    if (ok && !option_given(cli, "dry-run")) {
-        ok = (option_given(cli, "yes") || confirm(cli, step, ret_error)) &&
-             (run_steps(cli, &step, NULL, "erased", ret_error) ||
-              error_wrap(ret_error, "the erasure is not complete, so run it again"));
-    }
-    ok = ok && print_report(cli, step, cli->json, ret_error);
-    PQclear(step);
+    ok = ok && begin(&erasure, ret_error) && run_steps(&erasure, "confirm", "counted", ret_error) &&
+         (is_dry || ((option_given(cli, "yes") || confirm(&erasure, ret_error)) && erase(&erasure, ret_error))) &&
+         print_report(&erasure, ret_error);
+    PQclear(erasure.step);
+    buffer_free(&erasure.texts);
     return ok;
 }

@@ -12,33 +12,34 @@
 #include <stdlib.h>
 
 static bool replay(struct cli *cli, const char *since, const char *until, const char *rate, struct error *ret_error) {
-    enum { QUEUED, LAST_SEQ, BEGAN_AT };
+    enum { QUEUED, LAST_SEQ, BEGAN_AT, ERASED };
     static const struct scan scan = {.noun = "events", .verb = "queued"};
     struct buffer buffer = {0};
     const char *types = patterns_array(cli, "type", &buffer);
     const char *dry_run = option_given(cli, "dry-run") ? "t" : "f", *again = option_given(cli, "again") ? "t" : "f";
     const char *after = "0", *began_at = NULL; // views of the last result
     PGresult *last = NULL;
-    int64_t queued = 0;
+    struct scan_count count = {0};
     bool ok = true;
     while (ok && after) {
         PGresult *result = NULL;
         ok = cli_query(
             cli, &sql_replay,
-            DB_VALUES(cli->arguments[0], since, until, after, dry_run, again, types, rate, began_at, DB_INT(queued)),
+            DB_VALUES(cli->arguments[0], since, until, after, dry_run, again, types, rate, began_at, DB_INT(count.changed)),
             &result, ret_error);
         PQclear(last);
         last = result;
         if (ok) {
-            queued += db_int64(result, 0, QUEUED);
+            count.changed += db_int64(result, 0, QUEUED);
+            count.erased += db_int64(result, 0, ERASED);
             after = db_text(result, 0, LAST_SEQ);
             began_at = db_text(result, 0, BEGAN_AT);
-            progress_show("%lld %s", (long long)queued, scan.noun);
+            progress_show("%lld %s", (long long)count.changed, scan.noun);
         }
     }
     PQclear(last);
     buffer_free(&buffer);
-    return scan_report(cli, &scan, queued, ok, ret_error);
+    return scan_report(cli, &scan, count, ok, ret_error);
 }
 
 bool run_replay(struct cli *cli, struct error *ret_error) {

@@ -122,18 +122,24 @@ bool scan_list(struct cli *cli, const struct scan *scan, struct error *ret_error
 
 // ---- changes
 
-bool scan_report(const struct cli *cli, const struct scan *scan, int64_t count, bool ok, struct error *error) {
+bool scan_report(const struct cli *cli, const struct scan *scan, struct scan_count count, bool ok, struct error *error) {
     bool dry_run = option_given(cli, "dry-run");
     progress_clear();
     if (ok && cli->json) {
         json_object *json = json_object_new_object();
-        json_object_object_add(json, scan->verb, json_object_new_int64(count));
+        json_object_object_add(json, scan->verb, json_object_new_int64(count.changed));
+        if (count.erased > 0) {
+            json_object_object_add(json, "erased", json_object_new_int64(count.erased));
+        }
         json_object_object_add(json, "dry_run", json_object_new_boolean(dry_run));
         output_json(json);
     } else if (ok) {
-        printf("%lld %s %s%s\n", (long long)count, scan->noun, dry_run ? "would be " : "", scan->verb);
-    } else if (count > 0 && !dry_run) {
-        error_wrap(error, "%lld %s were %s, then", (long long)count, scan->noun, scan->verb);
+        printf("%lld %s %s%s\n", (long long)count.changed, scan->noun, dry_run ? "would be " : "", scan->verb);
+        if (count.erased > 0) {
+            printf("erased events that cannot be sent again: %lld\n", (long long)count.erased);
+        }
+    } else if (count.changed > 0 && !dry_run) {
+        error_wrap(error, "%lld %s were %s, then", (long long)count.changed, scan->noun, scan->verb);
     }
     return ok;
 }
@@ -141,7 +147,7 @@ bool scan_report(const struct cli *cli, const struct scan *scan, int64_t count, 
 struct change {
     struct cli *cli;
     const struct scan *scan;
-    int64_t count;
+    struct scan_count count;
     struct error *error;
 };
 
@@ -156,11 +162,13 @@ static bool change_in_steps(struct change *change, struct filter *filter) {
         uint64_t began_ms = clock_ms();
         ok = step(cli, scan, filter, CHANGE_ROWS, &cursor, &result, change->error);
         int64_t changed = ok ? db_int64(result, 0, 0) : 0;
-        change->count += changed;
+        int erased = ok ? PQfnumber(result, "erased") : -1;
+        change->count.changed += changed;
+        change->count.erased += erased >= 0 ? db_int64(result, 0, erased) : 0;
         // While every row matches, a step need not look further than it can change.
         filter->values[FILTER_STEP_ROWS] = changed == CHANGE_ROWS ? change_rows : search_rows;
         PQclear(result);
-        progress_show("%lld %s", (long long)change->count, scan->noun);
+        progress_show("%lld %s", (long long)change->count.changed, scan->noun);
         if (cursor.length > 0 && !option_given(cli, "dry-run")) {
             poll(NULL, 0, (int)(clock_ms() - began_ms)); // leaves time for other subscriptions' deliveries
         }
@@ -184,7 +192,7 @@ static bool change_rows_of(void *arg, const char *listed) {
 bool scan_change_quietly(struct cli *cli, const struct scan *scan, int64_t *count, struct error *ret_error) {
     struct change change = {.cli = cli, .scan = scan, .error = ret_error};
     bool ok = change_rows_of(&change, NULL);
-    *count += change.count;
+    *count += change.count.changed;
     return ok;
 }
 

@@ -12,6 +12,10 @@ struct scan {
     const char *noun, *verb; // of a change: "jobs", "requeued"
 };
 
+struct scan_count {
+    int64_t changed, erased; // a step returns the second in a column of that name
+};
+
 // Prints one page of the selected rows.
 bool scan_list(struct cli *cli, const struct scan *scan, struct error *ret_error);
 // Changes all selected rows and prints their number. Without a filter or --all, it fails with ERROR_USAGE.
@@ -20,4 +24,4 @@ bool scan_change(struct cli *cli, const struct scan *scan, struct error *ret_err
 bool scan_change_quietly(struct cli *cli, const struct scan *scan, int64_t *count, struct error *ret_error);
 
 // Ends a change. Prints the count, or adds it to the error if ok is false. Returns ok.
-bool scan_report(const struct cli *cli, const struct scan *scan, int64_t count, bool ok, struct error *error);
+bool scan_report(const struct cli *cli, const struct scan *scan, struct scan_count count, bool ok, struct error *error);

@@ -290,16 +290,7 @@ static bool send_lines(struct import *import, json_object *const *lines, int cou
         json_object_array_add(batch, line_to_send(import, lines[i], db_text(places, i, 0)));
     }
     const char *text = json_object_to_json_string_ext(batch, JSON_C_TO_STRING_PLAIN);
-    PQArgBlock argument = {.len = (int)strlen(text), .u.ptr = (void *)text};
-    int answer = 0, answer_bytes = 0;
-    PGresult *held = PQfn(import->cli->conn, (int)db_int64(places, 0, 1), &answer, &answer_bytes, true, &argument, 1);
-    bool ok = PQresultStatus(held) == PGRES_COMMAND_OK;
-    if (!ok && PQstatus(import->cli->conn) == CONNECTION_OK && held) {
-        cli_error_from_result(held, ret_error);
-    } else if (!ok) {
-        error_set(ret_error, ERROR_CONNECT, "the connection to the database was lost: try again");
-    }
-    PQclear(held);
+    bool ok = cli_call_unlogged(import->cli, db_int64(places, 0, 1), text, ret_error);
     PQclear(places);
     json_object_put(batch);
     return ok;

@@ -162,6 +162,20 @@ bool cli_query_brin(struct cli *cli, const struct db_statement *statement, int v
                            values, ret_result, ret_error);
 }
 
+bool cli_call_unlogged(struct cli *cli, int64_t function_oid, const char *text, struct error *ret_error) {
+    PQArgBlock argument = {.len = (int)strlen(text), .u.ptr = (void *)text};
+    int answer = 0, answer_bytes = 0;
+    PGresult *result = PQfn(cli->conn, (int)function_oid, &answer, &answer_bytes, true, &argument, 1);
+    bool ok = PQresultStatus(result) == PGRES_COMMAND_OK;
+    if (!ok && PQstatus(cli->conn) == CONNECTION_OK && result) {
+        cli_error_from_result(result, ret_error);
+    } else if (!ok) {
+        error_set(ret_error, ERROR_CONNECT, "the connection to the database was lost: try again");
+    }
+    PQclear(result);
+    return ok;
+}
+
 bool cli_script(struct cli *cli, const char *sql, struct error *ret_error) {
     return take_result(cli, PQexec(cli->conn, sql), NULL, ret_error);
 }

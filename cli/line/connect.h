@@ -35,6 +35,9 @@ bool cli_query_brin(struct cli *cli, const struct db_statement *statement, int v
 // Like cli_query, after a statement that changes a setting for the transaction.
 bool cli_query_after(struct cli *cli, const char *setting, const struct db_statement *statement, int value_count,
                      const char *const *values, PGresult **ret_result, struct error *ret_error);
+// Calls a function from text to int through libpq's fast path, whose argument the server never logs. Unlike the
+// others, it needs an open transaction, which a pooler keeps on one session.
+bool cli_call_unlogged(struct cli *cli, int64_t function_oid, const char *text, struct error *ret_error);
 // Runs several statements without parameters and discards their rows.
 bool cli_script(struct cli *cli, const char *sql, struct error *ret_error);
 // Fills an error from a failed result: its message and hint, with a remedy where there is a usual one.

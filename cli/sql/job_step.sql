@@ -69,5 +69,6 @@ next as (
 found_by_subscription as (
   select s.name, s.kind, array_agg(j.event_seq) as seqs
     from found j join rowbell.subscriptions s on s.id = j.subscription_id
+   where j.last_class is distinct from 'erased'
    group by s.name, s.kind
 )

@@ -86,13 +86,13 @@ static const char *shown(const char *path) {
     return (plain && like_a_path) || access(path, F_OK) == 0 ? path : "(the value, which must be the path of a file)";
 }
 
-enum extent { FIRST_LINE, TRIMMED_LINES, UNTRIMMED_LINES };
+enum extent { FIRST_LINE, GIVEN_LINES, TRIMMED_LINES, UNTRIMMED_LINES };
 
 static bool read_text(const char *path, size_t most, enum extent extent, struct buffer *ret_text,
                       struct error *ret_error) {
     bool one_line = extent == FIRST_LINE;
     size_t raw_most = 4 * most + 4096; // UTF-16 and blanks take more room than the result
-    bool is_stdin = one_line && strcmp(path, "-") == 0, complete = false;
+    bool is_stdin = (one_line || extent == GIVEN_LINES) && strcmp(path, "-") == 0, complete = false;
     int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC), failure = fd < 0 ? errno : 0;
     struct buffer raw = {0};
     char chunk[4096];
@@ -140,4 +140,9 @@ bool text_file_read_untrimmed(const char *path, size_t most, struct buffer *ret_
 
 bool text_file_read_line(const char *path, size_t most, struct buffer *ret_line, struct error *ret_error) {
     return read_text(path, most, FIRST_LINE, ret_line, ret_error);
+}
+
+bool text_file_read_given(const char *path, size_t most, struct buffer *ret_text, struct error *ret_error) {
+    bool is_typed = strcmp(path, "-") == 0 && isatty(STDIN_FILENO);
+    return read_text(path, most, is_typed ? FIRST_LINE : GIVEN_LINES, ret_text, ret_error);
 }

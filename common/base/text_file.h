@@ -14,3 +14,5 @@ bool text_file_read_untrimmed(const char *path, size_t most, struct buffer *ret_
 // Only the first line that is not empty, without its end; "" if there is none. The path "-" is standard input, which
 // need not end after that line.
 bool text_file_read_line(const char *path, size_t most, struct buffer *ret_line, struct error *ret_error);
+// As text_file_read, but the path "-" is standard input. Of a terminal, it reads only one line.
+bool text_file_read_given(const char *path, size_t most, struct buffer *ret_text, struct error *ret_error);

@@ -86,25 +86,27 @@ export function remove({ id, url }) {
 /** @param {Endpoint} endpoint */
 export function replay({ id }) {
   // A long range takes several requests. After a failure, the same range continues at its cursor.
-  let progress = { range: "", queued: 0, cursor: undefined };
+  let progress = { range: "", queued: 0, erased: 0, cursor: undefined };
   const queuedEvents = () => `${progress.queued.toLocaleString()} ${progress.queued === 1 ? "event" : "events"}`;
 
   /** @param {FormData} values */
   async function action(values) {
     const [since, until] = ["since", "until"].map((name) => (values.get(name) ? new Date(`${values.get(name)}`) : undefined));
     const range = { since, until, again: values.has("again") };
-    if (progress.range !== JSON.stringify(range)) progress = { range: JSON.stringify(range), queued: 0, cursor: undefined };
+    if (progress.range !== JSON.stringify(range)) progress = { range: JSON.stringify(range), queued: 0, erased: 0, cursor: undefined };
     try {
       do {
-        const { queued, next_cursor } = await request("POST", `${endpointPath(id)}/replay`, { ...range, cursor: progress.cursor });
+        const { queued, erased = 0, next_cursor } = await request("POST", `${endpointPath(id)}/replay`, { ...range, cursor: progress.cursor });
         progress.queued += queued;
+        progress.erased += erased;
         progress.cursor = next_cursor;
       } while (progress.cursor);
     } catch (error) {
       if (error instanceof Problem && progress.cursor) error.message += ` The replay stopped after ${queuedEvents()}.`;
       throw error;
     }
-    toast(progress.queued > 0 ? `${queuedEvents()} will be sent.` : "There is nothing to send in this period.");
+    const skipped = progress.erased > 0 ? ` Erased events that cannot be sent: ${progress.erased}.` : "";
+    toast((progress.queued > 0 ? `${queuedEvents()} will be sent.` : "There is nothing to send in this period.") + skipped);
   }
   openDialog("Replay events", [
     paragraph("This sends the events of a period that failed, or that this endpoint missed."),

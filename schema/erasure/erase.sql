@@ -1,4 +1,4 @@
--- Erases the values of a scope or a subject, step by step. erase_phases.sql lists the phases.
+-- Erases the values of a scope, a subject or a person, step by step. erase_phases.sql lists the phases.
 
 -- Does the next step of an erasure, and returns the erasure after it. Dispatchers end the jobs of many tenants in one
 -- statement, which may wait for this step. So a step that would wait for a lock itself is undone, and tried again.
@@ -9,20 +9,24 @@ set jit = off as $$
 declare
   after rowbell.erasure;
 begin
+  perform rowbell.refuse('rowbell.erase_events', 'this transaction lacks the text')
+    where erasure.has_text and rowbell.has_erased_text('') is null;
   if erasure.waiting_since is not null then
     perform pg_sleep(0.1);
   end if;
   after := case erasure.phases[1]
-    when 'trackers' then rowbell.erase_await_trackers(erasure)
+    when 'builders' then rowbell.erase_await_builders(erasure)
+    when 'search' then rowbell.erase_search_copies(erasure)
     when 'count' then rowbell.erase_count(erasure)
-    when 'confirm' then rowbell.erasure_next_phase(
-      jsonb_populate_record(erasure, '{"events": 0, "jobs": 0, "running": 0, "deletes": 0}'))
+    when 'related' then rowbell.erase_find_related(erasure)
+    when 'confirm' then rowbell.erase_confirm(erasure)
     when 'copies' then rowbell.erase_copies(erasure)
     when 'events' then rowbell.erase_some(erasure, coalesce(erasure.lowest_seq, 9223372036854775807))
     -- A builder's transaction may have begun before the erasure.
     when 'recent' then rowbell.erase_some(erasure, rowbell.seq_before(erasure.began_at - interval '1 minute'))
-    when 'answers' then rowbell.erase_old_answers(erasure) end;
-  after.waiting_since := case when after.phases[1] = 'trackers' then after.waiting_since end;
+    when 'answers' then rowbell.erase_old_answers(erasure)
+    when 'end' then rowbell.erase_end(erasure) end;
+  after.waiting_since := null;
   return after;
 exception when lock_not_available or deadlock_detected then
   erasure.waiting_since := coalesce(erasure.waiting_since, clock_timestamp());
@@ -48,7 +52,14 @@ begin
   loop
     commit;
     set transaction isolation level read committed;
-    erasure := rowbell.erase_step(erasure);
+    begin
+      erasure := rowbell.erase_step(erasure);
+    exception when others or query_canceled then
+      if pg_catalog.array_position(erasure.phases, 'confirm') is null then
+        raise warning 'rowbell.erase_events: the erasure is incomplete, so call it again';
+      end if;
+      raise;
+    end;
   end loop;
   result := rowbell.erasure_report(erasure);
 end $$;

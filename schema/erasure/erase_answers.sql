@@ -59,8 +59,38 @@ begin
   perform rowbell.erase_attempts(places);
 end $$;
 
--- Erases some answers of the scope's own subscriptions. Attempts are kept longer than events, and only the subscription
--- tells whose they are after that.
+-- True unless an attempt is known to be another tenant's. Attempts are kept longer than events.
+create or replace function rowbell.attempt_may_be_of(tenant text, subscription int, of_seq bigint) returns boolean
+language sql stable
+return (tenant <> coalesce(
+          (select s.scope from rowbell.subscriptions s where s.id = subscription),
+          (select rowbell.scope_tenant(e.scope) from rowbell.events e where e.seq = of_seq))) is not true;
+
+-- Erases the answers that have the text, for the events from `lowest` to below `before`. A receiver can quote what it
+-- has fetched itself, so the event need not have the text. A batch's answer may be any tenant's.
+create or replace function rowbell.erase_answers_with_text(tenant text, lowest bigint, before bigint) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  with gone as (
+    delete from rowbell.answers k
+     where k.event_seq >= lowest and k.event_seq < before and rowbell.has_erased_text(rowbell.answer_text(k))
+       and rowbell.attempt_may_be_of(tenant, k.subscription_id, case when k.answer is not null then k.event_seq end)
+    returning k.*)
+  delete from rowbell.shared_answers s using gone g
+   where (s.started_at, s.subscription_id) = (g.started_at, g.subscription_id) and s.guarded
+     and g.event_seq = any (s.seqs);
+  perform rowbell.erase_attempts(array(
+    select a.ctid from rowbell.attempts_stored a
+     where a.event_seq >= lowest and a.event_seq < before
+       and case when rowbell.has_erased_text(concat_ws(' ', a.error, a.response_head, (
+                       select string_agg(s.answer, ' ') from rowbell.shared_answers s
+                        where (s.started_at, s.subscription_id) = (a.started_at, a.subscription_id) and not s.guarded)))
+                then rowbell.attempt_may_be_of(tenant, a.subscription_id,
+                                               case when a.batch_offsets is null then a.event_seq end) end));
+end $$;
+
+-- Erases some answers that no selected event leads to: those that have the text, or else those of the scope's own
+-- subscriptions. Only the subscription tells whose an attempt is after its event was pruned.
 create or replace function rowbell.erase_old_answers(erasure rowbell.erasure) returns rowbell.erasure
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -68,13 +98,18 @@ declare
   own    constant int[] := array(select s.id from rowbell.subscriptions s where s.scope = erasure.scope);
   before constant bigint := coalesce(erasure.before_seq, 9223372036854775807);
 begin
-  if own = '{}' or erasure.subject is not null then
+  if own = '{}' and not erasure.has_text or erasure.subject is not null then
     return rowbell.erasure_next_phase(erasure);
   end if;
   erasure.before_seq := (select a.event_seq from rowbell.attempts_stored a
                           where a.event_seq < before order by a.event_seq desc offset most limit 1);
-  perform rowbell.erase_attempts(array(
-    select a.ctid from rowbell.attempts_stored a
-     where a.event_seq >= coalesce(erasure.before_seq, 0) and a.event_seq < before and a.subscription_id = any (own)));
+  if erasure.has_text then
+    perform rowbell.erase_answers_with_text(erasure.scope, coalesce(erasure.before_seq, 0), before);
+  else
+    perform rowbell.erase_attempts(array(
+      select a.ctid from rowbell.attempts_stored a
+       where a.event_seq >= coalesce(erasure.before_seq, 0) and a.event_seq < before
+         and a.subscription_id = any (own)));
+  end if;
   return case when erasure.before_seq is null then rowbell.erasure_next_phase(erasure) else erasure end;
 end $$;

@@ -1,29 +1,6 @@
 -- Says what an erasure does, and what it cannot reach. docs/reference/erasure.md lists the kinds.
 
--- Names the values that these events have: `lines.sku` for a column, `lines (context)`, the type of a recorded or an
--- object event, and `rowbell.*` for alerts.
-create or replace function rowbell.stored_value_names(seqs bigint[]) returns setof text
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return query
-    select unnest(case when table_name is not null
-                         then array(select table_name || '.' || unnest(k.names)
-                                    union all
-                                    select table_name || ' (context)' where k.has_context)
-                       when t.type ^@ 'rowbell.' then '{rowbell.*}'
-                       when k.has_data then array[t.type] end)
-      from (select distinct e.type_id, e.op, rowbell.values_names(v.stored) as names,
-                   case when rowbell.event_kind(e) = 'backfill' then e.data ->> 'table' end as read_table,
-                   (v.stored).context is not null as has_context,
-                   e.data <> '{}' and rowbell.erased_at(e.seq) is null or (v.stored).context is not null as has_data
-              from rowbell.events e left join lateral (
-                select x from rowbell.event_values x where x.event_seq = e.seq offset 0) as v (stored) on true
-             where e.seq = any (seqs)) k
-     cross join lateral (select y.type from rowbell.event_types y where y.id = k.type_id offset 0) t
-     cross join coalesce(rowbell.event_table(t.type, k.op), k.read_table) as table_name;
-end $$;
-
--- Returns the places that may still have values of the scope or the subject. `names` is NULL for one that always may.
+-- Returns the places that may still have values of what was erased. `names` is NULL for one that always may.
 create or replace function rowbell.erasure_remains(erasure rowbell.erasure)
 returns table (kind text, names text[], detail text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -33,21 +10,31 @@ begin
   return query
     select r.kind, r.names, r.detail from (values
       ('unscoped', erasure.unscoped,
-       'Events without a scope have these values. If one is personal, erase by subject, or wait for --keep-events.'),
+       case when erasure.has_text
+            then 'Events without a scope have the text, in one of these values. To erase them, give --all-scopes.'
+            else 'Events without a scope keep these values for subscribers. If one is personal, erase by subject or '
+                 'by text.' end),
+      ('unbuilt', erasure.unbuilt,
+       'A builder or an index still has a job for these rows without a scope. Erase again when it is done, or by '
+       'subject.'),
       ('related',
-       array(select distinct unnest(case when n.name = table_name then array[t.type] else array(
-                      select n.name || '.' || unnest(rowbell.included_names(rowbell.published_named(n.name)))) end)
-               from rowbell.object_types o join rowbell.event_types t on t.id = o.type_id
-              cross join rowbell.join_nodes(o.settings) n
-              where n.name = table_name or o.source ->> 'from' = table_name order by 1),
-       'The events of joined rows have these objects or values. If one is personal, erase those subjects too.'),
+       array(select unnest(erasure.related)
+             union
+             select n.name || '.' || unnest(rowbell.included_names(rowbell.published_named(n.name)))
+               from rowbell.object_types o cross join rowbell.join_nodes(o.settings) n
+              where o.source ->> 'from' = table_name and n.name <> table_name order by 1),
+       'The events of other subjects have these objects or values, which may be personal. Erase by text too.'),
       ('copies',
        array(select distinct t.type
-               from rowbell.erasure_trackers(erasure) k
+               from rowbell.erasure_builders(erasure) k
                join rowbell.built_types() o on o.subscription_id = k.id join rowbell.event_types t on t.id = o.type_id
-              where (erasure.phases = '{}' or k.id <> all (erasure.abandoned))
-                and exists (select from rowbell.erasure_copies(k.id, erasure.scope, k.key)) order by 1),
-       'These tracked types have copies of rows that still exist. Delete the rows, and erase again.'),
+              where case when erasure.has_text then k.id = any (erasure.holders)
+                         else (erasure.phases = '{}' or k.id <> all (erasure.abandoned))
+                              and exists (select from rowbell.erasure_copies(k.id, erasure.scope, k.key)) end
+              order by 1),
+       case when erasure.has_text
+            then 'These tracked types have copies of rows that still have the text. Change the rows, and erase again.'
+            else 'These tracked types have copies of rows that still exist. Delete the rows, and erase again.' end),
       ('documents',
        array(select s.name from rowbell.subscriptions s
               where s.kind || '' = 'index' and rowbell.kind_of(s) = 'index' and (s.scope <> erasure.scope) is not true
@@ -56,15 +43,17 @@ begin
       ('timers',
        array(select distinct t.type from rowbell.timers t
               where (erasure.scope is null or t.turn = hashtextextended(erasure.scope, 0) and t.scope = erasure.scope)
-                and (erasure.subject is null or t.subject in (erasure.subject, erasure.row_subject)) order by 1),
+                and (erasure.subject is null or t.subject in (erasure.subject, erasure.row_subject))
+                and case when erasure.has_text then rowbell.has_erased_text(concat_ws(' ', t.data, t.context, t.error))
+                         else true end order by 1),
        'Timers or schedules of these types have data, and will record it. Cancel them: see rowbell timer list.'),
       ('subscriptions',
        array(select s.name from rowbell.subscriptions s
-              where s.scope = erasure.scope and erasure.subject is null order by 1),
+              where s.scope = erasure.scope and erasure.subject is null and not erasure.has_text order by 1),
        'These subscriptions of the scope have URLs and secrets. Remove them.'),
       ('requests', case when not exists (select from rowbell.portal_requests) then '{}'::text[] end,
        'The portal keeps each change of an endpoint, with its URL and description, for a day.'),
-      ('answers', null,
+      ('answers', case when erasure.has_text and erasure.subject is null then '{}'::text[] end,
        case when erasure.subject is null
             then 'Answers to pruned events stay until --keep-attempts, unless their subscription has this scope.'
             else 'Answers to pruned events stay until --keep-attempts.' end),
@@ -75,11 +64,39 @@ begin
      where r.names is distinct from '{}';
 end $$;
 
+-- Returns the subscriptions that miss a subject's last state. For a builder, these are the subscribers of its types.
+create or replace function rowbell.erasure_stale(erasure rowbell.erasure) returns text[]
+language sql stable
+return array(
+  select s.name from rowbell.subscriptions s
+   where not rowbell.is_internal(s) and s.id in (
+           select unnest((erasure).stale)
+           union all
+           select r.subscription_id from rowbell.built_types() o join rowbell.routes r on r.type_id = o.type_id
+            where o.subscription_id = any ((erasure).stale)
+              and (r.scope <> rowbell.erasure_tenant(erasure)) is not true)
+   order by 1);
+
+-- Returns the words of the command that repeats an erasure.
+create or replace function rowbell.erase_command(scope text, subject text, has_text boolean) returns text[]
+language sql immutable
+return '{event,erase}'::text[]
+       || case when scope is not null then array['--scope', scope] when has_text then '{--all-scopes}' end
+       || case when subject is not null then array['--subject', subject] end
+       || case when has_text then '{--text-file,-}'::text[] end;
+
 -- Returns the result of rowbell.erase_events.
 create or replace function rowbell.erasure_report(erasure rowbell.erasure) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return jsonb_build_object(
     'events', erasure.events, 'jobs', erasure.jobs, 'running', erasure.running, 'deletes', erasure.deletes,
-    'remains', array(select to_jsonb(r) from rowbell.erasure_remains(erasure) r));
+    'newest', erasure.newest, 'stale', rowbell.erasure_stale(erasure),
+    'groups', array(
+      select jsonb_build_object('type', t.type, 'scope', g.key::jsonb -> 1, 'events', g.value)
+        from jsonb_each(erasure.groups) g left join rowbell.event_types t on t.id = (g.key::jsonb -> 0)::int
+       order by g.value desc, t.type, g.key),
+    'remains', array(select to_jsonb(r) from rowbell.erasure_remains(erasure) r),
+    'next_command', case when erasure.subject is not null and not erasure.has_text then rowbell.shell_line(
+      jsonb_build_array(rowbell.erase_command(rowbell.erasure_tenant(erasure), null, has_text => true))) end);
 end $$;

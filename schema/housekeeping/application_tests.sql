@@ -64,6 +64,7 @@ begin
   get diagnostics cleared = row_count;
   delete from rowbell.event_values;
   delete from rowbell.erased_events;
+  delete from rowbell.erasures;
   delete from rowbell.steps;
   delete from rowbell.join_steps;
   delete from rowbell.objects_made;

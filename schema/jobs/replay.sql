@@ -15,9 +15,15 @@ create or replace function rowbell.replay(
   rate float8 default null, start_at timestamptz default null)
 returns table (queued bigint, last_seq bigint, looked_at bigint)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  erased bigint;
 begin
-  return query select * from rowbell.replay_as(
+  select * into queued, last_seq, looked_at, erased from rowbell.replay_as(
     subscription, since, until, after_seq, most, dry_run, again, types, rate, start_at);
+  if erased > 0 then
+    raise warning 'rowbell.replay: erased events were skipped: %', erased;
+  end if;
+  return next;
 end $$;
 
 -- True if the subscription has a job of this event, in any state.
@@ -27,11 +33,12 @@ return exists (select from rowbell.jobs j where j.subscription_id = subscription
     or exists (select from rowbell.jobs_waiting w where w.subscription_id = subscription and w.event_seq = seq);
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
--- Does the work of rowbell.replay.
+-- Does the work of rowbell.replay. `erased` counts the events that it has skipped for that reason, also if their data
+-- can no longer tell whether the condition wants them.
 create or replace function rowbell.replay_as(
   subscription text, since timestamptz, until timestamptz, after_seq bigint, most int, dry_run boolean, again boolean,
   types text[], rate float8, start_at timestamptz, ticket text default rowbell.caller_ticket())
-returns table (queued bigint, last_seq bigint, looked_at bigint)
+returns table (queued bigint, last_seq bigint, looked_at bigint, erased bigint)
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 #variable_conflict use_variable
@@ -78,12 +85,13 @@ begin
   routed as materialized (
     select e.seq, e.type_id, e.scope, e.key, e.op, e.subject, e.data, e.occurred_at, e.fanned_out_at, e.fanout,
            rowbell.event_kind(e) as kind, rowbell.net_is_partial(e) as is_partial,
-           rowbell.may_have_document(e) and rowbell.event_is_read(e) as is_read
+           rowbell.may_have_document(e) and rowbell.event_is_read(e) as is_read,
+           (select true from rowbell.erased_events x where x.event_seq = e.seq) is not null as is_erased
       from rowbell.events e where e.ctid = any (array(select k.at from looked k where k.is_routed)))
   select (select max(k.seq) from looked k), (select count(*) from looked),
          array_agg(l.seq order by l.seq) filter (
            where l.fanned_out_at is not null and l.occurred_at >= since and (until is null or l.occurred_at < until)
-             and (not target.id = any (l.fanout) or again and not rowbell.job_exists(target.id, l.seq))
+             and (not target.id = any (l.fanout) or again and (l.is_erased or not rowbell.job_exists(target.id, l.seq)))
              and l.kind in ('row', 'collection', 'domain')
              and l.type_id not in (select t.id from rowbell.event_types t
                                     where t.type in ('rowbell.backfill.done', 'rowbell.test'))
@@ -100,12 +108,14 @@ begin
                                     where t.published_id is null or rowbell.route_wanted(target, t)))
              and (l.kind <> 'collection' or not exists (select from rowbell.ddl_skips(array[target.id], array[l.seq])))
              and not l.is_partial
-             and case when target.condition is null or on_values then true
+             and case when target.condition is null or on_values or l.is_erased then true
                       else rowbell.condition_alone(coalesce(l.data, rowbell.event_address(
                              (select t.type from rowbell.event_types t where t.id = l.type_id), l.key, l.op)),
                              target.condition) is not distinct from 'true' end)
     into last_seq, looked_at, wanted from routed l;
+  erased := coalesce(cardinality(wanted), 0);
   wanted := rowbell.events_unerased(wanted);
+  erased := erased - cardinality(wanted);
   if on_values then   -- in batches of a relay's size, because the values of a batch are held at once
     wanted := array(select v.seq from generate_series(1, cardinality(wanted), 200) as first
                      cross join rowbell.condition_verdicts(target.id, wanted[first:first + 199]) v

@@ -68,6 +68,7 @@ declare
   seqs      bigint[] := array(select distinct u from unnest(ids) u order by u);
   after_seq bigint;
   requeued  bigint := 0;
+  erased    bigint := 0;
 begin
   perform rowbell.refuse('rowbell.requeue_jobs', 'states are poisoned, cancelled, waiting and held')
     where (states <@ '{poisoned,cancelled,waiting,held}') is not true;
@@ -90,6 +91,12 @@ begin
       end if;
       exit when seqs = '{}';
       requeued := requeued + rowbell.requeue_seqs(target, seqs, since, until, dry_run is true, states, most - requeued, matching is true);
+      erased := erased + (
+        select count(*) from rowbell.jobs_waiting w
+         where 'cancelled' = any (states) and w.subscription_id = target.id and w.event_seq = any (seqs)
+           and w.last_class = 'erased'
+           and (select e.occurred_at >= coalesce(since, '-infinity') and e.occurred_at < coalesce(until, 'infinity')
+                  from rowbell.events e where e.seq = w.event_seq));
       after_seq := seqs[cardinality(seqs)];
       exit walk when requeued >= most;
       exit when ids is not null;
@@ -97,6 +104,9 @@ begin
   end loop;
   if requeued > 0 and dry_run is not true then
     perform rowbell.jobs_announce_requeue(only_id);
+  end if;
+  if erased > 0 then
+    raise warning 'rowbell.requeue_jobs: jobs of erased events were skipped: %', erased;
   end if;
   return requeued;
 end $$;

@@ -92,6 +92,7 @@ declare
   size    constant int := 2000;
   reached bigint := rowbell.input_text(given, 'cursor', '[0-9]{1,18}', 'the next_cursor of an earlier answer')::bigint;
   queued  bigint := 0;
+  erased  bigint := 0;
   step    record;
 begin
   perform rowbell.portal_refuse('invalid', 'A replay needs the time since.', 'since') where since is null;
@@ -110,8 +111,15 @@ begin
                and (w.state <> 'cancelled' or w.last_class = 'expired')),
       since, until, dry_run => false, states => '{poisoned,waiting,cancelled}', most => null, matching => true,
       ticket => rowbell.link_ticket(link));
+    erased := erased + step.erased + (   -- with `again`, the step has counted these
+      select count(*) from rowbell.jobs_waiting w cross join lateral rowbell.offer_event(link, w.event_seq) e
+       where not given @> '{"again": true}' and w.subscription_id = endpoint.id and w.event_seq > reached
+         and w.event_seq <= step.last_seq and w.last_class = 'erased'
+         and (select x.occurred_at >= since and (x.occurred_at < until) is not false from rowbell.events x
+               where x.seq = w.event_seq));
     reached := case when step.looked_at = size then step.last_seq end;
     exit when reached is null or queued >= size or clock_timestamp() > stop_at;
   end loop;
-  return jsonb_build_object('queued', queued, 'next_cursor', reached::text);
+  return jsonb_build_object('queued', queued, 'next_cursor', reached::text)
+         || jsonb_strip_nulls(jsonb_build_object('erased', nullif(erased, 0)));
 end $$;

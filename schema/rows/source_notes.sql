@@ -24,3 +24,8 @@ language plpgsql stable set search_path = pg_catalog, pg_temp set enable_seqscan
 begin
   return (select n.sources from rowbell.source_notes n where n.digest = reference #>> '{}' limit 1);
 end $$;
+
+-- The same, but `given` may also be the sources themselves, as in a plan and in rows from before schema 66.
+create or replace function rowbell.sources_of(given jsonb) returns jsonb
+language sql stable
+return case jsonb_typeof(given) when 'string' then rowbell.sources_noted(given) else given end;

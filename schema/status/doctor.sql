@@ -18,6 +18,7 @@ begin atomic
       from (select * from rowbell.doctor_events()
             union all select * from rowbell.doctor_timers()
             union all select * from rowbell.doctor_moves()
+            union all select * from rowbell.doctor_erasures()
             union all select * from rowbell.doctor_publications()
             union all select * from rowbell.doctor_writes()
             union all select * from rowbell.doctor_processes()
@@ -98,6 +99,7 @@ begin atomic
     ('index mapping', '', 'warning', false, false, 'If the index must be made again, first pause the subscription, delete the index in the engine, and resume.'),
     ('timers cannot fire', '', 'warning', false, false, 'Fix the cause, or cancel them. They are tried again within an hour: see docs/events/timers.md.'),
     ('set by two roles', '', 'warning', false, false, 'Cancel one of each, or give it another name if both are meant: see docs/events/timers.md, "Several logins".'),
+    ('erasure is incomplete', '', 'warning', false, false, 'Unless it is running now, run it again as the schema''s owner.'),
     ('move is unfinished', '', 'warning', false, false, 'Unless it is running now, run this with ROWBELL_TARGET_DATABASE_URL: see docs/operations/moving-tenants.md.'),
     ('move is unfinished', 'target', 'warning', false, false, 'Unless it is running now, run this in that installation, with this one as its target: see docs/operations/moving-tenants.md.'),
     ('tenant has moved', '', 'notice', false, false, 'With ROWBELL_TARGET_DATABASE_URL, this removes those that have no undelivered jobs.'),

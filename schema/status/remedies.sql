@@ -11,17 +11,6 @@ language sql immutable
 return row(sql, shell, command, test, subscription, relation, options, deletes, shared, mend, variant,
            quote)::rowbell.remedy;
 
--- Writes commands of the CLI for a shell: [["migrate", "--owner", "my app"]] becomes rowbell migrate --owner 'my app'.
--- Applications choose some of the words, and operators paste the line. The names of findings are always quoted.
-create or replace function rowbell.shell_line(commands jsonb) returns text
-language sql immutable strict
-return (select string_agg(
-                 case when w.place > 1 then ' ' when c.place > 1 then ' && rowbell ' else 'rowbell ' end
-                 || case when w.word ~ '^[A-Za-z0-9_.,-]+$' and c.words ->> w.place::int - 2 <> '--finding' then w.word
-                         else '''' || replace(w.word, '''', '''\''''') || '''' end, '' order by c.place, w.place)
-          from jsonb_array_elements(commands) with ordinality as c (words, place)
-         cross join jsonb_array_elements_text(c.words) with ordinality as w (word, place));
-
 -- Returns the class of the jobs that a remedy selects, or NULL if it selects any.
 create or replace function rowbell.remedy_class(remedy rowbell.remedy) returns text
 language sql immutable

@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { psql, until } from '../../support/world.mjs';
-import { namesOf, openShop } from './shop.mjs';
+import { namesOf, openShop, refused } from './shop.mjs';
 
 const VALUES = { include: ['email'], keep_answers: true };
 // What no erasure of a scope reaches in this shop while the order exists.
@@ -13,13 +14,6 @@ const leftOf = (shop, tenant) => Object.entries(shop.dumped(`${tenant}-(?!sku)`)
 const marksSent = shop => shop.requests.splice(0).flatMap(({ body }) => body.match(/MARK-[\w-]+/g) ?? []);
 const jobsOf = (shop, name) => shop.column(`select j.state || coalesce(' ' || j.last_class, '') from rowbell.job_states j
   join rowbell.subscriptions s on s.id = j.subscription_id where s.name = '${name}' order by j.event_seq`);
-
-function refused(shop, words, status, message) {
-  const before = shop.dumped(''), result = shop.run('event', 'erase', ...words);
-  assert.match(result.stderr, message);
-  assert.equal(result.status, status);
-  assert.deepEqual(shop.dumped(''), before);
-}
 
 // A shop whose tracker has begun, with the delivered orders 1 of acme and 2 of next. Its processes are stopped.
 async function shopWithOrders(t, options) {
@@ -75,7 +69,7 @@ test('an undelivered delete is named, wherever it waits, and only --force cancel
   refused(shop, ['--yes', '--scope', 'acme'], 1, /jobs have yet to deliver a delete: billing \d+ \(held\), billing.*--force/);
   await shop.order(3, 'new');
   await shop.sql('delete from orders where id = 3');
-  refused(shop, ['--yes', '--subject', 'orders/3'], 1, /billing \d+ \(pending\)/);
+  refused(shop, ['--yes', '--subject', 'orders/3'], 1, /tracked.orders has yet to read changes.* such as event \d+ \(orders.3\)/);
 
   for (const tenant of ['acme', 'new']) assert.ok(shop.erase('--scope', tenant, '--force').deletes >= 2);
   shop.sh('rowbell subscription resume billing');
@@ -93,6 +87,12 @@ test('no replay, retry or requeue sends an erased event, and its mark is pruned 
   assert.deepEqual(namesOf(result), { related: ['lines.order_id', 'lines.sku'], copies: ['order.tracked'], documents: ['search'] });
   assert.deepEqual(leftOf(shop, 'acme'), LIVE);
 
+  assert.equal(JSON.parse(shop.sh('rowbell job requeue --all --state cancelled --json')).erased, 1);
+  assert.match(shop.sh('rowbell job requeue mailer --all --state cancelled --matching'), /^0 jobs requeued\nerased events .*: 1\n$/);
+  assert.match(shop.sh('rowbell subscription replay billing --again --since 1d --dry-run'), /^4 events would be queued\nerased events .*: 4\n$/);
+  assert.equal(JSON.parse(shop.sh('rowbell subscription replay mailer --again --since 1d --dry-run --json')).erased, 1);
+  assert.match(shop.sh(`psql -c "select rowbell.replay('newcomer', now() - '1 day'::interval, dry_run => true),
+    rowbell.requeue_jobs(states => '{cancelled}')" 2>&1`), /replay: erased events were skipped: 4\n.*requeue_jobs: .* skipped: 1\n/);
   for (const name of ['billing', 'mailer']) assert.match(shop.run('job', 'retry', name, mail).stderr, /event \d+ was erased/);
   assert.deepEqual(await shop.column(`select rowbell.requeue_jobs(states => '{cancelled}')::int`), [0]);
   assert.match(shop.run('job', 'show', 'billing', mail, '--body').stderr, /the event was erased/);
@@ -173,12 +173,14 @@ for (const [state, prepare] of Object.entries({
       last_error = 'MARK-new-error' where fanned_out_at is null and scope = 'new' returning seq, subject)
     insert into rowbell.events_set_aside select * from p`),
 })) {
-  test(`events ${state} reach only the stream and the index`, async t => {
+  test(`events ${state} reach only the stream and the index, if the erasure is forced`, async t => {
     const shop = await shopWithOrders(t);
     await shop.order(3, 'new');
     await shop.order(4, 'next');
     await prepare(shop);
-    assert.equal(shop.erase('--scope', 'new').events, 3);
+    refused(shop, ['--yes', '--scope', 'new'], 1, /yet to read changes/);
+    const { events, stale } = shop.erase('--scope', 'new', '--force');
+    assert.deepEqual([events, stale], [3, ['billing']]);
     shop.start();
     await shop.settled();
     assert.deepEqual([...new Set(shop.requests.map(({ body }) => JSON.parse(body).subject))], ['orders/4']);
@@ -234,12 +236,12 @@ test('one answer for the events of two tenants is erased for both, and an answer
                       from rowbell.worker_fetch('${worker}', 10)`);
   }
   assert.deepEqual(await shop.sql(`select guarded from rowbell.shared_answers where answer ~ 'acme.*next' order by 1`), [[false], [true]]);
-  shop.erase('--scope', 'acme');
+  shop.erase('--scope', 'acme', '--force');
   assert.deepEqual(leftOf(shop, 'acme'), LIVE);
   assert.deepEqual([shop.dumped('own').answers, shop.dumped('own').attempts_stored], [['MARK-own'], ['MARK-own']]);
 });
 
-test('a backlog behind a poisoned job is not sent while it is erased, and a killed command can be repeated', async t => {
+test('a backlog behind a poisoned job is not sent while it is erased, and an interrupted erasure says so', async t => {
   const shop = await openShop(t), blocker = await shop.connect();
   await shop.addWebhook('ordered', 'mail.sent', null, { ordered: true });
   shop.statuses.ordered = 400;
@@ -250,15 +252,25 @@ test('a backlog behind a poisoned job is not sent while it is erased, and a kill
   shop.requests.length = 0;
 
   await blocker(`begin; select from rowbell.events where seq = (select min(seq) + 350 from rowbell.events where scope = 'acme') for update`);
-  const command = spawn('rowbell', ['event', 'erase', '--scope', 'acme', '--yes'], { env: shop.env, stdio: 'ignore' });
-  await until('it waits for the lock', async () => (await shop.sql(`select from pg_stat_activity
-    where datname = current_database() and wait_event = 'PgSleep'`)).length > 0);
-  command.kill('SIGKILL');
-  await once(command, 'exit');
-  await until('its session has ended', async () => (await shop.sql(`select from pg_stat_activity
-    where datname = current_database() and query ~ 'erase_step' and pid <> pg_backend_pid()`)).length === 0);
+  const incomplete = () => shop.column(`select detail from rowbell.doctor() where problem = 'erasure is incomplete'`);
+  const ofErasure = 'from pg_stat_activity where datname = current_database() and query ~ \'erase_(step|events)\' and pid <> pg_backend_pid()';
+  const erase = ['rowbell', 'event', 'erase', '--scope', 'acme', '--yes'];
+  for (const [[program, ...words], signal, says] of [[erase, 'SIGTERM', true], [erase, 'SIGINT', true], [erase, 'SIGKILL', false],
+    [['psql', '-c', "call rowbell.erase_events('acme')"], 'SIGINT', true]]) {
+    const command = spawn(program, words, { env: shop.env, stdio: ['ignore', 'ignore', 'pipe'] }), printed = text(command.stderr);
+    await until('it waits for the lock', async () => (await shop.sql(`select ${ofErasure} and wait_event = 'PgSleep'`)).length > 0);
+    command.kill(signal);
+    assert.notEqual((await once(command, 'exit'))[0], 0);
+    assert.equal(/the erasure is incomplete/.test(await printed), says, signal);
+    await until('its session has ended', async () => (await shop.sql(`select ${ofErasure}`)).length === 0);
+  }
   await blocker('rollback');
-  assert.equal(shop.erase('--scope', 'acme').events, 500);
+  shop.erase('--scope', 'acme', '--subject', 'two');
+  assert.equal((await incomplete()).length, 1);
+  assert.match(shop.run('doctor').stdout, /erasure is incomplete.*rowbell event erase --scope acme\n/s);
+  const [erased] = await shop.column('select count(*)::int from rowbell.erased_events');
+  assert.ok(erased > 0);
+  assert.deepEqual([shop.erase('--scope', 'acme').events, await incomplete()], [700 - erased, []]);
   await shop.settled();
   assert.deepEqual([shop.requests, shop.dumped('acme'), new Set(await jobsOf(shop, 'ordered'))], [[], {}, new Set(['cancelled erased'])]);
 });
@@ -269,10 +281,10 @@ test('an erasure waits for a builder that has claimed a job, and erases the obje
   shop.sh('rowbell-relay --once');
   const job = `subscription_id = (select subscription_id from rowbell.object_types where not source ? 'track')`;
   await shop.sql(`update rowbell.jobs set lease_until = now() + '1 hour', lease_token = 1, attempts = 1 where ${job}`);
-  const command = spawn('rowbell', ['event', 'erase', '--scope', 'new', '--yes'], { env: shop.env, stdio: 'ignore' });
+  const command = spawn('rowbell', ['event', 'erase', '--scope', 'new', '--yes', '--force'], { env: shop.env, stdio: 'ignore' });
   const exited = once(command, 'exit');
-  await until('it waits', async () => (await shop.sql(`select from pg_stat_activity
-    where datname = current_database() and wait_event = 'PgSleep'`)).length > 0);
+  await until('it waits, and is no longer patient', async () => (await shop.sql(`select from pg_stat_activity, rowbell.erasures
+    where datname = current_database() and wait_event = 'PgSleep' and clock_timestamp() > began_at + '5 s'`)).length > 0);
   await shop.sql(`select rowbell.build_objects(subscription_id, array[event_seq]) from rowbell.jobs where ${job};
                   delete from rowbell.jobs where ${job}`);
   assert.deepEqual(await exited, [0, null]);

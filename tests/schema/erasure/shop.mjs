@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import pg from 'pg';
 import { until, world } from '../../support/world.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
@@ -18,6 +20,28 @@ const TABLES = `create table orders (id int primary key, tenant text, email text
          rowbell.add_index('search', '{orders.*}', options => '{"target": "postgres", "columns": ["email"]}'),
          rowbell.add_worker('mailer', '{mail.sent}', options => '{"retry": [3600000]}')`;
 
+// The other sorts of types. Comments take the scope of their order, and all tenants share the couriers.
+const PEOPLE = `create table users (id int primary key, tenant text, email text, logins int);
+  create table couriers (id int primary key, name text);
+  create table visits (id int primary key, tenant text, user_id int references users on delete cascade, courier_id int references couriers);
+  create table comments (id int primary key, order_id int references orders on delete cascade, words text, stars int);
+  create index on visits (user_id); create index on visits (courier_id); create index on comments (order_id)`;
+export const PEOPLE_FILE = `
+tables:
+  users: {scope: tenant, include: [email]}
+  visits: {scope: tenant}
+  couriers: {}
+  comments: {context: true}
+types:
+  user.changed: {webhook: true, from: users, track: true, columns: [email]}
+  user.saved: {webhook: true, from: users, columns: [email]}
+  visit.changed: {webhook: true, from: visits, track: true, columns: [id], join: [users.email, couriers.name]}
+  visit.joined: {webhook: true, from: visits, columns: [id], join: [users.email]}
+  visit.computed: {webhook: true, from: visits, columns: [id], compute: {who: select email from users where id = new.user_id}}
+  visit.plain: {webhook: true, from: visits, columns: [id]}
+  comment.saved: {webhook: true, from: comments, scope: orders.tenant, columns: [words, stars]}
+`;
+
 const SHARED_BYTES = 300; // a batch's answer of this length is stored once
 
 export async function openShop(t, { roles = false } = {}) {
@@ -25,9 +49,9 @@ export async function openShop(t, { roles = false } = {}) {
   const statuses = {};   // by webhook; 0 keeps the request open
   const receiver = await openReceiver(t, async ({ path, body }) => {
     const name = path.slice(1);
-    requests.push({ name, body });
+    requests.push({ name, body, status: statuses[name] });
     const status = statuses[name] === 0 ? await new Promise(resolve => held.push(resolve)) : statuses[name];
-    return [status, {}, body.match(/MARK-[\w-]+/g)?.join(' ').padEnd(SHARED_BYTES)];
+    return [status, {}, body.match(/MARK-[\w@-]+/g)?.join(' ').padEnd(SHARED_BYTES)];
   });
   t.after(() => Promise.all(ends.map(end => end())));
   const database = await world(t, TABLES, [], { roles });
@@ -47,6 +71,18 @@ export async function openShop(t, { roles = false } = {}) {
     addWebhook: (name, types, scope, options) => sql(`select rowbell.add_webhook('${name}',
       '${receiver.url}/${name}', '{${types}}', ${scope ? `'${scope}'` : 'null'},
       '${JSON.stringify({ allow_http: true, ...options })}')`),
+
+    apply(file) {
+      const folder = mkdtempSync(`${tmpdir()}/rowbell-erasure-`);
+      t.after(() => rmSync(folder, { recursive: true }));
+      writeFileSync(`${folder}/rowbell.yaml`, file);
+      database.sh(`cd ${folder}; rowbell apply`);
+    },
+
+    async addPeople() {
+      await sql(PEOPLE);
+      shop.apply(PEOPLE_FILE);
+    },
 
     // Starts a relay and a dispatcher, and returns the function that stops them.
     start() {
@@ -79,6 +115,14 @@ export async function openShop(t, { roles = false } = {}) {
       return JSON.parse(stdout);
     },
 
+    // The same for the events that have one of these lines.
+    eraseText(input, ...flags) {
+      const { status, stdout, stderr } = spawnSync('rowbell', ['event', 'erase', '--json', '--yes', '--text-file', '-', ...flags],
+        { env: database.env, encoding: 'utf8', input });
+      assert.equal(status, 0, stderr);
+      return JSON.parse(stdout);
+    },
+
     // Returns the tables of a dump that have marks with this beginning, each with its marks.
     dumped(prefix) {
       const dump = spawnSync('pg_dump', ['--data-only', '--schema=rowbell', database.url], { encoding: 'utf8', maxBuffer: 1e8 });
@@ -92,3 +136,11 @@ export async function openShop(t, { roles = false } = {}) {
 }
 
 export const namesOf = ({ remains }) => Object.fromEntries(remains.filter(place => place.names).map(place => [place.kind, place.names]));
+
+// Checks that a command says this, and changes no mark.
+export function refused(shop, words, status, message, input = '') {
+  const before = shop.dumped(''), result = spawnSync('rowbell', ['event', 'erase', ...words], { env: shop.env, encoding: 'utf8', input });
+  assert.match(result.stderr, message);
+  assert.equal(result.status, status);
+  assert.deepEqual(shop.dumped(''), before);
+}

@@ -79,6 +79,7 @@ export async function openSite(t) {
     hasMerge: version >= 150000,
     writeFile: document => writeFileSync(`${folder}/rowbell.yaml`, JSON.stringify(document)),
     shell: command => run('sh', ['-ec', command], { cwd: folder, env }),
+    eraseText: text => run('sh', ['-ec', `echo '${text}' | rowbell event erase --all-scopes --text-file - --yes`], { env: database.env }),
     messages: async (suffix = '') =>
       (await redis('xrange', stream + suffix, '-', '+')).split('\n').filter(line => line.startsWith('{')).map(line => JSON.parse(line)),
     // Leaves nothing that the next story could notice.

@@ -10,7 +10,7 @@
 // With an odd seed, orders has `net` and an object type (objects.mjs). A migration may poison the jobs that build its
 // documents, and they must succeed after the apply.
 // Unless 3 divides the seed, orders has a tracked type, whose receiver needs no backfill but its first (tracked.mjs).
-// Then a third tenant is erased beside the writers, and the others notice nothing.
+// Then a third tenant is erased, by a text and by its scope, beside the writers, and the others notice nothing.
 // At the end the customer's endpoint is disabled, and only its owner is told.
 // A seed fixes the deploys. The timing of writers and processes differs from run to run.
 import assert from 'node:assert/strict';
@@ -92,9 +92,11 @@ export class Story {
       await this.#settle();
     }
     assert.notDeepEqual(await site.admin(kept), []);
+    await this.#besideWriters(site.eraseText('forget me'));
+    assert.deepEqual(await site.admin(kept), []);
     await this.#besideWriters(site.admin("call rowbell.erase_events('c')"));
     await this.#check(false);
-    assert.deepEqual(await site.admin(kept), []);
+    assert.deepEqual(await site.admin(`select from rowbell.events e join rowbell.event_values v on v.event_seq = e.seq where e.scope = 'c'`), []);
   }
 
   async #deploy({ release, statements }) {

@@ -28,7 +28,7 @@ create function step(subscription int, state text, after text, dry_run boolean) 
 -- A forced erasure in one of its phases.
 create function erasure_at(phase text, scope text) returns text
   return quote_literal(jsonb_populate_record(rowbell.erasure_new(scope, null, true), jsonb_build_object(
-    'phases', array[phase], 'abandoned', '{}', 'lowest_seq', 0, 'before_seq', unit(8))));
+    'phases', array[phase], 'patient_until', '-infinity', 'lowest_seq', 0, 'before_seq', unit(8))));
 
 create view cases (statement, work, reads, arguments) as values
   ('relay_asleep', 1, 0, ''),

@@ -1,0 +1,143 @@
+-- The events of children, of shared rows and of roots with a parent's scope have no scope, so no erasure of a tenant
+-- selects them. But most of their values were captured only for a builder. Once that has done its job, nobody can get
+-- them any more, so an erasure drops them, whoever's they are.
+
+-- Returns what someone other than a builder can get of the values of an event without a scope: what a subscription
+-- reads, and what the table includes although no type needs it.
+create or replace function rowbell.values_wanted(
+  event_type int, stored rowbell.event_values, out places int[], out has_context boolean)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  publication constant rowbell.published := (
+    select p from rowbell.published_tables() p where p.id = stored.published_id);
+  types       constant rowbell.object_types[] := array(
+    select o from rowbell.built_types() o where publication.name = any (rowbell.object_tables(o)));
+  readers     constant rowbell.subscriptions[] := array(
+    select s from rowbell.routes_matching(event_type, null) r
+      join rowbell.subscriptions s on s.id = r.subscription_id where s.kind || '' not in ('index', 'sse'));
+  names       constant text[] := array(
+    (select unnest((rowbell.published_written(publication)).include::text[])
+     except
+     select n.name from unnest(types) o cross join rowbell.object_needs(o, publication) n where n.need <> 'watch')
+    union
+    select unnest(rowbell.call_texts(s.settings, 'include') || s.condition_columns) from unnest(readers) s);
+begin
+  places := case when array_position(names, null) is null   -- NULL stands for a whole side
+                 then array(select f.place from rowbell.values_find(stored, names) f where f.place is not null)
+                 else array(select generate_subscripts(rowbell.values_names(stored), 1)) end;
+  has_context := cardinality(types) = 0 or exists (
+    select from unnest(readers) s
+     where s.settings @> '{"context": true}' or rowbell.condition_may_read_values(s.condition));
+end $$;
+
+-- Returns values with only these places. The others look as if capture had left them out.
+create or replace function rowbell.values_reduced(stored rowbell.event_values, places int[], has_context boolean)
+returns rowbell.event_values
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  for place in 1 .. coalesce(cardinality(coalesce(stored.new, stored.old)), 0) loop
+    continue when place = any (places) or coalesce(stored.new[place], stored.old[place]) is null;
+    if rowbell.values_have_repeats(stored.unchanged) then
+      stored.old := rowbell.values_old(stored.old, stored.new, stored.unchanged);
+      stored.unchanged := null;
+    end if;
+    if stored.old is not null then
+      stored.old[place] := null;
+    end if;
+    if stored.new is not null then
+      stored.new[place] := null;
+    end if;
+  end loop;
+  stored.context := case when has_context then stored.context end;
+  return stored;
+end $$;
+
+-- Returns those of these events that have values only for builders, with the values that remain without these.
+--   is_built  no builder, tracker or index has a job for it, nor may get one, and no fold needs it
+create or replace function rowbell.builders_values(seqs bigint[])
+returns table (seq bigint, subject text, reduced rowbell.event_values, is_built boolean)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    with captured as materialized (
+      select e.*, v.stored, row(e.type_id, (v.stored).published_id, (v.stored).columns)::text as label
+        from rowbell.events e cross join lateral (
+          select x from rowbell.event_values x
+           where x.event_seq = e.seq and x.subscription_id = 0 offset 0) as v (stored)
+       where e.seq = any (seqs) and rowbell.event_kind(e) <> 'domain' and rowbell.scope_tenant(e.scope) is null),
+    -- Values with the same label share their fate, so one of them is asked.
+    wanted as materialized (
+      select array_agg(w.places::text) as places, array_agg(w.has_context) as contexts, array_agg(l.label) as labels
+        from (select distinct on (c.label) c.* from captured c order by c.label) l
+       cross join rowbell.values_wanted(l.type_id, l.stored) w)
+    select c.seq, c.subject, r.reduced,
+           c.fanned_out_at is not null
+           and (select s.fanned_out_at is null from rowbell.events s where s.seq = c.fanout_via[1]) is not true
+           and not exists (select from unnest(c.fanout) as taker
+                            where rowbell.job_exists(taker, c.seq)
+                              and (select s.kind = 'index' from rowbell.subscriptions s where s.id = taker))
+      from wanted w cross join captured c cross join array_position(w.labels, c.label) as nth
+     cross join lateral (
+       select rowbell.values_reduced(c.stored, w.places[nth]::int[], w.contexts[nth]) offset 0) as r (reduced)
+     where r.reduced *<> c.stored;
+end $$;
+
+-- Drops the values of these events that only builders needed.
+create or replace function rowbell.erase_builders_values(seqs bigint[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  kept rowbell.event_values;
+begin
+  foreach kept in array array(select b.reduced from rowbell.builders_values(seqs) b where b.is_built) loop
+    update rowbell.event_values v set old = kept.old, new = kept.new, unchanged = kept.unchanged, context = kept.context
+     where v.event_seq = kept.event_seq and v.subscription_id = 0;
+  end loop;
+end $$;
+
+-- Names the values that these events keep: `lines.sku` for a column, `lines (context)`, the type of a recorded or an
+-- object event, and `rowbell.*` for alerts. `reduced` takes the place of the captured values of some of them.
+create or replace function rowbell.stored_value_names(seqs bigint[], reduced rowbell.event_values[]) returns setof text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  replaced constant bigint[] := array(select r.event_seq from unnest(reduced) r);
+begin
+  return query
+    with kept (seq, stored) as (
+      select r.event_seq, r from unnest(reduced) r
+      union all
+      select s.seq, v.stored from (select unnest(seqs) except select unnest(replaced)) as s (seq) left join lateral (
+        select x from rowbell.event_values x where x.event_seq = s.seq offset 0) as v (stored) on true)
+    select unnest(case when table_name is not null
+                         then array(select table_name || '.' || unnest(k.names)
+                                    union all
+                                    select table_name || ' (context)' where k.has_context)
+                       when t.type ^@ 'rowbell.' then '{rowbell.*}'
+                       when k.has_data then array[t.type] end)
+      from (select distinct e.type_id, e.op,
+                   array(select n.name from unnest(rowbell.values_names(v.stored), (v.stored).old, (v.stored).new)
+                                            as n (name, old, new) where coalesce(n.old, n.new) is not null) as names,
+                   case when rowbell.event_kind(e) = 'backfill' then e.data ->> 'table' end as read_table,
+                   (v.stored).context is not null as has_context,
+                   e.data <> '{}' and rowbell.erased_at(e.seq) is null or (v.stored).context is not null as has_data
+              from kept v cross join lateral (select * from rowbell.events x where x.seq = v.seq offset 0) e) k
+     cross join lateral (select y.type from rowbell.event_types y where y.id = k.type_id offset 0) t
+     cross join coalesce(rowbell.event_table(t.type, k.op), k.read_table) as table_name;
+end $$;
+
+-- Notes what these events without a scope keep, for the report.
+create or replace function rowbell.erasure_noting_unscoped(erasure rowbell.erasure, seqs bigint[])
+returns rowbell.erasure
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  most_named constant int := 20;
+  builders   record;
+begin
+  select array_agg(b.reduced) filter (where b.is_built) as reduced,
+         array_agg(b.subject) filter (where not b.is_built) as unbuilt, min(b.seq) as lowest
+    into builders from rowbell.builders_values(seqs) b;
+  erasure.unscoped := array(
+    select unnest(erasure.unscoped) union select rowbell.stored_value_names(seqs, builders.reduced) order by 1);
+  erasure.unbuilt := array(select distinct unnest(erasure.unbuilt || builders.unbuilt) order by 1 limit most_named);
+  erasure.lowest_seq := least(erasure.lowest_seq, builders.lowest);
+  return erasure;
+end $$;

@@ -1,0 +1,105 @@
+// Which undelivered changes stop an erasure, and which values of events without a scope it drops.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { until } from '../../support/world.mjs';
+import { PEOPLE_FILE, namesOf, openShop, refused } from './shop.mjs';
+
+const ANN = ['--subject', 'users/42'];
+
+async function openPeople(t) {
+  const shop = await openShop(t);
+  await shop.addPeople();
+  const stop = shop.start();
+  await shop.settled();
+  // Writes while these receivers refuse.
+  const write = async (statement, ...refusing) => {
+    for (const name of refusing) shop.statuses[name] = 400;
+    await shop.sql(statement);
+    await shop.settled();
+    for (const name of refusing) delete shop.statuses[name];
+  };
+  return { shop, stop, write };
+}
+
+test('only the last state that a receiver lacks stops an erasure, for rows and both sorts of objects', async t => {
+  const { shop, write } = await openPeople(t), stale = () => shop.erase(...ANN, '--force', '--dry-run').stale;
+  const mirrors = { rows: 'users.*', tracked: 'user.changed', untracked: 'user.saved' }, all = Object.keys(mirrors);
+  for (const [name, types] of Object.entries({ ...mirrors, signups: 'users.create', both: 'user.*' })) await shop.addWebhook(name, types);
+  await shop.addWebhook('emails', 'users.update', null, { include: ['email'], condition: '$.changed[*] == "email"' });
+
+  await write(`insert into users values (42, 'acme', 'MARK-ann')`, ...all, 'signups');
+  assert.deepEqual(stale(), ['rows', 'signups', 'tracked', 'untracked']);
+  await write(`update users set email = 'MARK-anna'`);
+  assert.deepEqual(stale(), [], 'the poisoned creates are outdated');
+  await write(`update users set email = 'forgotten'`, ...all, 'emails', 'both');
+  assert.deepEqual(stale(), ['both', 'emails', 'rows', 'tracked', 'untracked']);
+  await write('update users set logins = 1');
+  assert.deepEqual(stale(), ['both', 'emails', 'tracked'], 'they get nothing of a login, or not the tracked object');
+  refused(shop, ['--yes', ...ANN], 1, /3 jobs have yet to deliver a last state: .*tracked \d+ \(poisoned\)/);
+  refused(shop, ['--yes', '--scope', 'acme'], 1, /3 jobs have yet to deliver a last state/);
+  assert.match(shop.sh(`rowbell event erase ${ANN.join(' ')} --force --dry-run`), /stay stale.*\n +both, emails, tracked\n/);
+  await write('delete from users');
+  const { jobs, newest } = shop.erase(...ANN);
+  assert.deepEqual([jobs, newest, shop.dumped('')], [10, 0, {}]);
+});
+
+test('an erasure right after the commit waits for the deliveries', async t => {
+  const { shop, write } = await openPeople(t);
+  await shop.addWebhook('crm', 'user.*');
+  await write(`insert into users values (42, 'acme', 'MARK-ann')`);
+  const other = await shop.connect();
+  shop.statuses.crm = 0;
+  await shop.sql(`update users set email = 'forgotten'`);
+  await until('a request is open', () => shop.held.length > 0);
+  const erased = other(`call rowbell.erase_events(subject => 'users/42')`);
+  await until('it waits', async () => (await shop.sql(`select from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep'`)).length > 0);
+  delete shop.statuses.crm;
+  for (const answer of shop.held) answer(200);
+  assert.equal((await erased)[0][0].jobs, 0);
+});
+
+test('the changes of a root with a parent\'s scope are built first, and its values stay while a job needs them', async t => {
+  const { shop, stop, write } = await openPeople(t);
+  await write(`insert into orders values (1, 'acme'), (2, 'next'); insert into comments values (1, 1, 'MARK-acme'), (2, 2, 'MARK-next')`);
+  await stop();
+  await shop.sql(`delete from comments where id = 1; update comments set words = 'MARK-next-edit'`);
+  refused(shop, ['--yes', '--scope', 'acme'], 1, /objects.comments has yet to read changes.* \(comments.[12]\)/);
+  shop.sh('rowbell-relay --once; rowbell-relay --once');
+  assert.deepEqual(namesOf(shop.erase('--scope', 'acme', '--force')).unbuilt, ['comments/1', 'comments/2']);
+  await shop.addWebhook('next', 'comment.saved', 'next');
+  shop.start();
+  await shop.settled();
+  assert.match(shop.requests[0].body, /MARK-next-edit/);
+  assert.equal(namesOf(shop.erase('--subject', 'comments/1', '--scope', 'acme')).unbuilt, undefined);
+  assert.deepEqual(shop.dumped('acme'), {});
+});
+
+test('a subscriber keeps the values that it includes or tests, and those of a former type go', async t => {
+  const { shop, write } = await openPeople(t), long = `MARK-long ${'x'.repeat(200)}`;
+  await shop.addWebhook('words', 'comments.update', null, { include: ['words'], condition: '$.new.order_id == 2' });
+  await write(`insert into orders values (2, 'next'); insert into comments values (2, 2, 'MARK-first', 1)`);
+  await write(`update comments set words = '${long}'`);
+  await write('update comments set stars = 2');
+  const bodies = () => shop.requests.splice(0).map(({ body }) => body).sort(), sent = bodies();
+  assert.deepEqual(namesOf(shop.erase('--scope', 'acme')).unscoped, ['comments.order_id', 'comments.words', 'rowbell.*']);
+  shop.sh('rowbell subscription replay words --again --since 1d');
+  await shop.settled();
+  assert.deepEqual([sent.length, bodies()], [2, sent]);
+
+  shop.sh('rowbell subscription remove words --yes');
+  shop.apply(PEOPLE_FILE.replace('[words, stars]', '[stars]'));
+  shop.erase('--scope', 'next', '--force');
+  assert.deepEqual(shop.dumped(''), {});
+});
+
+test('a recorded event is a last state only if a worker gets the objects of its subject', async t => {
+  const { shop, write } = await openPeople(t), stale = () => shop.erase(...ANN, '--force', '--dry-run').stale;
+  await shop.addWebhook('crm', 'mail.sent');
+  await shop.sql(`select rowbell.remove_subscription('mailer')`);
+  await write(`select rowbell.record('mail.sent', 'users/42', '{}', 'acme')`, 'crm');
+  assert.deepEqual(stale(), []);
+  await shop.sql(`select rowbell.add_worker('serializer', '{user.changed}')`);
+  assert.deepEqual(stale(), ['crm']);
+  await write(`select rowbell.record('mail.sent', 'users/42', '{}', 'acme')`);
+  assert.deepEqual(stale(), []);
+});
