@@ -26,7 +26,7 @@ tenants as materialized (
   select distinct split_part(r.scope, chr(31), 1) as tenant from rules r where r.kind = 'scope_prefix'
 ),
 -- An upgrade does not build stream_log_subject and stream_log_tenant on a large log
--- (CHANGELOG.md, schema 24).
+-- (docs/reference/upgrading-0.1.md, schema 24).
 possible as materialized (
   select @tables::text[] = '{}'
          and exists (select from pg_index
