@@ -1,4 +1,4 @@
-// rowbell.js: follows a Rowbell stream (GET /events, docs/stream.md) and says which queries to fetch again.
+// rowbell.js: follows a Rowbell stream (GET /events, docs/browsers/stream.md) and says which queries to fetch again.
 //
 //  EventSource --> this tab, if it leads --> BroadcastChannel --> the other tabs
 //                          \-> changes wait 250 ms, one call of invalidate() for all of them

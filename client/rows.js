@@ -1,4 +1,4 @@
-// rows.js: follows a changing set of rows over one connection (docs/rows.md). The API is described in rows.d.ts.
+// rows.js: follows a changing set of rows over one connection (docs/browsers/rows.md). The API is described in rows.d.ts.
 //
 // A new subject is covered only from the position at which the connection has added it, so it begins with a reset.
 import { connect, isSubject, refresher } from "./rowbell.js";

@@ -117,7 +117,7 @@ end $$;
 -- PUBLIC for publish.
 -- Captures every change of `relation` from now on. Calling it again replaces the options (see republish.sql). Options:
 --   scope        column whose value says who may see the row's address; NULL: as it is, *: none
---   subscope     up to 3 more columns that divide the scope for streams, such as a team (docs/rows.md)
+--   subscope     up to 3 more columns that divide the scope for streams, such as a team (docs/browsers/rows.md)
 --   soft_delete  column that is neither NULL nor false in a deleted row
 --   watch        only updates that change one of these columns count; NULL: every column
 --   key          unique, NOT NULL columns that address a row; NULL: the primary key, or none

@@ -158,7 +158,7 @@ begin
     return next;
     return;
   end if;
-  -- Each lookup is a subquery for one primary key, so no statistics can turn it into a join of whole tables (docs/decisions/0006).
+  -- Each lookup is a subquery for one primary key, so no statistics can turn it into a join of whole tables (docs/internals/decisions/0006).
   with listed as materialized (
     select e.seq, e.fanned_out_at, e.poisoned_at, e.fanout, e.fanout_via from rowbell.events e
      where e.seq > low and e.seq <= newest and e.xact = writer order by e.seq limit 10000),

@@ -1,4 +1,4 @@
--- Leases jobs to workers (docs/workers.md). The rules at the top of worker_finish.sql apply here too.
+-- Leases jobs to workers (docs/delivery/workers.md). The rules at the top of worker_finish.sql apply here too.
 --
 -- A subscription has any number of workers and no leader. So a fetch locks what it takes, and skips what others have locked.
 

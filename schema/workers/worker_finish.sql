@@ -1,8 +1,8 @@
--- Ends and extends the leases of worker jobs (docs/workers.md).
+-- Ends and extends the leases of worker jobs (docs/delivery/workers.md).
 --
 -- These functions and those of worker_fetch.sql run in the application's transactions, which may stay open for any time. So they lock
 -- only rows of the caller's own subscriptions, and every statement that serves all subscriptions skips locked rows. They use
--- clock_timestamp(), because now() may be long ago. The helpers rely on the settings of the public functions (docs/decisions/0006).
+-- clock_timestamp(), because now() may be long ago. The helpers rely on the settings of the public functions (docs/internals/decisions/0006).
 --
 -- The arguments `ticket` and `kept` are internal. Their defaults identify the caller (caller.sql) and save its lastval() (lastval.sql).
 

@@ -37,13 +37,11 @@ test('every path that Markdown names exists', () => {
 });
 
 // Messages and comments also send readers to the manual: to a page, to its #anchor, or to its "Heading". Released migrations cannot
-// change, and the comments of exempt files are left alone.
+// change.
 test('every page and section that a source file cites exists', () => {
-  const exempt = readFileSync('.ci/checkers/exempt', 'utf8').split('\n');
   const released = file => /^migrations\/\d+_/.test(file) && parseInt(file.split('/')[1], 10) <= RELEASES.at(-1).schema;
-  const source = file => readFileSync(file, 'utf8').replace(/(^|\s)(\/\/|--|#) .*/gm, comment => exempt.includes(file) ? '' : comment);
   const cited = [...files, '.ci/run', '.ci/release'].filter(file => !/\.(md|png)$/.test(file) && !released(file))
-    .flatMap(file => [...source(file).matchAll(/(?<![\w.]\/)\b(docs\/[\w/-]+?(?:\.md|\/\d{4}(?!-)))\b(?:#([\w-]+)|, \\?"([\w ']+)\\?")?/g)]
+    .flatMap(file => [...readFileSync(file, 'utf8').matchAll(/(?<![\w.]\/)\b(docs\/[\w/-]+?(?:\.md|\/\d{4}(?!-)))\b(?:#([\w-]+)|, \\?"([\w ']+)\\?")?/g)]
       .map(([, page, anchor, heading]) => [file, page, anchor ?? (heading && anchorOf(heading))]));
   assert.ok(cited.some(([, , anchor]) => anchor));
   const exists = (page, anchor) => PAGES.some(known => known.startsWith(page) && (!anchor || anchors(known).includes(anchor)));

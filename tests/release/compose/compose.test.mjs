@@ -1,4 +1,4 @@
-// docker-compose.yml, run for real: the fleet of docs/compose.md behind its proxy, an application that writes through psql, two
+// docker-compose.yml, run for real: the fleet of packaging/compose.md behind its proxy, an application that writes through psql, two
 // browsers' EventSources and an endpoint for webhooks. First: what each container, login and network may do. Then containers
 // crash, Redis forgets everything, an event is poisoned and requeued, and every container of ours is replaced by one of a new image. In the end what was committed is
 // compared with what arrived (G4, G5, G6, G9). The tests are steps of one story: each needs those before it.

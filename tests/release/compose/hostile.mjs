@@ -1,4 +1,4 @@
-// A hostile neighbour in the place of each part: what it reaches from there besides what docs/compose.md says.
+// A hostile neighbour in the place of each part: what it reaches from there besides what packaging/compose.md says.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// Volumes of an older start, and keys that change: what docs/compose.md says about both, done.
+// Volumes of an older start, and keys that change: what packaging/compose.md says about both, done.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { until } from '../../system/reconcile/clock.mjs';

@@ -120,7 +120,7 @@ export async function failover(world) {
     const { lost, undone } = await forgetLost(world, mark, had);
     if (world.shop) await repairTracked(world);
     if (undone.every((count) => count === 0)) throw new Missed('no consumer had received a lost commit');
-    // Not the roaming one: docs/guarantees.md says when a client that resumes gets no reset.
+    // Not the roaming one: docs/reference/limits.md says when a client that resumes gets no reset.
     for (const { channel } of subscribers.slice(0, -1)) {
         if (!channel.resets.some((reset) => lost.has(reset.from))) world.problems.push(`${channel.name} got no reset after a failover`);
     }
