@@ -142,7 +142,7 @@ static const struct command_option resume_options[] = {
 };
 
 static const struct command_option test_options[] = {
-    FLAG("type", "TYPE", "send a made-up event of this type, marked as a test, instead of rowbell.test"),
+    FLAG("type", "TYPE", "send a made-up event of this type, labelled as a test, instead of rowbell.test"),
     FLAG("scope", "SCOPE", "the scope of the test event, for a subscription that spans tenants"),
     OUTBOUND_OPTIONS,
     {0},

@@ -1,4 +1,4 @@
-// The logins and owners of hosted services, as their manuals describe them (docs/setup/hosted.md, "Sources").
+// The logins and owners of hosted services, as their manuals describe them (docs/setup/hosted.md, "References").
 // `main` is the login that the team gets, and `postgres` the provider's own superuser.
 //   roles      what the provider makes in the server
 //   owner      the owner of the database
