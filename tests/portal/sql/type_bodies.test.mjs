@@ -294,3 +294,18 @@ test('a thousand endpoints get a first body, and follow, each in one command', {
   rowbell('subscription', 'set', '--all-customers', '--follow-types');
   assert.equal(await following(), 2000);
 });
+
+test('apply does not take a type away from the login whose webhooks send its body', { ...HANG, ...LONG }, async t => {
+  const { admin, as, add, file, cli, rowbell, preview } = await billing(t, false), superuser = await as('postgres');
+  const login = `second_${process.pid}`, entry = { webhook: true, from: 'orders', columns: ['total'], body: VOID };
+  const tables = { orders: { scope: 'tenant', include: ['total', 'margin'] } };
+  await superuser(`create role ${login} in role you`);
+  const second = await as(login);
+  await second('select rowbell.apply($1)', { tables, types: { 'order.saved': entry } });
+  await add('theirs', {}, second, ['order.saved']);
+  file(JSON.stringify({ tables, types: { 'order.saved': { ...entry, columns: ['margin'] } } }));
+  assert.match(cli('apply').said, /would lose the body of type order.saved.*reassign_owned/);
+  await admin("select rowbell.reassign_owned($1, 'you')", login);
+  rowbell('apply');
+  assert.equal(await preview('theirs', 'order.saved'), VOID);
+});
