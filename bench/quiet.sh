@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# The README's order for 1,000 customers, from two a second to flat out, beside a hand-written queue (bench/quiet/README.md).
+# Webhooks, jobs and streams for 1,000 customers, from two orders a second to flat out, beside hand-written triggers (bench/quiet/README.md).
 # [--only PART,...] of object_lone, object, object_busy, object_writers, object_rate, row and row_writers, which are the default,
-# and row_lone, row_busy and row_rate; [--rounds N] (2); [--seconds N] of each load (5 to 15, by its rate);
-# [--alone] without graphile-worker; [--beside release|PROGRAM] also measures the last release, or the build of this cli/rowbell.
+# and the same parts with row, job or stream in place of object; [--rounds N] (2); [--seconds N] of each load (5 to 15, by its rate);
+# [--alone] without the peers; [--beside release|PROGRAM] also measures the last release, or the build of this cli/rowbell.
 set -euo pipefail
 # shellcheck source=bench/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -1,6 +1,6 @@
 // node graphile.mjs DATABASE_URL: signs and sends the webhooks of graphile-worker's jobs. It stores no attempts.
 import { createRequire } from 'node:module';
-import { KINDS, signature } from './shop.mjs';
+import { CONCURRENCY, KINDS, signature } from './shop.mjs';
 
 /** @typedef {{url: string, secret: string, data: object}} Webhook */
 
@@ -35,4 +35,4 @@ const taskList = {
     },
 };
 
-await run({ pgPool, concurrency: 8, noHandleSignals: true, logger: new Logger(() => () => {}), taskList });
+await run({ pgPool, concurrency: CONCURRENCY, noHandleSignals: true, logger: new Logger(() => () => {}), taskList });

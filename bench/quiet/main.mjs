@@ -7,8 +7,8 @@ import { format, percentile, printRatio, printTable } from '../report/table.mjs'
 import { counters, growth, means } from '../tenants/counters.mjs';
 import { admin, connect, urlOf } from '../tenants/server.mjs';
 import { KINDS, STATEMENTS, TABLES } from './shop.mjs';
-import { graphile, rowbell } from './systems.mjs';
-import { placeOrders } from './traffic.mjs';
+import { PEERS, peerOf, rowbell } from './systems.mjs';
+import { openStreams, placeOrders } from './traffic.mjs';
 
 /** @typedef {import('./systems.mjs').System} System */
 /**
@@ -87,7 +87,8 @@ async function measure(system, its, round) {
     if (round === 1) await prepare(system, kind);
     await admin.sql(`create database ${COPY} template ${templateOf(system, kind)} owner app`);
     await admin.sql('checkpoint'); // the copy is not written out during the loads
-    const processes = system.start(appUrlOf(COPY));
+    const processes = system.start(appUrlOf(COPY), kind);
+    if (kind === 'stream') await openStreams();
     const observer = await connect(COPY);
     const writers = await Promise.all(Array.from({ length: WRITERS }, () => connect(COPY, 'writer')));
     for (const writer of writers) await writer.sql(`set session authorization app; ${STATEMENTS}`);
@@ -127,7 +128,7 @@ const samplesOf = (system, ...some) => samples.filter((sample) => sample.system 
 
 /** @type {(heading: string, some: Load[], columns: Record<string, string>) => void} */
 function printLoads(heading, some, columns) {
-    const rows = some.flatMap((load) => [...builds, graphile].filter((system) => samplesOf(system, load).length > 0).map((system) => {
+    const rows = some.flatMap((load) => [...builds, ...PEERS].filter((system) => samplesOf(system, load).length > 0).map((system) => {
         const figures = figuresOf(samplesOf(system, load));
         const cells = Object.entries(columns).map(([figure, name]) => [name, figures[figure]]);
         return { [heading]: load.part, system: system.name, ...Object.fromEntries(cells) };
@@ -147,7 +148,7 @@ for (const kind of new Set(loads.map((load) => load.kind))) {
     for (let round = 1; round <= rounds; round++) {
         // Every other round goes backwards, so that a drift of the machine affects all alike.
         for (const system of round % 2 === 1 ? builds : builds.toReversed()) await measure(system, its, round);
-        if (round === 1 && !values.alone && peers.length > 0) await measure(graphile, peers, round);
+        if (round === 1 && !values.alone && peers.length > 0) await measure(peerOf(kind), peers, round);
     }
 }
 
@@ -160,7 +161,8 @@ printLoads('with slow commits', slowLoads, {
     rate: 'orders/s', writerP50: 'writer p50 ms', writerP90: 'writer p90 ms', writerP99: 'writer p99 ms',
     p50: 'webhook p50 ms', orders: 'orders',
 });
-for (const [suffix, other] of Object.entries({ '': beside, '_vs_graphile': graphile })) {
+for (const other of [beside, ...PEERS]) {
+    const suffix = other === beside ? '' : `_vs_${other.name}`;
     for (const load of loads) {
         for (const [name, figure] of Object.entries(load.ratios)) compare(`${load.kind}_${name}${suffix}`, figure, other, load);
     }

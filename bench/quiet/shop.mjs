@@ -1,16 +1,17 @@
-// The shop's tables, and its two kinds of order: what a transaction writes, and what the webhook must have.
+// The shop's tables, and its kinds of order: what a transaction writes, and what must arrive.
 import { createHmac } from 'node:crypto';
 
 /**
  * @typedef {object} Kind
  * @property {string} type of the event
  * @property {object} file rowbell.yaml
- * @property {object} options of each endpoint
  * @property {(id: number) => string} writes
- * @property {(id: number) => object} values
+ * @property {object} [options] of each endpoint, if it sends webhooks
+ * @property {(id: number) => object} [values] in the webhook
  */
 
 export const TENANTS = 1000;
+export const CONCURRENCY = 8; // of each worker in Node
 export const FIRST_ORDERS = 5000;
 export const TABLES = `
     create table orders (id bigint primary key, tenant text not null, status text, total numeric);
@@ -29,6 +30,8 @@ export const tenantOf = (id) => `${(id * 7919) % TENANTS}`;
 const totalOf = (id) => (id % 90) + 0.5;
 /** @param {number} id */
 const skusOf = (id) => ['anvil', 'rope', 'magnet'].map((name) => name + id);
+/** @param {number} id */
+const placePaid = (id) => `execute place (${id}, '${tenantOf(id)}', 'paid', ${totalOf(id)})`;
 
 const orders = { scope: 'tenant', include: ['status', 'total'] };
 
@@ -57,9 +60,15 @@ export const KINDS = {
         type: 'orders.create',
         file: { tables: { orders } },
         options: { include: orders.include, condition: '$.new.status == "paid"' },
-        writes: (id) => `execute place (${id}, '${tenantOf(id)}', 'paid', ${totalOf(id)})`,
+        writes: placePaid,
         values: (id) => ({ total: totalOf(id), status: 'paid' }),
     },
+    job: {
+        type: 'orders.create',
+        file: { tables: { orders: { scope: 'tenant' } }, subscriptions: { billing: { kind: 'worker', types: ['orders.create'] } } },
+        writes: placePaid,
+    },
+    stream: { type: 'orders.create', file: { tables: { orders: { scope: 'tenant' } } }, writes: placePaid },
 };
 
 /** As in Standard Webhooks. @type {(key: Buffer, headers: Record<string, unknown>, body: string) => string} */

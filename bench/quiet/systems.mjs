@@ -1,19 +1,22 @@
-// What is compared: builds of Rowbell, and graphile-worker behind a trigger. All use a login that only owns its database.
+// What is compared: builds of Rowbell, and a trigger with graphile-worker or NOTIFY. All use a login that only owns its database.
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { given, start } from '../kafka/processes.mjs';
 import { copyEndpoints } from '../tenants/endpoints.mjs';
 import { KINDS, TENANTS } from './shop.mjs';
-import { RECEIVER } from './traffic.mjs';
+import { JOBS_PORT, RECEIVER, STREAMS_PORT } from './traffic.mjs';
 
 /**
  * @typedef {object} System
  * @property {string} name
  * @property {(session: import('../tenants/server.mjs').Session, url: string, kind: string) => Promise<void>} install
- * @property {(url: string) => import('../kafka/processes.mjs').Child[]} start
+ * @property {(url: string, kind: string) => import('../kafka/processes.mjs').Child[]} start
  * @property {string} [whenFull] SQL that runs once its queue has filled
  */
+
+/** @type {(name: string, ...words: string[]) => import('../kafka/processes.mjs').Child} */
+const startScript = (name, ...words) => start(name, process.execPath, [fileURLToPath(new URL(`${name}.mjs`, import.meta.url)), ...words]);
 
 /** @type {(name: string, binaries: string) => System} */
 export const rowbell = (name, binaries) => ({
@@ -22,14 +25,24 @@ export const rowbell = (name, binaries) => ({
         const { type, file, options } = KINDS[kind], cwd = given('DIRECTORY');
         writeFileSync(`${cwd}/rowbell.yaml`, JSON.stringify(file));
         execFileSync(`${binaries}/cli/rowbell`, ['apply', '--migrate', '--no-roles', '--database-url', url], { cwd, stdio: 'pipe' });
+        if (!options) return;
         await session.sql(`select rowbell.add_webhook('model', $1, $2, '0', $3)`,
             [`${RECEIVER}0`, [type], { ...options, allow_http: true, keep_answers: true }]);
         await session.sql(`update rowbell.subscriptions set customer = scope,
                                   secrets = array['plain:whsec_' || encode(sha256('0'), 'base64')] where name = 'model'`);
         await copyEndpoints(session, { models: 1, endpoints: TENANTS, receiver: RECEIVER });
     },
-    start: (url) => Object.entries({ relay: [], dispatcher: ['--allow-egress', '127.0.0.1'] }).map(([program, flags]) =>
-        start(`${name}-${program}`, `${binaries}/${program}/rowbell-${program}`, ['--database-url', url, ...flags])),
+    start(url, kind) {
+        /** @type {(program: string, ...flags: string[]) => import('../kafka/processes.mjs').Child} */
+        const run = (program, ...flags) =>
+            start(`${name}-${program}`, `${binaries}/${program}/rowbell-${program}`, ['--database-url', url, ...flags]);
+        const processes = [run('relay'), run('dispatcher', '--allow-egress', '127.0.0.1')];
+        if (kind === 'job') processes.push(startScript('worker', 'rowbell', url, `${JOBS_PORT}`));
+        if (kind === 'stream') {
+            processes.push(run('gateway', '--listen', `127.0.0.1:${STREAMS_PORT}`, '--auth', 'header', '--trusted-peer', '127.0.0.0/8'));
+        }
+        return processes;
+    },
 });
 
 /** The worker reads an object, whereas the job of a row has its values. @type {Record<string, string>} */
@@ -38,10 +51,22 @@ const ADD_JOB = {
     row: `graphile_worker.add_job('row', json_build_object('url', url, 'secret', secret, 'data', json_build_object(
             'key', new.id, 'new', json_build_object('status', new.status, 'total', new.total))))
           from endpoints where tenant = new.tenant`,
+    job: `graphile_worker.add_job('job', json_build_object('key', new.id, 'tenant', new.tenant))`,
 };
 
+/** @param {string} action what follows PERFORM */
+const whenPaid = (action) => `
+    create function paid() returns trigger language plpgsql as $$
+    begin
+      if old.status is distinct from 'paid' then
+        perform ${action};
+      end if;
+      return null;
+    end $$;
+    create trigger paid after insert or update on orders for each row when (new.status = 'paid') execute function paid()`;
+
 /** @type {System} */
-export const graphile = {
+const graphile = {
     name: 'graphile',
     async install(session, url, kind) {
         const library = 'graphile-worker'; // in a variable, because the type checker runs without this package
@@ -51,15 +76,22 @@ export const graphile = {
               select i::text as tenant, '${RECEIVER}' || i as url, encode(sha256(i::text::bytea), 'base64') as secret
                 from generate_series(0, ${TENANTS - 1}) i;
             create index on endpoints (tenant);
-            create function paid() returns trigger language plpgsql as $$
-            begin
-              if old.status is distinct from 'paid' then
-                perform ${ADD_JOB[kind]};
-              end if;
-              return null;
-            end $$;
-            create trigger paid after insert or update on orders for each row when (new.status = 'paid') execute function paid()`);
+            ${whenPaid(ADD_JOB[kind])}`);
     },
-    start: (url) => [start('graphile', process.execPath, [fileURLToPath(new URL('graphile.mjs', import.meta.url)), url])],
+    start: (url, kind) => [kind === 'job' ? startScript('worker', 'graphile', url, `${JOBS_PORT}`) : startScript('graphile', url)],
     whenFull: 'analyze graphile_worker._private_jobs', // without these statistics, it is less than half as fast
 };
+
+/** @type {System} */
+const notify = {
+    name: 'notify',
+    async install(session) {
+        await session.sql(whenPaid(`pg_notify('changes', json_build_object(
+            'tenant', new.tenant, 'table', 'orders', 'key', new.id::text, 'op', 'create')::text)`));
+    },
+    start: (url) => [startScript('notify', url, `${STREAMS_PORT}`)],
+};
+
+export const PEERS = [graphile, notify];
+/** @param {string} kind */
+export const peerOf = (kind) => (kind === 'stream' ? notify : graphile);

@@ -1,10 +1,13 @@
-// The shop's writers and its customers' receiver. A webhook that is wrong, repeated or missing ends the benchmark.
+// The shop's writers and where their events arrive. An event that is wrong, repeated or missing ends the benchmark.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { createServer, get } from 'node:http';
+import { createServer as createTcpServer } from 'node:net';
+import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { FIRST_ORDERS, signature, tenantOf } from './shop.mjs';
+import { until } from '../kafka/processes.mjs';
+import { FIRST_ORDERS, TENANTS, signature, tenantOf } from './shop.mjs';
 
 /** @typedef {import('./shop.mjs').Kind} Kind */
 /** @typedef {import('../tenants/server.mjs').Session} Session */
@@ -16,31 +19,69 @@ let lastId = FIRST_ORDERS;
 /** @type {Map<number, {kind: Kind, arrived: () => void}>} */
 const underWay = new Map();
 
+/** @type {(id: number, tenant: string | undefined) => Kind} */
+function arrive(id, tenant) {
+    const order = underWay.get(id);
+    assert.ok(order, `order ${id} has arrived twice`);
+    order.arrived();
+    underWay.delete(id);
+    assert.equal(tenant, tenantOf(id), `order ${id} has arrived for another tenant`);
+    return order.kind;
+}
+
+/** Returns the port. @param {import('node:net').Server} server */
+async function listen(server) {
+    await once(server.listen(0, '127.0.0.1', 4096), 'listening');
+    return /** @type {import('node:net').AddressInfo} */ (server.address()).port;
+}
+
 const receiver = createServer({ keepAliveTimeout: 60_000 }, (request, response) => {
     let body = '';
     request.on('data', (part) => (body += part)).on('end', () => {
         const { type, data } = JSON.parse(body);
-        const id = Number(data.key), order = underWay.get(id);
-        assert.ok(order, `order ${id} has arrived twice`);
-        order.arrived();
-        underWay.delete(id);
+        const id = Number(data.key), kind = arrive(id, request.url?.slice(1));
         response.end('ok');
         const key = createHash('sha256').update(tenantOf(id)).digest();
-        assert.deepEqual([request.url, type, data.object ?? data.new, request.headers['webhook-signature']],
-            [`/${tenantOf(id)}`, order.kind.type, order.kind.values(id), signature(key, request.headers, body)]);
+        assert.deepEqual([type, data.object ?? data.new, request.headers['webhook-signature']],
+            [kind.type, kind.values?.(id), signature(key, request.headers, body)]);
     });
 });
-await once(receiver.listen(0, '127.0.0.1', 4096), 'listening');
 
 /** An endpoint's URL is this and its tenant. */
-export const RECEIVER = `http://127.0.0.1:${/** @type {import('node:net').AddressInfo} */ (receiver.address()).port}/`;
+export const RECEIVER = `http://127.0.0.1:${await listen(receiver)}/`;
+
+/** A worker writes a line to this port for each job, with its order and tenant. */
+export const JOBS_PORT = await listen(createTcpServer((socket) => createInterface(socket).on('line', (line) => {
+    const [key, tenant] = line.split(' ');
+    arrive(Number(key), tenant);
+})));
+
+const placeholder = createTcpServer();
+/** Free for the server of the streams. */
+export const STREAMS_PORT = await listen(placeholder);
+placeholder.close();
+
+/** Opens a stream for each tenant, as soon as their server has started. They end with it. */
+export async function openStreams() {
+    for (let tenant = 0; tenant < TENANTS; tenant++) {
+        await until('the server of the streams answers', async () => {
+            const request = get(`http://127.0.0.1:${STREAMS_PORT}/events`, { agent: false, headers: { 'x-rowbell-scopes': tenant } });
+            const [response] = await once(request.on('error', () => {}), 'response').catch(() => []);
+            if (response?.statusCode !== 200) return void request.destroy();
+            return createInterface(response).on('error', () => {}).on('line', (line) => {
+                const key = line.startsWith('data:') && JSON.parse(line.slice('data:'.length)).key;
+                if (key) arrive(Number(key), `${tenant}`);
+            });
+        });
+    }
+}
 
 /** Sorted random fractions, by the generator of Park and Miller. @type {(count: number, seed: number) => number[]} */
 const fractions = (count, seed) =>
     Array.from({ length: count }, () => (seed = (seed * 48271) % 2147483647) / 2147483647).sort((a, b) => a - b);
 
 /**
- * Commits orders, and waits for their webhooks. Returns the milliseconds of each transaction, and from each COMMIT to its webhook.
+ * Commits orders, and waits for their events. Returns the milliseconds of each transaction, and from each COMMIT to its arrival.
  * @param {Session[]} writers
  * @param {Kind} kind
  * @param {{rate: number, seconds: number}} load a rate of Infinity is flat out
@@ -69,7 +110,7 @@ export async function placeOrders(writers, kind, { rate, seconds }, seed) {
         while (rate === Infinity && performance.now() < endMs) await (underWay.size < MOST_UNDER_WAY ? place(writer) : sleep(5));
     }));
     while (underWay.size > 0 || performance.now() < endMs) {
-        assert.ok(performance.now() < endMs + PATIENCE_MS, `${underWay.size} of ${transactions.length} webhooks have not arrived`);
+        assert.ok(performance.now() < endMs + PATIENCE_MS, `${underWay.size} of ${transactions.length} events have not arrived`);
         await sleep(10);
     }
     return { transactions, latencies, rate: (1000 * latencies.length) / (performance.now() - beganMs) };
