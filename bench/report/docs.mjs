@@ -3,13 +3,14 @@ import { readFileSync } from 'node:fs';
 import { endpointsChart, paceChart, peersChart } from './charts.mjs';
 import { COLUMNS, ENDPOINTS, TABLES, costsByEndpoints, costsByPace, peerRatios } from './figures.mjs';
 import { machineOf } from './records.mjs';
+import { allLoads, headline } from './uses.mjs';
 
 /** @typedef {import('./records.mjs').Results} Results */
 
 const DOCUMENTS = ['README.md', 'docs/reference/performance.md'];
 const SECTION = /(<!-- bench:(\w+) -->\n).*?(<!-- \/bench -->)/gs;
 
-/** The headline leaves the names of its runs to the page on performance. @type {(name: string, results: Results) => string} */
+/** @type {(name: string, results: Results) => string} */
 function table(name, results) {
     const columns = COLUMNS[name] ?? ['result'];
     const rows = [
@@ -17,9 +18,8 @@ function table(name, results) {
         ...TABLES[name].filter(([run]) => results[run])
             .map(([run, what, ...cells]) => [what, ...cells.map((cell) => cell(results[run].output)), `\`${run}\``]),
     ];
-    const namesRuns = name !== 'headline';
-    const [heading, ...body] = rows.map((row) => `| ${(namesRuns ? row : row.slice(0, -1)).join(' | ')} |`);
-    return [heading, `|---|${'---:|'.repeat(columns.length)}${namesRuns ? '---|' : ''}`, ...body].join('\n');
+    const [heading, ...body] = rows.map((row) => `| ${row.join(' | ')} |`);
+    return [heading, `|---|${'---:|'.repeat(columns.length)}---|`, ...body].join('\n');
 }
 
 /** A release has one version and one machine (records.mjs). Between releases, each exception is named. @param {Results} results */
@@ -44,6 +44,8 @@ export function renderDocs(root, results) {
     /** @param {string} name */
     const section = (name) => {
         if (name === 'machines') return machines(results);
+        if (name === 'headline') return headline(results);
+        if (name === 'uses') return allLoads(results);
         if (!TABLES[name]) throw new Error(`there is no section bench:${name}; bench/report/figures.mjs has the tables`);
         return table(name, results);
     };

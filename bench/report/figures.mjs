@@ -24,11 +24,11 @@ const after = (output, start, nth = 0) =>
 const ratio = (output, name) => after(output, `ratio ${name}`);
 
 /** @param {number} value */
-const round = (value) => value.toLocaleString('en-US', { maximumSignificantDigits: 2 });
+export const round = (value) => value.toLocaleString('en-US', { maximumSignificantDigits: 2 });
 /** @param {number} fraction */
 const percent = (fraction) => `${round(100 * fraction)} %`;
 /** @param {number} ms */
-const time = (ms) => (ms < 1000 ? `${round(ms)} ms` : `${round(ms / 1000)} s`);
+export const time = (ms) => (ms < 1000 ? `${round(ms)} ms` : `${round(ms / 1000)} s`);
 /** @param {number} value */
 const times = (value) => `${round(value)}×`;
 /** @type {(suffix: string) => (value: number) => string} */
@@ -79,15 +79,6 @@ const senders = (loads, nth, show) =>
     loads.flatMap((load) => ['Rowbell', 'graphile'].map((system) => cellIn('for an order', `${load} \\| ${system}`, nth, show)));
 /** @type {(nth: number, show: (value: number) => string) => Cell[]} */
 const quietAndBusy = (nth, show) => senders(['object', 'object_busy'], nth, show);
-
-/** The README repeats these. @type {Figure[]} */
-const HEADLINE = [
-    ['quiet', 'from commit to webhook, median', ...quietAndBusy(7, time)],
-    ['quiet', 'from commit to webhook, p99', ...quietAndBusy(8, time)],
-    ['quiet', "PostgreSQL's CPU time for an order", ...quietAndBusy(1, microTime)],
-    ['quiet', "the part of it in the application's own transaction", ...quietAndBusy(2, microTime)],
-    ['quiet', "the sender's CPU time for an order", ...quietAndBusy(5, microTime)],
-];
 
 /** @type {(nth: number, show: (value: number) => string) => Cell[]} */
 const ofEachTable = (nth, show) => ['plain', 'published', 'values'].map((table) => cell(table, nth, show));
@@ -153,13 +144,10 @@ export function costsByPace(output) {
     };
 }
 
-const ORDER_COLUMNS = ['20/s: Rowbell', '20/s: by hand', '200/s: Rowbell', '200/s: by hand'];
-
 /** The headings of the tables that have several cells in a row. @type {Record<string, string[]>} */
 export const COLUMNS = {
-    headline: ORDER_COLUMNS,
-    order: ORDER_COLUMNS,
-    other_orders: ['Rowbell', 'by hand'],
+    order: ['20/s: Rowbell', '20/s: by hand', '200/s: Rowbell', '200/s: by hand'],
+    lone_orders: ['Rowbell', 'by hand'],
     tenants: ['1,000 endpoints', '10 endpoints', '10,000 endpoints', 'graphile-worker, 1,000 endpoints'],
     first_write: ['not published', 'published', 'with values'],
     ordinary: ['20 commits/s', '200 commits/s', '1,000 commits/s'],
@@ -170,14 +158,17 @@ export const COLUMNS = {
 
 /** @type {Record<string, Figure[]>} */
 export const TABLES = {
-    headline: HEADLINE,
-    order: [...HEADLINE, ['quiet', 'WAL for an order', ...quietAndBusy(6, unit(' bytes'))]],
-    other_orders: [
-        ['quiet', '2 orders a second: from commit to webhook, median', ...senders(['object_lone'], 7, time)],
-        ['quiet', "2 orders a second: PostgreSQL's CPU time for an order", ...senders(['object_lone'], 1, microTime)],
-        ['quiet', 'orders a second at full speed', ...senders(['object_rate'], 0, round)],
-        ['quiet', '20 single rows a second: from commit to webhook, median', ...senders(['row'], 7, time)],
-        ['quiet', "20 single rows a second: PostgreSQL's CPU time for a row", ...senders(['row'], 1, microTime)],
+    order: [
+        ['quiet', 'from commit to webhook, median', ...quietAndBusy(7, time)],
+        ['quiet', 'from commit to webhook, p99', ...quietAndBusy(8, time)],
+        ['quiet', "PostgreSQL's CPU time for an order", ...quietAndBusy(1, microTime)],
+        ['quiet', "the part of it in the application's own transaction", ...quietAndBusy(2, microTime)],
+        ['quiet', "the sender's CPU time for an order", ...quietAndBusy(5, microTime)],
+        ['quiet', 'WAL for an order', ...quietAndBusy(6, unit(' bytes'))],
+    ],
+    lone_orders: [
+        ['quiet', 'from commit to webhook, median', ...senders(['object_lone'], 7, time)],
+        ['quiet', "PostgreSQL's CPU time for an order", ...senders(['object_lone'], 1, microTime)],
     ],
     tenants: [
         ['tenants', 'from commit to webhook, median', ...customers('for a commit', 7, time)],

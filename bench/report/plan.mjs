@@ -1,4 +1,4 @@
-// What `dev/bench all` runs. Each run gives figures to the docs (figures.mjs).
+// What `dev/bench all` runs. Each run gives figures to the docs (figures.mjs, uses.mjs).
 
 // `command` is given to dev/bench; `smoke` is appended for a tiny run.
 export const RUNS = {
