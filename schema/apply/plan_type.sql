@@ -26,18 +26,21 @@ return array(select e.effect from (values
    rowbell.has_source(before) and not rowbell.has_source(after))
 ) as e (effect, applies) where e.applies);
 
--- Returns which webhooks an edit of a type's body changes, and which it does not.
-create or replace function rowbell.plan_body_effects(caller name, type text, owner name) returns text[]
+-- Returns which webhooks an edit of a type's body changes, and which it does not. `stored` is NULL for a new type.
+create or replace function rowbell.plan_body_effects(caller name, type text, stored rowbell.event_types) returns text[]
 language sql stable
 return array(
   select format('%s %s', e.count, case e.count when 1 then e.one else e.many end)
-    from rowbell.type_body_reach(type, owner) r cross join lateral (values
-      (r.following, 'endpoint gets another body', 'endpoints get another body'),
-      (nullif(r.keeping, 0), 'endpoint keeps its own body: see subscription set --follow-types',
+    from (select count(*) filter (where is_ours and w.follows), count(*) filter (where is_ours and not w.follows),
+                 count(*) filter (where not is_ours and w.follows and rowbell.is_operator(caller))
+            from rowbell.type_body_reach(type) w, coalesce(w.owner = (stored).owner, w.owner = caller) as is_ours
+         ) as r (following, keeping, alien)
+   cross join lateral (values
+      (r.following, (stored).id is not null, 'endpoint gets another body', 'endpoints get another body'),
+      (r.keeping, false, 'endpoint keeps its own body: see subscription set --follow-types',
        'endpoints keep their own bodies: see subscription set --follow-types'),
-      (case when rowbell.is_operator(caller) then nullif(r.alien, 0) end,
-       'endpoint of another role keeps the usual body', 'endpoints of other roles keep the usual body')
-    ) as e (count, one, many) where e.count is not null);
+      (r.alien, false, 'endpoint of another role keeps the usual body', 'endpoints of other roles keep the usual body')
+    ) as e (count, tells_none, one, many) where e.count > 0 or e.tells_none);
 
 -- Returns an entry as the options of its step, or raises an error if its form is wrong.
 create or replace function rowbell.plan_read_type(type text, given jsonb) returns jsonb
@@ -130,8 +133,7 @@ begin
                   || rowbell.plan_member_lines(before -> 'compute', after -> 'compute');
   step.effects := rowbell.plan_type_effects(before, after);
   if before -> 'body' is distinct from after -> 'body' then
-    step.effects := step.effects
-                    || rowbell.plan_body_effects(step.caller, step.name, coalesce(stored.owner, step.caller));
+    step.effects := step.effects || rowbell.plan_body_effects(step.caller, step.name, stored);
   end if;
   return step;
 end $$;

@@ -77,20 +77,15 @@ begin
     where body is distinct from rowbell.type_body_options(type_name) ->> 'body';
 end $$;
 
--- Counts the webhooks that ask for a type. `following` send its body, and `lack_context` of them get no context.
--- `keeping` are its owner's other ones, and `alien` those of other roles that would follow a body of their own role.
-create or replace function rowbell.type_body_reach(
-  type_name text, of_owner name, out following bigint, out lack_context bigint, out keeping bigint, out alien bigint)
+-- Returns the webhooks that ask for a type. `follows`: it sends the type's body, if it has the type's owner.
+create or replace function rowbell.type_body_reach(type_name text)
+returns table (owner name, settings jsonb, follows boolean)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  select count(*) filter (where is_ours and follows),
-         count(*) filter (where is_ours and follows and s.settings -> 'context' is distinct from 'true'),
-         count(*) filter (where is_ours and not follows), count(*) filter (where not is_ours and follows)
-    into following, lack_context, keeping, alien
-    from rowbell.subscriptions s
-   cross join lateral (select s.owner = of_owner, rowbell.follows_types(s)
-                              and rowbell.template_own(s.settings, type_name) is null) as w (is_ours, follows)
-   where s.kind = 'webhook' and exists (select from unnest(s.types) p where rowbell.type_matches(p, type_name));
+  return query
+    select s.owner, s.settings, rowbell.follows_types(s) and rowbell.template_own(s.settings, type_name) is null
+      from rowbell.subscriptions s
+     where s.kind = 'webhook' and exists (select from unnest(s.types) p where rowbell.type_matches(p, type_name));
 end $$;
 
 -- PUBLIC for record, operator.
@@ -105,7 +100,7 @@ declare
   caller   constant name := rowbell.caller_of(ticket, 'rowbell.set_type_body');
   declared constant rowbell.event_types := (select t from rowbell.event_types t where t.type = type);
   stored   constant text := rowbell.type_body_options(type) ->> 'body';
-  lacking  bigint;
+  told     record;
 begin
   body := rowbell.trimmed(body);
   if declared.id is null or declared.published_id is not null or starts_with(type, 'rowbell.') then
@@ -117,13 +112,14 @@ begin
     insert into rowbell.type_bodies (type, body) values (type, body)
       on conflict on constraint type_bodies_pkey do update set body = excluded.body, changed_at = excluded.changed_at;
     perform rowbell.marks_renew(declared.owner) where stored is null or body is null;
-    if rowbell.template_needs_context(body) then
-      lacking := (rowbell.type_body_reach(type, declared.owner)).lack_context;
-    end if;
   end if;
   perform rowbell.type_body_check(called, type);
-  if lacking > 0 then
-    raise warning '%: the body of % has null for the context in the webhooks without the option context: %', called,
-      type, lacking;
-  end if;
+  for told in
+      select gap, sum(w.count) as webhooks
+        from (select rowbell.gap_settings(r.settings) as settings, count(*) from rowbell.type_body_reach(type) r
+               where r.follows and r.owner = declared.owner group by 1) w, rowbell.template_gaps(body, w.settings) gap
+       where body is distinct from stored and exists (select from rowbell.template_gaps(body, '{"secret_url": true}'))
+       group by gap loop
+    raise warning '%: in % of its webhooks, the body of % has %', called, told.webhooks, type, told.gap;
+  end loop;
 end $$;

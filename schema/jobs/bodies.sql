@@ -10,6 +10,10 @@ begin
     target.settings ? 'batch_size',
     case when target.settings ? 'include' then target.owner end,
     case when target.settings ? 'format' and rowbell.follows_types(target) then target.owner end,
+    case when concat(target.settings -> 'body', target.settings -> 'bodies', (
+                select string_agg(t.body, '') from rowbell.types_with_body() t
+                 where t.owner = target.owner and rowbell.follows_types(target))) ~ '[{][{] *endpoint'
+         then jsonb_build_array(target.name, rowbell.url_visible(target.settings)) end,
     case when (rowbell.format_of(target.settings)).shows_subscription
          then jsonb_build_array(target.name, target.settings -> 'retry') end);
 end $$;

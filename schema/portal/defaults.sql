@@ -106,7 +106,7 @@ begin
      where rowbell.route_wanted(wanted, t) and not rowbell.route_wanted(was, t) and not t.type ^@ 'rowbell.'
        and offered is not null and offered is distinct from own
        and (rowbell.template_key(offer.settings -> 'bodies', t.type) is not null
-            or own is null and was.settings ? 'format' and (offer.settings ? 'body' or was.keeps_body)));
+            or own is null and rowbell.has_own_template(was.settings) and (offer.settings ? 'body' or was.keeps_body)));
 end $$;
 
 -- Returns a customer's changes with the link's defaults, if the endpoint is new, or with its templates for added types.

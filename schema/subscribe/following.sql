@@ -10,8 +10,9 @@ begin atomic
      and rowbell.template_own((target).settings, t.type) is null;
 end;
 
--- Returns the settings of a subscription with or without the mark. One that had it keeps it while its owner has any
--- body, because it may still have jobs of a type that it no longer asks for.
+-- Returns the settings of a subscription with or without the mark. Two kinds have it while their owner has any body.
+-- One that had it may still have jobs of a type that it no longer asks for. And a customer can add a type at any time,
+-- whose jobs a dispatcher would claim before it has read a new mark.
 create or replace function rowbell.settings_marked(target rowbell.subscriptions, was_marked boolean default false)
 returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -19,7 +20,7 @@ begin
   if not rowbell.follows_types(target) or rowbell.has_own_template(target.settings) then
     return target.settings;
   end if;
-  target.types := case when was_marked then '{*}' else target.types end;
+  target.types := case when was_marked or target.customer is not null then '{*}' else target.types end;
   return case when exists (select from rowbell.type_bodies_wanted(target) t where t.owner = target.owner)
               then target.settings || '{"format": "template"}' else target.settings - 'format' end;
 end $$;
@@ -34,7 +35,7 @@ begin
     new, old.settings ->> 'format' = 'template' and not rowbell.has_own_template(old.settings));
   return new;
 end $$;
-create or replace trigger a_mark_of_subscription before insert or update of types, owner, keeps_body
+create or replace trigger a_mark_of_subscription before insert or update of types, owner, customer, keeps_body
   on rowbell.subscriptions for each row when (new.kind = 'webhook') execute function rowbell.mark_of_subscription();
 
 -- Corrects the marks of a role's webhooks, after one of its types has gained or lost a body. It writes only those whose
@@ -92,34 +93,43 @@ begin
    having count(*) > 0;
 end $$;
 
--- True if a template reads what only a subscription with the option context gets.
-create or replace function rowbell.template_needs_context(template text) returns boolean
+-- Returns what a webhook with these settings sends instead of the values that a template reads.
+create or replace function rowbell.template_gaps(template text, settings jsonb) returns setof text
 language sql stable
-return exists (select from unnest(rowbell.template_parts(template)) p
-                where p.path[1] = 'data' and p.path[2] in ('context', 'traceparent'));
+begin atomic
+  select distinct gap from unnest(rowbell.template_parts(template)) p, coalesce(case
+    when p.path[1] = 'data' and p.path[2] in ('context', 'traceparent') and not settings @> '{"context": true}'
+      then 'null for the context, which needs the option context'
+    when p.path in ('{endpoint}', '{endpoint,url}') and settings @> '{"secret_url": true}'
+      then 'only the host of the URL, which secret_url hides' end) as gap
+   where gap is not null;
+end;
+
+-- Returns the settings that rowbell.template_gaps reads.
+create or replace function rowbell.gap_settings(settings jsonb) returns jsonb
+language sql stable
+return jsonb_build_object('context', settings -> 'context', 'secret_url', settings -> 'secret_url');
 
 -- Warns if a webhook does not get the body of one of its types, or only with gaps.
 create or replace function rowbell.following_warn(called text, target rowbell.subscriptions) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  alien text;
-  gaps  text;
+  told record;
 begin
-  select string_agg(t.type, ', ' order by t.type) filter (where t.owner <> target.owner),
-         string_agg(t.type, ', ' order by t.type) filter (
-           where t.owner = target.owner and target.settings -> 'context' is distinct from 'true'
-             and rowbell.template_needs_context(t.body))
-    into alien, gaps
-    from rowbell.type_bodies_wanted(target) t join rowbell.event_types y on y.type = t.type
-   where y.webhook and rowbell.follows_types(target);
-  if alien is not null then
-    raise warning '%: the usual body is sent for %, because a type''s body applies only to the webhooks of its owner, '
-                  'which is not role %', called, left(alien, 300), quote_ident(target.owner)
-      using hint = 'Act as the type''s owner, or choose the usual body with the format rowbell.';
-  end if;
-  if gaps is not null then
-    raise warning '%: the body of % has null for the context, which needs the option context', called, left(gaps, 300);
-  end if;
+  for told in
+      select gap, left(string_agg(t.type, ', ' order by t.type), 300) as types
+        from rowbell.type_bodies_wanted(target) t join rowbell.event_types y on y.type = t.type
+        left join rowbell.template_gaps(t.body, target.settings) as gap on t.owner = target.owner
+       where y.webhook and rowbell.follows_types(target) and (gap is not null or t.owner <> target.owner)
+       group by gap loop
+    if told.gap is not null then
+      raise warning '%: the body of % has %', called, told.types, told.gap;
+    else
+      raise warning '%: the usual body is sent for %, because a type''s body applies only to the webhooks of its '
+                    'owner, which is not role %', called, told.types, quote_ident(target.owner)
+        using hint = 'Act as the type''s owner, or choose the usual body with the format rowbell.';
+    end if;
+  end loop;
 end $$;
 
 -- Does so when a webhook is stored. A caller that sets rowbell.templates_checked has warned once for many.
@@ -127,8 +137,8 @@ create or replace function rowbell.following_warn_stored() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
   perform rowbell.following_warn(format('rowbell.%s_webhook', case tg_op when 'INSERT' then 'add' else 'set' end), new)
-    where (new.types, new.owner, rowbell.follows_types(new), new.settings -> 'context')
-          is distinct from (old.types, old.owner, rowbell.follows_types(old), old.settings -> 'context');
+    where (new.types, new.owner, rowbell.follows_types(new), rowbell.gap_settings(new.settings))
+          is distinct from (old.types, old.owner, rowbell.follows_types(old), rowbell.gap_settings(old.settings));
   return null;
 end $$;
 create or replace trigger following_of_subscription after insert or update of types, owner on rowbell.subscriptions

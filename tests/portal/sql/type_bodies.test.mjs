@@ -89,7 +89,7 @@ types:
   order.placed: {webhook: true, from: orders, columns: [total], body: '{"order": "{{data.object}}"}'}`);
   const acme = await offer(), at = await acme.add({ url: url('early'), types: ['bill.paid'] });
   write('paid');
-  rowbell('apply');
+  assert.doesNotMatch(rowbell('apply'), /0 endpoints/);
   assert.equal(await sent('early', record('bill.paid')), '{"event":"paid","cents":5}');
   await acme.ok('change_endpoint', at, { types: ['bill.paid', 'order.placed'] });
   assert.equal(await sent('early', "insert into orders values (1, 'acme', 25, 5)"), '{"order": {"total":25}}');
@@ -172,6 +172,37 @@ test('all that shows a body agrees with what is sent', { ...HANG, ...LONG }, asy
     'a job that outlasts its type');
 });
 
+test('an event right after a customer has added its type has the body', { ...HANG, ...LONG }, async t => {
+  const { admin, offer, url, setBody, sent } = await billing(t);
+  await setBody('bill.paid', PAID);
+  const acme = await offer(), at = await acme.add({ url: url('acme'), types: ['bill.void'] });
+  const settings = () => admin('select settings from rowbell.subscriptions where name = $1', at.endpoint), before = await settings();
+  assert.ok(isUsual(await sent('acme', record('bill.void'))));
+  const change = `rowbell.portal_request('${acme.token}', 'change_endpoint', '${JSON.stringify(at)}', '{"types": ["bill.*"]}', null)`;
+  assert.equal(await sent('acme', `${record('bill.paid')} from ${change}`), '{"event":"paid","cents":5}');
+  assert.deepEqual(await settings(), before, 'a dispatcher has nothing to learn first');
+});
+
+test('a body with the URL warns of a secret URL, and is not shown as certain after a new one', { ...HANG, ...LONG }, async t => {
+  const { admin, add, url, setBody, sent, last, warnings } = await billing(t);
+  const WITH_URL = '{"to":"{{endpoint.url}}"}', told = () => warnings.splice(0).join();
+  await add('open');
+  await add('hidden', { secret_url: true });
+  await setBody('bill.paid', WITH_URL);
+  assert.match(told(), /^[^,]*in 1 of its webhooks, the body of bill.paid has only the host of the URL, which secret_url hides$/);
+  await add('later');
+  assert.equal(told(), '');
+  await admin(`select rowbell.set_webhook('later', '{"secret_url": true}')`);
+  assert.match(told(), /the body of bill.paid has only the host of the URL/);
+  assert.deepEqual([await sent('open', record('bill.paid')), last('hidden')], ['open', '...'].map(path => `{"to":"${url(path)}"}`));
+
+  const changedAt = () => admin("select body_changed_at::text from rowbell.subscriptions where name = 'open'"), before = await changedAt();
+  await admin("select rowbell.set_webhook('open', $1)", { deadline_ms: 9000 });
+  assert.deepEqual(await changedAt(), before);
+  await admin("select rowbell.set_webhook('open', $1)", { url: url('moved') });
+  assert.notDeepEqual(await changedAt(), before, 'job_body has a caveat from now on');
+});
+
 test('a backfill of a tracked type has its body', { ...HANG, ...LONG }, async t => {
   const { admin, add, file, rowbell, last, received } = await billing(t);
   await admin("insert into orders values (1, 'acme', 25, 5)");
@@ -190,7 +221,7 @@ test('a body is checked when it is saved, and when its type changes', { ...HANG,
   await assert.rejects(setBody('bill.paid', '{"a": "{{data.cent}}"}'), /bill.paid has no data.cent: the nearest is data.cents/);
   await add('plain');
   await setBody('bill.paid', '{"by": "{{data.context.actor}}"}');
-  assert.match(warnings.join(), /without the option context: 1/);
+  assert.match(warnings.join(), /in 1 of its webhooks, the body of bill.paid has null for the context/);
   await setBody('bill.paid', PAID);
   const renamed = JSON.stringify(SCHEMA).replace('cents', 'sum');
   await assert.rejects(admin("select rowbell.set_type_schema('bill.paid', $1)", renamed), /has no data.cents/);
@@ -253,6 +284,7 @@ test('a type that a customer adds arrives as the link shows it', { ...HANG, ...L
     [partly, true, {}, VOID],
     [{ body: OWN }, false, { body: LINKED }, OWN],
     [{ body: OWN }, false, { bodies: { 'bill.void': LINKED } }, LINKED],
+    [{}, false, { body: LINKED }, VOID],
     [{}, true, { body: LINKED }, 'usual'],
     [{}, true, { bodies: { 'bill.void': LINKED } }, LINKED],
     [{ format: 'cloudevents' }, false, { body: LINKED }, 'usual'],
