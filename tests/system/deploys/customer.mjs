@@ -7,7 +7,8 @@ import { TRACKED_TYPES } from './tracked.mjs';
 // Returns the endpoint's id, a repair, a check that takes the bodies which the tenant's own webhook has got, and its end.
 export async function addCustomer(site) {
   const [{ token }] = await site.deploy(`select token from rowbell.portal_link('https://hooks.example', 'a', '{*}',
-    include => '{status}', options => '{"allow_http": true, "replays_per_hour": 10000, "retries_per_hour": 10000, "changes_per_hour": 10000}')`);
+    include => '{status}', options => '{"allow_http": true, "replays_per_hour": 10000, "retries_per_hour": 10000, "changes_per_hour": 10000,
+      "defaults": {"headers": {"X-Product": "shop"}}}')`);
   const since = new Date().toISOString();
   async function call(operation, parameters, body = {}) {
     const [{ status, answer }] = await site.partner(

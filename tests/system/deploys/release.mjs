@@ -33,10 +33,10 @@ export const LEGACY_PATH = '/legacy/hush-hush-hush';
 // Its receiver was written for another sender. It can tell what is missing, so no migration poisons its jobs.
 const LEGACY = {
   url: '${LEGACY_URL}', secret_url: true,
-  body: '{"ref": "{{id}}", "event": "{{type}}", "order": "{{data.key}}", '
+  body: '{"ref": "{{id}}", "hook": "{{endpoint.id}}", "event": "{{type}}", "order": "{{data.key}}", '
     + '"at": "{{data.version}}", "now": "{{data.new}}", "lacks": "{{data.omitted}}"}',
   signature: 'body', signature_header: 'X-Legacy-Signature', signature_prefix: '', signature_encoding: 'base64',
-  type_header: 'X-Legacy-Event',
+  type_header: 'X-Legacy-Event', fixed_headers: { 'User-Agent': 'Legacy/1' },
 };
 
 export function fileOf({ columns, name: published, hook, formerHook, keepsNames, hasLostTotal, hasObjects, isTracked }, site) {
@@ -53,7 +53,8 @@ export function fileOf({ columns, name: published, hook, formerHook, keepsNames,
       batched: { ...webhook('/batched'), batch_size: 3, ordered: true },
       paid: { ...webhook('/paid'), condition: '$.new.status == "paid"' },
       legacy: { ...webhook(''), ...LEGACY },
-      shaped: { ...webhook('/shaped'), body: '{"id": "{{id}}", "order": "{{data.key}}", "status": "{{data.new.status}}"}' },
+      shaped: { ...webhook(''), url: site.shapedUrl, signature: 'secret', signature_header: 'X-Token', keep_answers: true,
+        body: '{"id": "{{id}}", "to": "{{endpoint.url}}", "order": "{{data.key}}", "status": "{{data.new.status}}"}' },
       bus: { kind: 'redis', url: site.redisUrl, topic: site.stream, types, include: values, backfill: true },
       tenants: { kind: 'redis', url: site.redisUrl, topic: `${site.stream}.{scope}`, types, include: ['status', 'total'], backfill: true,
         scope_in_body: true },

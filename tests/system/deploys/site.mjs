@@ -4,7 +4,7 @@
 //   partner  is a stranger, who may read one column
 import { execFile } from 'node:child_process';
 import { createHmac } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { promisify } from 'node:util';
 import pg from 'pg';
@@ -28,8 +28,9 @@ const SECRET = `whsec_${'a'.repeat(42)}A=`;
 function legacyEvent(headers, raw) {
   const body = JSON.parse(raw);
   if (headers['x-legacy-signature'] !== createHmac('sha256', SECRET).update(raw).digest('base64')) return null;
+  if (headers['user-agent'] !== 'Legacy/1') return null;
   if (headers['x-legacy-event'] === 'rowbell.backfill.done') return body;
-  if (headers['x-legacy-event'] !== body.event) return null;
+  if (headers['x-legacy-event'] !== body.event || body.hook !== 'legacy') return null;
   return { id: body.ref, type: body.event, data: { key: body.order, version: body.at, new: body.now } };
 }
 
@@ -39,6 +40,7 @@ export async function openSite(t) {
   const { url: hooks } = await openReceiver(t, ({ path, headers, body: raw }) => {
     if (path === '/token') return [200, {}, JSON.stringify({ access_token: `t${customer.token}`, token_type: 'Bearer', expires_in: 3600 })];
     if (path === '/customer' && headers.authorization !== `Bearer t${customer.token}`) return [401];
+    if (path === '/customer' && headers['x-product'] !== 'shop') return [400];
     if (path === '/customer' && customer.isGone) return [410];
     if (path === '/customer' && customer.rejects) return [422];
     if (path === LEGACY_PATH) {
@@ -48,11 +50,19 @@ export async function openSite(t) {
     }
     requests.push(...[JSON.parse(raw)].flat().map(body => ({ path, body })));
   });
+  await run('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=receiver',
+    '-addext', 'subjectAltName=IP:127.0.0.1', '-keyout', 'key', '-out', 'cert'], { cwd: folder });
+  // It compares the secret, and quotes it in its answer.
+  const shapedUrl = (await openReceiver(t, ({ path, headers, body }) => {
+    requests.push({ path, body: JSON.parse(body) });
+    return [headers['x-token'] === SECRET ? 200 : 401, {}, headers['x-token']];
+  }, { tls: { key: readFileSync(`${folder}/key`), cert: readFileSync(`${folder}/cert`) } })).url + '/shaped';
   t.after(async () => {
     await Promise.all(clients.map(client => client.end()));
     rmSync(folder, { recursive: true });
   });
-  const database = await world(t, ROLES, [RELAY, RELAY, DISPATCHER, DISPATCHER]);
+  const dispatcher = [...DISPATCHER, '--ca-file', `${folder}/cert`];
+  const database = await world(t, ROLES, [RELAY, RELAY, dispatcher, dispatcher]);
   const urlOf = role => database.url.replace('//you:', `//${role}:`);
   const env = { ...database.env, DATABASE_URL: urlOf('deploy'), ROWBELL_ALLOW_EGRESS: '127.0.0.1',
     SECRET, LEGACY_URL: hooks + LEGACY_PATH };
@@ -75,7 +85,7 @@ export async function openSite(t) {
   const redis = async (...words) => (await run('redis-cli', ['--no-auth-warning', '-u', redisUrl, ...words], { maxBuffer: 1 << 26 })).stdout;
 
   return {
-    admin, deploy, partner, writers, requests, customer, redisUrl, stream, hooks, page,
+    admin, deploy, partner, writers, requests, customer, redisUrl, stream, hooks, shapedUrl, page,
     hasMerge: version >= 150000,
     writeFile: document => writeFileSync(`${folder}/rowbell.yaml`, JSON.stringify(document)),
     shell: command => run('sh', ['-ec', command], { cwd: folder, env }),

@@ -261,7 +261,7 @@ export class Story {
     const [seen] = await site.deploy(`select rowbell.export(),
       (select json_agg(h) from rowbell.subscription_health h) as health,
       (select json_agg(distinct a.response_head) from rowbell.attempts a) as answers`);
-    assert.doesNotMatch(JSON.stringify(seen), /hush/);
+    assert.doesNotMatch(JSON.stringify(seen), /hush|whsec_/);
     const names = ['status', 'total', 'note'].filter(name => columns[name]);
     const streamed = Object.entries(copyOf(await site.messages()).rows).map(([id, values]) => ({ id, ...values }));
     assert.deepEqual({ stream: valuesOf(streamed, names) }, { stream: valuesOf(rows, names) });
@@ -279,7 +279,7 @@ export class Story {
     assert.deepEqual((await site.admin("select name from rowbell.subscriptions where kind = 'webhook'")).map(({ name }) => name).sort(),
       [hook, 'batched', 'legacy', 'paid', 'shaped', this.#customer.endpoint, ...hasObjects ? ['objects'] : [],
         ...isTracked ? ['tracked'] : []].sort());
-    assert.deepEqual(this.#got('/shaped').filter(({ order }) => order === ''), []);
+    assert.deepEqual(this.#got('/shaped').filter(({ order, to }) => order === '' || to && to !== site.shapedUrl), []);
     assert.deepEqual(await site.admin("select name from rowbell.subscription_health where name = 'shaped' and last_failure_at is not null"), []);
     await this.#customer.check(this.#got('/copy'));
 
