@@ -10,8 +10,8 @@ import { application } from './application.mjs';
 
 const PAGE = 'docs/delivery/serializer.md';
 const [inDjango, inPython] = blocks(PAGE, 'python'), [raiseLimit, requeue] = blocks(PAGE, 'sh')[0].split('\n');
-const TABLES = `create table shop_order (id serial primary key, account_id int, status text, total int default 0);
-  create table shop_line (id serial primary key, order_id int references shop_order on delete cascade, sku text);
+const TABLES = `create table shop_order (id bigserial primary key, account_id int, status text, total int default 0);
+  create table shop_line (id serial primary key, order_id bigint references shop_order on delete cascade, sku text);
   create index on shop_line (order_id)`;
 const RELAYED = 'not exists (select from rowbell.events where fanned_out_at is null)';
 const OF_WORKER = `subscription_id = (select id from rowbell.subscriptions where name = 'serializer')`;
@@ -68,7 +68,7 @@ def serialize(order):
   await db.query('${GATE}');
   if (status === 'broken') throw new Error('cannot serialize');
   const { rows } = await db.query('select sku from shop_line where order_id = $1 order by id', [id]);
-  return status.startsWith('raw ') ? status.slice(4) : JSON.stringify({ id, status, lines: rows.map(line => line.sku) });
+  return status.startsWith('raw ') ? status.slice(4) : JSON.stringify({ id: Number(id), status, lines: rows.map(line => line.sku) });
 }`,
       'handlers.js': blocks(PAGE, 'js')[0],
       'worker.js': `import { handlers } from './handlers.js';\n${blocks('docs/delivery/node.md', 'js')[0]
@@ -133,6 +133,13 @@ async function playStory(t, program) {
     await expect('1 order.updated 1 open anvil');
     await commit('update shop_order set status = status');
     await expect();
+  });
+
+  await t.test('the delete of an order whose id is too large for a float', async () => {
+    await commit(`insert into shop_order values (9007199254740993, 1, 'open')`);
+    await shop.delivered();
+    await commit('delete from shop_order where id = 9007199254740993');
+    assert.deepEqual((await shop.delivered()).map(({ body }) => body), ['{"event":"order.deleted","order":{"id":9007199254740993}}']);
   });
 
   await t.test('a bulk write that is captured as a collection event', async () => {
