@@ -22,4 +22,5 @@ alter type rowbell.erasure
   add attribute stale int[],
   add attribute holders int[],
   add attribute related text[],
-  add attribute unbuilt text[];
+  add attribute unbuilt text[],
+  add attribute unfound int[];

@@ -1203,7 +1203,8 @@ create type rowbell.erasure as (
   stale         int[],                                  -- The subscriptions and builders that lose a last state.
   holders       int[],                                  -- The trackers with copies of rows that still have the text.
   related       text[],                                 -- The types whose stored objects were read from the table of its subject.
-  unbuilt       text[]                                  -- Some subjects without a scope whose values a job still needs.
+  unbuilt       text[],                                 -- Some subjects without a scope whose values a job still needs.
+  unfound       int[]                                   -- The numbers of its texts that no counted event has, if there are several.
 );
 
 -- What the documents of a table have: see schema/documents/.

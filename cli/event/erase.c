@@ -187,7 +187,12 @@ static bool read_texts(const char *path, struct buffer *ret_texts, struct error 
     if (strcmp(path, "-") == 0 && question_can_be_asked()) {
         fputs("The text to erase, such as an address: ", stderr);
     }
-    return text_file_read_given(path, TEXTS_MOST_BYTES, ret_texts, ret_error) || error_wrap(ret_error, "--text-file");
+    if (!text_file_read_given(path, TEXTS_MOST_BYTES, ret_texts, ret_error)) {
+        return error_wrap(ret_error, "--text-file");
+    }
+    // The server's own error would quote some bytes.
+    return utf8_is_valid(buffer_cstr(ret_texts), ret_texts->length) ||
+           error_set(ret_error, ERROR_USAGE, "--text-file: save it as UTF-8");
 }
 
 static bool begin(struct erasure *erasure, struct error *ret_error) {

@@ -639,6 +639,7 @@ begin
       ('erasure', 'holders', 'The trackers with copies of rows that still have the text.'),
       ('erasure', 'related', 'The types whose stored objects were read from the table of its subject.'),
       ('erasure', 'unbuilt', 'Some subjects without a scope whose values a job still needs.'),
+      ('erasure', 'unfound', 'The numbers of its texts that no counted event has, if there are several.'),
       ('expiry_restarts', null, 'Jobs with an expire_after that were replayed, requeued or retried by hand.'),
       ('expiry_restarts', 'event_seq', 'The job''s event, with which the row is pruned.'),
       ('expiry_restarts', 'restarted_at', 'The job''s period counts from then.'),

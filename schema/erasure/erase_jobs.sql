@@ -51,9 +51,9 @@ begin
   end if;
 end $$;
 
--- True if a subscription need not get a change to have its subject's last state: the subject was deleted since, or a
--- later change of that shape went to the subscription. After a create, any later one will do, as the receiver has
--- nothing that could be stale. `between` keeps the sort order, by which the newer events tend to come first.
+-- True if a subscription need not get a change to have its subject's last state: a later delete, or a later change
+-- of that shape, went to the subscription. After a create, any such change will do, as the receiver has nothing that
+-- could be stale. `between` keeps the sort order, by which the newer events tend to come first.
 create or replace function rowbell.change_is_superseded(event rowbell.events, op text, shape jsonb, subscription int)
 returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -65,7 +65,7 @@ begin
        and l.fanned_out_at is not null and l.subject is not null
        and case when l.seq > event.seq and l.subject = event.subject and not rowbell.event_is_covered(l)
                      and (l.scope <> event.scope) is not true
-                then (select c.op = 'delete' or c.shape = shape and (op = 'create' or subscription = any (l.fanout))
+                then (select (c.op = 'delete' or c.shape = shape) and (op = 'create' or subscription = any (l.fanout))
                         from rowbell.event_change(l) c) end
      order by left(l.subject, 100) collate "C" desc limit 1) is not null;
 end $$;

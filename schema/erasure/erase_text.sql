@@ -12,7 +12,7 @@ begin
   end if;
   return concat_ws('|',
     case when code > 127 then letter when letter in ('"', '/', '\') then '\\*\' || letter else '\' || letter end,
-    case when code = 9 then '\\+t' end,
+    case code when 9 then '\\+t' when 10 then '\\+n' when 13 then '\\+r' end,
     case when code < 65536 then '\\+u' || lpad(to_hex(code), 4, '0')
          else '\\+u' || to_hex(55232 + code / 1024) || '\\+u' || to_hex(56320 + code % 1024) end,
     regexp_replace(encode(convert_to(letter, 'UTF8'), 'hex'), '..', '%\&', 'g'));
@@ -28,10 +28,18 @@ declare
   gap     constant text := '\\[bfnrt]|\\u00[0-9ab].|\\u[2-9a-f]...|%[0-7][0-9a-f]';   -- an escaped one
   pattern text := '';
   letter  text;
+  form    text;
+  forms   text[];
 begin
-  foreach letter in array string_to_array(words, null) loop
-    pattern := concat(pattern, '(?:', rowbell.spellings_pattern(lower(letter)),
-                      case when ascii(letter) > 127 then '|' || rowbell.spellings_pattern(upper(letter)) end, ')');
+  foreach letter in array string_to_array(regexp_replace(words, '[\s\u00a0]+', ' ', 'g'), null) loop
+    forms := '{}';
+    foreach form in array case when letter = ' ' then array[' ', '+', chr(9), chr(10), chr(13), chr(160)]
+                               when letter in ('''', chr(8217)) then array['''', chr(8217)]
+                               when ascii(letter) > 127 then array[lower(letter), upper(letter)]
+                               else array[letter] end loop
+      forms := forms || rowbell.spellings_pattern(form);
+    end loop;
+    pattern := concat(pattern, '(?:', array_to_string(forms, '|'), case letter when ' ' then ')+' else ')' end);
   end loop;
   return concat(
     case when left(words, 1) ~ concat('[', word, ']') then
@@ -42,6 +50,7 @@ begin
 end $$;
 
 -- Keeps the texts for this transaction, one in each line, and returns their number. No error quotes them.
+-- An empty comment of the regular expression parts them.
 create or replace function rowbell.erasure_hold(lines text) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -60,24 +69,30 @@ begin
     raise exception 'rowbell.erase_events: give 1 to 20 texts, one in each line'
       using errcode = 'invalid_parameter_value';
   end if;
-  lines := set_config('rowbell.erasing', array_to_string(patterns, '|'), true);
+  lines := set_config('rowbell.erasing', array_to_string(patterns, '|(?#)'), true);
   return cardinality(patterns);
 end $$;
 
--- True if something stored has one of the held texts. The planner inlines it.
-create or replace function rowbell.has_erased_text(stored text) returns boolean
+-- Returns the patterns of the held texts.
+create or replace function rowbell.erased_patterns() returns text[]
 language sql stable
-return stored collate "C" ~* nullif(current_setting('rowbell.erasing', true), '');
+return string_to_array(current_setting('rowbell.erasing', true), '|(?#)');
 
--- The same for all that an erasure removes from an event, but its answers.
-create or replace function rowbell.event_has_erased_text(event rowbell.events) returns boolean
+-- True if something stored has one of the held texts, or the nth. The planner inlines it.
+create or replace function rowbell.has_erased_text(stored text, nth int default null) returns boolean
+language sql stable
+return stored collate "C" ~* case when nth is null then nullif(current_setting('rowbell.erasing', true), '')
+                                  else (rowbell.erased_patterns())[nth] end;
+
+-- The same for an event, without its answers. Its subject stays, but tells whose the values are.
+create or replace function rowbell.event_has_erased_text(event rowbell.events, nth int default null) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return rowbell.has_erased_text(concat_ws(' ', event.last_error,
-                                           case when rowbell.event_kind(event) = 'domain' then event.data end))
+  return rowbell.has_erased_text(concat_ws(', ', event.subject, event.last_error,
+                                           case when rowbell.event_kind(event) = 'domain' then event.data end), nth)
       or exists (select from rowbell.event_values v
-                  where v.event_seq = event.seq
-                    and rowbell.has_erased_text(concat_ws(' ', array_to_string(v.old || v.new, ' '), v.context)));
+                  where v.event_seq = event.seq and rowbell.has_erased_text(
+                          concat_ws(', ', array_to_string(v.old || v.new, ', '), v.context), nth));
 end $$;
 
 -- Returns what tells the held texts from those of another erasure, or NULL for an erasure without a text.

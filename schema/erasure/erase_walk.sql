@@ -102,21 +102,28 @@ begin
   end if;
 end $$;
 
--- Counts some events.
+-- Counts some events. At the end, it warns of what has selected none, also of one text among several.
 create or replace function rowbell.erase_count(erasure rowbell.erasure) returns rowbell.erasure
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  step constant record := rowbell.erasure_next_events(erasure, 0, 2000);
+  step  constant record := rowbell.erasure_next_events(erasure, 0, 2000);
+  texts constant int := cardinality(rowbell.erased_patterns());
 begin
   erasure := rowbell.erasure_noting_unscoped(rowbell.erasure_counted(erasure, step.seqs), step.unscoped);
   erasure.has_events := erasure.has_events or step.has_events;
   erasure.lowest_seq := least(erasure.lowest_seq, step.seqs[1]);
   erasure.before_seq := step.reached;
+  erasure.unfound := array(
+    select nth from generate_series(1, case when texts > 1 then texts end) as nth
+     where case when (nth = any (erasure.unfound)) is not false then not exists (
+             select from rowbell.events e where e.seq = any (step.seqs) and rowbell.event_has_erased_text(e, nth)) end);
   if step.reached is not null then
     return erasure;
-  elsif erasure.has_events is not true then
+  elsif erasure.has_events is not true or erasure.unfound <> '{}' then
     raise warning 'rowbell.erase_events: no stored event has %. Check the spelling%',
-      concat_ws(' and ', case when erasure.has_text then 'this text' end,
+      concat_ws(' and ', case when texts > 1 then
+                                format('text %s of the %s', array_to_string(erasure.unfound, ' or '), texts)
+                              when erasure.has_text then 'this text' end,
                 'the subject ' || quote_literal(erasure.subject), 'the scope ' || quote_literal(erasure.scope)),
       case when erasure.has_text then '' else ' with rowbell event list' end;
   end if;

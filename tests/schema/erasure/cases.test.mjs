@@ -155,6 +155,26 @@ test('doctor forgets an object that was too large', async t => {
   assert.deepEqual(await shop.sql(findings), []);
 });
 
+test('the portal\'s replay counts each erased event of its period once', async t => {
+  const shop = await openShop(t);
+  const portal = async (operation, parameters, body) => JSON.parse(await shop.column(`select r.answer
+    from rowbell.portal_link('https://portal.example', 'ann', '{mail.sent}', 'acme') l,
+         rowbell.portal_request(l.token, '${operation}', '${JSON.stringify(parameters)}', '${JSON.stringify(body)}', null) r`));
+  const record = async (subject, scope = 'acme') => {
+    await shop.sql(`select rowbell.record('mail.sent', '${subject}', '{}', '${scope}')`);
+    shop.sh('rowbell-relay --once');
+  };
+  await record('ann');   // the endpoint has missed this one, and has a job of the next
+  const { id } = await portal('add_endpoint', {}, { url: 'https://hooks.example/ann', types: ['mail.sent'] });
+  await record('ann');
+  await record('ann', 'next');
+  await record('bob');
+  for (const scope of ['acme', 'next']) shop.erase('--subject', 'ann', '--scope', scope);
+  const replay = more => portal('replay', { endpoint: id }, { since: '2020-01-01T00:00:00Z', ...more });
+  assert.deepEqual([await replay({}), await replay({ again: true }), await replay({ until: '2020-01-02T00:00:00Z' })],
+    [{ queued: 0, erased: 2, next_cursor: null }, { queued: 0, erased: 2, next_cursor: null }, { queued: 0, next_cursor: null }]);
+});
+
 test('a replay that has waited for an erasure makes no job', async t => {
   const shop = await shopWithOrders(t), eraser = await shop.connect(), watcher = await shop.connect();
   await eraser(`begin; do $$ declare e rowbell.erasure := rowbell.erasure_new('acme', null, false);

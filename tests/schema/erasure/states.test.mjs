@@ -39,8 +39,10 @@ test('only the last state that a receiver lacks stops an erasure, for rows and b
   refused(shop, ['--yes', '--scope', 'acme'], 1, /3 jobs have yet to deliver a last state/);
   assert.match(shop.sh(`rowbell event erase ${ANN.join(' ')} --force --dry-run`), /stay stale.*\n +both, emails, tracked\n/);
   await write('delete from users');
+  assert.deepEqual(stale(), ['emails'], 'it gets no delete');
+  shop.sh('rowbell job cancel --scope acme --subscription emails');
   const { jobs, newest } = shop.erase(...ANN);
-  assert.deepEqual([jobs, newest, shop.dumped('')], [10, 0, {}]);
+  assert.deepEqual([jobs, newest, shop.dumped('')], [9, 0, {}]);
 });
 
 test('an erasure right after the commit waits for the deliveries', async t => {

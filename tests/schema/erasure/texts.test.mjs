@@ -6,7 +6,8 @@ import { test } from 'node:test';
 import { psql } from '../../support/world.mjs';
 import { namesOf, openShop, refused } from './shop.mjs';
 
-const record = (shop, words, scope = 'acme') => shop.sql(`select rowbell.record('note.made', $s$${JSON.stringify(words)}$s$,
+const hex = words => Buffer.from(words).toString('hex');
+const record = (shop, words, scope = 'acme') => shop.sql(`select rowbell.record('note.made', '${hex(words)}',
   $j$${JSON.stringify({ words })}$j$, ${scope ? `'${scope}'` : 'null'})`);
 
 async function openNotes(t) {
@@ -21,6 +22,7 @@ const SPELLINGS = [
     'so...ann@x.de', '-ann@x.de'],
   ['joann@x.de', 'jöann@x.de', 'j\\u00f6ann@x.de', 'jo.ann@x.de', 'jo+ann@x.de', 'jo_ann@x.de', 'ann@x.de.org', 'ann@x.dev', 'ann@xade', 'ann@x.de\\u00e4']],
   ['Jörg "J" O\'Neil', ['Jörg "J" O\'Neil\'s order', '{"name": "J\\u00f6rg \\"J\\" O\\u0027Neil"}'], ['Jörg "J" O\'Neill', 'Jorg "J" O\'Neil']],
+  ['Ann  D’Arcy', ['Ann D\'Arcy', 'Ann\u00a0D’Arcy', 'Ann \r\n\tD\'Arcy', '?q=Ann+D%27Arcy', 'Ann\\u00a0D\\u2019Arcy'], ['AnnD\'Arcy', 'Ann-D\'Arcy']],
   ['+49 (30) 12', ['call+49 (30) 12'], ['+49 (30) 123', '49 30 12']],
   ['a\\b/c.*[d', ['a\\b/c.*[d', JSON.stringify('a\\b/c.*[d').replace('/', '\\/')], ['a\\b/cc[d']],
   ['田中太郎', ['こんにちは田中太郎様', '\\u7530\\u4e2d\\u592a\\u90ce'], ['田中次郎']],
@@ -35,8 +37,9 @@ test('a text is found as whole words, in each spelling', async t => {
     shop.eraseText(text, '--scope', 'acme');
     const erased = await shop.column(`select e.subject from rowbell.events e join rowbell.erased_events x on x.event_seq = e.seq
                                        where e.seq not in (table seen) order by e.seq`);
-    assert.equal(erased.join(), found.map(words => JSON.stringify(words)).join());
+    assert.deepEqual(erased.map(subject => Buffer.from(subject, 'hex').toString()), found);
   }
+  assert.deepEqual(await shop.column(`select 'Ingrid' ~ rowbell.words_pattern('Ingrid' collate "tr-x-icu")`), [true]);
 });
 
 test('it needs a scope and a long text, counts by type and tenant, and leaves the other tenants alone', async t => {
@@ -52,6 +55,9 @@ test('it needs a scope and a long text, counts by type and tenant, and leaves th
   refused(shop, [...input, '--all-scopes'], 1, /^rowbell: the text in line 3 must have 5 to 200 bytes/, 'MARK-ann\n\n Ann  \n');
   refused(shop, [...input, '--all-scopes'], 1, /give 1 to 20 texts/, ' \n');
   refused(shop, [...input, '--all-scopes'], 2, /more than 8192 bytes/, 'x'.repeat(60000));
+  refused(shop, [...input, '--all-scopes'], 2, /^rowbell: --text-file: save it as UTF-8\n$/, Buffer.from('Jörg Müller', 'latin1'));
+  refused(shop, [...input, '--scope', 'acme', '--dry-run'], 0, /^rowbell: no stored event has text 2 or 4 of the 4 and the scope 'acme'. [^\n]*\n$/,
+    'MARK-ann\n"MARK-ann";\n\nMARK-phone\nMARK-fone');
   refused(shop, [...input, '--all-scopes'], 0, /no stored event has this text/, 'MARK-an');
   refused(shop, ['--text-file', '-', '--all-scopes'], 2, /add --yes/, 'MARK-ann\n');
   assert.deepEqual(shop.eraseText('MARK-ann', '--all-scopes', '--dry-run').groups.map(Object.values),
@@ -62,6 +68,14 @@ test('it needs a scope and a long text, counts by type and tenant, and leaves th
   assert.deepEqual([result.events, namesOf(result)], [3, { unscoped: ['note.made'], documents: ['search'], timers: ['note.made'] }]);
   assert.deepEqual(await shop.column(`select scope from rowbell.events where data ? 'words' order by seq`), ['next', null]);
   assert.equal(shop.eraseText('MARK-ann', '--all-scopes').events, 2);
+});
+
+test('an event whose key is the text loses its values', async t => {
+  const shop = await openShop(t);
+  await shop.sql(`create table readers (email text primary key, name text); select rowbell.publish_table('readers', '{"include": ["name"]}');
+    insert into readers values ('ann@x.de', 'MARK-ann'), ('joann@x.de', 'MARK-joann')`);
+  shop.eraseText('ann@x.de', '--all-scopes');
+  assert.deepEqual(shop.dumped(''), { event_values: ['MARK-joann'] });
 });
 
 test('no log and no output has the text', async t => {
