@@ -23,10 +23,10 @@ static bool replay(struct cli *cli, const char *since, const char *until, const 
     bool ok = true;
     while (ok && after) {
         PGresult *result = NULL;
-        ok = cli_query(
-            cli, &sql_replay,
-            DB_VALUES(cli->arguments[0], since, until, after, dry_run, again, types, rate, began_at, DB_INT(count.changed)),
-            &result, ret_error);
+        ok = cli_query(cli, &sql_replay,
+                       DB_VALUES(cli->arguments[0], since, until, after, dry_run, again, types, rate, began_at,
+                                 DB_INT(count.changed)),
+                       &result, ret_error);
         PQclear(last);
         last = result;
         if (ok) {

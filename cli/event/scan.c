@@ -122,7 +122,8 @@ bool scan_list(struct cli *cli, const struct scan *scan, struct error *ret_error
 
 // ---- changes
 
-bool scan_report(const struct cli *cli, const struct scan *scan, struct scan_count count, bool ok, struct error *error) {
+bool scan_report(const struct cli *cli, const struct scan *scan, struct scan_count count, bool ok,
+                 struct error *error) {
     bool dry_run = option_given(cli, "dry-run");
     progress_clear();
     if (ok && cli->json) {
