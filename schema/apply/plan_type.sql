@@ -131,7 +131,9 @@ begin
   step.changes := rowbell.plan_changes(before - 'compute', case when stored.id is null then given else after end
                                                            - 'compute', '{schema,example}')
                   || rowbell.plan_member_lines(before -> 'compute', after -> 'compute');
-  step.effects := rowbell.plan_type_effects(before, after);
+  step.effects := rowbell.plan_type_effects(jsonb_strip_nulls(jsonb_build_object(   -- it may have had default columns
+    'columns', case when after ? 'columns' then (rowbell.object_type_named(step.name)).settings -> 'fields' end))
+    || before, after);
   if before -> 'body' is distinct from after -> 'body' then
     step.effects := step.effects || rowbell.plan_body_effects(step.caller, step.name, stored);
   end if;

@@ -275,3 +275,12 @@ test('timestamps: utc gives a zone to the times of the root and of its joins, an
   await converge(p, sending('utc'));
   assert.deepEqual(sent('delete from order_tags; delete from orders'), [{ due: ZONED, seen: ZONED, note: ZONED }]);
 });
+
+test('a list of columns is wider than the default columns only if it has another', HANG, async t => {
+  const p = await shop(t), tables = { orders: { scope: 'tenant', include: ['total', 'day'] } };
+  await p.apply(file({ 'order.saved': { from: 'orders' } }, tables));
+  for (const [columns, isWider] of [[['total'], false], [['total', 'status'], true]]) {
+    p.write(file({ 'order.saved': { from: 'orders', columns } }, tables));
+    assert.equal((await p.exits(5, 'plan')).out.includes('its events may carry more columns'), isWider);
+  }
+});
