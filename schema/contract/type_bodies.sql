@@ -111,7 +111,7 @@ begin
     perform rowbell.type_body_check_form(type, body);
     insert into rowbell.type_bodies (type, body) values (type, body)
       on conflict on constraint type_bodies_pkey do update set body = excluded.body, changed_at = excluded.changed_at;
-    perform rowbell.marks_renew(declared.owner) where stored is null or body is null;
+    perform rowbell.formats_renew(declared.owner) where stored is null or body is null;
   end if;
   perform rowbell.type_body_check(called, type);
   for told in

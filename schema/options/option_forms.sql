@@ -28,7 +28,7 @@ end $$;
 create or replace function rowbell.subscription_declared(subscription rowbell.subscriptions) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  if subscription.settings ->> 'format' = 'template' then   -- also the mark of values/template_choice.sql
+  if subscription.settings ->> 'format' = 'template' then   -- also for a type's body (values/template_choice.sql)
     subscription.settings := subscription.settings - 'format';
   end if;
   return rowbell.subscription_normal(subscription.settings || jsonb_build_object(

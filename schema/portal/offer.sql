@@ -14,7 +14,7 @@ begin
   webhook."coalesce" := false;
   webhook.settings := coalesce(link.options -> 'defaults', '{}')
                       || jsonb_build_object('include', to_jsonb(link.columns) - coalesce(omitted, '{}'));
-  webhook.settings := rowbell.settings_marked(webhook);
+  webhook.settings := rowbell.settings_following(webhook);
   return webhook;
 end $$;
 

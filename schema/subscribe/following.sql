@@ -1,4 +1,4 @@
--- Webhooks that follow the bodies of types, and their marks (values/template_choice.sql).
+-- Webhooks that follow the bodies of types, and their format (values/template_choice.sql).
 
 -- Returns the types with a body that a subscription asks for and has no template for, whoever owns them.
 create or replace function rowbell.type_bodies_wanted(target rowbell.subscriptions)
@@ -10,38 +10,38 @@ begin atomic
      and rowbell.template_own((target).settings, t.type) is null;
 end;
 
--- Returns the settings of a subscription with or without the mark. Two kinds have it while their owner has any body.
--- One that had it may still have jobs of a type that it no longer asks for. And a customer can add a type at any time,
--- whose jobs a dispatcher would claim before it has read a new mark.
-create or replace function rowbell.settings_marked(target rowbell.subscriptions, was_marked boolean default false)
+-- Returns the settings of a subscription with or without the format template. Two kinds have it while their owner has
+-- any body. One that had it may still have jobs of a type that it no longer asks for. And a customer can add a type at
+-- any time, whose jobs a dispatcher would claim before it has read a new format.
+create or replace function rowbell.settings_following(target rowbell.subscriptions, had_format boolean default false)
 returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if not rowbell.follows_types(target) or rowbell.has_own_template(target.settings) then
     return target.settings;
   end if;
-  target.types := case when was_marked or target.customer is not null then '{*}' else target.types end;
+  target.types := case when had_format or target.customer is not null then '{*}' else target.types end;
   return case when exists (select from rowbell.type_bodies_wanted(target) t where t.owner = target.owner)
               then target.settings || '{"format": "template"}' else target.settings - 'format' end;
 end $$;
 
--- Marks a webhook when it is stored. The lock is that of routes_of_subscription, for the same reason. The trigger's
--- name sorts it before the others, which read the settings.
-create or replace function rowbell.mark_of_subscription() returns trigger
+-- Gives a webhook its format when it is stored. The lock is that of routes_of_subscription, for the same reason. The
+-- trigger's name sorts it before the others, which read the settings.
+create or replace function rowbell.format_of_subscription() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
   perform pg_advisory_xact_lock_shared(:LOCK_PUBLICATION, 0);
-  new.settings := rowbell.settings_marked(
+  new.settings := rowbell.settings_following(
     new, old.settings ->> 'format' = 'template' and not rowbell.has_own_template(old.settings));
   return new;
 end $$;
-create or replace trigger a_mark_of_subscription before insert or update of types, owner, customer, keeps_body
-  on rowbell.subscriptions for each row when (new.kind = 'webhook') execute function rowbell.mark_of_subscription();
+create or replace trigger a_format_of_subscription before insert or update of types, owner, customer, keeps_body
+  on rowbell.subscriptions for each row when (new.kind = 'webhook') execute function rowbell.format_of_subscription();
 
--- Corrects the marks of a role's webhooks, after one of its types has gained or lost a body. It writes only those whose
--- mark is wrong. A change of a webhook locks its row before it takes the advisory lock, so the first pass does too. The
--- second finds the webhooks that were added meanwhile.
-create or replace function rowbell.marks_renew(of_owner name) returns void
+-- Corrects the formats of a role's webhooks, after one of its types has gained or lost a body. It writes only those
+-- that are wrong. A change of a webhook locks its row before it takes the advisory lock, so the first pass does too.
+-- The second finds the webhooks that were added meanwhile.
+create or replace function rowbell.formats_renew(of_owner name) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   has_any constant boolean := exists (select from rowbell.types_with_body() t where t.owner = of_owner);
@@ -50,19 +50,19 @@ begin
     exit when rowbell.is_rehearsal();
     perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0) where pass = 2;
     update rowbell.subscriptions s set keeps_body = s.keeps_body, settings = s.settings   -- the triggers do the work
-     where s.owner = of_owner and (s.settings ? 'format') <> has_any and s.settings <> rowbell.settings_marked(s);
+     where s.owner = of_owner and (s.settings ? 'format') <> has_any and s.settings <> rowbell.settings_following(s);
   end loop;
 end $$;
 
 -- A type takes its body along to a new owner.
-create or replace function rowbell.marks_of_heir() returns trigger
+create or replace function rowbell.formats_of_heir() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-  perform rowbell.marks_renew(new.owner) from rowbell.types_with_body() t where t.type = new.type;
+  perform rowbell.formats_renew(new.owner) from rowbell.types_with_body() t where t.type = new.type;
   return null;
 end $$;
-create or replace trigger marks_of_heir after update of owner on rowbell.event_types
-  for each row when (old.owner <> new.owner) execute function rowbell.marks_of_heir();
+create or replace trigger formats_of_heir after update of owner on rowbell.event_types
+  for each row when (old.owner <> new.owner) execute function rowbell.formats_of_heir();
 
 -- Returns the changes with what the option follow_types implies: the webhook loses the templates that would hide the
 -- body of a type. The changes can name other templates instead.

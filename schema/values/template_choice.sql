@@ -1,8 +1,8 @@
 -- Which template a subscription has for a type (docs/delivery/templates.md). body_templates.sql parses and renders it.
 --
 -- A webhook has no copy of a type's body: each claim looks it up. Dispatchers of every release ask for bodies only if
--- the settings have the format `template`, so a webhook that may need the body of a type is *marked* with that format.
--- subscribe/following.sql keeps the marks.
+-- the settings have the format `template`, so a webhook that may need the body of a type is given that format
+-- (subscribe/following.sql).
 
 -- Returns the key of the option `bodies` that applies to a type, or NULL: the type itself, or the longest pattern such
 -- as orders.*, or the longest such as *.delete, or *.
