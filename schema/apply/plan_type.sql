@@ -33,7 +33,8 @@ return array(
   select format('%s %s', e.count, case e.count when 1 then e.one else e.many end)
     from (select count(*) filter (where is_ours and w.follows), count(*) filter (where is_ours and not w.follows),
                  count(*) filter (where not is_ours and w.follows and rowbell.is_operator(caller))
-            from rowbell.type_body_reach(type) w, coalesce(w.owner = (stored).owner, w.owner = caller) as is_ours
+            from rowbell.type_body_reach(type) w,
+                 rowbell.body_applies(coalesce((stored).owner, caller), w.owner) as is_ours
          ) as r (following, keeping, alien)
    cross join lateral (values
       (r.following, (stored).id is not null, 'endpoint gets another body', 'endpoints get another body'),

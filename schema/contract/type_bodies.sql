@@ -77,7 +77,7 @@ begin
     where body is distinct from rowbell.type_body_options(type_name) ->> 'body';
 end $$;
 
--- Returns the webhooks that ask for a type. `follows`: it sends the type's body, if it has the type's owner.
+-- Returns the webhooks that ask for a type. `follows`: it sends the type's body, if that applies to its owner.
 create or replace function rowbell.type_body_reach(type_name text)
 returns table (owner name, settings jsonb, follows boolean)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -117,7 +117,8 @@ begin
   for told in
       select gap, sum(w.count) as webhooks
         from (select rowbell.gap_settings(r.settings) as settings, count(*) from rowbell.type_body_reach(type) r
-               where r.follows and r.owner = declared.owner group by 1) w, rowbell.template_gaps(body, w.settings) gap
+               where r.follows and rowbell.body_applies(declared.owner, r.owner) group by 1) w,
+             rowbell.template_gaps(body, w.settings) gap
        where body is distinct from stored and exists (select from rowbell.template_gaps(body, '{"secret_url": true}'))
        group by gap loop
     raise warning '%: in % of its webhooks, the body of % has %', called, told.webhooks, type, told.gap;

@@ -12,7 +12,8 @@ begin
     case when target.settings ? 'format' and rowbell.follows_types(target) then target.owner end,
     case when concat(target.settings -> 'body', target.settings -> 'bodies', (
                 select string_agg(t.body, '') from rowbell.types_with_body() t
-                 where t.owner = target.owner and rowbell.follows_types(target))) ~ '[{][{] *endpoint'
+                 where rowbell.body_applies(t.owner, target.owner) and rowbell.follows_types(target)))
+              ~ '[{][{] *endpoint'
          then jsonb_build_array(target.name, rowbell.url_visible(target.settings)) end,
     case when (rowbell.format_of(target.settings)).shows_subscription
          then jsonb_build_array(target.name, target.settings -> 'retry') end);
@@ -112,7 +113,8 @@ begin
     (select format('the body of the type was changed at %s UTC, so the attempt may have sent another',
                    date_trunc('second', b.changed_at at time zone 'UTC'))
        from rowbell.event_types t join rowbell.type_bodies b on b.type = t.type
-      where t.id = event.type_id and b.changed_at > attempt.started_at - interval '2 seconds' and t.owner = target.owner
+      where t.id = event.type_id and b.changed_at > attempt.started_at - interval '2 seconds'
+        and rowbell.body_applies(t.owner, target.owner)
         and rowbell.follows_types(target) and rowbell.template_own(target.settings, t.type) is null),
     case when rowbell.event_kind(event) in ('row', 'backfill') and data ? 'omitted' and attempt.started_at is not null
          then format('the values of %s are not available now, but may have been sent',

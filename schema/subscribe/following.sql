@@ -21,7 +21,8 @@ begin
     return target.settings;
   end if;
   target.types := case when had_format or target.customer is not null then '{*}' else target.types end;
-  return case when exists (select from rowbell.type_bodies_wanted(target) t where t.owner = target.owner)
+  return case when exists (select from rowbell.type_bodies_wanted(target) t
+                            where rowbell.body_applies(t.owner, target.owner))
               then target.settings || '{"format": "template"}' else target.settings - 'format' end;
 end $$;
 
@@ -38,19 +39,23 @@ end $$;
 create or replace trigger a_format_of_subscription before insert or update of types, owner, customer, keeps_body
   on rowbell.subscriptions for each row when (new.kind = 'webhook') execute function rowbell.format_of_subscription();
 
--- Corrects the formats of a role's webhooks, after one of its types has gained or lost a body. It writes only those
+-- Corrects the formats of webhooks, after one of a role's types has gained or lost a body. It writes only those
 -- that are wrong. A change of a webhook locks its row before it takes the advisory lock, so the first pass does too.
 -- The second finds the webhooks that were added meanwhile.
 create or replace function rowbell.formats_renew(of_owner name) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  has_any constant boolean := exists (select from rowbell.types_with_body() t where t.owner = of_owner);
+  roles    constant name[] := array(select r.rolname from pg_roles r where rowbell.body_applies(of_owner, r.rolname));
+  have_any constant name[] := array(
+    select role from unnest(roles) as role
+     where exists (select from rowbell.types_with_body() t where rowbell.body_applies(t.owner, role)));
 begin
   for pass in 1 .. 2 loop
     exit when rowbell.is_rehearsal();
     perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0) where pass = 2;
     update rowbell.subscriptions s set keeps_body = s.keeps_body, settings = s.settings   -- the triggers do the work
-     where s.owner = of_owner and (s.settings ? 'format') <> has_any and s.settings <> rowbell.settings_following(s);
+     where s.owner = any (roles) and (s.settings ? 'format') <> (s.owner = any (have_any))
+       and s.settings <> rowbell.settings_following(s);
   end loop;
 end $$;
 
@@ -71,7 +76,8 @@ language sql stable
 return case when changes -> 'follow_types' = 'true' then jsonb_build_object('body', null, 'bodies', (
               select jsonb_object_agg(b.key, b.value) from jsonb_each((was).settings -> 'bodies') b
                where not exists (select from rowbell.types_with_body() t
-                                  where t.owner = (was).owner and rowbell.type_matches(b.key, t.type))))
+                                  where rowbell.body_applies(t.owner, (was).owner)
+                                    and rowbell.type_matches(b.key, t.type))))
             else '{}' end || changes;
 
 -- Raises an error if follow_types would have no effect, or would take away a template and give none in return.
@@ -119,15 +125,16 @@ begin
   for told in
       select gap, left(string_agg(t.type, ', ' order by t.type), 300) as types
         from rowbell.type_bodies_wanted(target) t join rowbell.event_types y on y.type = t.type
-        left join rowbell.template_gaps(t.body, target.settings) as gap on t.owner = target.owner
-       where y.webhook and rowbell.follows_types(target) and (gap is not null or t.owner <> target.owner)
+        left join rowbell.template_gaps(t.body, target.settings) as gap on rowbell.body_applies(t.owner, target.owner)
+       where y.webhook and rowbell.follows_types(target)
+         and (gap is not null or not rowbell.body_applies(t.owner, target.owner))
        group by gap loop
     if told.gap is not null then
       raise warning '%: the body of % has %', called, told.types, told.gap;
     else
-      raise warning '%: the usual body is sent for %, because a type''s body applies only to the webhooks of its '
-                    'owner, which is not role %', called, told.types, quote_ident(target.owner)
-        using hint = 'Act as the type''s owner, or choose the usual body with the format rowbell.';
+      raise warning '%: the usual body is sent for %, because the owner of the type is neither role % nor a member '
+                    'of it', called, told.types, quote_ident(target.owner)
+        using hint = 'Grant that role to the type''s owner, or choose the usual body with the format rowbell.';
     end if;
   end loop;
 end $$;

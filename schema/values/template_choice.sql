@@ -31,7 +31,7 @@ return coalesce(
        then settings -> 'bodies' ->> rowbell.template_key(settings -> 'bodies', table_name || '.create') end,
   case when type <> 'rowbell.backfill.done' then settings ->> 'body' end);
 
--- True if a subscription sends the bodies of its owner's types, where it has no template of its own.
+-- True if a subscription sends the bodies of types that apply to it, where it has no template of its own.
 create or replace function rowbell.follows_types(target rowbell.subscriptions) returns boolean
 language sql immutable
 return ((target).kind = 'webhook' and (target).keeps_body is not true
@@ -46,16 +46,35 @@ begin atomic
    where b.body is not null;
 end;
 
--- Returns the body of a type under the name of its owner, as {"owner": "body"}, or {} if it has none.
-create or replace function rowbell.type_body_by_owner(type_name text) returns jsonb
+-- True if the body of a type applies to a role's webhooks. The type's owner must be that role or a member of it, as a
+-- login for deploys is of the application's. It could then give each of them a template anyway. A superuser is a
+-- member of every role, which is no sign that their webhooks are its own.
+create or replace function rowbell.body_applies(type_owner name, webhook_owner name) returns boolean
 language plpgsql stable as $$
 begin
-  return coalesce((select jsonb_build_object(t.owner, t.body) from rowbell.types_with_body() t
+  if type_owner = webhook_owner or not rowbell.acts_as(type_owner, webhook_owner) then
+    return type_owner = webhook_owner;
+  end if;
+  return not (select r.rolsuper from pg_catalog.pg_roles r where r.rolname = type_owner);
+end $$;
+
+-- Returns the `body` and the `owner` of a type, or {} if it has no body.
+create or replace function rowbell.type_body_owned(type_name text) returns jsonb
+language plpgsql stable as $$
+begin
+  return coalesce((select jsonb_build_object('body', t.body, 'owner', t.owner) from rowbell.types_with_body() t
                     where t.type = type_name), '{}');
 end $$;
 
+-- Returns that body if it applies to a role's webhooks.
+create or replace function rowbell.body_for_role(of_type jsonb, role name) returns text
+language plpgsql stable as $$
+begin
+  return case when of_type ? 'body' and rowbell.body_applies(of_type ->> 'owner', role) then of_type ->> 'body' end;
+end $$;
+
 -- Returns the template of a type, or NULL if the type has the usual body. A caller that asks for many subscriptions
--- passes the result of type_body_by_owner as `of_type`.
+-- passes the result of type_body_owned as `of_type`.
 create or replace function rowbell.template_of(
   target rowbell.subscriptions, type text, table_name text default null, of_type jsonb default null)
 returns text
@@ -63,7 +82,7 @@ language sql stable
 return case when (target).settings ->> 'format' = 'template' then coalesce(
   rowbell.template_own((target).settings, type, table_name),
   case when rowbell.follows_types(target)
-       then coalesce(of_type, rowbell.type_body_by_owner(type)) ->> (target).owner::text end) end;
+       then rowbell.body_for_role(coalesce(of_type, rowbell.type_body_owned(type)), (target).owner) end) end;
 
 -- True if no template of these settings can read data.old or data.changed, or all of the data. Printing these is a
 -- large part of an update's cost. It only searches the texts, and is false when in doubt.

@@ -109,7 +109,7 @@ begin
                              from rowbell.events x where x.seq = c.seq limit 1) e on true loop
     if job.reader is distinct from reader or job.type_id is distinct from type_id or job.is_read then
       if job.type_id is distinct from type_id then
-        select t.type, rowbell.type_body_by_owner(t.type) into type_name, of_type
+        select t.type, rowbell.type_body_owned(t.type) into type_name, of_type
           from rowbell.event_types t where t.id = job.type_id;
       end if;
       reader := job.reader;

@@ -118,7 +118,7 @@ test('only the webhooks of the owner that have no template or format send it', {
   await add('scoped', { scope_in_body: true });
   assert.deepEqual(warnings, []);
   await add('alien', { bodies: { 'bill.void': VOID } }, app);
-  assert.match(warnings.join(), /the usual body is sent for bill.paid, .* not role shop/);
+  assert.match(warnings.join(), /the usual body is sent for bill.paid, .* neither role shop/);
   const body = await sent('new', record('bill.paid'));
   assert.deepEqual([body, ...['batched', 'partly', 'own'].map(last)], ['{"event":"paid","cents":5}', `[${body}]`, body, '{"own":1}']);
   assert.deepEqual(['old', 'formatted', 'scoped', 'alien'].filter(name => !isUsual(last(name))), []);
@@ -135,6 +135,20 @@ test('only the webhooks of the owner that have no template or format send it', {
   assert.equal(await sent('heir', record('own.type')), VOID);
   await setBody('bill.paid', null);
   assert.ok(isUsual(await sent('new', record('bill.paid'))));
+});
+
+test('the body of a login for deploys applies to the roles whose member it is, and that of a superuser to no other', { ...HANG, ...LONG }, async t => {
+  const { app, as, add, setBody, sent, warnings } = await billing(t);
+  const [deploy, superuser] = [await as('blue'), await as('postgres')];   // blue is a member of shop
+  await deploy("select rowbell.declare_type('bill.sent', webhook => true)");
+  await superuser("select rowbell.declare_type('bill.lost', webhook => true)");
+  await add('before', {}, app, ['bill.sent']);
+  await setBody('bill.sent', VOID, deploy);
+  await add('after', {}, app, ['bill.sent']);
+  assert.deepEqual([await sent('before', record('bill.sent')), await sent('after', record('bill.sent')), warnings], [VOID, VOID, []]);
+  await setBody('bill.lost', VOID, superuser);
+  await add('both', {}, app, ['bill.sent', 'bill.lost']);
+  assert.ok(isUsual(await sent('both', record('bill.lost'))));
 });
 
 test('all that shows a body agrees with what is sent', { ...HANG, ...LONG }, async t => {
