@@ -15,7 +15,7 @@
 -- Locks: the events that get a job. Index: events_pkey.
 select r.queued, r.last_seq, began_at, r.erased
   from coalesce(@start::timestamptz, now()) as began_at,
-       rowbell.replay_as(@subscription, @since::timestamptz, least(@until::timestamptz, began_at), @last_seq::bigint,
-                         most => 1000, dry_run => @dry_run::boolean, again => @again::boolean,
-                         types => @type_patterns::text[], rate => @rate::float8,
-                         start_at => began_at + @queued_jobs::bigint / @rate::float8 * interval '1 second') as r;
+       rowbell.replay_counted(
+         @subscription, @since::timestamptz, least(@until::timestamptz, began_at), @last_seq::bigint, most => 1000,
+         dry_run => @dry_run::boolean, again => @again::boolean, types => @type_patterns::text[], rate => @rate::float8,
+         start_at => began_at + @queued_jobs::bigint / @rate::float8 * interval '1 second') as r;

@@ -7,10 +7,13 @@ enum { ESCAPE_MOST_BYTES = 6 };
 
 // Returns the length of an escape of this character at the start of the text, or 0. A backslash is already skipped.
 static size_t escape_length(const char *text, char character) {
-    static const char *const names[] = {"&&amp;", "<&lt;", ">&gt;", "\"&quot;", "'&apos;", " +"};
+    static const struct {
+        char character;
+        const char *escape;
+    } names[] = {{'&', "&amp;"}, {'<', "&lt;"}, {'>', "&gt;"}, {'"', "&quot;"}, {'\'', "&apos;"}, {' ', "+"}};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (names[i][0] == character && strncmp(text, names[i] + 1, strlen(names[i] + 1)) == 0) {
-            return strlen(names[i] + 1);
+        if (names[i].character == character && strncmp(text, names[i].escape, strlen(names[i].escape)) == 0) {
+            return strlen(names[i].escape);
         }
     }
     unsigned code = 0;

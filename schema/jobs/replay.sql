@@ -18,7 +18,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   erased bigint;
 begin
-  select * into queued, last_seq, looked_at, erased from rowbell.replay_as(
+  select * into queued, last_seq, looked_at, erased from rowbell.replay_counted(
     subscription, since, until, after_seq, most, dry_run, again, types, rate, start_at);
   if erased > 0 then
     raise warning 'rowbell.replay: erased events were skipped: %', erased;
@@ -35,7 +35,7 @@ return exists (select from rowbell.jobs j where j.subscription_id = subscription
 -- INTERNAL for everybody. It checks its caller's rights itself.
 -- Does the work of rowbell.replay. `erased` counts the events that it has skipped for that reason, also if their data
 -- can no longer tell whether the condition wants them.
-create or replace function rowbell.replay_as(
+create or replace function rowbell.replay_counted(
   subscription text, since timestamptz, until timestamptz, after_seq bigint, most int, dry_run boolean, again boolean,
   types text[], rate float8, start_at timestamptz, ticket text default rowbell.caller_ticket())
 returns table (queued bigint, last_seq bigint, looked_at bigint, erased bigint)

@@ -101,7 +101,7 @@ begin
   perform rowbell.endpoint_check_active(endpoint);
   reached := coalesce(reached, rowbell.seq_before(since));
   loop
-    select * into step from rowbell.replay_as(
+    select * into step from rowbell.replay_counted(
       endpoint.name, since, until, reached, size, dry_run => false, again => given @> '{"again": true}',
       types => null, rate => null, start_at => null, ticket => rowbell.link_ticket(link));
     queued := queued + step.queued + rowbell.requeue_jobs_as(

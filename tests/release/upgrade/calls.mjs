@@ -143,6 +143,23 @@ const CALLS = [
   ['operator', 'rowbell event list --state pending --limit 5 --json'],
 ];
 
+// The results that were wrong, by the beginning of their call. Each function corrects the one of a fixture.
+const CORRECTIONS = {
+  // An example meets the type's `becomes`.
+  'rowbell type show deal.won': ({ output }) => Object.assign(output.example, { op: 'update' }),
+  'rowbell type show card.done': ({ output }) => Object.assign(output.example.object, { state: 'done' }),
+  // The last state of that quote is not delivered.
+  'rowbell event erase --subject quotes/1': result => Object.assign(result, { status: 1, output: '' }),
+};
+
+// Returns what a call must give today. The help of an option is for people.
+export function expectedOf(call, earlier) {
+  const expected = structuredClone(earlier);
+  for (const [start, correct] of Object.entries(CORRECTIONS)) if (call.startsWith(start)) correct(expected);
+  if (call.startsWith('rowbell subscription show')) for (const option of expected.output.options ?? []) delete option.help;
+  return expected;
+}
+
 // Loading a fixture changes its times and ports, and ages depend on the clock.
 function withoutClockAndPort(result) {
   return JSON.parse(JSON.stringify(result, (key, value) => (/_seconds$/.test(key) && value !== null ? 'AGE' : value))

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { makeCalls, narrowedTo } from './calls.mjs';
+import { expectedOf, makeCalls, narrowedTo } from './calls.mjs';
 import { assertClusterDelivered, continueCluster } from './cluster.mjs';
 import { assertCustomersDelivered, continueCustomers } from './customers.mjs';
 import { assertCustomersTold, assertEndpointsDelivered, continueEndpoints } from './endpoints.mjs';
@@ -87,6 +87,7 @@ export async function assertCallsKept(shop) {
   const results = await makeCalls(shop, shop.release);
   assert.deepEqual(Object.keys(results), Object.keys(shop.known.calls), 'calls.mjs has changed: run make-fixtures.mjs');
   const changed = Object.entries(shop.known.calls)
+    .map(([call, earlier]) => [call, expectedOf(call, earlier)])
     .filter(([call, earlier]) => !isDeepStrictEqual(narrowedTo(earlier, results[call]), earlier))
     .map(([call, earlier]) => `${call}\n  gave  ${JSON.stringify(earlier)}\n  gives ${JSON.stringify(results[call])}`);
   assert.equal(changed.length, 0, changed.join('\n'));
