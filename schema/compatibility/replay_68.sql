@@ -1,4 +1,3 @@
--- INTERNAL for everybody. It only passes its arguments on, with the caller's rights.
 -- Up to schema 68, rowbell.replay does its work in this function. A call that waits for an upgrade goes on here.
 create or replace function rowbell.replay_as(
   subscription text, since timestamptz, until timestamptz, after_seq bigint, most int, dry_run boolean, again boolean,

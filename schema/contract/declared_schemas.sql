@@ -69,12 +69,13 @@ create or replace function rowbell.set_type_schema_as(
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
-  caller   constant name := rowbell.caller_of(ticket, case
-    when coalesce(new_schema, new_example) is null then 'rowbell.set_type_source'::regproc
-    else 'rowbell.set_type_schema' end);
+  caller   constant name := rowbell.caller_of(ticket);
   declared constant rowbell.event_types := (select t from rowbell.event_types t where t.type = type_name);
   stored   constant jsonb := rowbell.type_schema_options(type_name);
 begin
+  perform rowbell.caller_granted(caller, 'rowbell.set_type_schema')
+    where coalesce(new_schema, new_example) is not null
+       or not has_function_privilege(caller, 'rowbell.set_type_source'::regproc::oid, 'execute');
   new_schema := nullif(coalesce(new_schema, stored -> 'schema'), 'null');
   new_example := nullif(coalesce(new_example, stored -> 'example'), 'null');
   perform rowbell.type_schema_check(new_schema, new_example);

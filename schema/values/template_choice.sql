@@ -42,7 +42,8 @@ return ((target).kind = 'webhook' and (target).keeps_body is not true
 create or replace function rowbell.types_with_body() returns table (type text, owner name, body text)
 language sql stable
 begin atomic
-  select t.type, t.owner, b.body from rowbell.type_bodies b join rowbell.event_types t on t.type = b.type
+  select b.type, t.owner, b.body from rowbell.type_bodies b
+   cross join lateral (select y.owner from rowbell.event_types y where y.type = b.type offset 0) t   -- most have none
    where b.body is not null;
 end;
 
