@@ -149,6 +149,8 @@ begin
     wanted."coalesce" := coalesce(options -> 'coalesce', rules #> '{coalesce,default}', 'false')::boolean;
   end if;
   if changes -> 'follow_types' <> 'null' then
+    perform rowbell.option_refuse(called, rowbell.option_problem(
+      'follow_types', rules -> 'follow_types', changes -> 'follow_types'), 'follow_types');
     wanted.keeps_body := changes -> 'follow_types' = 'false';
   end if;
   if is_new or sets_password or changes ->> 'secret' is not null then

@@ -79,8 +79,7 @@ static PGconn *connect_with_answers(void) {
             "  entry jsonb := base || options || jsonb_build_object('kind', kind);"
             "  seen text[];"
             "begin"
-            // A plan ignores the options that only a change can have.
-            "  for way in 1 .. 4 by case when options ?| '{resume_rate,follow_types}' then 2 else 1 end loop begin"
+            "  for way in 1 .. 4 by case when options ? 'resume_rate' then 2 else 1 end loop begin" // a plan ignores it
             "    perform rowbell.subscription_add_as(stored, 's', base) where way > 2;"
             "    case way when 1 then perform rowbell.subscription_add_as(stored, 's', base || options);"
             "    when 3 then perform rowbell.subscription_set_as(stored, 's', options);"
