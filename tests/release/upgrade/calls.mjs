@@ -145,6 +145,12 @@ const CALLS = [
 
 // The results that were wrong, by the beginning of their call. Each function corrects the one of a fixture.
 const CORRECTIONS = {
+  // The help names each style of signature.
+  'rowbell subscription show': ({ output }) => {
+    for (const option of output.options?.filter(({ key, help }) => key === 'signature' && help) ?? []) {
+      option.help = option.help.replace(' or body (x-hub-signature-256)', ', body (x-hub-signature-256) or secret (sent as it is)');
+    }
+  },
   // An example meets the type's `becomes`.
   'rowbell type show deal.won': ({ output }) => Object.assign(output.example, { op: 'update' }),
   'rowbell type show card.done': ({ output }) => Object.assign(output.example.object, { state: 'done' }),
@@ -152,11 +158,10 @@ const CORRECTIONS = {
   'rowbell event erase --subject quotes/1': result => Object.assign(result, { status: 1, output: '' }),
 };
 
-// Returns what a call must give today. The help of an option is for people.
+// Returns what a call must give today.
 export function expectedOf(call, earlier) {
   const expected = structuredClone(earlier);
   for (const [start, correct] of Object.entries(CORRECTIONS)) if (call.startsWith(start)) correct(expected);
-  if (call.startsWith('rowbell subscription show')) for (const option of expected.output.options ?? []) delete option.help;
   return expected;
 }
 

@@ -53,11 +53,18 @@ test('an erasure right after the commit waits for the deliveries', async t => {
   shop.statuses.crm = 0;
   await shop.sql(`update users set email = 'forgotten'`);
   await until('a request is open', () => shop.held.length > 0);
-  const erased = other(`call rowbell.erase_events(subject => 'users/42')`);
+  // Its patience is stretched, so that a slow machine cannot outlast it.
+  const erased = other(`do $$ declare e rowbell.erasure := rowbell.erasure_new(null, 'users/42', false); begin
+    assert e.patient_until > now();
+    e.patient_until := 'infinity';
+    while e.phases <> '{}' loop e := rowbell.erase_step(e); commit; end loop;
+    assert e.jobs = 0 and e.events > 0;
+  end $$`);
   await until('it waits', async () => (await shop.sql(`select from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep'`)).length > 0);
   delete shop.statuses.crm;
   for (const answer of shop.held) answer(200);
-  assert.equal((await erased)[0][0].jobs, 0);
+  await erased;
+  assert.deepEqual(shop.dumped('ann'), {});
 });
 
 test('the changes of a root with a parent\'s scope are built first, and its values stay while a job needs them', async t => {
