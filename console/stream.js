@@ -3,7 +3,7 @@ import { section, small, table } from "./dom.js";
 import { duration, number, state } from "./format.js";
 
 /**
- * A row of `rowbell status`. A gateway of release 0.6.0 reports no numbers.
+ * A row of `rowbell status`.
  * @typedef {{ host: string, pid: number, state: string, clients: ?number, lag_seconds: ?number, resets: ?number,
  *   refused: ?number, deferred: ?number }} Gateway
  */

@@ -27,7 +27,6 @@ const brokerFields = formOf("broker").map((field) =>
 function stored(subscription, { key, holds }) {
   const value = subscription.settings[key] ?? subscription[key];
   if (key === "signature_prefix" && value === "") return NO_PREFIX;
-  if (key === "format" && value === "template") return undefined; // the body implies it
   if (holds === "patterns") return value.join(", ");
   if (holds === "delays") return value?.map(durationFlag).join(",");
   if (holds === "duration") return durationFlag(value);

@@ -109,7 +109,8 @@ def for_psql(steps: list[Step]) -> list[Part]:
             script += parts(step.sql)
     # \gexec sends each row as one command, which commits the previous transaction and begins its own.
     renewals = f"select $begin$commit;\n{RENEWAL_BEGIN}$begin$ || r.statement from (\n{RENEWALS}) r \\gexec\n"
-    return script + parts(LAST_STEPS, "commit;\n", RENEWAL_BEGIN, renewals, "commit;\n")
+    outdated = f"{statement('cli/sql/end_outdated_sessions.sql')};\n"
+    return script + parts(LAST_STEPS, "commit;\n", RENEWAL_BEGIN, outdated, renewals, "commit;\n")
 
 
 def dollar_quoted(tag: str, *pieces: str | Part) -> list[Part]:

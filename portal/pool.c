@@ -109,12 +109,8 @@ static void slot_set_usable(struct slot *slot, bool usable) {
 }
 
 static bool login_passes(const struct pool *pool, const PGresult *result, struct error *ret_error) {
-    enum { LOGIN, INSTALLED, CALLABLE, EXCESS };
+    enum { LOGIN, CALLABLE, EXCESS };
     const char *login = db_text(result, 0, LOGIN), *excess = db_text(result, 0, EXCESS);
-    if (!db_bool(result, 0, INSTALLED)) {
-        return error_set(ret_error, ERROR_SCHEMA,
-                         "the schema rowbell is missing, or too old for the portal: run `rowbell migrate` first");
-    }
     if (excess && !pool->config->allow_privileged_login) {
         return error_set(
             ret_error, ERROR_USAGE,
@@ -152,8 +148,8 @@ static void on_up(void *arg, struct db_conn *conn) {
 static void on_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
     struct slot *slot = arg;
     const struct pool *pool = slot->pool;
-    // At the start, it waits only for a free slot.
-    if (pool->config->common.check || (!pool->was_usable && !db_conn_lacks_slot(conn))) {
+    // At the start, it waits only for a free slot or a migration.
+    if (pool->config->common.check || (!pool->was_usable && !db_conn_lacks_slot(conn) && error->code != ERROR_EARLY)) {
         pool->listener.on_fatal(pool->listener.arg, error);
         return;
     }
@@ -176,7 +172,7 @@ struct pool *pool_new(uv_loop_t *loop, const struct portal_config *config, struc
             .application_name = portal_program.name,
             .writes = true,
             .on_demand = slot != pool->slots,
-            .skip_schema_check = true, // the login may not read rowbell.migrations
+            .schema_check = DB_CHECK_VERSION,
             .statement_timeout_ms = STATEMENT_TIMEOUT_MS,
             .arg = slot,
             .on_up = on_up,

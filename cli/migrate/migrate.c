@@ -2,7 +2,8 @@
 //
 // One transaction takes the advisory lock, checks the existing schema with verify.sql and reads rowbell.migrations. It
 // then runs the files in the order of migrations/steps.py. A failure changes nothing; a lock timeout is retried.
-// After its commit, each published table gets new capture functions in a transaction of its own.
+// After its commit, the processes that it refuses lose their sessions, and each published table gets new capture
+// functions in a transaction of its own.
 //
 // No statement names an object of the schema before verify.sql has passed, because another user's view or function
 // would run with the rights of the migrating login.
@@ -440,6 +441,7 @@ done:
 static bool renew_tables(struct cli *cli, struct error *ret_error) {
     PGresult *renewals = NULL;
     bool ok = cli_script(cli, migration_sql_renewal_begin, ret_error) &&
+              cli_script(cli, sql_end_outdated_sessions.sql, ret_error) &&
               cli_query(cli, &sql_migration_renewals, 0, NULL, &renewals, ret_error) &&
               cli_script(cli, "commit", ret_error);
     bool of_tables = false;

@@ -392,7 +392,7 @@ static struct db_conn *connect_to(struct runner *runner, const char *url, bool l
         .channels = listens ? channels : NULL,
         .application_name = "rowbell-worker",
         .writes = true,
-        .skip_schema_check = true, // a worker's login may not read our tables
+        .schema_check = DB_CHECK_NOTHING, // workers use only public functions
         .arg = runner,
         .on_up = on_up,
         .on_down = on_down,

@@ -22,6 +22,7 @@
 #include "common/db/db_error.h"
 #include "common/db/db_pipeline.h"
 #include "common/db/db_setup.h"
+#include "common/db/schema_version.h"
 #include <assert.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -35,10 +36,11 @@ enum {
     DEADLINE_MARGIN_MS = 5000, // added to the statement timeout for a batch without a deadline
     BACKOFF_FIRST_MS = 100,
     BACKOFF_MOST_MS = 5000,
-    FAILOVER_BACKOFF_MS = 1500, // the longest pause while a failover may be under way,
+    FAILOVER_BACKOFF_MS = 1500, // the longest pause while a failover or a migration may be under way,
     FAILOVER_TRIES = 40,        // which is about a minute
     STEADY_MS = 5000,           // losing a connection that lasted this long resets the backoff
     KEEPALIVE_MS = 3000,
+    VERSION_MS = 2500, // between two checks of the schema's version, in one process
     YIELD_MS = 1000, // between looks of a conn that leaves a slot to another
     PING_DEADLINE_MS = 12000,
     SUSPECT_DEADLINE_MS = 1000, // of a ping, when another session shows that the server may be gone
@@ -84,6 +86,9 @@ struct db_conn {
 
 static int slots_lacking;         // conns of this process with lacks_slot
 static struct db_conn *all_conns; // of this process; they all lead to one database
+static uint64_t version_due_ms;
+static void (*on_outdated)(void *arg, const struct error *error);
+static void *outdated_arg;
 
 #define FROM(state) (1u << (state))
 static const unsigned allowed_from[] = {
@@ -110,18 +115,18 @@ static void set_lacks_slot(struct db_conn *conn, bool lacks) {
     conn->lacks_slot = lacks;
 }
 
-static void send_own(struct db_conn *conn, const char *sql, unsigned deadline_ms) {
+static void send_own(struct db_conn *conn, const char *sql, unsigned deadline_ms, db_done *done) {
     const struct db_statement statement = {NULL, sql};
     struct db_batch *batch = db_batch_begin(conn);
     batch->internal = true;
     db_batch_add(batch, &statement, 0, NULL);
-    db_batch_send(batch, deadline_ms, NULL, NULL);
+    db_batch_send(batch, deadline_ms, done, conn);
 }
 
 // ---- deadlines
 
 static void ping(struct db_conn *conn, unsigned deadline_ms) {
-    send_own(conn, "select 1", deadline_ms);
+    send_own(conn, "select 1", deadline_ms, NULL);
 }
 
 // A session that waits for an answer cannot tell a long statement from a server that is gone. It must answer at once if
@@ -238,7 +243,7 @@ static void on_lost(void *arg, const struct error *why) {
 }
 
 static void on_stale(void *arg) {
-    send_own(arg, "deallocate all", 0);
+    send_own(arg, "deallocate all", 0, NULL);
 }
 
 static void on_notify(void *arg, const PGnotify *notify) {
@@ -265,11 +270,31 @@ static void on_notice(void *arg, const PGresult *result) {
               LOG_TEXT("text", notice.text));
 }
 
+// An error says nothing about the version: a restore may be under way.
+static void on_version(void *arg, const struct db_reply *reply, const struct error *error) {
+    const struct db_conn *conn = arg;
+    struct error refusal;
+    if (error || schema_version_check(reply->results[0], NULL, &refusal)) {
+        return;
+    }
+    for (struct db_conn *other = all_conns; other; other = other->next) {
+        if (other->loop == conn->loop && other->options.schema_check != DB_CHECK_NOTHING) {
+            conn_drop(other, &refusal);
+        }
+    }
+}
+
+// The check of the version takes the place of a ping. A busy session asks too, behind its batches.
 static void on_keepalive(uv_timer_t *timer) {
     struct db_conn *conn = timer->data;
-    uint64_t every_ms = conn->options.keepalive_ms, idle_ms = clock_ms() - conn->sent_ms;
+    uint64_t now = clock_ms(), every_ms = conn->options.keepalive_ms, idle_ms = now - conn->sent_ms;
+    const struct db_batch *last = conn->pipeline.in_flight.last;
     uv_timer_start(timer, on_keepalive, idle_ms < every_ms ? every_ms - idle_ms : every_ms, 0);
-    if (idle_ms >= every_ms && !conn->pipeline.in_flight.first) {
+    if (conn->options.schema_check != DB_CHECK_NOTHING && now >= version_due_ms) {
+        unsigned ahead_ms = conn->pipeline.in_flight.first && last->due_ms > now ? (unsigned)(last->due_ms - now) : 0;
+        version_due_ms = now + VERSION_MS;
+        send_own(conn, db_setup_version_sql(&conn->setup), ahead_ms + PING_DEADLINE_MS, on_version);
+    } else if (idle_ms >= every_ms && !conn->pipeline.in_flight.first) {
         ping(conn, PING_DEADLINE_MS);
     }
 }
@@ -310,7 +335,7 @@ static void witness_open(struct db_conn *conn) {
                                                 .url = db_dial_place(conn->dial),
                                                 .application_name = conn->options.application_name,
                                                 .pooled = true,
-                                                .skip_schema_check = true,
+                                                .schema_check = DB_CHECK_NOTHING,
                                                 .on_down = on_witness_down,
                                             });
     conn->witness->witness_of = conn;
@@ -402,8 +427,12 @@ static void down_deliver(struct db_conn *conn) {
         return;
     }
     conn->down_owed = false;
-    if (conn->options.on_down) {
-        bool first = !conn->ever_up && !conn->resting && (conn->options.strict || !conn->lacks_slot);
+    if (conn->down_error.code == ERROR_OUTDATED && on_outdated) {
+        on_outdated(outdated_arg, &conn->down_error);
+    }
+    if (conn->options.on_down && conn->state != STATE_CLOSING) {
+        bool is_passing = conn->lacks_slot || conn->down_error.code == ERROR_EARLY;
+        bool first = !conn->ever_up && !conn->resting && (conn->options.strict || !is_passing);
         conn->options.on_down(conn->options.arg, conn, &conn->down_error, first);
     }
 }
@@ -443,12 +472,16 @@ static void conn_disconnect(struct db_conn *conn, const struct error *error) {
     uv_idle_start(&conn->soon, on_soon);
 }
 
+static bool is_of_schema(const struct error *error) {
+    return error->code == ERROR_SCHEMA || error->code == ERROR_EARLY || error->code == ERROR_OUTDATED;
+}
+
 // An outage is reported once, and again if the error changes to one that needs an operator.
 static bool down_is_news(const struct db_conn *conn, const struct error *error) {
     if (!conn->down_told) {
         return true;
     }
-    return error->code != conn->down_error.code && (error->code == ERROR_AUTH || error->code == ERROR_SCHEMA ||
+    return error->code != conn->down_error.code && (error->code == ERROR_AUTH || is_of_schema(error) ||
                                                     error->code == ERROR_READ_ONLY || error->code == ERROR_USAGE);
 }
 
@@ -497,7 +530,7 @@ static void conn_drop(struct db_conn *conn, const struct error *why) {
     if (conn->state == STATE_UP && clock_ms() - conn->up_since_ms >= STEADY_MS) {
         backoff_reset(&conn->backoff);
     }
-    if (error.code != ERROR_USAGE && error.code != ERROR_SCHEMA && error.code != conn->pipeline.refused.code) {
+    if (error.code != ERROR_USAGE && !is_of_schema(&error) && error.code != conn->pipeline.refused.code) {
         error_wrap(&error, "%s", doing[conn->state]);
     }
     note_slot(conn, &error);
@@ -506,8 +539,8 @@ static void conn_drop(struct db_conn *conn, const struct error *why) {
     }
     conn_move(conn, STATE_WAITING);
     conn_disconnect(conn, &error);
-    bool is_away = !conn->lacks_slot &&
-                   (error.code == ERROR_CONNECT || error.code == ERROR_TIMEOUT || error.code == ERROR_READ_ONLY);
+    bool is_away = !conn->lacks_slot && (error.code == ERROR_CONNECT || error.code == ERROR_TIMEOUT ||
+                                         error.code == ERROR_READ_ONLY || error.code == ERROR_EARLY);
     conn->backoff.most_ms = is_away && conn->backoff.failures < FAILOVER_TRIES ? FAILOVER_BACKOFF_MS : BACKOFF_MOST_MS;
     uint64_t retry_ms = backoff_next_ms(&conn->backoff, random_unit());
     bool news = down_is_news(conn, &error);
@@ -620,6 +653,11 @@ struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *optio
         conn_start(conn);
     }
     return conn;
+}
+
+void db_conn_on_outdated(void (*report)(void *arg, const struct error *error), void *arg) {
+    on_outdated = report;
+    outdated_arg = arg;
 }
 
 bool db_conn_is_resting(const struct db_conn *conn) {

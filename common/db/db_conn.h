@@ -30,6 +30,9 @@ struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *optio
 void db_conn_want(struct db_conn *conn);
 // There is no work: after this time it disconnects and rests. Repeating the call does not delay that.
 void db_conn_release(struct db_conn *conn, unsigned after_ms);
+// Every few seconds, one conn of the process checks the schema's version again, and all are dropped if it has changed.
+// `report` is called, before on_down, for each conn that meets ERROR_OUTDATED.
+void db_conn_on_outdated(void (*report)(void *arg, const struct error *error), void *arg);
 bool db_conn_is_resting(const struct db_conn *conn);
 bool db_conn_lacks_slot(const struct db_conn *conn); // its last try was refused because of too many connections
 const char *db_conn_shortage(void); // a static reason while any conn of this process lacks a slot, else NULL

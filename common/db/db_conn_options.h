@@ -6,6 +6,12 @@
 struct db_conn;
 struct db_statement;
 
+enum db_schema_check {
+    DB_CHECK_ALL,     // its owner, its tables and its version
+    DB_CHECK_VERSION, // for a login that may read none of its tables
+    DB_CHECK_NOTHING,
+};
+
 struct db_conn_options {
     const char *url;                  // copied, like the next two
     const char *direct_url;           // the same database without a transaction pooler, or NULL
@@ -20,7 +26,7 @@ struct db_conn_options {
     bool on_demand;                   // it rests until db_conn_want
     bool yields;                      // it disconnects, and waits, while a conn without this lacks a slot
     bool generic_plans;               // PostgreSQL plans each statement once, whatever its parameters
-    bool skip_schema_check;           // for migrate
+    enum db_schema_check schema_check;
     unsigned statement_timeout_ms;    // 0: 30 s
     unsigned idle_session_timeout_ms; // 0: none. No effect behind a pooler
     unsigned keepalive_ms;            // a trivial query after this idle time; 0: 3 s
@@ -32,10 +38,11 @@ struct db_conn_options {
     // Each may be NULL. on_up after every (re)connect, before any batch is accepted from elsewhere.
     void (*on_up)(void *arg, struct db_conn *conn);
     // Called once per outage, after the callbacks of the batches in flight. Called again if the error changes to one
-    // that needs an operator: ERROR_AUTH, ERROR_SCHEMA, ERROR_READ_ONLY or ERROR_USAGE. Reconnecting always continues,
+    // that needs an operator: of the login, the schema, ERROR_READ_ONLY or ERROR_USAGE. Reconnecting always continues,
     // to survive a failover. first: no connection was ever established (a start with a wrong URL should fail, not
-    // wait); unless strict, it is false if the server only has too many connections. ERROR_USAGE means an invalid URL,
-    // or a pooler where a session is needed. ERROR_CANCELLED means that it rests, after db_conn_release.
+    // wait); unless strict, it is false for ERROR_EARLY, and if the server only has too many connections. ERROR_USAGE
+    // means an invalid URL, or a pooler where a session is needed. ERROR_CANCELLED means that it rests, after
+    // db_conn_release.
     void (*on_down)(void *arg, struct db_conn *conn, const struct error *error, bool first);
     void (*on_notify)(void *arg, const char *channel, const char *payload);
 };

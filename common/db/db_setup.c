@@ -25,7 +25,7 @@
 #include <string.h>
 
 enum { WITNESSES = 10 };
-enum { LOOK_SETTINGS, LOOK_SERVER, LOOK_OWNER, LOOK_VERSION };
+enum { LOOK_SETTINGS, LOOK_SERVER, LOOK_OWNER, LOOK_VERSION }; // places in setup->statements
 
 static const char past_it[] = "LISTEN and session locks need a session of their own";
 
@@ -36,12 +36,18 @@ static void statement_add(struct db_setup *setup, struct db_batch *batch, int in
     db_batch_add(batch, &setup->statements[index], 0, NULL);
 }
 
+const char *db_setup_version_sql(const struct db_setup *setup) {
+    return setup->options->schema_check == DB_CHECK_ALL ? schema_version_sql : schema_version_public_sql;
+}
+
 static void look_ask(struct db_setup *setup, struct db_batch *batch) {
     statement_add(setup, batch, LOOK_SETTINGS, db_server_settings_sql);
     statement_add(setup, batch, LOOK_SERVER, db_server_sql);
-    if (!setup->options->skip_schema_check) {
+    if (setup->options->schema_check == DB_CHECK_ALL) {
         statement_add(setup, batch, LOOK_OWNER, sql_schema_check.sql);
-        statement_add(setup, batch, LOOK_VERSION, schema_version_sql);
+    }
+    if (setup->options->schema_check != DB_CHECK_NOTHING) {
+        statement_add(setup, batch, LOOK_VERSION, db_setup_version_sql(setup));
     }
 }
 
@@ -141,15 +147,21 @@ static enum db_setup_next look_answered(struct db_setup *setup, const struct db_
     enum db_need need = options->writes ? DB_WRITES : options->channels ? DB_LISTENS : DB_READS;
     if (error) {
         *ret_error = *error;
-        if (options->skip_schema_check) {
+        if (options->schema_check == DB_CHECK_NOTHING) {
             error_wrap(ret_error, "inspect the server");
+        } else if (options->schema_check == DB_CHECK_VERSION && strcmp(error->sqlstate, "42501") == 0) {
+            error_set(ret_error, ERROR_SCHEMA,
+                      "this login may not call Rowbell's functions (%s): grant usage on schema rowbell to %s; "
+                      "`rowbell migrate` restores the right to the functions",
+                      error->text, PQuser(setup->pg));
         } else {
             schema_version_check(NULL, error, ret_error); // names the cause, such as a missing schema
         }
         return DB_SETUP_FAILED;
     }
     if (!db_server_gives(reply->results[LOOK_SERVER], need, ret_error) ||
-        (!options->skip_schema_check && !schema_version_check(reply->results[LOOK_VERSION], NULL, ret_error))) {
+        (options->schema_check != DB_CHECK_NOTHING &&
+         !schema_version_check(reply->results[reply->count - 1], NULL, ret_error))) {
         return DB_SETUP_FAILED;
     }
     return session_choose(setup, reply->results[LOOK_SERVER], ret_error);

@@ -5,16 +5,18 @@
 #include <string.h>
 
 const char schema_version_sql[] =
-    "select max(version), (select compatible_from from rowbell.migrations where version is not null "
-    "order by version desc limit 1) from rowbell.migrations where version is not null";
+    "select version, compatible_from from rowbell.migrations where version is not null order by version desc limit 1";
+const char schema_version_public_sql[] = "select version, compatible_from from rowbell.schema_version()";
 
 static const struct {
     const char *sqlstate;
+    enum error_code code;
     const char *text;
 } unreadable[] = {
-    {"3F000", "the schema rowbell is missing: run `rowbell migrate` first"},
-    {"42P01", "the schema rowbell is missing: run `rowbell migrate` first"},
-    {"42703", "the schema rowbell is not one that this program knows: run `rowbell migrate` first"},
+    {"3F000", ERROR_SCHEMA, "the schema rowbell is missing: run `rowbell migrate` first"},
+    {"42P01", ERROR_SCHEMA, "the schema rowbell is missing: run `rowbell migrate` first"},
+    {"42703", ERROR_SCHEMA, "the schema rowbell is not one that this program knows: run `rowbell migrate` first"},
+    {"42883", ERROR_EARLY, "the schema is older than this program: run `rowbell migrate` first"},
 };
 
 static const char no_right[] =
@@ -38,7 +40,7 @@ bool schema_version_check(const PGresult *result, const struct error *sql_error,
         }
         for (size_t i = 0; i < sizeof unreadable / sizeof *unreadable; i++) {
             if (strcmp(sql_error->sqlstate, unreadable[i].sqlstate) == 0) {
-                return error_set(ret_error, ERROR_SCHEMA, "%s", unreadable[i].text);
+                return error_set(ret_error, unreadable[i].code, "%s", unreadable[i].text);
             }
         }
         if (ret_error) {
@@ -53,13 +55,13 @@ bool schema_version_check(const PGresult *result, const struct error *sql_error,
     int version = db_int(result, 0, 0);
     int compatible_from = db_int(result, 0, 1); // "" (NULL) is 0: any program
     if (compatible_from > SCHEMA_VERSION) {
-        return error_set(ret_error, ERROR_SCHEMA,
+        return error_set(ret_error, ERROR_OUTDATED,
                          "the schema is at version %d, which needs a program of version >= %d (this one knows %d): "
                          "upgrade rowbell",
                          version, compatible_from, SCHEMA_VERSION);
     }
     if (version < SCHEMA_VERSION) {
-        return error_set(ret_error, ERROR_SCHEMA,
+        return error_set(ret_error, ERROR_EARLY,
                          "the schema is at version %d, and this program needs version %d: run `rowbell migrate` first",
                          version, SCHEMA_VERSION);
     }

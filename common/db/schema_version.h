@@ -1,6 +1,5 @@
 // schema_version: may this program work on this schema? SCHEMA_VERSION, from migrations/meson.build, is the newest
-// table migration of this build. An older schema is refused. A newer one is accepted unless its compatible_from is
-// above SCHEMA_VERSION, so that rolling deploys work (migrations expand first and contract one release later).
+// table migration of this build. The schema must be at least as new, and its compatible_from must not be higher.
 #pragma once
 #include "common/base/error.h"
 #include "common/db/db_statement.h"
@@ -15,6 +14,7 @@
 #define SCHEMA_IS_DISTURBED "55000"
 extern const struct db_statement sql_schema_check;
 extern const char schema_version_sql[]; // one row: version int, compatible_from int; fails when there is no schema
-// From the answer (or the error, result NULL) of the two. ERROR_SCHEMA names `rowbell migrate` as the
-// remedy.
+extern const char schema_version_public_sql[]; // the same for a login without rights, from schema 74 on
+// From the answer (or the error, result NULL) of these. Fails with ERROR_EARLY, ERROR_OUTDATED or ERROR_SCHEMA, and
+// names the remedy.
 bool schema_version_check(const PGresult *result, const struct error *sql_error, struct error *ret_error);

@@ -30,7 +30,6 @@ struct format {
     // The body of a row is made of its values, by the SQL function format_NAME. Only other events get the envelope.
     bool needs_values;
     bool shows_subscription;               // such a body has the subscription's name and its number of retries
-    bool is_rendered;                      // SQL makes the body of any event, also without values
     const char *content_type, *batch_type; // of one body, and of an array of them
     // Of a broker's message.
     const char *topic;  // the default of the option

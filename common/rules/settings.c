@@ -64,7 +64,7 @@ static bool read_text(const struct option_rule *rule, json_object *value, const 
         ok = strcmp(*choice, *text) == 0;
         buffer_format(&list, "%s%s", list.length > 0 ? ", " : "", *choice);
     }
-    ok = ok || error_set(ret_error, ERROR_USAGE, "must be one of %s", buffer_cstr(&list));
+    ok = ok || error_set(ret_error, ERROR_OUTDATED, "must be one of %s", buffer_cstr(&list));
     buffer_free(&list);
     return ok;
 }
@@ -86,6 +86,7 @@ static bool read_value(const struct option_rule *rule, json_object *value, void 
     case VALUE_SECRET:
     case VALUE_CERTIFICATES:
     case VALUE_SEALED:
+    case VALUE_TEMPLATE:
         return !value || read_text(rule, value, field, ret_error);
     case VALUE_NAMES:
         *(json_object **)field = value;
@@ -99,6 +100,19 @@ static bool read_value(const struct option_rule *rule, json_object *value, void 
            error_set(ret_error, ERROR_USAGE, "must be an object");
 }
 
+static bool check_keys(json_object *json, struct error *ret_error) {
+    json_object_object_foreach(json, key, value) {
+        const struct option_rule *rule = option_rules;
+        while (rule->key && strcmp(rule->key, key) != 0) {
+            rule++;
+        }
+        if (value && !rule->key) {
+            return error_set(ret_error, ERROR_OUTDATED, "this release does not know the option %.60s", key);
+        }
+    }
+    return true;
+}
+
 bool settings_init(struct settings *settings, const char *json, struct error *ret_error) {
     *settings = (struct settings){.json = json_tokener_parse(json ? json : "")};
     if (!json_object_is_type(settings->json, json_type_object)) {
@@ -110,7 +124,8 @@ bool settings_init(struct settings *settings, const char *json, struct error *re
             return error_wrap(ret_error, "%s", field->key);
         }
     }
-    return true;
+    // A builder has keys of its own, which only SQL reads.
+    return json_object_object_get(settings->json, "objects") || check_keys(settings->json, ret_error);
 }
 
 void settings_close(struct settings *settings) {

@@ -36,8 +36,8 @@ typedef bool setting_BOOLEAN;
 typedef unsigned setting_INTEGER, setting_DURATION;
 typedef double setting_RATE;
 typedef struct setting_delays setting_DELAYS;
-typedef const char *setting_TEXT, *setting_SECRET, *setting_CERTIFICATES, *setting_SEALED;
-typedef struct json_object *setting_NAMES, *setting_HEADERS, *setting_STATUSES, *setting_PROPERTIES;
+typedef const char *setting_TEXT, *setting_SECRET, *setting_CERTIFICATES, *setting_SEALED, *setting_TEMPLATE;
+typedef struct json_object *setting_NAMES, *setting_HEADERS, *setting_STATUSES, *setting_PROPERTIES, *setting_TEMPLATES;
 
 // One field for each SETTING. A missing or null key gives a number's default, or else zero. Pointers are views of
 // `json`.
@@ -47,8 +47,9 @@ struct settings {
     struct json_object *json; // owned
 };
 
-// Checks types, ranges and choices. The code that uses a certificate, a header or a status checks its content. Unknown
-// keys are ignored: an index has keys of its own. ERROR_USAGE names the key. Close the settings also after a failure.
+// Checks types, ranges and choices. The code that uses a certificate, a header or a status checks its content. The
+// error names the key: ERROR_OUTDATED if this release does not know it or its choice, else ERROR_USAGE. Close the
+// settings also after a failure.
 bool settings_init(struct settings *settings, const char *json, struct error *ret_error);
 void settings_close(struct settings *settings);
 

@@ -6,7 +6,7 @@
 //   URL       url https://example.com              "url": "https://example.com/#DIGEST:sealed:2:..."
 //
 // The purpose has the origin, so a value opens for no other server. Every release refuses a header that is no text and
-// a URL with a fragment. So no plain value looks like a sealed one, and an older dispatcher sends neither.
+// a URL with a fragment. So no plain value looks like a sealed one.
 #pragma once
 #include "common/rules/settings.h"
 #include "common/webhook/seal.h"

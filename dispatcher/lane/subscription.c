@@ -1,7 +1,6 @@
 #include "dispatcher/lane/subscription.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/rules/formats.h"
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +15,7 @@ static bool read_limits(struct subscription_version *version, const char *json, 
         if (settings.deadline_ms > 0 && settings.deadline_ms < version->deadline_ms) {
             version->deadline_ms = settings.deadline_ms;
         }
-        version->takes_values = settings.include || settings.context || format_find(settings.format)->is_rendered;
+        version->takes_values = settings.include || settings.context || settings.body || settings.bodies;
         version->batch_size = version->sink->measure ? (int)settings.batch_size : 0;
         version->batch_bytes = settings.batch_bytes;
         version->rate = settings.rate;
@@ -60,7 +59,6 @@ struct subscription_version *subscription_version_new(const struct sink *sink,
     version->row_version = memory_copy_text(change->version);
     version->sink = sink;
     version->references = 1;
-    version->active = strcmp(change->state, "active") == 0;
     version->max_in_flight = SUBSCRIPTION_MAX_IN_FLIGHT;
     version->concurrency_most = SUBSCRIPTION_CONCURRENCY_MOST;
     version->deadline_ms = sink->deadline_ms;
@@ -71,6 +69,8 @@ struct subscription_version *subscription_version_new(const struct sink *sink,
     }
     version->prepared = read_limits(version, change->settings, &version->fault) &&
                         sink->prepare(sink->arg, &version->subscription, &version->fault);
+    // The jobs wait, without an attempt, for a dispatcher that knows the setting.
+    version->active = strcmp(change->state, "active") == 0 && version->fault.code != ERROR_OUTDATED;
     if (!version->prepared) {
         log_warn("subscription_unusable", LOG_TEXT("subscription", change->name),
                  LOG_TEXT("error", version->fault.text));

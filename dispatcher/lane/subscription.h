@@ -10,7 +10,7 @@ enum { SUBSCRIPTION_MAX_IN_FLIGHT = 16, SUBSCRIPTION_CONCURRENCY_MOST = 64 };
 
 struct subscription_version {
     struct subscription subscription;
-    bool active;
+    bool active;       // it is neither paused nor disabled, and this release knows its settings
     bool takes_values; // or the context, or a body that SQL renders
     int max_in_flight, concurrency_most;
     int batch_size; // 0: each job has its own request

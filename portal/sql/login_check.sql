@@ -1,7 +1,7 @@
 -- Tells whether this login can serve the portal, and whether it can do more than that.
 -- Parameters: none.
--- Rows: one, with the login's name, whether the portal's function exists, whether the login may call it, and one right
--- that the login must not have, such as 'can read rowbell.events as a member of rowbell_relay', or NULL.
+-- Rows: one, with the login's name, whether it may call the portal's function, and one right that it must not have,
+-- such as 'can read rowbell.events as a member of rowbell_relay', or NULL.
 -- Locks: none. It reads only the catalog, so it needs no right to the schema.
 with home as (
   select n.oid, n.nspowner from pg_namespace n where n.nspname = 'rowbell'
@@ -9,9 +9,9 @@ with home as (
   select has_schema_privilege(home.oid, 'usage') and has_function_privilege(f.oid, 'execute') as callable
     from home join pg_proc f on f.pronamespace = home.oid and f.proname = 'portal_request'
 ), relations as materialized (
-  -- Every role may use the two views that are left out. They hold no data.
+  -- Every role may use the view that is left out. It holds no data.
   select c.oid, c.relname from home join pg_class c on c.relnamespace = home.oid
-   where c.relkind in ('r', 'p', 'v') and c.relname not in ('caller', 'calls')
+   where c.relkind in ('r', 'p', 'v') and c.relname <> 'caller'
 ), excess as (
   -- MEMBER includes the roles whose rights the login gets only by SET ROLE.
   select r.rolname, x.rank, x.power
@@ -43,6 +43,6 @@ with home as (
    ) x(rank, power)
    where pg_has_role(session_user, r.oid, 'member')
 )
-select quote_ident(session_user), exists (select from entrance), exists (select from entrance where callable),
+select quote_ident(session_user), exists (select from entrance where callable),
        (select e.power || coalesce(' as a member of ' || quote_ident(nullif(e.rolname, session_user)), '')
           from excess e order by e.rank, e.power, e.rolname <> session_user limit 1);

@@ -10,7 +10,7 @@ select c.claim_ms, pg_current_snapshot() as snapshot, p.uncovered as claimed,
        date_part('epoch', clock_timestamp() - p.oldest) as oldest_age_s,
        0 as poisoned, false as own_poisoned, false as special, 0 as put_aside,
        case when p.events > 0 then rowbell.timeline() end as timeline,
-       case when p.events > 0 then rowbell.wal_inserted() end as lsn,
+       case when p.events > 0 then rowbell.wal_end() end as lsn,
        false as folded,
        date_part('epoch', now() - p.newest) * 1000 as commit_ms, cardinality(c.seqs) as locked
   from (select date_part('epoch', clock_timestamp() - statement_timestamp()) * 1000 as claim_ms,

@@ -57,7 +57,8 @@ begin
               rowbell.references_origin(caller, stored))
       on conflict (subscription_id) do update
         set file = excluded.file, sources = excluded.sources, origin = excluded.origin,
-            fingerprints = rowbell.apply_fingerprints(m.fingerprints, entry);
+            fingerprints = rowbell.apply_fingerprints(m.fingerprints, entry),
+            derived = case when entry @> m.derived then '{}' else m.derived end;
   end if;
 end $$;
 
@@ -86,11 +87,6 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   stored_name constant text := coalesce(step.stored_name, step.name);
 begin
-  if not step.seals and (step.rotation = 'sealed:' or exists (
-       select from unnest(rowbell.secret_settings() || '{secret}') key where step.options ->> key = 'sealed:')) then
-    raise warning 'rowbell.apply: sealed: alone is no credential, and is not stored for %. Give the secret itself, '
-                  'or one that is sealed for the subscription (rowbell.seal_place)', step.name;
-  end if;
   if step.action in ('remove', 'replace') then
     perform rowbell.apply_successor_as(stored_name, rowbell.ticket_of(step.caller)) where step.action = 'remove';
     perform rowbell.remove_subscription_as(stored_name, rowbell.ticket_of(step.caller));
@@ -104,7 +100,7 @@ begin
     perform rowbell.subscription_set_as(step.kind, step.name, step.options, rowbell.ticket_of(step.caller))
       where step.options <> '{}';
   end if;
-  if step.rotation <> 'sealed:' then
+  if step.rotation is not null then
     perform rowbell.rotate_secret_as(step.name, '24 hours', step.rotation, rowbell.ticket_of(step.caller));
   end if;
   if step.owner is not null then

@@ -63,7 +63,7 @@ begin
                 and rowbell.may_manage(caller, r.owner));
 end $$;
 
--- HELPER for operator.
+-- INTERNAL for operator.
 -- Calls tracker_advance, and raises an error if that finds a problem. It may be only the caller's, such as a missing
 -- right, so it must neither stop the tracker nor alert.
 create or replace function rowbell.apply_walk(tracker int) returns boolean

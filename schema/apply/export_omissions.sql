@@ -33,10 +33,6 @@ begin
               then 'secret URLs and the variables beside them, which are written as null'
               when jsonb_path_exists(entries #> array[s.name, 'references'], 'strict $.* ? (@ == null)', silent => true)
               then 'the values that came from variables and files, which are written as null' end,
-         (select 'that these webhooks keep the usual body, which needs `format: rowbell` in a new database'
-            from rowbell.type_bodies_wanted(s) t
-           where s.kind = 'webhook' and s.keeps_body and rowbell.body_applies(t.owner, s.owner)
-             and coalesce(s.settings ->> 'format', 'template') = 'template' limit 1),
          case when s.secrets[1] is not null and entries #> array[s.name, 'references', 'secret'] is null
                 or exists (select from unnest(rowbell.secret_settings()) key
                             where s.settings ? key and entries #> array[s.name, 'references', key] is null)

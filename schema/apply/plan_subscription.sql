@@ -66,13 +66,12 @@ begin
             or rowbell.key_is_lacking(options -> 'key_ids', s.form)));
 end $$;
 
--- Returns the fingerprints to keep after an entry is applied. The stand-in `sealed:` is no secret, and gets none.
+-- Returns the fingerprints to keep after an entry is applied.
 create or replace function rowbell.apply_fingerprints(applied jsonb, options jsonb) returns jsonb
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
   return coalesce(applied, '{}') || (
-    select coalesce(jsonb_object_agg(f.key, f.value -> 0), '{}') from jsonb_each(options -> 'fingerprints') f
-     where options ->> f.key <> 'sealed:' or f.value ? (applied ->> f.key));
+    select coalesce(jsonb_object_agg(f.key, f.value -> 0), '{}') from jsonb_each(options -> 'fingerprints') f);
 end $$;
 
 -- Returns the subscription that an entry stands for, by its name or its former name.
@@ -194,7 +193,7 @@ begin
   wanted := rowbell.subscription_checked(step.caller, was, passed, planning => true);
   perform rowbell.plan_refuse(case
     when step.rotation is not null and wanted.settings ->> 'target' = 'postgres' then 'it takes no secret'
-    else rowbell.given_secret_problem(wanted, nullif(step.rotation, 'sealed:')) end);
+    else rowbell.given_secret_problem(wanted, step.rotation) end);
   step.options := passed;
   return step;
 end $$;
@@ -267,6 +266,11 @@ begin
   end if;
 
   options := rowbell.plan_read_subscription(rowbell.references_filled(stored, given));
+  -- An upgrade has stored this format, so that the webhook keeps its body. The file has never had it.
+  if managed.derived -> 'format' = stored.settings -> 'format' and options ->> 'kind' = stored.kind
+     and coalesce(options ->> 'format', 'template') = 'template' then
+    options := options || managed.derived;
+  end if;
   -- The author of a file may not know of the limits that a subscription was given by hand.
   perform rowbell.plan_refuse(format('it was added by hand with a %1$s, and the file gives none, so it would get more '
                                      'events: declare the %1$s, or apply with adopt', limits.key))

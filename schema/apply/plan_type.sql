@@ -172,7 +172,7 @@ begin
     step.action := 'none';
   else
     step.broken := rowbell.object_fault(stored);
-    if step.broken is not null then   -- the CLI of 0.5.0 does not know `broken`, and only shows this
+    if step.broken is not null then
       step.action := 'keep';
       step.effects := array['it makes no events: ' || step.broken];
     end if;

@@ -1,12 +1,12 @@
 -- Finds the events of one subject without reading the others.
 
--- HELPER for operator.
+-- INTERNAL for operator.
 -- True if the index events_subject can be used.
 create or replace function rowbell.has_subject_index() returns boolean
 language sql stable
 return (select i.indisvalid from pg_index i where i.indexrelid = to_regclass('rowbell.events_subject')) is true;
 
--- HELPER for operator.
+-- INTERNAL for operator.
 -- Returns the seqs of a subject's events, or NULL if the caller must search all events. That is so if the index
 -- events_subject is missing, if the subject has more than `most` events, or if very many events are not fanned out.
 -- The index has only the events that are.

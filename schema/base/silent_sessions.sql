@@ -28,6 +28,26 @@ begin
 end $$;
 
 -- INTERNAL for relay, dispatcher, gateway.
+-- Returns the sessions of processes for cli/sql/end_outdated_sessions.sql. One that began before `began_before` has not
+-- seen the migration that refuses its process. if_idle: only its name shows it, and a pooler may lend it to the
+-- application when its transaction ends.
+create or replace function rowbell.outdated_sessions()
+returns table (pid int, began_before timestamptz, if_idle boolean)
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select s.pid, least(s.began_before, m.applied_at), s.if_idle
+      from (select h.backend_pid, h.seen_at, false from rowbell.heartbeats h
+            union all
+            select p.pid, p.began_before, false from rowbell.program_sessions() p where p.never_idle
+            union all
+            select a.pid, 'infinity', true from pg_stat_activity a
+             where a.application_name ~ '^rowbell-(relay|dispatcher|gateway)($|[- ])') s (pid, began_before, if_idle)
+      join rowbell.migrations m on m.version = (select v.compatible_from from rowbell.schema_version() v)
+     where m.applied_at <= now();   -- else the clock has gone back, and every session would count
+end $$;
+
+-- INTERNAL for relay, dispatcher, gateway.
 -- Ends those of them that have the caller's login and have waited for their process for `silence`, and returns their
 -- pids. A statement that is slow, or waits for a lock or a standby, does not wait for its process.
 -- idle_too: also those that should never be idle. idle_session_timeout ends them, but we cannot set it behind a pooler.
@@ -36,6 +56,9 @@ language plpgsql volatile set search_path = pg_catalog, pg_temp as $$
 declare
   silent int[];
 begin
+  -- The login of the migration may have lacked the right to end these.
+\ir ../../cli/sql/end_outdated_sessions.sql
+  ;
   -- The server knows when a statement began, but not when it ended. So a session must be waiting at two looks.
   for look in 1 .. 2 loop
     perform pg_sleep(0.25), pg_stat_clear_snapshot() where look = 2;

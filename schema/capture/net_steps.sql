@@ -4,7 +4,7 @@
 --
 -- The step of a collection event has the op delete, because any row may have left its scope. It is never folded.
 
--- HELPER for dispatcher, operator.
+-- INTERNAL for dispatcher, operator.
 -- True if a table gives one event for each row and transaction. Only included values have versions, which order steps.
 create or replace function rowbell.published_is_net(publication rowbell.published) returns boolean
 language sql immutable
@@ -16,7 +16,7 @@ create or replace function rowbell.net_flag() returns bigint[]
 language sql immutable
 return '{}'::bigint[];
 
--- HELPER for relay.
+-- INTERNAL for relay.
 -- True if an event that is not fanned out still has that flag.
 create or replace function rowbell.net_is_flagged(fanout_via bigint[]) returns boolean
 language sql immutable

@@ -11,7 +11,7 @@ begin
   if template is not null then
     target.settings := rowbell.template_settings(
       called, null, coalesce(target.settings, '{}') - '{bodies,format,scope_in_body}'::text[]
-                    || jsonb_build_object('body', rowbell.trimmed(template)), '{}');
+                    || jsonb_build_object('body', rowbell.trimmed(template)));
     perform rowbell.templates_check(called, caller, target, case
       when target.id is null or type ^@ 'rowbell.backfill.' then array[type] end);
     target.settings := target.settings || jsonb_build_object(

@@ -1,7 +1,7 @@
 -- The indexes of a dispatcher take turns on one session (dispatcher/index/index_turns.h). Only reading a document shows
 -- what it costs, so a turn is bounded by time. The rows that are left over are postponed, but never the first.
 
--- HELPER for dispatcher.
+-- INTERNAL for dispatcher.
 -- Limits the transaction's work on documents to about so many milliseconds (NULL: no limit). In a short turn, it waits
 -- for a lock only a second. Returns the subscription, so that the call can be an argument of the function it limits.
 create or replace function rowbell.index_turn_begin(subscription int, ms int) returns int

@@ -44,14 +44,6 @@ begin
    where s.kind = 'index' and s.settings ->> 'target' <> 'postgres';
 end $$;
 
--- INTERNAL for dispatcher.
--- The same with a look at every table, for a caller that remembers nothing.
-create or replace function rowbell.follow_failover() returns bigint
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-begin
-  return (rowbell.follow_database('{}')).rebuilds;
-end $$;
-
 -- Returns how many timelines have begun since this one, or NULL if the server does not number them.
 create or replace function rowbell.timelines_since(former text) returns bigint
 language sql volatile

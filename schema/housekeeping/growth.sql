@@ -71,7 +71,7 @@ begin
      from rowbell.table_bounds() t where t.pruned_with = table_name;
 end $$;
 
--- HELPER for operator.
+-- INTERNAL for operator.
 -- Returns each table with its bytes, which include its indexes, and its forecast if it has one. A sum of forecasts
 -- counts the other tables with their present bytes. These come from the statistics, so no table is locked.
 create or replace function rowbell.table_sizes()

@@ -1,7 +1,7 @@
 -- Tells live pages of stranded changes (objects/stranded.sql). A page gets the address where the tenant is certain.
 -- Otherwise all pages get a reset, and the failures of the next half minute share the next one.
 
--- HELPER for dispatcher.
+-- INTERNAL for dispatcher.
 -- Appends an entry without a job, by the rules of dispatcher/stream/sql/stream_append.sql. The defaults make a
 -- `damaged` entry, which resets every client. It goes past Redis, so all gateways are woken by NOTIFY.
 create or replace function rowbell.stream_append_one(
@@ -149,7 +149,7 @@ begin
   return true;
 end $$;
 
--- HELPER for dispatcher.
+-- INTERNAL for dispatcher.
 -- Does one step, and returns the number of stranded changes that it has handled. Those of a busy table stay.
 create or replace function rowbell.stream_rescue() returns int
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$

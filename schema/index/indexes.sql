@@ -24,7 +24,7 @@ begin
 end $$;
 
 -- Makes the next writes overwrite every document of an engine that keeps versions. A stored version can be above the event sequence,
--- for example after a restore that follow_failover cannot detect.
+-- for example after a restore that follow_database cannot detect.
 create or replace function rowbell.raise_versions(s rowbell.subscriptions) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin

@@ -9,7 +9,9 @@ begin
     array(select nullif(target.settings -> key, 'false') from unnest(rowbell.option_keys('body')) as key order by key),
     target.settings ? 'batch_size',
     case when target.settings ? 'include' then target.owner end,
-    case when target.settings ? 'format' and rowbell.follows_types(target) then target.owner end,
+    case when rowbell.follows_types(target) and exists (
+           select from rowbell.types_with_body() t where rowbell.body_applies(t.owner, target.owner))
+         then target.owner end,
     case when concat(target.settings -> 'body', target.settings -> 'bodies', (
                 select string_agg(t.body, '') from rowbell.types_with_body() t
                  where rowbell.body_applies(t.owner, target.owner) and rowbell.follows_types(target)))
@@ -54,8 +56,8 @@ begin
   if type_name = 'rowbell.test' then
     select t.type, t.data, t.is_body, t.is_sample and is_marked, t.problem
       into type_name, body, is_whole, is_sample, problem from rowbell.test_content(target, event, attempt, is_marked) t;
-  elsif target.settings ? 'include' or target.settings -> 'context' = 'true' or form.name = 'template'
-        or rowbell.may_have_document(event) then
+  elsif target.settings ? 'include' or target.settings -> 'context' = 'true' or rowbell.may_have_document(event)
+        or rowbell.has_own_template(target.settings) or rowbell.template_of(target, type_name) is not null then
     select v.data, v.is_body, v.traceparent, v.denied into body, is_whole, traceparent, problem
       from rowbell.values_formatted(array[target], array[target.id], array[event.seq], array[attempt]) v;
   elsif event.op is not null then

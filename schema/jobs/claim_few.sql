@@ -17,6 +17,7 @@ declare
   is_current boolean;   -- the caller has its present version. Else new columns could go to a former URL
   job        record;
   event      rowbell.events;
+  has_body   boolean;   -- of its type
   has_values boolean;
   stored     rowbell.event_values;
   bytes      bigint;
@@ -41,7 +42,8 @@ begin
          order by j.event_seq limit slots[nth] for update skip locked loop
       seq := job.event_seq;
       select * into event from rowbell.events e where e.seq = job.event_seq;
-      has_values := readers ? subscription::text or rowbell.may_have_document(event);
+      has_body := event.op is null and event.type_id = any (rowbell.body_types(array[subscription]));
+      has_values := has_body or readers ? subscription::text or rowbell.may_have_document(event);
       bytes := coalesce(pg_column_size(event.subject), 0) + coalesce(pg_column_size(event.key), 0);
       if has_values then
         select * into stored from rowbell.event_values v where v.event_seq = job.event_seq and v.subscription_id = 0;
@@ -69,7 +71,8 @@ begin
                 too_large, is_body, traceparent, denied, backfill_table, row_version, caused_us;
 
       if has_values then
-        plain := case when subscription = any (event.fanout) and rowbell.values_go_as_read(array[target])
+        plain := case when subscription = any (event.fanout) and not has_body
+                           and rowbell.values_go_as_read(array[target])
                       then rowbell.plain_data(target, event, type, stored, '{}') end;
         if plain is not null then
           data := plain::text;

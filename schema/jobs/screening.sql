@@ -1,7 +1,7 @@
 -- Keeps culprits (culprits.sql) out of the statements in which a dispatcher serves all subscriptions. The functions run
 -- with the caller's rights, and rely on its planner settings.
 
--- HELPER for dispatcher.
+-- INTERNAL for dispatcher.
 -- Screens the jobs that a claim is about to take; the arguments are those of job_screen_claims.sql. Returns a row for
 -- each culprit. `state` is its SQLSTATE. A row without one says that the jobs from event_seq on were not screened.
 --
@@ -59,7 +59,7 @@ begin
   perform set_config('rowbell.screened', tops::text, true);
 end $$;
 
--- HELPER for dispatcher.
+-- INTERNAL for dispatcher.
 -- Returns the highest seq that a claim of this transaction may take, or NULL if it does not screen. It reads a
 -- setting, because the claim is sent together with the screening, before the dispatcher has that result.
 create or replace function rowbell.screened_up_to(subscription int) returns bigint
@@ -67,7 +67,7 @@ language sql stable
 return case when current_setting('rowbell.screened', true) <> ''
             then coalesce((current_setting('rowbell.screened', true)::jsonb ->> subscription::text)::bigint, 0) end;
 
--- HELPER for dispatcher.
+-- INTERNAL for dispatcher.
 -- Like jobs_make_ready, for retries that are due. A job that cannot become ready is found by halving, and poisoned.
 -- suspected: this one job has failed before, and a made-up job has not.
 create or replace function rowbell.jobs_promote(locked tid[], suspected boolean default false)

@@ -35,11 +35,14 @@ end $$;
 create or replace function rowbell.object_template_problems(type text, declared rowbell.object_types)
 returns table (ids int[], problem text)
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
+declare
+  of_type constant jsonb := rowbell.type_body_owned(type);
 begin
   for ids in
       select array_agg(s.id) from rowbell.routes r join rowbell.subscriptions s on s.id = r.subscription_id
-       where r.type_id = declared.type_id and s.settings ->> 'format' = 'template'
-       group by rowbell.template_of(s, type), s.condition::text order by min(s.id) loop
+       cross join lateral (select rowbell.template_of(s, type, of_type => of_type) offset 0) as t (template)
+       where r.type_id = declared.type_id and t.template is not null
+       group by t.template, s.condition::text order by min(s.id) loop
     select rowbell.template_delete_problem(s, type, declared) into problem
       from rowbell.subscriptions s where s.id = ids[1];
     if problem is not null then

@@ -10,7 +10,7 @@ return data || coalesce((
    order by ((declared).source -> 'becomes' ? m.key) is not true, m.key <> (declared).settings #>> '{fields,0}', m.key
    limit 1), '{}');
 
--- HELPER for operator.
+-- INTERNAL for operator.
 -- Returns the scope and the data that an event of an object type would have for a row as it is now, whatever the
 -- condition says. Returns no row if that row does not exist. `op` defaults to update, or else to the type's first.
 create or replace function rowbell.object_preview(type text, key text, op text default null)

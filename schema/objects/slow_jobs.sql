@@ -58,7 +58,7 @@ begin
                                                 'and requeue the job')]), pg_current_snapshot(), false);
 end $$;
 
--- HELPER for dispatcher.
+-- INTERNAL for dispatcher.
 -- The same as build_objects, but one by one if the builder has lately used up a timeout.
 create or replace function rowbell.build_claimed(builder int, seqs bigint[])
 returns table (seq bigint, state text, problem text)

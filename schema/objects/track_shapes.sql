@@ -47,7 +47,7 @@ begin
     || jsonb_strip_nulls(jsonb_build_object('calls', rowbell.compute_calls_digest(settings)));
 end $$;
 
--- HELPER for dispatcher, operator.
+-- INTERNAL for dispatcher, operator.
 -- Returns the number of the shape that a plan reads.
 create or replace function rowbell.track_shape(plan rowbell.object_plan) returns bigint
 language sql immutable

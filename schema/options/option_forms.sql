@@ -12,8 +12,7 @@ begin
   if options -> 'join' <> 'null' then   -- an index with joins never coalesces
     options := options - 'coalesce';
   end if;
-  if options ->> 'format' in ('template', 'rowbell')
-     and (options -> 'body' <> 'null' or options ->> 'bodies' <> '{}') then
+  if options ->> 'format' = 'template' and (options -> 'body' <> 'null' or options ->> 'bodies' <> '{}') then
     options := options - 'format';   -- the templates imply it
   end if;
   if jsonb_typeof(options -> 'rate') = 'number' then   -- a rate such as 1/m has no last digit
@@ -28,9 +27,6 @@ end $$;
 create or replace function rowbell.subscription_declared(subscription rowbell.subscriptions) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  if subscription.settings ->> 'format' = 'template' then   -- also for a type's body (values/template_choice.sql)
-    subscription.settings := subscription.settings - 'format';
-  end if;
   return rowbell.subscription_normal(subscription.settings || jsonb_build_object(
     'kind', subscription.kind, 'types', subscription.types, 'scope', subscription.scope,
     'condition', subscription.condition::text, 'ordered', subscription.ordered, 'coalesce', subscription."coalesce"));

@@ -61,7 +61,7 @@ begin
                         array_to_string(rowbell.link_default_keys(), ', ')) end)
      from jsonb_each(settings) o;
   if settings <> '{}' then
-    settings := rowbell.template_settings(called, null, settings, settings);
+    settings := rowbell.template_settings(called, null, settings);
     perform rowbell.subscription_patterns_check(array(select jsonb_object_keys(settings -> 'bodies')))
       where settings ? 'bodies';
     perform rowbell.signature_check(called, settings);
@@ -95,7 +95,7 @@ declare
   offer  constant rowbell.subscriptions := rowbell.offer_webhook(link);
   wanted rowbell.subscriptions := was;
 begin
-  if was.settings ->> 'format' <> 'template' or was.settings -> 'scope_in_body' = 'true' then
+  if was.settings ->> 'format' <> 'rowbell' or was.settings -> 'scope_in_body' = 'true' then
     return null;
   end if;
   wanted.types := types;
@@ -106,7 +106,8 @@ begin
      where rowbell.route_wanted(wanted, t) and not rowbell.route_wanted(was, t) and not t.type ^@ 'rowbell.'
        and offered is not null and offered is distinct from own
        and (rowbell.template_key(offer.settings -> 'bodies', t.type) is not null
-            or own is null and rowbell.has_own_template(was.settings) and (offer.settings ? 'body' or was.keeps_body)));
+            or own is null and rowbell.has_own_template(was.settings)
+               and (offer.settings ? 'body' or not rowbell.follows_types(was))));
 end $$;
 
 -- Returns a customer's changes with the link's defaults, if the endpoint is new, or with its templates for added types.

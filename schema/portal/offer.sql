@@ -14,7 +14,6 @@ begin
   webhook."coalesce" := false;
   webhook.settings := coalesce(link.options -> 'defaults', '{}')
                       || jsonb_build_object('include', to_jsonb(link.columns) - coalesce(omitted, '{}'));
-  webhook.settings := rowbell.settings_following(webhook);
   return webhook;
 end $$;
 
@@ -200,7 +199,7 @@ begin
       from (select d.denied, rowbell.offer_webhook(link, d.denied) as offer
               from (select o.denied from offered o union select null) d offset 0) g
      cross join rowbell.contract_schemas(link.owner, g.offer, null) t
-     cross join lateral (select link.options -> 'defaults' ? 'format'
+     cross join lateral (select link.options -> 'defaults' ?| '{format,body,bodies}'
                                 or rowbell.template_of(g.offer, t.type) is not null) as b (has_own_body)
       left join offered c on c.type = t.type
      where rowbell.offer_lists(link, t.type, t.kind) and c.denied is not distinct from g.denied

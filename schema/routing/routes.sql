@@ -1,7 +1,7 @@
 -- Which subscriptions want a type. Kept by triggers, so that the relay matches a batch by an index however many
 -- subscriptions there are.
 
--- HELPER for relay.
+-- INTERNAL for relay.
 -- Returns the subscriptions that get events of this type and scope. A subscription matches the first part of a scope of
 -- several columns. The planner inlines it, and each `order by` keeps it from the primary key
 -- (docs/internals/decisions/0006-plans.md).

@@ -29,7 +29,7 @@ begin
      where w.xact = any (array(select pg_snapshot_xip(since)));
 end $$;
 
--- HELPER for dispatcher.
+-- INTERNAL for dispatcher.
 -- Returns the version by which dispatchers know a subscription. Unlike a subquery, it costs a claim nothing until it is
 -- called.
 create or replace function rowbell.subscription_version(subscription int) returns bigint

@@ -1,9 +1,8 @@
 -- What the gateways report (gateway/report.h), and the checks of rowbell.doctor for them.
 
 -- INTERNAL for operator.
--- Returns a row for each running gateway that has a heartbeat. The counts are those of the last ten minutes. One of
--- release 0.6.0 reports no numbers, and has the state `running`.
---   state     turning away, behind, serving or running
+-- Returns a row for each running gateway that has a heartbeat. The counts are those of the last ten minutes.
+--   state     turning away, behind or serving
 --   refused   clients whose credential was missing or not accepted
 --   deferred  clients that were asked to retry, because the gateway was full or could not check their credential
 create or replace function rowbell.gateway_reports()
@@ -14,7 +13,7 @@ begin atomic
   select p.host, p.pid,
          case when r.auth_failing_seconds > 0 then 'turning away'
               when r.lag_seconds > :STREAM_BEHIND_SECONDS then 'behind'
-              when r.clients is not null then 'serving' else 'running' end,
+              else 'serving' end,
          r.clients, r.lag_seconds, r.resets, r.refused, r.deferred, r.auth_failing_seconds
     from rowbell.processes p join rowbell.heartbeats h using (program, host, pid, started_at)
    cross join jsonb_to_record((select coalesce(jsonb_object_agg(m[1], m[2]), '{}')

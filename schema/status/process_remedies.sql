@@ -1,7 +1,7 @@
 -- The remedies that act on a process depend on what runs it. Each heartbeat names that (common/daemon/supervisor.h).
 
 -- Returns what runs a program. Heartbeats outlast their processes. If the program has had none for a day, the newest
--- of any program decides. NULL: unknown, as for a process of release 0.6.0 or one that was started by hand.
+-- of any program decides. NULL: unknown, as for a process that was started by hand.
 create or replace function rowbell.supervisor_of(program text) returns text
 language sql stable
 return (select substring(h.gauges, '(?n)^supervisor ([a-z-]+)$') from rowbell.heartbeats h

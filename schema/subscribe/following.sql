@@ -1,4 +1,4 @@
--- Webhooks that follow the bodies of types, and their format (values/template_choice.sql).
+-- Webhooks that follow the bodies of types (values/template_choice.sql).
 
 -- Returns the types with a body that a subscription asks for and has no template for, whoever owns them.
 create or replace function rowbell.type_bodies_wanted(target rowbell.subscriptions)
@@ -10,75 +10,18 @@ begin atomic
      and rowbell.template_own((target).settings, t.type) is null;
 end;
 
--- Returns the settings of a subscription with or without the format template. Two kinds have it while their owner has
--- any body. One that had it may still have jobs of a type that it no longer asks for. And a customer can add a type at
--- any time, whose jobs a dispatcher would claim before it has read a new format.
-create or replace function rowbell.settings_following(target rowbell.subscriptions, had_format boolean default false)
-returns jsonb
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  if not rowbell.follows_types(target) or rowbell.has_own_template(target.settings) then
-    return target.settings;
-  end if;
-  target.types := case when had_format or target.customer is not null then '{*}' else target.types end;
-  return case when exists (select from rowbell.type_bodies_wanted(target) t
-                            where rowbell.body_applies(t.owner, target.owner))
-              then target.settings || '{"format": "template"}' else target.settings - 'format' end;
-end $$;
-
--- Gives a webhook its format when it is stored. The lock is that of routes_of_subscription, for the same reason. The
--- trigger's name sorts it before the others, which read the settings.
-create or replace function rowbell.format_of_subscription() returns trigger
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-begin
-  perform pg_advisory_xact_lock_shared(:LOCK_PUBLICATION, 0);
-  new.settings := rowbell.settings_following(
-    new, old.settings ->> 'format' = 'template' and not rowbell.has_own_template(old.settings));
-  return new;
-end $$;
-create or replace trigger a_format_of_subscription before insert or update of types, owner, customer, keeps_body
-  on rowbell.subscriptions for each row when (new.kind = 'webhook') execute function rowbell.format_of_subscription();
-
--- Corrects the formats of webhooks, after one of a role's types has gained or lost a body. It writes only those
--- that are wrong. A change of a webhook locks its row before it takes the advisory lock, so the first pass does too.
--- The second finds the webhooks that were added meanwhile.
-create or replace function rowbell.formats_renew(of_owner name) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  roles    constant name[] := array(select r.rolname from pg_roles r where rowbell.body_applies(of_owner, r.rolname));
-  have_any constant name[] := array(
-    select role from unnest(roles) as role
-     where exists (select from rowbell.types_with_body() t where rowbell.body_applies(t.owner, role)));
-begin
-  for pass in 1 .. 2 loop
-    exit when rowbell.is_rehearsal();
-    perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0) where pass = 2;
-    update rowbell.subscriptions s set keeps_body = s.keeps_body, settings = s.settings   -- the triggers do the work
-     where s.owner = any (roles) and (s.settings ? 'format') <> (s.owner = any (have_any))
-       and s.settings <> rowbell.settings_following(s);
-  end loop;
-end $$;
-
--- A type takes its body along to a new owner.
-create or replace function rowbell.formats_of_heir() returns trigger
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-begin
-  perform rowbell.formats_renew(new.owner) from rowbell.types_with_body() t where t.type = new.type;
-  return null;
-end $$;
-create or replace trigger formats_of_heir after update of owner on rowbell.event_types
-  for each row when (old.owner <> new.owner) execute function rowbell.formats_of_heir();
-
--- Returns the changes with what the option follow_types implies: the webhook loses the templates that would hide the
--- body of a type. The changes can name other templates instead.
+-- Returns the changes with what the option follow_types stands for. False is the format rowbell. True removes that
+-- format, and the templates that would hide the body of a type. The changes can name other templates instead.
 create or replace function rowbell.changes_following(was rowbell.subscriptions, changes jsonb) returns jsonb
 language sql stable
-return case when changes -> 'follow_types' = 'true' then jsonb_build_object('body', null, 'bodies', (
-              select jsonb_object_agg(b.key, b.value) from jsonb_each((was).settings -> 'bodies') b
-               where not exists (select from rowbell.types_with_body() t
-                                  where rowbell.body_applies(t.owner, (was).owner)
-                                    and rowbell.type_matches(b.key, t.type))))
-            else '{}' end || changes;
+return case changes -> 'follow_types'
+  when 'false' then jsonb_build_object('format', coalesce((was).settings ->> 'format', 'rowbell'))
+  when 'true' then jsonb_build_object(
+    'format', nullif((was).settings ->> 'format', 'rowbell'), 'body', null, 'bodies', (
+      select jsonb_object_agg(b.key, b.value) from jsonb_each((was).settings -> 'bodies') b
+       where not exists (select from rowbell.types_with_body() t
+                          where rowbell.body_applies(t.owner, (was).owner) and rowbell.type_matches(b.key, t.type))))
+  else '{}' end || changes;
 
 -- Raises an error if follow_types would have no effect, or would take away a template and give none in return.
 create or replace function rowbell.following_check(
@@ -89,7 +32,6 @@ begin
   perform rowbell.option_refuse(called, 'a webhook with format or scope_in_body cannot follow the types: '
                                         'unset that too', 'follow_types')
     where not rowbell.follows_types(wanted);
-  wanted.settings := wanted.settings || '{"format": "template"}';
   perform rowbell.option_refuse(called, format(
             '%s would get the usual body instead of its template, because role %I has no body for that type: give the '
             'type one, or set or unset body or bodies in the same change', min(t.type), was.owner), 'follow_types')

@@ -24,11 +24,10 @@ begin
   if was.id is null then
     insert into rowbell.subscriptions
         (name, kind, owner, types, scope, chosen_by, condition, ordered, "coalesce", settings, secrets, seal_id,
-         own_alerts, customer, description, keeps_body)
+         own_alerts, customer, description)
       values (wanted.name, wanted.kind, wanted.owner, wanted.types, wanted.scope, wanted.chosen_by, wanted.condition,
               wanted.ordered, wanted."coalesce", wanted.settings, wanted.secrets,
-              coalesce(wanted.seal_id, gen_random_uuid()), wanted.own_alerts, wanted.customer, wanted.description,
-              wanted.keeps_body is true)
+              coalesce(wanted.seal_id, gen_random_uuid()), wanted.own_alerts, wanted.customer, wanted.description)
       on conflict (name) do nothing
       returning * into wanted;
     if not found then
@@ -41,7 +40,7 @@ begin
     update rowbell.subscriptions s
        set types = wanted.types, scope = wanted.scope, chosen_by = wanted.chosen_by, condition = wanted.condition,
            ordered = wanted.ordered, "coalesce" = wanted."coalesce", settings = wanted.settings,
-           secrets = wanted.secrets, own_alerts = wanted.own_alerts, keeps_body = wanted.keeps_body
+           secrets = wanted.secrets, own_alerts = wanted.own_alerts
      where s.id = was.id;
   end if;
   -- These need the routes, which a trigger has just made.
@@ -83,10 +82,6 @@ begin
   perform rowbell.refuse(called, 'options must be a JSON object') where jsonb_typeof(options) <> 'object';
   perform rowbell.refuse(called, format('there is no option %L: it is an argument', key))
      from jsonb_object_keys(arguments) key where options ->> key is not null;
-  -- Of these functions, only add_broker takes the stand-in (see subscription_add_as).
-  perform rowbell.refuse(called, format('%s is sealed for an existing subscription (rowbell.seal_place)', o.key))
-     from jsonb_each_text(options) o
-    where o.value = 'sealed:' and (o.key = any (rowbell.secret_settings()) or o.key = 'secret' and kind <> 'broker');
   return options || arguments;
 end $$;
 
@@ -111,12 +106,6 @@ begin
   end if;
   blank.seal_id := case when options -> 'seals' = 'true' then rowbell.seal_id_new(name) end;
   wanted := rowbell.subscription_checked(caller, blank, options - 'seals');
-  -- Earlier releases accepted the stand-in `sealed:` for a secret that is sealed and passed later, and their CLI gives
-  -- it. The options that need the secret, such as a certificate, are stored then too.
-  wanted.secrets := array_remove(wanted.secrets, 'sealed:');
-  wanted.settings := rowbell.settings_without(wanted.settings, array(
-    select rowbell.option_parts() ->> key from unnest(rowbell.secret_settings()) key
-     where wanted.settings ->> key = 'sealed:'));
   if rowbell.kind_secret(kind) = 'signing' and wanted.secrets = '{}' then
     secret := rowbell.new_secret();
     wanted.secrets := array['plain:' || secret];

@@ -257,11 +257,6 @@ begin
   end if;
 end $$;
 
--- Returns the body that a template makes of an envelope, for callers that have only one event.
-create or replace function rowbell.template_render(template text, envelope jsonb) returns text
-language sql stable strict
-return (rowbell.template_filled(rowbell.template_parts(template), envelope)).body;
-
 -- True if a template sends the member `omitted`. Its receiver can then tell what an event lacks.
 create or replace function rowbell.template_tells_omitted(parts rowbell.template_part[]) returns boolean
 language plpgsql immutable strict as $$
@@ -317,21 +312,23 @@ end $$;
 
 -- ---- the options
 
--- Returns the settings with the format that their templates imply. It is stored, because a dispatcher that does not
--- know templates then refuses the subscription, instead of sending the usual body. Raises an error for a wrong form.
-create or replace function rowbell.template_settings(called text, was jsonb, settings jsonb, changes jsonb)
-returns jsonb
+-- Returns the settings without an empty `bodies`, and without the format template, which templates imply. Raises an
+-- error for a wrong form.
+create or replace function rowbell.template_settings(called text, was jsonb, settings jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   settings := case when settings -> 'bodies' = '{}' then settings - 'bodies' else settings end;
-  if not settings ?| '{body,bodies}' then
+  if settings ->> 'format' = 'template' then
     perform rowbell.option_refuse(called, 'the format template needs a template: give body or bodies', 'format')
-      where changes ->> 'format' = 'template';
-    return case when settings ->> 'format' = 'template' then settings - 'format' else settings end;
+      where not rowbell.has_own_template(settings);
+    settings := settings - 'format';
+  end if;
+  if not rowbell.has_own_template(settings) then
+    return settings;
   end if;
   perform rowbell.option_refuse(called, format('a template cannot have the format %s: remove one of them',
                                                settings ->> 'format'), 'format', 'body', 'bodies')
-    where settings ->> 'format' not in ('rowbell', 'template');
+    where settings ->> 'format' <> 'rowbell';
   perform rowbell.option_refuse(called, 'scope_in_body does not change a template: write "{{scope}}" in it instead',
                                 'scope_in_body')
     where settings -> 'scope_in_body' = 'true';
@@ -345,5 +342,5 @@ begin
      from (select settings ->> 'body' union select b.value from jsonb_each_text(settings -> 'bodies') b) as t (template)
     cross join unnest(rowbell.template_parts(t.template)) p
     where settings @> '{"secret_url": true}' and p.path in ('{endpoint}', '{endpoint,url}');
-  return settings || '{"format": "template"}';
+  return settings;
 end $$;

@@ -1,8 +1,7 @@
 -- Which template a subscription has for a type (docs/delivery/templates.md). body_templates.sql parses and renders it.
 --
--- A webhook has no copy of a type's body: each claim looks it up. Dispatchers of every release ask for bodies only if
--- the settings have the format `template`, so a webhook that may need the body of a type is given that format
--- (subscribe/following.sql).
+-- A webhook has no copy of a type's body: each claim looks it up. Its `format` says what it sends where it has no
+-- template of its own. Without a format, that is the body of the type, or else the usual one.
 
 -- Returns the key of the option `bodies` that applies to a type, or NULL: the type itself, or the longest pattern such
 -- as orders.*, or the longest such as *.delete, or *.
@@ -34,8 +33,7 @@ return coalesce(
 -- True if a subscription sends the bodies of types that apply to it, where it has no template of its own.
 create or replace function rowbell.follows_types(target rowbell.subscriptions) returns boolean
 language sql immutable
-return ((target).kind = 'webhook' and (target).keeps_body is not true
-        and coalesce((target).settings ->> 'format', 'template') = 'template'
+return ((target).kind = 'webhook' and (target).settings -> 'format' is null
         and (target).settings -> 'scope_in_body' is distinct from 'true') is true;
 
 -- Returns the types that have a body. The planner inlines it.
@@ -46,6 +44,18 @@ begin atomic
    cross join lateral (select y.owner from rowbell.event_types y where y.type = b.type offset 0) t   -- most have none
    where b.body is not null;
 end;
+
+-- INTERNAL for dispatcher.
+-- Returns the ids of the types that have a body, or none if none of these subscriptions follows types. A claim lets
+-- rowbell.claim_values make the bodies of their events.
+create or replace function rowbell.body_types(subscription_ids int[]) returns int[]
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(select (select t.id from rowbell.event_types t where t.type = b.type) from rowbell.type_bodies b
+                where b.body is not null
+                  and exists (select from rowbell.subscriptions s
+                               where s.id = any (subscription_ids) and rowbell.follows_types(s)));
+end $$;
 
 -- True if the body of a type applies to a role's webhooks. The type's owner must be that role or a member of it, as a
 -- login for deploys is of the application's. It could then give each of them a template anyway. A superuser is a
@@ -80,10 +90,10 @@ create or replace function rowbell.template_of(
   target rowbell.subscriptions, type text, table_name text default null, of_type jsonb default null)
 returns text
 language sql stable
-return case when (target).settings ->> 'format' = 'template' then coalesce(
+return coalesce(
   rowbell.template_own((target).settings, type, table_name),
   case when rowbell.follows_types(target)
-       then rowbell.body_for_role(coalesce(of_type, rowbell.type_body_owned(type)), (target).owner) end) end;
+       then rowbell.body_for_role(coalesce(of_type, rowbell.type_body_owned(type)), (target).owner) end);
 
 -- True if no template of these settings can read data.old or data.changed, or all of the data. Printing these is a
 -- large part of an update's cost. It only searches the texts, and is false when in doubt.

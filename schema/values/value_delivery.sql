@@ -54,7 +54,8 @@ begin
       from rowbell.values_converted(array[target], rowbell.id_for_each(target.id, seqs), seqs) v;
 end $$;
 
--- True if all these subscriptions are webhooks or brokers that send the data of rowbell.values_read unchanged.
+-- True if all these subscriptions are webhooks or brokers that send the data of rowbell.values_read unchanged,
+-- unless its type has a body.
 create or replace function rowbell.values_go_as_read(targets rowbell.subscriptions[]) returns boolean
 language plpgsql stable as $$
 declare
@@ -62,7 +63,7 @@ declare
 begin
   foreach target in array targets loop
     if rowbell.kind_events(target.kind) <> 'exported' or rowbell.format_needs_values(target.settings)
-       or target.settings ->> 'format' = 'template'
+       or rowbell.has_own_template(target.settings)
        or target.settings ->> 'shapes' = 'postgres' or target.settings ->> 'numbers' = 'strings' then
       return false;
     end if;
@@ -169,9 +170,12 @@ language plpgsql stable strict security definer rows 10 set search_path = pg_cat
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
   targets  constant rowbell.subscriptions[] := rowbell.values_targets(ids);
+  typed    constant int[] := rowbell.body_types(ids);
   not_sent constant text := 'the event was not fanned out to this webhook or broker';
 begin
-  if rowbell.values_go_as_read(targets) then   -- the usual case, in which no job passes a second loop
+  -- The usual case, in which no job passes a second loop.
+  if rowbell.values_go_as_read(targets) and (typed = '{}' or not exists (
+       select from rowbell.events e where e.seq = any (seqs) and e.type_id = any (typed))) then
     return query
       select (targets[v.reader]).id, v.seq, case when v.fanned_out then coalesce(v.printed, v.data::text) end, false,
              case when v.fanned_out then v.traceparent end, case when v.fanned_out then v.denied else not_sent end,

@@ -39,7 +39,6 @@ function readPage(command) {
 
 const pages = [
   ...findIn('docs/reference/cli.md', /(?<=^### )rowbell (?!portal).*/gm),
-  ...findIn('cli/line/spellings.c', /(?<=SPELLING\(")[a-z ]+(?=", NULL)/g).map(words => `rowbell ${words}`),
   ...PROCESSES.map(name => `rowbell-${name}`),
 ].map(readPage);
 

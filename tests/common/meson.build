@@ -31,3 +31,5 @@ test_programs += {
   },
   'http_request-unit': {'sources': files('unit/http/test_http_request.c')},
 }
+
+short_scripts += ['common/daemon/schema_version.test.mjs']

@@ -27,17 +27,17 @@ test('a function has the audience that its header declares, or none', () => {
     [['ring', 'public', '', '{operator,relay}', 'Rings the bell.', '(times integer[]) integer', 1]]);
 });
 
-test('an unmarked function is a helper of the groups that reach it with their own rights', () => {
+test('an unmarked function is for the groups that reach it with their own rights', () => {
   const define = (name, body, mark = '', rights = '') =>
     `${mark && `-- ${mark}\n`}create or replace function rowbell.${name}() returns int\nlanguage sql ${rights} return ${body};\n\n`;
   const rows = read(define('entry', 'rowbell.near() + rowbell.guard() -- rowbell.far()\n', 'INTERNAL for relay.')
-    + define('other', 'rowbell.deep()', 'HELPER for operator.') + define('near', 'rowbell.deep()') + define('deep', '1')
+    + define('other', 'rowbell.deep()', 'INTERNAL for operator.') + define('near', 'rowbell.deep()') + define('deep', '1')
     + define('guard', 'rowbell.far()', 'INTERNAL for relay.', 'security definer') + define('far', '1')
     + define('open', 'rowbell.far() + rowbell.closed()', 'INTERNAL for everybody. It only computes.')
     + define('eager', 'rowbell.closed()', 'INTERNAL for relay.') + define('closed', '1', '', 'security definer'));
   const of = name => rows.find(row => row[0] === name).filter((_, place) => place === 1 || place === 3).join(' ');
   assert.deepEqual(['near', 'deep', 'far', 'closed'].map(of),
-    ['helper {relay}', 'helper {operator,relay}', 'internal {}', 'internal {}']);
+    ['internal {relay}', 'internal {operator,relay}', 'internal {}', 'internal {}']);
 });
 
 test('a doubtful audience fails the build', () => {
@@ -47,7 +47,6 @@ test('a doubtful audience fails the build', () => {
     [`-- INTERNAL for everybody.\n${FUNCTION}`, /why every login may/],
     [`-- Rings.\n-- INTERNAL for relay.\n${FUNCTION}`, /must be the first line/],
     [`-- PUBLIC for relay.\n${FUNCTION}`, /needs a sentence/],
-    [`-- HELPER for relay.\n${FUNCTION.replace('sql', 'sql security definer')}`, /caller's rights/],
     [`-- INTERNAL for relay.\n${FUNCTION}\n${FUNCTION}`, /the same audience/],
   ]) assert.throws(() => read(sql), message);
 });

@@ -11,7 +11,7 @@
 #define NOTICES                                                                                                        \
     "select string_agg(severity || ': ' || detail, '|' order by subject) "                                             \
     "from rowbell.doctor() where problem = 'failover'"
-#define FAIL_OVER "update rowbell.installation set timeline = 'FFFFFFF0'; select rowbell.follow_failover()"
+#define FAIL_OVER "update rowbell.installation set timeline = 'FFFFFFF0'; select (rowbell.follow_database('{}')).rebuilds"
 #define ANNOUNCE "select string_agg(loss, ' ') from rowbell.failover_announce()"
 
 enum { SERVERS = 3 };
@@ -183,7 +183,7 @@ START_TEST(no_commit_holds_the_lock_for_notify_while_it_waits_for_a_standby) {
     sql_run(conn, "alter system set synchronous_standby_names = '*'");
     sql_run(conn, "select pg_reload_conf()");
     sql_wait(conn, HANG_MS, "select count(*) = 1 from pg_stat_replication where sync_state = 'sync'");
-    sql_wait(conn, HANG_MS, "select rowbell.commit_waits()");
+    sql_wait(conn, HANG_MS, "select rowbell.commit_awaits_standby()");
 
     // Dispatchers, the relay and gateways still learn of such commits.
     sql_run(listener, "listen rowbell_jobs");

@@ -3,4 +3,4 @@
 -- Parameters:
 --   @environment  or NULL
 -- Rows: 1. Locks: rowbell.environment, access share. Index: none.
-select rowbell.environment_check(@environment::text);
+select rowbell.environment_check(@environment::text, null);

@@ -7,7 +7,7 @@
 --   occurred_us, type, subject, op, key, data  of the event; all NULL if there is no such event
 --   scope                                      the first column of the event's scope
 --   too_large                                  the size of data that cannot be delivered, else NULL
---   is_body, traceparent, denied               for @readers and objects, from rowbell.claim_values; it replaces data
+--   is_body, traceparent, denied               from rowbell.claim_values (job_claim_values.sql); it replaces data
 --   backfill_table, row_version                as in struct webhook_event, so that no sink has to parse the data
 --   caused_us                                  an object event's timestamp (rowbell.event_time), else NULL
 --   uncounted, lost, lost_alone                as in rowbell.jobs

@@ -17,7 +17,9 @@ sized as materialized (
              + coalesce(pg_column_size(v.key), 0)
              + case when f.subscription_id = any ((select r.ids from readers r)::int[])
                     then ((select z.by_seq from value_sizes z) -> v.seq::text)::int
-                    when rowbell.may_have_document(v) then (rowbell.values_sizes(array[v.seq]) -> v.seq::text)::int
+                    when
+\ir job_claim_reads.sql
+                    then (rowbell.values_sizes(array[v.seq]) -> v.seq::text)::int
                     else 0 end as bytes,
 \ir job_claim_event.sql
              -- The UPDATE copies its input rows, and would read data that is too large to be delivered.
@@ -26,10 +28,10 @@ sized as materialized (
         from rowbell.events v where v.seq = f.event_seq limit 1) e on true
    where (f.subscription_id = any ((select r.outdated from readers r)::int[])) is not true
 ),
--- All jobs of such a subscription wait, so that none overtakes its object event.
+-- All jobs of such a subscription wait, so that none overtakes the one with values.
 outdated as (
   select s.subscription_id from sized s
-   where case when s.is_object then rowbell.subscription_version(s.subscription_id)
+   where case when s.has_values then rowbell.subscription_version(s.subscription_id)
                                     is distinct from (@versions::bigint[])[s.place] end
 ),
 -- Usually everything fits, and nothing is sorted.

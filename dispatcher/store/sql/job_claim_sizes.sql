@@ -1,6 +1,6 @@
 -- A part of a claim: the stored size of the row values of `found`, for the subscriptions in @readers.
 -- Those in `outdated` wait until the caller has their present version. Else new columns could go to a former URL.
--- Any subscription can get an object event, so the claims apply both rules to such a job when they read its event.
+-- The claims apply both rules to the events of job_claim_reads.sql too, when they read them.
 readers as materialized (
   select array_agg(r.key::int) as ids,
          array_agg(r.key::int) filter (where r.value is distinct from (

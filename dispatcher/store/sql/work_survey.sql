@@ -12,4 +12,4 @@ select (select coalesce(bit_or(1 << (k.place::int - 1)), 0)
                           where s.kind || '' >= k.kind order by s.kind || '' limit 1)),
        case when @housekeeps::boolean then pg_try_advisory_xact_lock(:LOCK_HOUSEKEEPER, 0) else false end,
        (extract(epoch from clock_timestamp()) * 1000000)::bigint
-  from rowbell.environment_check(@environment::text);
+  from rowbell.environment_check(@environment::text, null);

@@ -63,7 +63,7 @@ noted as (
    where t.id = @stream_id::int and s.moved and exists (select from added)
 )
 select a.position, a.prev, a.scope, a.name, a.key, a.op, a.event_seq,
-       (select rowbell.commit_waits()),
+       (select rowbell.commit_awaits_standby()),
        case when @channel::text is not null and a.position = (select max(b.position) from added b)
             then rowbell.notify(@channel::text, a.position::text)::text end
   from added a

@@ -88,14 +88,11 @@ test('deploy: a rehearsal has the rights of its caller, and an operator may revi
   assert.match((await p.exits(2, 'plan')).error, /subscription a: events of type 'a.b' may not leave/);
 });
 
-test('deploy: the stand-in for a sealed secret is not taken in silence', SLOW, async t => {
+test('deploy: sealed: alone is refused as a secret', SLOW, async t => {
   const client = await connect(t, await project(t));
-  let said = '';
-  client.on('notice', notice => { said += notice.message; });
   const call = (/** @type {string} */ name, /** @type {object} */ keys) => client.query(`select rowbell.${name}($1)`,
     [{ subscriptions: { a: { kind: 'webhook', url: 'https://127.0.0.1:1/', types: ['*'], ...keys } } }]);
-  for (const name of ['plan', 'apply']) await call(name, { secret: 'sealed:' });
-  assert.equal(said.match(/is no credential/g)?.length, 2);
+  for (const name of ['plan', 'apply']) await assert.rejects(call(name, { secret: 'sealed:' }), /sealed/);
   const pair = { client_key: 'sealed:', client_certificate: '-----BEGIN CERTIFICATE-----' };
   for (const name of ['plan', 'apply']) await assert.rejects(call(name, pair), /sealed/);
 });

@@ -56,7 +56,7 @@ static int reach(int who, const char *url, struct error *ret_error) {
     }
     struct probe probe = {0};
     struct db_conn_options options = options_for(&probe, url);
-    options.skip_schema_check = true;
+    options.schema_check = DB_CHECK_NOTHING;
     probe.conn = db_conn_new(&loop, &options);
     while (probe.ups + probe.downs == 0) {
         uv_run(&loop, UV_RUN_ONCE);

@@ -260,7 +260,7 @@ START_TEST(a_session_that_reaches_another_primary_ends_the_wait_of_the_others) {
     tcp_proxy_silence(proxy);
     db_query(busy.conn, &add_one, DB_VALUES("1"), 600000, on_answer, &busy);
     struct db_conn_options options = options_for(&moved, clusters_url(&promoted, 1, "read-write"));
-    options.skip_schema_check = true;
+    options.schema_check = DB_CHECK_NOTHING;
     moved.conn = db_conn_new(&loop, &options);
     turn_until(&busy.downs, 1, HANG_MS, "on_down");
     probe_close(&moved);

@@ -61,7 +61,7 @@ START_TEST(schema_that_is_too_new_is_refused_until_it_fits) {
     struct probe probe = {0};
     probe_start(&probe, database_url);
     turn_until(&probe.downs, 1, HANG_MS, "on_down");
-    ck_assert_int_eq(probe.down.code, ERROR_SCHEMA);
+    ck_assert_int_eq(probe.down.code, ERROR_OUTDATED);
     ck_assert_ptr_nonnull(strstr(probe.down.text, "version 9999, which needs a program of version >= 9998"));
     sql_run(pg, "delete from rowbell.migrations where version = 9999");
     turn_until(&probe.ups, 1, HANG_MS, "on_up");
@@ -70,7 +70,7 @@ START_TEST(schema_that_is_too_new_is_refused_until_it_fits) {
         "insert into rowbell.migrations (name, version, compatible_from, checksum) values ('9999', 9999, 9998, '')");
     db_conn_reset(probe.conn, "test");
     turn_until(&probe.downs, 3, HANG_MS, "on_down"); // the reset, then the reason why it does not come back
-    ck_assert_int_eq(probe.down.code, ERROR_SCHEMA);
+    ck_assert_int_eq(probe.down.code, ERROR_OUTDATED);
     probe_close(&probe);
 }
 END_TEST

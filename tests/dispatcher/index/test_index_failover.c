@@ -152,7 +152,7 @@ START_TEST(a_failover_that_loses_commits_rebuilds_the_index) {
 }
 END_TEST
 
-#define FOLLOW "select rowbell.follow_failover()"
+#define FOLLOW "select (rowbell.follow_database('{}')).rebuilds"
 #define NOT_HERE "update rowbell.installation set timeline = 'FFFFFFFF'"
 
 static bool is_done(void *arg) {

@@ -394,7 +394,7 @@ START_TEST(migrate_changes_the_sequences_beside_a_writer) {
     ck_assert_int_eq(sql_int(admin, wrong), 16);
     ck_assert_int_eq(sql_int(admin, "select count(*) from rowbell.doctor() where problem = 'sequence is unlogged'"),
                      has_fault);
-    sql_run(admin, "select rowbell.follow_failover()"); // a dispatcher changes one, and only to logged
+    sql_run(admin, "select (rowbell.follow_database('{}')).rebuilds"); // a dispatcher changes one, and only to logged
     ck_assert_int_eq(sql_int(admin, wrong), 16 - has_fault);
     make_sequences_wrong(admin);
 

@@ -330,10 +330,9 @@ START_TEST(gateways_are_missed_only_by_a_stream_that_they_have_served) {
     static const char missed[] = "select count(*) from rowbell.doctor() where subject = 'rowbell-gateway'";
     PGconn *conn = with_webhook();
     ck_assert_int_eq(sql_int(conn, missed), 0);
-    // As one of release 0.6.0, which reports no numbers.
-    sql_run(conn, "select rowbell.heartbeat('rowbell-gateway', 1, 'h', 7, '0.6.0', -1, 0, E'schema_version 68\\n')");
+    sql_run(conn, "select rowbell.heartbeat('rowbell-gateway', 1, 'h', 7, '1', -1, 0, E'clients 0\\n')");
     ck_assert_int_eq(sql_int(conn, missed), 0);
-    ck_assert_str_eq(sql_text(conn, "select state from rowbell.gateway_reports() where clients is null"), "running");
+    ck_assert_str_eq(sql_text(conn, "select state from rowbell.gateway_reports() where clients = 0"), "serving");
     sql_run(conn, "update rowbell.heartbeats set seen_at = now() - interval '30 days'");
     ck_assert_int_eq(sql_int(conn, missed), 1);
     sql_run(conn, "select rowbell.set_stream(false)");

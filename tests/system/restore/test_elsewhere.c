@@ -106,7 +106,7 @@ START_TEST(a_receipt_from_another_cluster_is_committed_or_unknown) {
         ck_assert_str_eq(state_of(heir, without_cluster), "committed 1");
         ck_assert_str_eq(state_of(heir, empty), "unknown");
         ck_assert_str_eq(state_of(heir, undone), "unknown");
-        sql_run(heir, "select rowbell.follow_failover()");
+        sql_run(heir, "select (rowbell.follow_database('{}')).rebuilds");
         pass_transaction_of(heir, undone, _i == 0 ? "commit" : "rollback");
     }
     ck_assert_str_eq(state_of(heir, sql_text(heir, "select rowbell.receipt()")), "committed 0");

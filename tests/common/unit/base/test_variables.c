@@ -155,7 +155,7 @@ START_TEST(reader_of_variable_names) {
         {"ROWBELL_JWT_SECRET_FILE", "ROWBELL_JWT_SECRET is set too"},
         {"ROWBELL_KEEP_EVENTS", NULL},
         {"ROWBELL_SWEEP", NULL},
-        {"ROWBELL_POLL_MS", NULL},
+        {"ROWBELL_COLOR", NULL},
         {"ROWBELL_CALLOUT_URL_FILE", NULL},
         {"ROWBELL_CA_FILE", NULL},
         {"ROWBELL_GATEWAY_PORT", NULL},

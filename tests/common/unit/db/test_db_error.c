@@ -101,12 +101,12 @@ START_TEST(schema_is_refused_when_it_is_older_or_needs_a_newer_program) {
     struct error error = {0};
     ck_assert(check(own, own, &error));
     ck_assert(check(own, "1", &error));
-    ck_assert(check("9999", own, &error)); // a rolling deploy: the schema has been expanded, not contracted
+    ck_assert(check("9999", own, &error)); // a later release that allows this one
     ck_assert(!check(previous, "1", &error));
-    ck_assert_int_eq(error.code, ERROR_SCHEMA);
+    ck_assert_int_eq(error.code, ERROR_EARLY);
     ck_assert_ptr_nonnull(strstr(error.text, "run `rowbell migrate`"));
     ck_assert(!check("9999", next, &error));
-    ck_assert_int_eq(error.code, ERROR_SCHEMA);
+    ck_assert_int_eq(error.code, ERROR_OUTDATED);
     ck_assert_ptr_nonnull(strstr(error.text, "upgrade rowbell"));
     ck_assert(!check(NULL, NULL, &error)); // the schema is there, no migration is
     ck_assert_ptr_nonnull(strstr(error.text, "rowbell migrate"));

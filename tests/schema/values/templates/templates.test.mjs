@@ -236,7 +236,7 @@ test('templates', async t => {
       ['truncate:3', 12345, '123'], ['truncate:9', { a: [1, 2] }, '{"a":[...'], ['truncate:6', 'a&bcdefg', 'a&b...'],
       ['slack|truncate:8', 'a<&>', 'a&lt;...'], ['slack|truncate:12', 'a<&>', 'a&lt;...'], ['truncate:7|slack', 'a<&>', 'a...'],
     ]) {
-      assert.equal(await value('select rowbell.template_render($1, $2)', `["{{data|${filter}}}","={{data|${filter}}}"]`, { data }),
+      assert.equal(await value('select (rowbell.template_filled(rowbell.template_parts($1), $2)).body', `["{{data|${filter}}}","={{data|${filter}}}"]`, { data }),
         JSON.stringify([expected, `=${expected}`]));
     }
     await add('short', ['orders.create'], { include: ['buyer'], body: '{"a":"{{data.new.buyer|slack|truncate:9}}"}' });
@@ -336,7 +336,7 @@ test('templates', async t => {
     const dice = new Dice(Number(process.env.ROWBELL_TEST_SEED ?? 1));
     const cases = Array.from({ length: 1000 }, () => randomTemplate(dice)), templates = cases.map(([template]) => template);
     const render = (/** @type {string[]} */ list) => query(`select template, problem,
-        case when problem is null then rowbell.template_render(template, $2) end as body
+        case when problem is null then (rowbell.template_filled(rowbell.template_parts(template), $2)).body end as body
       from unnest($1::text[]) with ordinality as t (template, place), rowbell.template_problem(template) as problem
       order by place`, list, ENVELOPE);
     for (const [place, { template, problem, body }] of (await render(templates)).entries()) {

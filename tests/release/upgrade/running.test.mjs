@@ -1,0 +1,130 @@
+// An upgrade beside the running processes of the last release, while the application writes (docs/upgrading.md).
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import pg from 'pg';
+import { LONG } from '../../support/long.mjs';
+import { openReceiver } from '../../support/receiver.mjs';
+import { eventually, Installation, PROCESSES, readStream } from './installation.mjs';
+import { buildRelease, isInHistory, LAST } from './releases.mjs';
+
+const NEEDS_HISTORY = { skip: LONG.skip || (!isInHistory(LAST) && 'needs the git history') };
+const TODAY = process.env.ROWBELL_TEST_BIN;
+
+// Returns a shop on the last release, with its processes running. With roles, each process has its own login, and the
+// login `deploy` may end none of their sessions.
+async function runningShop(t, roles) {
+  const shop = new Installation(await buildRelease(LAST), { roles });
+  t.after(() => shop.close());
+  await shop.open();
+  await shop.sql('postgres', 'create role app login; create role portal login', 'postgres');
+  await shop.sql('postgres', 'create database shop owner app', 'postgres');
+  await shop.rowbell('admin', roles ? 'migrate' : 'migrate --no-roles');
+  await shop.sql('postgres', roles ? `create role deploy login in role rowbell_owner; grant create on database shop to deploy;
+    grant rowbell_app, rowbell_operator to app; ${PROCESSES.map(name => `create role ${name} login in role rowbell_${name};`).join(' ')}`
+    : 'grant usage on schema rowbell to portal');
+  const receiver = await openReceiver(t);
+  await shop.sql('app', `create table posts (id int primary key, title text);
+    select rowbell.publish('posts', include => '{title}'), rowbell.declare_type('post.seen', webhook => true);
+    select rowbell.add_webhook('hook', '${receiver.url}', '{posts.*,post.seen}', all_scopes => true,
+                               options => '{"allow_http": true, "include": ["title"]}');
+    select rowbell.add_worker('mail', '{posts.*}', all_scopes => true)`);
+  const [, , gateway] = await Promise.all(PROCESSES.map(name => shop.start(name)));
+  const position = await eventually(async () => (await readStream(gateway, {}, read => read.some(({ id }) => id))).find(({ id }) => id).id);
+  shop.build = TODAY;
+  return Object.assign(shop, { receiver, position });
+}
+
+// Commits rows and domain events, and finishes a worker's jobs, until `stop` is called.
+async function startLoad(t, shop) {
+  const [writer, worker] = [0, 1].map(() => new pg.Client(shop.url('app')).on('error', () => {}));
+  await Promise.all([writer.connect(), worker.connect()]);
+  const load = { written: 0, worked: new Set(), failures: [], writes: true, works: true };
+  const repeat = async (goesOn, step) => {
+    while (goesOn()) await step().catch(error => load.failures.push(error.message) < 10 || (load.writes = load.works = false));
+  };
+  const writing = repeat(() => load.writes, async () => {
+    const id = load.written + 1;
+    await writer.query(`insert into posts values (${id}, 'a'); select rowbell.record('post.seen', 'seen/${id}'), pg_sleep(0.005)`);
+    load.written = id;
+  });
+  const working = repeat(() => load.works, async () => {
+    const { rows } = await worker.query("select j.subject, rowbell.complete_job(j.job, j.token) from rowbell.next_jobs('mail', 50) j");
+    for (const { subject } of rows) load.worked.add(subject);
+    await worker.query('select pg_sleep(0.02)');
+  });
+  t.after(() => { load.writes = load.works = false; });
+  return Object.assign(load, {
+    async goesOn() {
+      const from = load.written;
+      await eventually(() => assert.ok(load.written > from + 50 || load.failures.length > 0));
+    },
+    async stop() {
+      load.writes = false;
+      await writing;
+      await eventually(() => assert.ok(load.worked.size === load.written || load.failures.length > 0));
+      load.works = false;
+      await working;
+      await Promise.all([writer.end(), worker.end()]);
+    },
+  });
+}
+
+const sessions = shop => shop.values('postgres', "select pid from pg_stat_activity where application_name like 'rowbell-%'");
+const logged = (shop, name, text) => eventually(() => assert.match(shop.log, new RegExp(`process=rowbell-${name} .*${text}`)));
+
+async function assertNothingLost(shop, load, gateway) {
+  await load.goesOn();
+  await load.stop();
+  assert.deepEqual(load.failures, []);
+  const subjects = () => new Set(shop.receiver.requests.map(({ body }) => JSON.parse(body).subject));
+  await eventually(() => assert.equal(subjects().size, 2 * load.written));
+  const keys = read => new Set(read.filter(({ event }) => event === 'change').map(({ data }) => JSON.parse(data).key));
+  const isReset = ({ event }) => event === 'reset';
+  const read = await readStream(gateway, { 'last-event-id': shop.position }, all => keys(all).size === load.written || all.some(isReset));
+  assert.deepEqual(read.filter(isReset), []);
+  assert.deepEqual(await shop.values('postgres', `select class from rowbell.attempts where class not in ('delivered', 'lost')
+    union all select 'a failed fan-out' from rowbell.events where fanout_attempts > 0`), []);
+}
+
+test('one login: migrate ends the sessions of the old processes, and new ones deliver everything', NEEDS_HISTORY, async t => {
+  const shop = await runningShop(t, false), load = await startLoad(t, shop);
+  await load.goesOn();
+  const old = await sessions(shop);
+  await shop.rowbell('admin', 'migrate --no-roles');
+  // The processes themselves would end them only at a heartbeat, so no session may be left when a second has passed.
+  await shop.sql('postgres', 'select pg_sleep(1)');
+  const working = await shop.values('postgres', `select backend_pid from rowbell.heartbeats
+    intersect select pid from pg_stat_activity where pid = any ('{${old}}')`);
+  assert.deepEqual(working, []);
+  for (const name of PROCESSES) await logged(shop, name, 'upgrade rowbell');
+  await shop.stop();
+  const [, , gateway] = await Promise.all(PROCESSES.map(name => shop.start(name, ...name === 'gateway' ? ['--max-replay', '100000'] : [])));
+  await assertNothingLost(shop, load, gateway);
+});
+
+test('separate logins: new processes wait for the migration, and take over from old ones that nobody stops', NEEDS_HISTORY, async t => {
+  const shop = await runningShop(t, true), load = await startLoad(t, shop);
+  const starting = [...PROCESSES, 'portal'].map(name => shop.start(name, ...name === 'gateway' ? ['--max-replay', '100000'] : []));
+  for (const name of [...PROCESSES, 'portal']) await logged(shop, name, 'run `rowbell migrate` first');
+  await load.goesOn();
+  await shop.rowbell('deploy', 'migrate');
+  const [, , gateway] = await Promise.all(starting);
+  for (const name of PROCESSES) await logged(shop, name, 'upgrade rowbell');
+  await assertNothingLost(shop, load, gateway);
+});
+
+test('an old process that keeps its sessions claims nothing, and uses no attempt', NEEDS_HISTORY, async t => {
+  const shop = await runningShop(t, true);
+  await shop.rowbell('deploy', 'migrate');
+  await shop.sql('postgres', 'revoke execute on function rowbell.end_silent_sessions from rowbell_relay, rowbell_dispatcher, rowbell_gateway');
+  const refused = (name, missing) => logged(shop, name, `(function rowbell.${missing}.* does not exist|upgrade rowbell)`);
+  await shop.sql('app', "insert into posts values (1, 'a')");
+  await refused('relay', '');
+  assert.deepEqual(await shop.sql('postgres', 'select fanned_out_at, fanout_attempts from rowbell.events where key is not null'),
+    [{ fanned_out_at: null, fanout_attempts: 0 }]);
+  await shop.output('relay', ['rowbell-relay', '--once']);
+  await refused('dispatcher', 'environment_check');
+  await refused('dispatcher', 'commit_waits');
+  assert.deepEqual(await shop.values('postgres', 'select attempts from rowbell.jobs'), [0, 0, 0]);
+  assert.deepEqual(shop.receiver.requests, []);
+});
