@@ -2,7 +2,7 @@
 FROM debian:trixie-slim AS build
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
       gcc libc6-dev meson ninja-build pkg-config python3 libpq-dev libuv1-dev libhiredis-dev libjson-c-dev libyaml-dev \
-      librdkafka-dev libnats-dev librabbitmq-dev libcsv-dev \
+      librdkafka-dev libnats-dev librabbitmq-dev libcsv-dev libunistring-dev \
       libcurl4-openssl-dev libc-ares-dev libssl-dev libllhttp-dev uthash-dev \
     && rm -rf /var/lib/apt/lists/*
 COPY . /src
@@ -22,7 +22,7 @@ FROM debian:trixie-slim AS rowbell
 # curl asks /readyz for the health checks.
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
       libpq5 libuv1t64 libhiredis1.1.0 libjson-c5 libyaml-0-2 libcurl4t64 libcares2 libllhttp9.2 libssl3t64 ca-certificates curl \
-      librdkafka1 libnats3.10 librabbitmq4 libcsv3 \
+      librdkafka1 libnats3.10 librabbitmq4 libcsv3 libunistring5 \
     && rm -rf /var/lib/apt/lists/*
 # Mount points for docker-compose.yml. A new volume inherits its directory's owner. The postgres and redis images also use 999.
 RUN cd / && for name in setup postgres roles redis migrate apply relay dispatcher gateway portal demo operator console rekey app; do \

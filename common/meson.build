@@ -118,7 +118,7 @@ common_library = static_library('rowbell-common',
   'webhook/webhook_signature.c',
   db_sql, flag_names,
   include_directories: root, c_args: strict,
-  dependencies: [uv, cares, pq, hiredis, hiredis_tls, json, curl, crypto, ssl, llhttp, math])
+  dependencies: [uv, cares, pq, hiredis, hiredis_tls, json, curl, crypto, ssl, llhttp, unistring, math])
 common = declare_dependency(link_with: common_library, include_directories: root,
-  dependencies: [uv, cares, pq, hiredis, hiredis_tls, json, curl, crypto, ssl, llhttp, math])
+  dependencies: [uv, cares, pq, hiredis, hiredis_tls, json, curl, crypto, ssl, llhttp, unistring, math])
 subdir('broker')

@@ -38,7 +38,8 @@ packages_for() {
     case $1 in
     build)
         printf '%s\n' gcc libc6-dev meson ninja-build pkg-config python3 libpq-dev libuv1-dev libhiredis-dev libjson-c-dev libyaml-dev \
-            libcurl4-openssl-dev libc-ares-dev libssl-dev librdkafka-dev libnats-dev librabbitmq-dev libcsv-dev uthash-dev check
+            libcurl4-openssl-dev libc-ares-dev libssl-dev librdkafka-dev libnats-dev librabbitmq-dev libcsv-dev \
+            libunistring-dev uthash-dev check
         llhttp_installed || if package_known libllhttp-dev; then echo libllhttp-dev; else echo node-llhttp; fi # after lists_need
         ;;
     run) printf '%s\n' postgresql redis-server curl util-linux ;;

@@ -2,6 +2,7 @@
 #include "common/base/json_read.h"
 #include <string.h>
 #include <strings.h>
+#include <unistr.h>
 
 enum { TOKEN_DIGITS = 64 };
 
@@ -33,7 +34,8 @@ static bool append_pair(void *arg, const char *name, const char *value) {
     buffer_char(members, ':');
     buffer_json_string(members, value, strlen(value));
     buffer_char(members, ',');
-    return utf8_is_valid(name, strlen(name)) && utf8_is_valid(value, strlen(value));
+    return u8_check((const uint8_t *)name, strlen(name)) == NULL &&
+           u8_check((const uint8_t *)value, strlen(value)) == NULL;
 }
 
 static bool read_parameters(struct buffer *object, const struct route *route, const char *path,
@@ -56,7 +58,7 @@ bool input_read(struct input *input, const struct route *route, const char *path
                 struct error *ret_error) {
     const char *key = strcmp(route->method, "POST") == 0 ? http_request_header(request, "idempotency-key") : NULL;
     *input = (struct input){.body = request->body_length > 0 ? request->body : NULL, .idempotency_key = key};
-    if (key && !utf8_is_valid(key, strlen(key))) {
+    if (key && u8_check((const uint8_t *)key, strlen(key)) != NULL) {
         return error_set(ret_error, ERROR_PROTOCOL, "The Idempotency-Key must be UTF-8 text, such as a UUID.");
     }
     if (input->body && !is_json(request->body, request->body_length, ret_error)) {

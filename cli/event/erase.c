@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include <unistr.h>
 
 enum { STEP_ERASURE, STEP_PHASE, STEP_EVENTS, STEP_SEQ, BEGIN_HOLD }; // the columns of erase_step.sql, erase_begin.sql
 enum { NAMES_SHOWN = 20, TEXTS_MOST_BYTES = 8192 };
@@ -191,7 +192,7 @@ static bool read_texts(const char *path, struct buffer *ret_texts, struct error 
         return error_wrap(ret_error, "--text-file");
     }
     // The server's own error would quote some bytes.
-    return utf8_is_valid(buffer_cstr(ret_texts), ret_texts->length) ||
+    return u8_check((const uint8_t *)buffer_cstr(ret_texts), ret_texts->length) == NULL ||
            error_set(ret_error, ERROR_USAGE, "--text-file: save it as UTF-8");
 }
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistr.h>
 
 static const char name_characters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
 
@@ -252,7 +253,8 @@ void import_line_set_text(json_object *line, const char *column, const char *giv
     bool is_types = strcmp(column, "types") == 0, is_headers = strcmp(column, "headers") == 0;
     char *text = typed_copy(given);
     struct json_document *json = is_types || is_headers ? json_read(text, strlen(text), &(struct error){0}) : NULL;
-    if (!utf8_is_valid(text, strlen(text)) || (strcmp(column, "description") != 0 && strstr(text, "\xef\xbf\xbd"))) {
+    if (u8_check((const uint8_t *)text, strlen(text)) != NULL ||
+        (strcmp(column, "description") != 0 && strstr(text, "\xef\xbf\xbd"))) {
         import_line_refuse(line, "%s: it is not in UTF-8: save the file as \"CSV UTF-8\", or convert it with iconv",
                            column);
     } else if (tells_state(column)) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <unistr.h>
 
 enum { VALUE_MOST_BYTES = 4 << 20, TOTAL_MOST_BYTES = 16 << 20 };
 
@@ -95,7 +96,8 @@ bool expansion_run(struct expansion *expansion, const char *text, struct buffer 
         }
     }
     buffer_text(out, text);
-    return utf8_is_valid(buffer_cstr(out), out->length) || error_set(ret_error, ERROR_USAGE, "a variable is not UTF-8");
+    return u8_check((const uint8_t *)buffer_cstr(out), out->length) == NULL ||
+           error_set(ret_error, ERROR_USAGE, "a variable is not UTF-8");
 }
 
 void expansion_escape(const char *text, struct buffer *out) {

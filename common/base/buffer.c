@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistr.h>
 
 // Room for `length` more bytes and the NUL.
 static void reserve(struct buffer *buffer, size_t length) {
@@ -73,45 +74,6 @@ void buffer_format(struct buffer *buffer, const char *format, ...) {
     buffer->length += (size_t)length;
 }
 
-// The rows of RFC 3629, section 4 (UTF8-octets): the first byte, and what the second may be; any later one is 80..BF.
-static const struct utf8_row {
-    unsigned char first_low, first_high, second_low, second_high, length;
-} utf8_rows[] = {
-    {0x00, 0x7F, 0x00, 0x00, 1}, {0xC2, 0xDF, 0x80, 0xBF, 2}, {0xE0, 0xE0, 0xA0, 0xBF, 3},
-    {0xE1, 0xEC, 0x80, 0xBF, 3}, {0xED, 0xED, 0x80, 0x9F, 3}, {0xEE, 0xEF, 0x80, 0xBF, 3},
-    {0xF0, 0xF0, 0x90, 0xBF, 4}, {0xF1, 0xF3, 0x80, 0xBF, 4}, {0xF4, 0xF4, 0x80, 0x8F, 4},
-};
-
-// Returns the length of the first character. If *ret_valid is false, it is the length of the invalid sequence that one
-// U+FFFD replaces (Unicode 15, section 3.9: the longest valid prefix, at least one byte).
-static size_t utf8_next(const unsigned char *bytes, size_t length, bool *ret_valid) {
-    *ret_valid = false;
-    for (size_t row = 0; row < sizeof utf8_rows / sizeof utf8_rows[0]; row++) {
-        const struct utf8_row *r = &utf8_rows[row];
-        if (bytes[0] < r->first_low || bytes[0] > r->first_high) {
-            continue;
-        }
-        for (size_t i = 1; i < r->length; i++) {
-            unsigned char low = i == 1 ? r->second_low : 0x80;
-            unsigned char high = i == 1 ? r->second_high : 0xBF;
-            if (i >= length || bytes[i] < low || bytes[i] > high) {
-                return i;
-            }
-        }
-        *ret_valid = true;
-        return r->length;
-    }
-    return 1;
-}
-
-bool utf8_is_valid(const char *text, size_t length) {
-    bool valid = true;
-    for (size_t i = 0; i < length && valid;) {
-        i += utf8_next((const unsigned char *)text + i, length - i, &valid);
-    }
-    return valid;
-}
-
 static void json_ascii(struct buffer *buffer, unsigned char c) {
     static const char escapes[0x80] = {
         ['"'] = '"', ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't'};
@@ -125,6 +87,17 @@ static void json_ascii(struct buffer *buffer, unsigned char c) {
 
 static bool json_plain(unsigned char c) {
     return c >= ' ' && c < 0x80 && c != '"' && c != '\\';
+}
+
+// One U+FFFD replaces the longest beginning of a character, and at least one byte (Unicode 15, section 3.9).
+// u8_mbtouc can skip more.
+static size_t invalid_length(const uint8_t *bytes, size_t left) {
+    enum { INCOMPLETE = -2 };
+    size_t length = 1;
+    while (length < left && u8_mbtoucr(&(ucs4_t){0}, bytes, length + 1) == INCOMPLETE) {
+        length++;
+    }
+    return length;
 }
 
 void buffer_json_string(struct buffer *buffer, const char *text, size_t length) {
@@ -144,14 +117,14 @@ void buffer_json_string(struct buffer *buffer, const char *text, size_t length) 
             json_ascii(buffer, bytes[i++]);
             continue;
         }
-        bool valid;
-        size_t step = utf8_next(bytes + i, length - i, &valid);
-        if (valid) {
-            buffer_append(buffer, bytes + i, step);
+        int step = u8_mbtoucr(&(ucs4_t){0}, bytes + i, length - i);
+        if (step > 0) {
+            buffer_append(buffer, bytes + i, (size_t)step);
+            i += (size_t)step;
         } else {
             buffer_text(buffer, "\xEF\xBF\xBD");
+            i += invalid_length(bytes + i, length - i);
         }
-        i += step;
     }
     buffer_char(buffer, '"');
 }

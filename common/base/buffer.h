@@ -21,4 +21,3 @@ void buffer_json_string(struct buffer *buffer, const char *text, size_t length);
 void buffer_clear(struct buffer *buffer);             // keeps the memory
 void buffer_free(struct buffer *buffer);              // frees the memory; the buffer can be reused
 const char *buffer_cstr(const struct buffer *buffer); // view, "" when empty
-bool utf8_is_valid(const char *text, size_t length);  // RFC 3629: no surrogates, nothing overlong

@@ -1,12 +1,12 @@
 // One pass over the text. Values and decoded strings go into one block that is allocated in advance: there are at most
 // as many values as commas and opening brackets, plus one, and decoding never makes a string longer.
 #include "common/base/json_read.h"
-#include "common/base/buffer.h"
 #include "common/base/memory.h"
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistr.h>
 
 static_assert(JSON_DEPTH_MAX == 32 && JSON_MEMBERS_MAX == 256, "the errors name these limits");
 
@@ -91,7 +91,7 @@ static bool is_last_comma(struct json_document *document) {
 
 // ---- strings ----
 
-static bool read_hex4(struct json_document *document, unsigned *ret_unit) {
+static bool read_hex4(struct json_document *document, uint16_t *ret_unit) {
     *ret_unit = 0;
     for (int i = 0; i < 4; i++, document->at++) {
         static const char digits[] = "0123456789abcdef";
@@ -102,48 +102,28 @@ static bool read_hex4(struct json_document *document, unsigned *ret_unit) {
         if (!digit) {
             return fail(document, "a bad \\u escape");
         }
-        *ret_unit = *ret_unit << 4 | (unsigned)(digit - digits);
+        *ret_unit = (uint16_t)(*ret_unit << 4 | (digit - digits));
     }
     return true;
 }
 
-static void put_utf8(struct json_document *document, unsigned code) {
-    if (code < 0x80) {
-        *document->text++ = (char)code;
-        return;
-    }
-    int more = code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-    static const unsigned first[] = {0, 0xC0, 0xE0, 0xF0};
-    *document->text++ = (char)(first[more] | code >> (6 * more));
-    while (more-- > 0) {
-        *document->text++ = (char)(0x80 | (code >> (6 * more) & 0x3F));
-    }
-}
-
 static bool read_unicode_escape(struct json_document *document) {
-    unsigned code;
-    if (!read_hex4(document, &code)) {
+    uint16_t units[2] = {0};
+    if (!read_hex4(document, &units[0])) {
         return false;
     }
-    if (code >= 0xD800 && code < 0xDC00) {
-        unsigned low;
-        if (!take(document, '\\') || !take(document, 'u')) {
-            return fail(document, "a lone surrogate");
-        }
-        if (!read_hex4(document, &low)) {
-            return false;
-        }
-        if (low < 0xDC00 || low > 0xDFFF) {
-            return fail(document, "a lone surrogate");
-        }
-        code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
-    } else if (code >= 0xDC00 && code < 0xE000) {
+    bool leads = (units[0] & 0xFC00) == 0xD800;
+    if (leads && take(document, '\\') && take(document, 'u') && !read_hex4(document, &units[1])) {
+        return false;
+    }
+    ucs4_t code;
+    if (u16_mbtoucr(&code, units, 2) < 0) {
         return fail(document, "a lone surrogate");
     }
     if (code == 0) {
         return fail(document, "a NUL in a string");
     }
-    put_utf8(document, code);
+    document->text += u8_uctomb((uint8_t *)document->text, code, 4);
     return true;
 }
 
@@ -186,7 +166,7 @@ static bool read_string(struct json_document *document, const char **ret_text) {
         }
     }
     *document->text++ = '\0';
-    return utf8_is_valid(start, (size_t)(document->at - start)) ||
+    return u8_check((const uint8_t *)start, (size_t)(document->at - start)) == NULL ||
            fail(document, "not UTF-8: save it in that encoding");
 }
 

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include <unistr.h>
 
 // These files hold secrets.
 static void wipe(struct buffer *buffer) {
@@ -13,30 +14,23 @@ static void wipe(struct buffer *buffer) {
     buffer_free(buffer);
 }
 
-static void append_utf8(struct buffer *out, uint32_t code) {
-    static const unsigned char first[] = {0, 0xc0, 0xe0, 0xf0};
-    int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-    buffer_char(out, (char)(first[more] | code >> 6 * more));
-    while (more-- > 0) {
-        buffer_char(out, (char)(0x80 | (code >> 6 * more & 0x3f)));
-    }
-}
-
-// `high` is the place of a unit's high byte. A lone surrogate becomes a NUL, which no text has.
+// `high` is the place of a unit's high byte. A lone surrogate becomes a NUL, which no text has. The last character
+// may be incomplete, because a pipe is decoded after each read.
 static void decode_utf16(const unsigned char *bytes, size_t length, size_t high, struct buffer *out) {
-    uint32_t lead = 0;
+    uint16_t units[2];
+    uint8_t encoded[4];
+    size_t count = 0;
     for (size_t at = 0; at + 1 < length; at += 2) {
-        uint32_t unit = (uint32_t)bytes[at + high] << 8 | bytes[at + 1 - high];
-        bool trails = (unit & 0xfc00) == 0xdc00;
-        if (trails != (lead != 0)) {
-            buffer_char(out, '\0');
-        } else if (trails) {
-            append_utf8(out, 0x10000 + ((lead & 0x3ff) << 10 | (unit & 0x3ff)));
-        } else if ((unit & 0xfc00) != 0xd800) {
-            append_utf8(out, unit);
+        units[count++] = (uint16_t)(bytes[at + high] << 8 | bytes[at + 1 - high]);
+        ucs4_t code;
+        int used = u16_mbtoucr(&code, units, count);
+        if (used != -2) { // -2: the second unit is still to come
+            buffer_append(out, encoded, (size_t)u8_uctomb(encoded, used > 0 ? code : 0, sizeof encoded));
+            count = 0;
         }
-        lead = (unit & 0xfc00) == 0xd800 ? unit : 0;
     }
+    explicit_bzero(units, sizeof units);
+    explicit_bzero(encoded, sizeof encoded);
 }
 
 // Without a byte order mark, UTF-16 shows by the NULs of its first two letters.

@@ -7,6 +7,7 @@
 #include <openssl/crypto.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistr.h>
 
 struct header_method {
     const struct gateway_config *config;
@@ -49,7 +50,7 @@ static bool decode(const char *text, size_t length, struct buffer *ret_scope) {
         }
         buffer_char(ret_scope, c);
     }
-    return utf8_is_valid(ret_scope->bytes, ret_scope->length);
+    return u8_check((const uint8_t *)ret_scope->bytes, ret_scope->length) == NULL;
 }
 
 static bool read_scopes(const char *text, bool every_scope, struct grant *grant) {

@@ -3,6 +3,7 @@
 #include "common/base/json_read.h"
 #include "portal/input.h"
 #include "tests/fuzz/fuzz.h"
+#include <unistr.h>
 
 static void check_input(const struct input *input, const struct route *route, const struct http_request *request) {
     struct json_document *parameters = json_read(input->parameters.bytes, strlen(input->parameters.bytes), NULL);
@@ -11,15 +12,16 @@ static void check_input(const struct input *input, const struct route *route, co
         require(member->kind == JSON_STRING);
     }
     const char *hole = strstr(route->pattern, "{endpoint}");
-    if (hole && utf8_is_valid(request->path, strlen(request->path))) {
+    if (hole && u8_check((const uint8_t *)request->path, strlen(request->path)) == NULL) {
         const char *segment = request->path + (hole - route->pattern);
         const char *endpoint = json_member_text(json_root(parameters), "endpoint");
         require(strlen(endpoint) == strcspn(segment, "/") && strncmp(endpoint, segment, strlen(endpoint)) == 0);
     }
     json_free(parameters);
-    require(!input->body ||
-            (strlen(input->body) == request->body_length && utf8_is_valid(input->body, request->body_length)));
-    require(!input->idempotency_key || utf8_is_valid(input->idempotency_key, strlen(input->idempotency_key)));
+    require(!input->body || (strlen(input->body) == request->body_length &&
+                             u8_check((const uint8_t *)input->body, request->body_length) == NULL));
+    require(!input->idempotency_key ||
+            u8_check((const uint8_t *)input->idempotency_key, strlen(input->idempotency_key)) == NULL);
 }
 
 static void check_request(const struct http_request *request) {

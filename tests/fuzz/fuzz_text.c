@@ -5,6 +5,7 @@
 #include "common/base/plain_text.h"
 #include "common/db/db_array.h"
 #include "tests/fuzz/fuzz.h"
+#include <unistr.h>
 
 // The one element of a literal, as PostgreSQL reads it (docs, 8.15.6).
 static void require_element(const char *literal, const char *text) {
@@ -25,7 +26,7 @@ static void check_json(const char *text, size_t length) {
     struct json_document *document = json_read(json.bytes, json.length, &error);
     bool whole = length < JSON_TEXT_MAX_BYTES / 8 && !memchr(text, '\0', length);
     require(!whole || document);
-    if (document && utf8_is_valid(text, length)) {
+    if (document && u8_check((const uint8_t *)text, length) == NULL) {
         require(json_is(json_root(document), JSON_STRING) && strlen(json_root(document)->text) == length &&
                 memcmp(json_root(document)->text, text, length) == 0);
     }
@@ -65,7 +66,7 @@ FUZZ_TARGET(text) {
     check_json(exact, length);
     check_env_line(text);
     plain_text_make(text, length);
-    require(strlen(text) == length && utf8_is_valid(text, length));
+    require(strlen(text) == length && u8_check((const uint8_t *)text, length) == NULL);
     for (const char *c = text; *c; c++) {
         require(((unsigned char)*c >= ' ' && *c != 0x7f) || strchr("\t\r\n", *c));
     }
