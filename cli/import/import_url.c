@@ -1,8 +1,7 @@
 #include "cli/import/import_url.h"
+#include "common/base/base64.h"
 #include "common/base/buffer.h"
-#include "common/base/memory.h"
 #include <ctype.h>
-#include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,9 +23,8 @@ static void add_login(json_object *line, const char *login, size_t length) {
     struct buffer pair = {0}, value = {0};
     append_decoded(&pair, login, length);
     buffer_text(&pair, memchr(login, ':', length) ? "" : ":");
-    char *base64 = memory_alloc(pair.length / 3 * 4 + 5);
-    EVP_EncodeBlock((unsigned char *)base64, (unsigned char *)pair.bytes, (int)pair.length);
-    buffer_format(&value, "Basic %s", base64);
+    buffer_text(&value, "Basic ");
+    base64_encode(&value, pair.bytes, pair.length);
 
     const char *given = import_line_header(line, "Authorization");
     if (!given) {
@@ -35,7 +33,6 @@ static void add_login(json_object *line, const char *login, size_t length) {
         import_line_refuse(line, "the URL has a login, and the header Authorization has another: keep the one that "
                                  "your sender sends");
     }
-    free(base64);
     buffer_free(&pair);
     buffer_free(&value);
 }

@@ -32,6 +32,13 @@ void buffer_append(struct buffer *buffer, const void *bytes, size_t length) {
     buffer->bytes[buffer->length] = '\0';
 }
 
+char *buffer_extend(struct buffer *buffer, size_t length) {
+    reserve(buffer, length);
+    buffer->length += length;
+    buffer->bytes[buffer->length] = '\0';
+    return buffer->bytes + buffer->length - length;
+}
+
 void buffer_text(struct buffer *buffer, const char *text) {
     buffer_append(buffer, text, strlen(text));
 }

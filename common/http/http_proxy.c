@@ -1,10 +1,10 @@
 #include "common/http/http_proxy.h"
+#include "common/base/base64.h"
 #include "common/base/log.h"
 #include "common/base/rotation.h"
 #include "common/net/resolver.h"
 #include <arpa/inet.h>
 #include <ctype.h>
-#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,7 +36,11 @@ static bool login_read(struct http_proxy *proxy, const char *text, size_t length
     if (!memchr(text, ':', length)) {
         plain[used++] = ':';
     }
-    EVP_EncodeBlock((unsigned char *)proxy->login, plain, (int)used);
+    struct buffer encoded = {0};
+    base64_encode(&encoded, plain, used);
+    memcpy(proxy->login, encoded.bytes, encoded.length + 1);
+    explicit_bzero(encoded.bytes, encoded.length);
+    buffer_free(&encoded);
     return true;
 }
 

@@ -8,6 +8,7 @@
 // All waiting requests share one token request. They fail with it, or alone at their own deadline. token_rule.c decides
 // each step.
 #include "common/webhook/oauth.h"
+#include "common/base/base64.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/http/retry_after.h"
@@ -16,7 +17,6 @@
 #include "common/webhook/token_rule.h"
 #include <assert.h>
 #include <curl/curl.h>
-#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -68,11 +68,8 @@ static void write_basic(struct buffer *header, const char *client_id, const char
     struct buffer pair = {0};
     add_encoded(&pair, "", client_id);
     add_encoded(&pair, ":", client_secret);
-    struct buffer base64 = {.bytes = memory_alloc(pair.length / 3 * 4 + 5)};
-    base64.length =
-        (size_t)EVP_EncodeBlock((unsigned char *)base64.bytes, (unsigned char *)pair.bytes, (int)pair.length);
-    buffer_format(header, "authorization: Basic %s", base64.bytes);
-    seal_wipe(&base64);
+    buffer_text(header, "authorization: Basic ");
+    base64_encode(header, pair.bytes, pair.length);
     seal_wipe(&pair);
 }
 

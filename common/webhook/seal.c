@@ -1,4 +1,5 @@
 #include "common/webhook/seal.h"
+#include "common/base/base64.h"
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -10,7 +11,6 @@
 
 enum {
     KEY_BYTES = 32,
-    KEY_BASE64_BYTES = 44,
     NONCE_BYTES = 12,
     TAG_BYTES = 16,
     SEALED_MAX_BYTES = NONCE_BYTES + SEAL_TEXT_MAX_BYTES + TAG_BYTES,
@@ -39,15 +39,13 @@ static void key_name(struct seal_key *key) {
 }
 
 static bool key_read(struct seal_key *key, const char *text, size_t length) {
-    unsigned char bytes[KEY_BASE64_BYTES / 4 * 3], again[KEY_BASE64_BYTES + 1];
-    bool good = length == KEY_BASE64_BYTES && EVP_DecodeBlock(bytes, (const unsigned char *)text, (int)length) > 0 &&
-                EVP_EncodeBlock(again, bytes, KEY_BYTES) == KEY_BASE64_BYTES && memcmp(again, text, length) == 0;
+    size_t decoded;
+    bool good = base64_decode(text, length, key->bytes, KEY_BYTES, &decoded) && decoded == KEY_BYTES;
     if (good) {
-        memcpy(key->bytes, bytes, KEY_BYTES);
         key_name(key);
+    } else {
+        OPENSSL_cleanse(key->bytes, KEY_BYTES);
     }
-    OPENSSL_cleanse(bytes, sizeof bytes);
-    OPENSSL_cleanse(again, sizeof again);
     return good;
 }
 
@@ -149,10 +147,8 @@ void seal_text(const struct seal_keys *keys, struct seal_place place, const char
     buffer_text(ret_form, head.bytes);
     place_append(&head, place);
     unsigned char bytes[SEALED_MAX_BYTES];
-    char base64[SEALED_MAX_BYTES / 3 * 4 + 5];
     gcm_seal(&keys->keys[0], &head, text, length, bytes);
-    EVP_EncodeBlock((unsigned char *)base64, bytes, (int)(NONCE_BYTES + length + TAG_BYTES));
-    buffer_text(ret_form, base64);
+    base64_encode(ret_form, bytes, NONCE_BYTES + length + TAG_BYTES);
     buffer_free(&head);
 }
 
@@ -194,20 +190,9 @@ bool seal_open(const struct seal_keys *keys, struct seal_place place, const char
     }
 
     const char *base64 = id + id_length + 1;
-    size_t length = strlen(base64);
-    unsigned char bytes[SEALED_MAX_BYTES + 3], text[SEAL_TEXT_MAX_BYTES + TAG_BYTES];
-    if (length % 4 != 0 || length / 4 * 3 > sizeof bytes || length / 4 * 3 < NONCE_BYTES + TAG_BYTES ||
-        EVP_DecodeBlock(bytes, (const unsigned char *)base64, (int)length) < 0) {
-        return error_set(ret_error, ERROR_USAGE, "secret: its sealed form is damaged");
-    }
-    size_t decoded = length / 4 * 3 - (base64[length - 1] == '=') - (base64[length - 2] == '=');
-    if (decoded < NONCE_BYTES + TAG_BYTES || decoded > SEALED_MAX_BYTES) {
-        return error_set(ret_error, ERROR_USAGE, "secret: its sealed form is damaged");
-    }
-    // Accepts only canonical base64: unused bits are zero, and there is no whitespace.
-    char again[SEALED_MAX_BYTES / 3 * 4 + 5];
-    if (EVP_EncodeBlock((unsigned char *)again, bytes, (int)decoded) != (int)length ||
-        memcmp(again, base64, length) != 0) {
+    unsigned char bytes[SEALED_MAX_BYTES], text[SEAL_TEXT_MAX_BYTES + TAG_BYTES];
+    size_t decoded;
+    if (!base64_decode(base64, strlen(base64), bytes, sizeof bytes, &decoded) || decoded < NONCE_BYTES + TAG_BYTES) {
         return error_set(ret_error, ERROR_USAGE, "secret: its sealed form is damaged");
     }
     size_t text_length = decoded - NONCE_BYTES - TAG_BYTES;

@@ -1,4 +1,5 @@
 #include "common/webhook/webhook_signature.h"
+#include "common/base/base64.h"
 #include "common/base/memory.h"
 #include <assert.h>
 #include <openssl/core_names.h>
@@ -67,28 +68,6 @@ static bool skip(const char **text, const char *word) {
 
 // ---- secrets
 
-// Padded standard base64 in its one canonical form. Returns the length, 0 when it is not that or does not fit.
-static size_t decode_base64(const char *text, unsigned char *ret_bytes, size_t size) {
-    size_t length = strlen(text);
-    if (length == 0 || length % 4 != 0 || length / 4 * 3 > size + 2) {
-        return 0;
-    }
-    unsigned char bytes[MAX_SECRET_BYTES];
-    if (length / 4 * 3 > sizeof bytes || EVP_DecodeBlock(bytes, (const unsigned char *)text, (int)length) < 0) {
-        return 0;
-    }
-    size_t decoded = length / 4 * 3 - (text[length - 1] == '=') - (text[length - 2] == '=');
-    char again[MAX_SECRET_BYTES * 4 / 3 + 4];
-    EVP_EncodeBlock((unsigned char *)again, bytes, (int)decoded);
-    bool canonical = strcmp(again, text) == 0 && decoded <= size;
-    if (canonical) {
-        memcpy(ret_bytes, bytes, decoded);
-    }
-    OPENSSL_cleanse(bytes, sizeof bytes);
-    OPENSSL_cleanse(again, sizeof again);
-    return canonical ? decoded : 0;
-}
-
 static void hmac_key(struct key *key, const char *digest, const unsigned char *bytes, size_t length) {
     static EVP_MAC *hmac; // for the life of the process
     if (!hmac) {
@@ -126,8 +105,8 @@ static bool read_sent(struct key *key, const char *secret, const char *digest, s
 // False unless the secret is whsec_ and the base64 of `least` to `most` bytes.
 static bool read_whsec(struct key *key, const char *secret, const char *digest, size_t least, size_t most) {
     unsigned char bytes[MAX_SECRET_BYTES];
-    size_t length = skip(&secret, "whsec_") ? decode_base64(secret, bytes, most) : 0;
-    if (length >= least) {
+    size_t length = 0;
+    if (skip(&secret, "whsec_") && base64_decode(secret, strlen(secret), bytes, most, &length) && length >= least) {
         hmac_key(key, digest, bytes, length);
     }
     OPENSSL_cleanse(bytes, sizeof bytes);
@@ -140,8 +119,9 @@ static bool read_any(struct key *key, const char *secret, const char *digest, st
 
 static bool read_ed25519(struct key *key, const char *secret, struct error *ret_error) {
     unsigned char bytes[ED25519_PAIR_BYTES];
-    size_t length = decode_base64(secret, bytes, sizeof bytes);
-    if (length != ED25519_SEED_BYTES && length != ED25519_PAIR_BYTES) {
+    size_t length;
+    if (!base64_decode(secret, strlen(secret), bytes, sizeof bytes, &length) ||
+        (length != ED25519_SEED_BYTES && length != ED25519_PAIR_BYTES)) {
         return error_set(
             ret_error, ERROR_USAGE,
             "secret: whsk_ must be followed by the base64 of a 32-byte seed, or of the seed and its public key");
@@ -193,13 +173,8 @@ static size_t sign_ed25519(const struct key *key, const struct buffer *content, 
     return length;
 }
 
-static void write_base64(struct buffer *value, const unsigned char *bytes, size_t length) {
-    char text[MAX_SIGNATURE_BYTES * 4 / 3 + 8];
-    EVP_EncodeBlock((unsigned char *)text, bytes, (int)length);
-    buffer_text(value, text);
-}
-
-static void write_hex(struct buffer *value, const unsigned char *bytes, size_t length) {
+static void write_hex(struct buffer *value, const void *start, size_t length) {
+    const unsigned char *bytes = start;
     for (size_t i = 0; i < length; i++) {
         buffer_char(value, "0123456789abcdef"[bytes[i] >> 4]);
         buffer_char(value, "0123456789abcdef"[bytes[i] & 15]);
@@ -365,6 +340,6 @@ void webhook_signer_sign(struct webhook_signer *signer, const char *id, int64_t 
         }
         unsigned char signature[MAX_SIGNATURE_BYTES];
         size_t length = (key->ed25519 ? sign_ed25519 : sign_hmac)(key, &signer->content, signature);
-        (strcmp(style->encoding, "hex") == 0 ? write_hex : write_base64)(value, signature, length);
+        (strcmp(style->encoding, "hex") == 0 ? write_hex : base64_encode)(value, signature, length);
     }
 }

@@ -1,4 +1,5 @@
 #include "gateway/auth/jwt.h"
+#include "common/base/base64.h"
 #include "common/base/buffer.h"
 #include "common/base/json_read.h"
 #include "common/base/memory.h"

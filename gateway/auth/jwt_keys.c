@@ -1,4 +1,5 @@
 #include "gateway/auth/jwt_keys.h"
+#include "common/base/base64.h"
 #include "common/base/memory.h"
 #include <ctype.h>
 #include <openssl/core_names.h>
@@ -9,42 +10,6 @@
 #include <string.h>
 
 // ---- base64 ----
-
-static int base64url_value(char c) {
-    if (c >= 'A' && c <= 'Z') {
-        return c - 'A';
-    }
-    if (c >= 'a' && c <= 'z') {
-        return c - 'a' + 26;
-    }
-    if (c >= '0' && c <= '9') {
-        return c - '0' + 52;
-    }
-    return c == '-' ? 62 : c == '_' ? 63 : -1;
-}
-
-bool base64url_decode(const char *text, size_t length, unsigned char *ret_bytes, size_t *ret_length) {
-    unsigned bits = 0;
-    unsigned count = 0; // of bits
-    size_t written = 0;
-    if (length % 4 == 1) {
-        return false;
-    }
-    for (size_t i = 0; i < length; i++) {
-        int value = base64url_value(text[i]);
-        if (value < 0) {
-            return false;
-        }
-        bits = (bits << 6 | (unsigned)value) & 0xFFFFFF;
-        count += 6;
-        if (count >= 8) {
-            count -= 8;
-            ret_bytes[written++] = (unsigned char)(bits >> count);
-        }
-    }
-    *ret_length = written;
-    return (bits & ((1u << count) - 1)) == 0;
-}
 
 unsigned char *base64_decode_key(const char *text, size_t length, size_t *ret_length) {
     char *plain = memory_alloc(length + 1);
@@ -61,7 +26,6 @@ unsigned char *base64_decode_key(const char *text, size_t length, size_t *ret_le
     }
     unsigned char *bytes = memory_alloc(count + 1);
     if (count == 0 || !base64url_decode(plain, count, bytes, ret_length)) {
-        OPENSSL_cleanse(bytes, count);
         free(bytes);
         bytes = NULL;
     }

@@ -46,8 +46,6 @@ void jwt_keys_add(struct jwt_keys *keys, const struct jwt_key *key); // takes th
 // The key in a certificate or a public key, given as base64. NULL if it is neither.
 EVP_PKEY *jwt_public_key_read(const char *base64, size_t length);
 
-// RFC 7515, 2: no padding, no other characters, unused bits zero. *ret_bytes holds at least length * 3 / 4 bytes.
-bool base64url_decode(const char *text, size_t length, unsigned char *ret_bytes, size_t *ret_length);
-// Also takes the standard alphabet, padding, white space, and line ends that are written as \n. The result is owned;
-// NULL if the text is empty or not base64.
+// Reads base64 in either alphabet, with or without padding, white space, and line ends that are written as \n. The
+// result is owned; NULL if the text is empty or not base64.
 unsigned char *base64_decode_key(const char *text, size_t length, size_t *ret_length);

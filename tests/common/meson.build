@@ -27,7 +27,7 @@ test_programs += {
       'unit/base/test_readers.c', 'unit/base/test_variables.c', 'unit/db/test_database_clock.c', 'unit/db/test_db_error.c',
       'unit/db/test_db_url.c', 'unit/queue/test_queue_scan.c', 'unit/net/test_egress.c', 'unit/base/test_error_log.c',
       'unit/http/test_http_proxy.c', 'unit/http/test_http_target.c', 'unit/base/test_metrics.c', 'unit/net/test_name_cache.c',
-      'unit/daemon/test_process.c', 'unit/webhook/test_seal.c', 'unit/redis/test_stream_message.c'),
+      'unit/base/test_encodings.c', 'unit/daemon/test_process.c', 'unit/webhook/test_seal.c', 'unit/redis/test_stream_message.c'),
   },
   'http_request-unit': {'sources': files('unit/http/test_http_request.c')},
 }

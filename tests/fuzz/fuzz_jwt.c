@@ -1,5 +1,6 @@
 // Any bytes as a token, as a JSON text, and as a JWK Set: nothing is read beyond its end, what is refused leaves
 // nothing behind, and no token is ever valid but one that the key's owner made.
+#include "common/base/base64.h"
 #include "common/base/json_read.h"
 #include "gateway/auth/jwt.h"
 #include "gateway/auth/scope_index.h"
@@ -81,7 +82,7 @@ static void check_token(const char *token) {
     require(problem && grant.count == 0 && !grant.every_scope);
 }
 
-// What is decoded fits into what jwt_keys.h promises.
+// What is decoded fits into what base64.h promises.
 static void check_base64url(const uint8_t *bytes, size_t length) {
     unsigned char decoded[64];
     size_t decoded_length;

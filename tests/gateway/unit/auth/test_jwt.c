@@ -60,6 +60,7 @@ static const struct vector {
     const char *token;
 } vectors[] = {
 #define VECTOR(name, keys, rules, verdict, scopes, token) {#name, KEYS_##keys, rules, JWT_##verdict, scopes, token},
+#include "common/base/base64.h"
 #include "tests/gateway/unit/auth/jwt_vectors.def"
 #undef VECTOR
 };
