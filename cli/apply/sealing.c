@@ -17,9 +17,7 @@ static json_object *fingerprints_of(const struct seal_keys *keys, const char *na
         HMAC(EVP_sha256(), key->bytes, sizeof key->bytes, (unsigned char *)text.bytes, text.length, digest, NULL);
         buffer_clear(&hex);
         buffer_format(&hex, "%s:", key->id);
-        for (int i = 0; i < 16; i++) {
-            buffer_format(&hex, "%02x", digest[i]);
-        }
+        buffer_hex(&hex, digest, 16);
         json_object_array_add(list, json_object_new_string(hex.bytes));
     }
     seal_wipe(&text);

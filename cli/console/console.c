@@ -14,6 +14,7 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
+#include "common/base/hex.h"
 #include "common/base/json_read.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -317,9 +318,7 @@ static void make_token(char ret_token[TOKEN_MOST + 1]) {
     unsigned char bytes[TOKEN_BYTES];
     int done = RAND_bytes(bytes, sizeof bytes);
     assert(done == 1);
-    for (size_t i = 0; i < sizeof bytes; i++) {
-        snprintf(ret_token + 2 * i, 3, "%02x", bytes[i]);
-    }
+    hex_write(ret_token, bytes, sizeof bytes);
 }
 
 static void on_signal(uv_signal_t *signal, int number) {

@@ -5,6 +5,7 @@
 #include "cli/contract/python.h"
 #include "cli/contract/schema_read.h"
 #include "cli/line/result_json.h"
+#include <ctype.h>
 #include <stdio.h>
 
 struct writer {

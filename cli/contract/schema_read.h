@@ -1,9 +1,8 @@
 // schema_read: how the writers of types read a JSON Schema. A keyword of the wrong JSON type counts as absent.
 #pragma once
 #include "common/base/buffer.h"
-#include <ctype.h>
+#include "common/base/percent.h"
 #include <json-c/json.h>
-#include <stdlib.h>
 #include <string.h>
 
 // The columns of cli/sql/type_describe.sql.
@@ -40,14 +39,8 @@ static inline bool allows_nothing(json_object *schema) {
 // Returns the part of a schema that a reference such as #/$defs/a%20b names (a view), or NULL.
 static inline json_object *resolve(json_object *schema, const char *reference) {
     struct buffer pointer = {0};
-    for (const char *at = reference + (*reference == '#'); *at != '\0'; at++) {
-        if (*at == '%' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2])) {
-            buffer_char(&pointer, (char)strtol((char[]){at[1], at[2], '\0'}, NULL, 16));
-            at += 2;
-        } else {
-            buffer_char(&pointer, *at);
-        }
-    }
+    buffer_text(&pointer, reference + (*reference == '#'));
+    percent_decode(pointer.bytes, &pointer.length);
     json_object *part = NULL;
     json_pointer_get(schema, buffer_cstr(&pointer), &part);
     buffer_free(&pointer);

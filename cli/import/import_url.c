@@ -1,27 +1,16 @@
 #include "cli/import/import_url.h"
 #include "common/base/base64.h"
 #include "common/base/buffer.h"
+#include "common/base/percent.h"
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
-
-// A % that begins no escape stands for itself, as in the WHATWG URL Standard.
-static void append_decoded(struct buffer *decoded, const char *text, size_t length) {
-    for (size_t i = 0; i < length; i++) {
-        if (text[i] == '%' && i + 2 < length && isxdigit((unsigned char)text[i + 1]) &&
-            isxdigit((unsigned char)text[i + 2])) {
-            buffer_char(decoded, (char)strtol((char[]){text[i + 1], text[i + 2], '\0'}, NULL, 16));
-            i += 2;
-        } else {
-            buffer_char(decoded, text[i]);
-        }
-    }
-}
 
 // RFC 7617. Beside a header Authorization, some libraries send the login, and others the header.
 static void add_login(json_object *line, const char *login, size_t length) {
     struct buffer pair = {0}, value = {0};
-    append_decoded(&pair, login, length);
+    buffer_append(&pair, login, length);
+    // A % that begins no escape stands for itself, as in the WHATWG URL Standard.
+    percent_decode(pair.bytes, &pair.length);
     buffer_text(&pair, memchr(login, ':', length) ? "" : ":");
     buffer_text(&value, "Basic ");
     base64_encode(&value, pair.bytes, pair.length);

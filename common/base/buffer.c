@@ -1,4 +1,5 @@
 #include "common/base/buffer.h"
+#include "common/base/hex.h"
 #include "common/base/memory.h"
 #include <assert.h>
 #include <stdarg.h>
@@ -60,6 +61,10 @@ void buffer_int(struct buffer *buffer, int64_t value) {
         *--first = '-';
     }
     buffer_append(buffer, first, (size_t)(digits + sizeof digits - first));
+}
+
+void buffer_hex(struct buffer *buffer, const void *bytes, size_t count) {
+    hex_write(buffer_extend(buffer, 2 * count), bytes, count);
 }
 
 // Formats into the free space. If the text does not fit, grows the buffer and formats again.

@@ -1,6 +1,7 @@
 // One pass over the text. Values and decoded strings go into one block that is allocated in advance: there are at most
 // as many values as commas and opening brackets, plus one, and decoding never makes a string longer.
 #include "common/base/json_read.h"
+#include "common/base/hex.h"
 #include "common/base/memory.h"
 #include <assert.h>
 #include <errno.h>
@@ -92,18 +93,12 @@ static bool is_last_comma(struct json_document *document) {
 // ---- strings ----
 
 static bool read_hex4(struct json_document *document, uint16_t *ret_unit) {
-    *ret_unit = 0;
-    for (int i = 0; i < 4; i++, document->at++) {
-        static const char digits[] = "0123456789abcdef";
-        const char *digit = NULL;
-        if (document->at < document->end && *document->at != '\0') {
-            digit = strchr(digits, *document->at >= 'A' && *document->at <= 'F' ? *document->at | 0x20 : *document->at);
-        }
-        if (!digit) {
-            return fail(document, "a bad \\u escape");
-        }
-        *ret_unit = (uint16_t)(*ret_unit << 4 | (digit - digits));
+    unsigned char bytes[2];
+    if (document->end - document->at < 4 || !hex_read(document->at, 2, bytes)) {
+        return fail(document, "a bad \\u escape");
     }
+    document->at += 4;
+    *ret_unit = (uint16_t)(bytes[0] << 8 | bytes[1]);
     return true;
 }
 

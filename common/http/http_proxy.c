@@ -1,10 +1,10 @@
 #include "common/http/http_proxy.h"
 #include "common/base/base64.h"
 #include "common/base/log.h"
+#include "common/base/percent.h"
 #include "common/base/rotation.h"
 #include "common/net/resolver.h"
 #include <arpa/inet.h>
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,31 +17,23 @@ static const char separators[] = ", \t\r\n";
 
 // user:password, percent-encoded.
 static bool login_read(struct http_proxy *proxy, const char *text, size_t length, struct error *ret_error) {
-    unsigned char plain[HTTP_PROXY_LOGIN_MOST_BYTES + 1];
-    size_t used = 0;
-    for (size_t i = 0; i < length; i++) {
-        if (used == HTTP_PROXY_LOGIN_MOST_BYTES) {
-            return error_set(ret_error, ERROR_USAGE, "user and password have more than %d bytes",
-                             HTTP_PROXY_LOGIN_MOST_BYTES);
-        }
-        if (text[i] != '%') {
-            plain[used++] = (unsigned char)text[i];
-        } else if (i + 2 < length && isxdigit((unsigned char)text[i + 1]) && isxdigit((unsigned char)text[i + 2])) {
-            plain[used++] = (unsigned char)strtol((char[]){text[i + 1], text[i + 2], '\0'}, NULL, 16);
-            i += 2;
-        } else {
-            return error_set(ret_error, ERROR_USAGE, "write a %% in the user or the password as %%25");
-        }
+    struct buffer plain = {0}, encoded = {0};
+    buffer_append(&plain, text, length);
+    bool ok =
+        (percent_decode(plain.bytes, &plain.length) ||
+         error_set(ret_error, ERROR_USAGE, "write a %% in the user or the password as %%25")) &&
+        (plain.length <= HTTP_PROXY_LOGIN_MOST_BYTES ||
+         error_set(ret_error, ERROR_USAGE, "user and password have more than %d bytes", HTTP_PROXY_LOGIN_MOST_BYTES));
+    if (ok) {
+        buffer_text(&plain, memchr(text, ':', length) ? "" : ":");
+        base64_encode(&encoded, plain.bytes, plain.length);
+        memcpy(proxy->login, encoded.bytes, encoded.length + 1);
+        explicit_bzero(encoded.bytes, encoded.length);
     }
-    if (!memchr(text, ':', length)) {
-        plain[used++] = ':';
-    }
-    struct buffer encoded = {0};
-    base64_encode(&encoded, plain, used);
-    memcpy(proxy->login, encoded.bytes, encoded.length + 1);
-    explicit_bzero(encoded.bytes, encoded.length);
+    explicit_bzero(plain.bytes, plain.capacity);
+    buffer_free(&plain);
     buffer_free(&encoded);
-    return true;
+    return ok;
 }
 
 static bool url_read(struct http_proxy *proxy, const char *url, struct error *ret_error) {

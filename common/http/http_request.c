@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <llhttp.h>
+#include <openssl/crypto.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -9,6 +10,7 @@
 #include <strings.h>
 
 #include "common/base/memory.h"
+#include "common/base/percent.h"
 
 // Two parsers read every request. The scanner below checks each byte (RFC 9112: CRLF only, no folding, no control
 // characters) and finds the ends of the head and the body. llhttp then reads the same bytes and decodes the body. If
@@ -90,19 +92,6 @@ static bool is_token_char(unsigned char c) {
 
 static bool is_text_char(unsigned char c) {
     return c == '\t' || (c >= 0x20 && c != 0x7f);
-}
-
-static int hex_digit(char c) {
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    if (c >= 'a' && c <= 'f') {
-        return c - 'a' + 10;
-    }
-    if (c >= 'A' && c <= 'F') {
-        return c - 'A' + 10;
-    }
-    return -1;
 }
 
 static char lower(char c) {
@@ -266,7 +255,7 @@ static int scan_chunk_line_end(struct http_parser *parser) {
 }
 
 static int scan_chunk_size(struct http_parser *parser, char c) {
-    int digit = hex_digit(c);
+    int digit = OPENSSL_hexchar2int((unsigned char)c);
     if (digit >= 0) {
         parser->remaining = parser->remaining * 16 + (uint64_t)digit;
         return ++parser->token_length > CHUNK_SIZE_MAX_DIGITS ? 413 : 0;
@@ -380,31 +369,23 @@ static int scan_body(struct http_parser *parser, const char *bytes, size_t lengt
 
 // ---- from the head's bytes to the request ----
 
-// Percent-decodes in place and ends the text with a NUL (which the caller has room for). False: a malformed escape, or
-// one that stands for a control character.
-static bool percent_decode(char *text, size_t length, bool plus_is_space) {
-    size_t to = 0;
-    for (size_t from = 0; from < length; from++) {
-        char c = text[from];
-        if (c == '+' && plus_is_space) {
-            c = ' ';
-        }
-        if (c == '%') {
-            int high = length - from > 2 ? hex_digit(text[from + 1]) : -1;
-            int low = high >= 0 ? hex_digit(text[from + 2]) : -1;
-            if (low < 0) {
-                return false;
-            }
-            c = (char)(high * 16 + low);
-            if (c == 0 || (!plus_is_space && ((unsigned char)c < 0x20 || c == 0x7f))) {
-                return false;
-            }
-            from += 2;
-        }
-        text[to++] = c;
+// In place. False for a malformed escape or a control character.
+static bool decode_path(char *path) {
+    size_t length = strlen(path);
+    bool good = percent_decode(path, &length);
+    for (size_t i = 0; good && i < length; i++) {
+        good = (unsigned char)path[i] >= 0x20 && path[i] != 0x7f;
     }
-    text[to] = '\0';
-    return true;
+    return good;
+}
+
+// A name or a value, in place. False for a malformed escape or a NUL.
+static bool decode_query_part(char *text) {
+    for (char *plus = text; (plus = strchr(plus, '+'));) {
+        *plus = ' ';
+    }
+    size_t length = strlen(text);
+    return percent_decode(text, &length) && strlen(text) == length;
 }
 
 // The forms of RFC 9112, section 3.2: "/path?query", "http://host/path?query", and "*" for OPTIONS. target ends with
@@ -433,7 +414,7 @@ static int set_target(struct http_parser *parser, char *target) {
     }
     if (*path == '\0') {
         path = root;
-    } else if (!percent_decode(path, strlen(path), false)) {
+    } else if (!decode_path(path)) {
         return 400;
     }
     request->path = path;
@@ -707,9 +688,8 @@ bool http_query_each(const char *query, bool (*each)(void *arg, const char *name
         } else {
             *value++ = '\0';
         }
-        good = count < QUERY_MAX_PAIRS && percent_decode(pair, strlen(pair), true) &&
-               percent_decode(value, strlen(value), true) && !name_repeats_too_often(names, count, pair) &&
-               each(arg, pair, value);
+        good = count < QUERY_MAX_PAIRS && decode_query_part(pair) && decode_query_part(value) &&
+               !name_repeats_too_often(names, count, pair) && each(arg, pair, value);
         if (good) {
             names[count++] = pair;
         }

@@ -1,4 +1,5 @@
 #include "common/redis/stream_message.h"
+#include "common/base/hex.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <openssl/core_names.h>
@@ -60,28 +61,10 @@ void stream_message_entry(struct buffer *buffer, const struct stream_entry *entr
 
 // ---- the signature
 
-static int hex_value(char digit) {
-    static const char digits[] = "0123456789abcdef";
-    const char *found = digit != '\0' ? strchr(digits, digit) : NULL;
-    return found ? (int)(found - digits) : -1;
-}
-
-static bool read_hex(const char *text, size_t count, unsigned char *ret_bytes) {
-    for (size_t i = 0; i < count; i++) {
-        int high = hex_value(text[2 * i]);
-        int low = high >= 0 ? hex_value(text[2 * i + 1]) : -1;
-        if (low < 0) {
-            return false;
-        }
-        ret_bytes[i] = (unsigned char)(high << 4 | low);
-    }
-    return true;
-}
-
 void stream_keys_add(struct stream_keys *keys, const char *id, const char *hex) {
     struct stream_key key = {.id = atoi(id)};
     if (keys->count < STREAM_KEYS_MAX && key.id > 0 && strlen(hex) == 2 * STREAM_KEY_BYTES &&
-        read_hex(hex, STREAM_KEY_BYTES, key.bytes)) {
+        hex_read(hex, STREAM_KEY_BYTES, key.bytes)) {
         keys->keys[keys->count++] = key;
     }
     OPENSSL_cleanse(&key, sizeof key);
@@ -131,9 +114,7 @@ bool stream_message_sign(struct buffer *buffer, const struct stream_key *key, co
     }
     signature_of(key, channel, buffer->bytes + FIRST_LINE_BYTES, buffer->length - FIRST_LINE_BYTES, signature);
     int at = snprintf(line, sizeof line, "%s%0*d ", magic, KEY_ID_DIGITS, key->id);
-    for (size_t i = 0; i < sizeof signature; i++) {
-        at += snprintf(line + at, sizeof line - (size_t)at, "%02x", signature[i]);
-    }
+    hex_write(line + at, signature, sizeof signature);
     memcpy(buffer->bytes, line, FIRST_LINE_BYTES - 1);
     return true;
 }
@@ -149,7 +130,8 @@ static enum stream_message_fault check_signature(const char *bytes, size_t lengt
         return STREAM_MESSAGE_VERSION;
     }
     if (length < FIRST_LINE_BYTES || bytes[FIRST_LINE_BYTES - 1] != '\n' || id[KEY_ID_DIGITS] != ' ' ||
-        !read_hex(id + KEY_ID_DIGITS + 1, sizeof given, given)) {
+        strspn(id + KEY_ID_DIGITS + 1, "0123456789abcdef") != SIGNATURE_DIGITS ||
+        !hex_read(id + KEY_ID_DIGITS + 1, sizeof given, given)) {
         return STREAM_MESSAGE_SIGNATURE;
     }
     for (int i = 0; i < keys->count; i++) {

@@ -24,9 +24,7 @@ static void write_id(const char *key, bool allowed, struct buffer *id) {
     unsigned char digest[SHA256_DIGEST_LENGTH];
     SHA256((const unsigned char *)key, strlen(key), digest);
     buffer_text(id, "sha256-");
-    for (size_t i = 0; i < sizeof digest; i++) {
-        buffer_format(id, "%02x", digest[i]);
-    }
+    buffer_hex(id, digest, sizeof digest);
 }
 
 void index_names_bulk_id(const char *key, struct buffer *id) {

@@ -31,9 +31,7 @@ static void write_digest(struct buffer *text, const char *scope) {
     unsigned char digest[SHA256_DIGEST_LENGTH];
     SHA256((const unsigned char *)scope, strlen(scope), digest);
     buffer_text(text, "--sha256-");
-    for (size_t i = 0; i < sizeof digest; i++) {
-        buffer_format(text, "%02x", digest[i]);
-    }
+    buffer_hex(text, digest, sizeof digest);
 }
 
 void scope_text_write_topic(struct buffer *text, const char *scope, bool plain) {

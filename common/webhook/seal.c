@@ -1,11 +1,11 @@
 #include "common/webhook/seal.h"
 #include "common/base/base64.h"
+#include "common/base/hex.h"
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/rand.h>
 #include <openssl/sha.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -33,9 +33,7 @@ static void key_name(struct seal_key *key) {
     memcpy(input + sizeof purpose, key->bytes, KEY_BYTES);
     SHA256(input, sizeof input, digest);
     OPENSSL_cleanse(input, sizeof input);
-    for (int i = 0; i < (SEAL_KEY_ID_BYTES - 1) / 2; i++) {
-        snprintf(key->id + 2 * i, 3, "%02x", digest[i]);
-    }
+    hex_write(key->id, digest, (SEAL_KEY_ID_BYTES - 1) / 2);
 }
 
 static bool key_read(struct seal_key *key, const char *text, size_t length) {

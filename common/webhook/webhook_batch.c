@@ -35,9 +35,7 @@ void webhook_batch_end(struct webhook_batch *batch, const struct settings *setti
     SHA256((const unsigned char *)batch->id.bytes, batch->id.length, digest);
     buffer_clear(&batch->id);
     buffer_text(&batch->id, "batch_");
-    for (size_t i = 0; i < WEBHOOK_BATCH_DIGEST_BYTES; i++) {
-        buffer_format(&batch->id, "%02x", digest[i]);
-    }
+    buffer_hex(&batch->id, digest, WEBHOOK_BATCH_DIGEST_BYTES);
     batch->shared.id = buffer_cstr(&batch->id);
 }
 

@@ -173,14 +173,6 @@ static size_t sign_ed25519(const struct key *key, const struct buffer *content, 
     return length;
 }
 
-static void write_hex(struct buffer *value, const void *start, size_t length) {
-    const unsigned char *bytes = start;
-    for (size_t i = 0; i < length; i++) {
-        buffer_char(value, "0123456789abcdef"[bytes[i] >> 4]);
-        buffer_char(value, "0123456789abcdef"[bytes[i] & 15]);
-    }
-}
-
 // ---- the signer
 
 static struct webhook_signer *signer_new(struct style style, const char *const *secrets, int secret_count,
@@ -340,6 +332,6 @@ void webhook_signer_sign(struct webhook_signer *signer, const char *id, int64_t 
         }
         unsigned char signature[MAX_SIGNATURE_BYTES];
         size_t length = (key->ed25519 ? sign_ed25519 : sign_hmac)(key, &signer->content, signature);
-        (strcmp(style->encoding, "hex") == 0 ? write_hex : base64_encode)(value, signature, length);
+        (strcmp(style->encoding, "hex") == 0 ? buffer_hex : base64_encode)(value, signature, length);
     }
 }

@@ -2,9 +2,9 @@
 // commas. Requests from peers outside --trusted-peer are refused, with or without the header.
 #include "common/base/buffer.h"
 #include "common/base/memory.h"
+#include "common/base/percent.h"
 #include "common/net/egress.h"
 #include "gateway/auth/auth_method.h"
-#include <openssl/crypto.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistr.h>
@@ -33,24 +33,9 @@ static void stop(void *state) {
 
 // One scope, decoded into an empty buffer. False for a bad escape, a NUL, or what is not UTF-8.
 static bool decode(const char *text, size_t length, struct buffer *ret_scope) {
-    buffer_text(ret_scope, "");
-    for (size_t i = 0; i < length; i++) {
-        char c = text[i];
-        if (c == '%') {
-            int high = i + 2 < length ? OPENSSL_hexchar2int((unsigned char)text[i + 1]) : -1;
-            int low = high >= 0 ? OPENSSL_hexchar2int((unsigned char)text[i + 2]) : -1;
-            if (low < 0) {
-                return false;
-            }
-            c = (char)(high << 4 | low);
-            i += 2;
-        }
-        if (c == '\0') {
-            return false;
-        }
-        buffer_char(ret_scope, c);
-    }
-    return u8_check((const uint8_t *)ret_scope->bytes, ret_scope->length) == NULL;
+    buffer_append(ret_scope, text, length);
+    return percent_decode(ret_scope->bytes, &ret_scope->length) && strlen(ret_scope->bytes) == ret_scope->length &&
+           u8_check((const uint8_t *)ret_scope->bytes, ret_scope->length) == NULL;
 }
 
 static bool read_scopes(const char *text, bool every_scope, struct grant *grant) {

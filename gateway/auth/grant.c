@@ -27,9 +27,7 @@ static void append_part(struct buffer *scope, const char *part) {
     unsigned char digest[SHA256_DIGEST_LENGTH];
     SHA256((const unsigned char *)part, strlen(part), digest);
     buffer_text(scope, digest_prefix);
-    for (size_t i = 0; i < sizeof digest; i++) {
-        buffer_format(scope, "%02x", digest[i]);
-    }
+    buffer_hex(scope, digest, sizeof digest);
 }
 
 bool grant_has_scope(const struct grant *grant, const char *scope) {

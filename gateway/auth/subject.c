@@ -1,4 +1,5 @@
 #include "gateway/auth/subject.h"
+#include "common/base/hex.h"
 #include "common/base/memory.h"
 #include <stdlib.h>
 #include <string.h>
@@ -7,11 +8,9 @@
 
 // %XX in upper case, of a byte that needs it (rowbell.percent_encode).
 static bool is_escape(const char *text) {
-    if (text[0] != '%' || strspn(text + 1, "0123456789ABCDEF") < 2) {
-        return false;
-    }
-    const char digits[] = {text[1], text[2], '\0'};
-    return !strchr(UNRESERVED, (int)strtol(digits, NULL, 16));
+    unsigned char byte;
+    return text[0] == '%' && strspn(text + 1, "0123456789ABCDEF") >= 2 && hex_read(text + 1, 1, &byte) &&
+           !strchr(UNRESERVED, byte);
 }
 
 static bool is_key(const char *key, bool is_prefix) {

@@ -1,6 +1,7 @@
 #include "common/broker/rabbitmq/rabbitmq_link.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/base/percent.h"
 #include <assert.h>
 #include <endian.h>
 #include <openssl/crypto.h>
@@ -198,9 +199,8 @@ static void queue_login(struct rabbitmq_link *link, const struct broker_target *
 // The URL's path has only whole escapes (brokers.def). False if the name is too long.
 static bool queue_virtual_host(struct rabbitmq_link *link, const char *path) {
     struct buffer name = {0};
-    for (const char *at = *path ? path : "/"; *at; at += *at == '%' ? 3 : 1) {
-        buffer_char(&name, (char)(*at == '%' ? strtol((char[]){at[1], at[2], '\0'}, NULL, 16) : *at));
-    }
+    buffer_text(&name, *path ? path : "/");
+    percent_decode(name.bytes, &name.length);
     bool ok = queue_method(link, 0, AMQP_CONNECTION_OPEN_METHOD,
                            &(amqp_connection_open_t){.virtual_host = {name.length, name.bytes}});
     buffer_free(&name);
