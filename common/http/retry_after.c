@@ -1,4 +1,5 @@
 #include "common/http/retry_after.h"
+#include <curl/curl.h>
 #include <stdbool.h>
 #include <string.h>
 #include <time.h>
@@ -17,33 +18,18 @@ static bool parse_seconds(const char *text, uint64_t *ret_ms) {
 }
 
 #pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wformat-nonliteral" // the formats are the rows below
-
-// strptime is lenient about spaces, short numbers and the weekday. So the parsed time is formatted again and must equal
-// the input.
+#pragma GCC diagnostic ignored "-Wformat-y2k" // RFC 850 has a year of two digits
+// curl_getdate also takes 31 February, a wrong weekday and other zones. So the time is written again in HTTP's three
+// formats, and one of them must equal the text.
 static bool parse_date(const char *text, time_t *ret_time) {
-    static const char *const formats[] = {
-        "%a, %d %b %Y %H:%M:%S GMT", // IMF-fixdate
-        "%A, %d-%b-%y %H:%M:%S GMT", // RFC 850
-        "%a %b %e %H:%M:%S %Y",      // asctime
-    };
-    for (size_t i = 0; i < sizeof formats / sizeof *formats; i++) {
-        struct tm parts = {0};
-        const char *end = strptime(text, formats[i], &parts);
-        if (!end || *end != '\0') {
-            continue;
-        }
-        time_t time = timegm(&parts);
-        char again[64];
-        if (gmtime_r(&time, &parts) && strftime(again, sizeof again, formats[i], &parts) > 0 &&
-            strcmp(again, text) == 0) {
-            *ret_time = time;
-            return true;
-        }
-    }
-    return false;
+    *ret_time = curl_getdate(text, NULL);
+    struct tm parts;
+    char again[40];
+    return *ret_time != -1 && gmtime_r(ret_time, &parts) &&
+           ((strftime(again, sizeof again, "%a, %d %b %Y %T GMT", &parts) && strcmp(text, again) == 0) ||
+            (strftime(again, sizeof again, "%A, %d-%b-%y %T GMT", &parts) && strcmp(text, again) == 0) ||
+            (strftime(again, sizeof again, "%a %b %e %T %Y", &parts) && strcmp(text, again) == 0));
 }
-
 #pragma GCC diagnostic pop
 
 uint64_t retry_after_ms(const char *text, const char *date, int64_t now_s) {
