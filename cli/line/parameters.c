@@ -3,12 +3,14 @@
 #include "cli/line/connect.h"
 #include "cli/sql.h"
 #include "common/base/memory.h"
-#include "common/base/moment.h"
+#include "common/base/config_parse.h"
 #include "common/base/typed.h"
 #include "common/db/db_array.h"
 #include "common/db/db_row.h"
 #include <ctype.h>
 #include <string.h>
+#include <stdlib.h>
+#include <strings.h>
 
 static bool add_value(void *arg, const char *value) {
     db_array_text(arg, value);
@@ -103,6 +105,19 @@ const char *parameter_list(const struct cli *cli, const char *flag, struct buffe
     return buffer_cstr(buffer);
 }
 
+// "2h", "2 hours ago" or "now".
+static bool read_age(const char *text, long *ret_ms) {
+    char *duration = typed_copy(text);
+    size_t length = strlen(duration);
+    if (length > 4 && strcasecmp(duration + length - 4, " ago") == 0) {
+        duration[length - 4] = '\0';
+    }
+    *ret_ms = 0;
+    bool is_age = strcasecmp(duration, "now") == 0 || config_parse_duration_ms(duration, ret_ms, NULL);
+    free(duration);
+    return is_age;
+}
+
 bool parameter_time(struct cli *cli, const char *flag, char **ret_time, struct error *ret_error) {
     return parameter_time_text(cli, flag, option_value(cli, flag), ret_time, ret_error);
 }
@@ -113,36 +128,34 @@ bool parameter_time_text(struct cli *cli, const char *flag, const char *text, ch
     if (!text) {
         return true;
     }
-    enum { TIME, READINGS, SHOWN };
+    enum { TIME, SHOWN, REFUSAL };
     const char *quoted = typed_is_harmless(text) ? text : "...";
-    struct moment moment;
-    if (!moment_read(text, &moment, ret_error)) {
+    long age_ms;
+    bool is_age = read_age(text, &age_ms);
+    char *trimmed = typed_copy(text);
+    const char *values[] = {is_age ? DB_INT(age_ms) : NULL, is_age ? NULL : trimmed};
+    PGresult *result;
+    bool ok = cli_query(cli, &sql_time_parse, 2, values, &result, ret_error);
+    free(trimmed);
+    if (!ok) {
+        if (strcmp(ret_error->sqlstate, "22008") == 0) { // datetime_field_overflow, whose hint is about DateStyle
+            error_set(ret_error, ERROR_USAGE, "there is no such day or time: write it as 2026-11-29T20:00Z");
+        } else if (strncmp(ret_error->sqlstate, "22", 2) == 0) { // bad data, such as a place that is not known
+            ret_error->code = ERROR_USAGE;
+        } else {
+            return false;
+        }
         return error_wrap(ret_error, "--%s %s", flag, quoted);
     }
-    const char *values[] = {moment.is_age ? DB_INT(moment.age_ms) : NULL, moment.is_age ? NULL : moment.local,
-                            moment.has_offset ? DB_INT(moment.offset_s) : NULL, *moment.zone ? moment.zone : NULL};
-    PGresult *result;
-    if (!cli_query(cli, &sql_time_parse, 4, values, &result, ret_error)) {
-        // Class 22: bad data, such as a place that the server does not know.
-        if (strncmp(ret_error->sqlstate, "22", 2) == 0) {
-            ret_error->code = ERROR_USAGE;
-            error_wrap(ret_error, "--%s %s", flag, quoted);
-        }
-        return false;
-    }
-    int readings = db_int(result, 0, READINGS);
-    if (readings != 1) {
-        error_set(ret_error, ERROR_USAGE, "--%s %s: %s: write an offset such as +02:00", flag, quoted,
-                  readings > 1        ? "that hour comes twice there, because the clocks go back"
-                  : moment.has_offset ? "that zone's name belongs to the other half of the year"
-                                      : "that hour is left out there, because the clocks go forward");
-    } else {
+    ok = PQgetisnull(result, 0, REFUSAL) ||
+         error_set(ret_error, ERROR_USAGE, "--%s %s: %s", flag, quoted, PQgetvalue(result, 0, REFUSAL));
+    if (ok) {
         *ret_time = memory_copy_text(PQgetvalue(result, 0, TIME));
         // Commands that change something have --dry-run.
-        if (option_find(cli, "dry-run") || (!moment.is_age && !cli->json)) {
+        if (option_find(cli, "dry-run") || (!is_age && !cli->json)) {
             fprintf(stderr, "rowbell: --%s is read as %s\n", flag, PQgetvalue(result, 0, SHOWN));
         }
     }
     PQclear(result);
-    return readings == 1;
+    return ok;
 }

@@ -2,7 +2,6 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/base/moment.h"
 #include "common/base/text_file.h"
 #include "common/broker/sqs/aws_hosts.h"
 #include "common/broker/sqs/aws_link.h"
@@ -128,15 +127,17 @@ static bool ask(const struct question *question, const struct broker_target *ask
     return ok || error_set(ret_error, ERROR_CONNECT, "%s", batch.fault.text);
 }
 
-// Returns 0 if the answer has none.
+// The form is 2026-11-29T20:00:05.123Z, with or without the fraction. Returns 0 if the answer has none.
 static int64_t read_expiry_s(const struct aws_link *link) {
     char *text = aws_link_field(link, "Expiration", "Expiration");
-    struct moment moment;
-    struct tm parts = {0};
-    bool ok = text && moment_read(text, &moment, &(struct error){0}) && !moment.is_age &&
-              strptime(moment.local, "%Y-%m-%d %H:%M:%S", &parts);
+    struct tm parts = {0}, zone = {0};
+    const char *rest = text ? strptime(text, "%Y-%m-%dT%T", &parts) : NULL;
+    if (rest) {
+        rest += strspn(rest, ".0123456789");
+    }
+    bool ok = rest && (*rest == '\0' || strptime(rest, "%z", &zone));
     free(text);
-    return ok ? timegm(&parts) - moment.offset_s : 0;
+    return ok ? timegm(&parts) - zone.tm_gmtoff : 0;
 }
 
 // The error quotes only the answer's code, because its message could repeat the token.

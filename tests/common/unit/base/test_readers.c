@@ -1,16 +1,13 @@
 // The reader of each kind of value: the forms that it takes and refuses, and properties of random values.
 #include "common/base/config_parse.h"
 #include "common/base/json_read.h"
-#include "common/base/moment.h"
 #include "common/base/random.h"
 #include "common/base/typed.h"
 #include "tests/common/unit/tests.h"
 #include "tests/support/fixture.h"
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define BOM "\xef\xbb\xbf"
 #define NBSP "\xc2\xa0"
@@ -119,81 +116,6 @@ START_TEST(reader_of_booleans) {
 }
 END_TEST
 
-// "LOCAL OFFSET ZONE", "age MS", or a part of the refusal after "!".
-static const char *const times[][2] = {
-    {"2026-12-01", "2026-12-01 00:00:00 0 "},
-    {"2026-12-01T20:00Z", "2026-12-01 20:00:00 0 "},
-    {"2026-12-01t20:00:05.25z", "2026-12-01 20:00:05.25 0 "},
-    {"2026-12-01 20:00:05.123456+00", "2026-12-01 20:00:05.123456 0 "},
-    {"2026-12-01T20:00:05,123456789-03:30", "2026-12-01 20:00:05.123456 -12600 "},
-    {"20261201T200005+0200", "2026-12-01 20:00:05 7200 "},
-    {"2026/12/1 8:05 pm", "2026-12-01 20:05:00 0 "},
-    {"2026-12-01 12:30 AM utc", "2026-12-01 00:30:00 0 "},
-    {"2026-12-01 20:00 America/Port-au-Prince", "2026-12-01 20:00:00 - America/Port-au-Prince"},
-    {"Tue Dec  1 20:00:05 CET 2026", "2026-12-01 20:00:05 3600 Europe/Berlin"},
-    {"Tue, 01 Dec 2026 20:00:05 -0500", "2026-12-01 20:00:05 -18000 "},
-    {"December 1, 2026", "2026-12-01 00:00:00 0 "},
-    {"01-Dec-2026", "2026-12-01 00:00:00 0 "},
-    {"25.12.2026", "2026-12-25 00:00:00 0 "},
-    {"12/25/2026", "2026-12-25 00:00:00 0 "},
-    {"2028-02-29", "2028-02-29 00:00:00 0 "},
-    {"Yesterday 08:00", "yesterday 08:00:00 0 "},
-    {"-infinity", "-infinity 0 "},
-    {"\xef\xbb\xbf 2026-12-01\r\n", "2026-12-01 00:00:00 0 "},
-    {"1h30m", "age 5400000"},
-    {"2 hours ago", "age 7200000"},
-    {"now", "age 0"},
-    {"01.12.2026", "!order of day, month and year"},
-    {"1/12/2026 10:00", "!order of day, month and year"},
-    {"26-12-01", "!order of day, month and year"},
-    {"1 Dec 26", "!order of day, month and year"},
-    {"2026-12-01 20:00 UTC+2", "!east of Greenwich"},
-    {"2026-12-01 20:00 GMT-2", "!east of Greenwich"},
-    {"2026-12-01 20:00 Etc/GMT+2", "!east of Greenwich"},
-    {"2026-12-01 20:00 Etc/GMT-2", "!east of Greenwich"},
-    {"2026-12-01 20:00 IST", "!several meanings"},
-    {"2026-12-01 20:00 CST", "!several meanings"},
-    {"2026-02-29", "!no such day"},
-    {"2026-13-01", "!no such day"},
-    {"2026-12-01 25:00", "!no such day"},
-    {"2026-12-01T20:00 02:00", "!expected a time"},
-    {"2026-12-01-05", "!expected a time"},
-    {"2026-12", "!expected a time"},
-    {"Dec 1", "!expected a time"},
-    {"20:00", "!expected a time"},
-    {"2", "!expected a time"},
-    {"", "!expected a time"},
-};
-
-static const char *time_shown(const char *text) {
-    static char shown[200];
-    char offset[20] = "-";
-    struct moment moment;
-    if (!moment_read(text, &moment, &error)) {
-        return NULL;
-    }
-    if (moment.has_offset) {
-        snprintf(offset, sizeof offset, "%d", moment.offset_s);
-    }
-    if (moment.is_age) {
-        snprintf(shown, sizeof shown, "age %ld", moment.age_ms);
-    } else {
-        snprintf(shown, sizeof shown, "%s %s %s", moment.local, offset, moment.zone);
-    }
-    return shown;
-}
-
-START_TEST(reader_of_times) {
-    const char *shown = time_shown(times[_i][0]);
-    if (times[_i][1][0] == '!') {
-        expect_refusal(shown != NULL, times[_i][0], times[_i][1] + 1);
-    } else {
-        ck_assert_msg(shown, "%s: %s", times[_i][0], error.text);
-        ck_assert_str_eq(shown, times[_i][1]);
-    }
-}
-END_TEST
-
 static bool collect(void *arg, const char *item) {
     buffer_format(arg, "<%s>", item);
     return true;
@@ -295,29 +217,6 @@ static void check_duration(struct random *random, struct buffer *text) {
     ck_assert_msg(config_parse_duration_ms(text->bytes, &ms, &error) && ms == expected, "%s: %ld", text->bytes, ms);
 }
 
-// The C library writes the time. With the year last, it is read right or refused, never swapped.
-static void check_time(struct random *random, struct buffer *text) {
-    time_t at = (time_t)(random_next(random) * 4e9);
-    struct tm parts;
-    gmtime_r(&at, &parts);
-    char forms[7][60], expected[60];
-    strftime(forms[0], sizeof *forms, "%Y-%m-%dT%H:%M:%SZ", &parts);
-    strftime(forms[1], sizeof *forms, "%Y%m%dT%H%M%S%z", &parts);
-    strftime(forms[2], sizeof *forms, "%a, %d %b %Y %T %z", &parts);
-    strftime(forms[3], sizeof *forms, "%a %b %e %I:%M:%S %p UTC %Y", &parts);
-    strftime(forms[4], sizeof *forms, "%A, %B %d, %Y %T", &parts);
-    strftime(forms[5], sizeof *forms, "%d.%m.%Y %T", &parts);
-    strftime(forms[6], sizeof *forms, "%m/%d/%Y %T", &parts);
-    strftime(expected, sizeof expected, "%F %T 0 ", &parts);
-    int form = below(random, COUNT(forms));
-    buffer_text(text, forms[form]);
-    add_blanks(random, text);
-    const char *shown = time_shown(text->bytes);
-    bool two_ways = form >= 5 && parts.tm_mday <= 12 && parts.tm_mday != parts.tm_mon + 1;
-    ck_assert_msg(two_ways ? !shown : shown && strcmp(shown, expected) == 0, "%s: %s", text->bytes,
-                  shown ? shown : error.text);
-}
-
 static void check_list(struct random *random, struct buffer *text) {
     struct buffer expected = {0};
     for (int count = below(random, 5); count > 0; count--) {
@@ -332,28 +231,8 @@ static void check_list(struct random *random, struct buffer *text) {
     buffer_free(&expected);
 }
 
-// Pieces of values in any order are read within bounds, or refused with a reason.
-static void check_noise(struct random *random, struct buffer *text) {
-    static const char *const pieces[] = {
-        "2026", "12", "1", "00", "999999999999", "-",  "+",     ":",     ".",    "/", " ", "T",
-        "Z",    "h",  "M", "P",  "Dec",          "pm", "today", "Asia/", "\xff", "[", "]"};
-    for (int count = below(random, 12); count > 0; count--) {
-        buffer_text(text, pieces[below(random, COUNT(pieces))]);
-    }
-    struct moment moment;
-    error = (struct error){0};
-    if (!moment_read(buffer_cstr(text), &moment, &error)) {
-        ck_assert_int_eq(error.code, ERROR_USAGE);
-    } else if (moment.is_age) {
-        ck_assert(moment.age_ms >= 0 && moment.age_ms <= 3650L * 86400000);
-    } else {
-        ck_assert_msg(abs(moment.offset_s) < 16 * 3600 && isalnum((unsigned char)moment.local[0]), "%s", text->bytes);
-    }
-}
-
 START_TEST(reader_gives_the_same_for_clean_and_messy_values) {
-    static void (*const checks[])(struct random *random, struct buffer *text) = {check_duration, check_time, check_list,
-                                                                                 check_noise};
+    static void (*const checks[])(struct random *random, struct buffer *text) = {check_duration, check_list};
     struct random random = {.state = (uint64_t)_i};
     struct buffer text = {0};
     for (int round = 0; round < 2000; round++) {
@@ -370,7 +249,6 @@ void readers_tests(Suite *suite) {
     tcase_add_loop_test(readers, reader_of_durations, 0, COUNT(durations));
     tcase_add_test(readers, reader_of_rates_and_numbers);
     tcase_add_test(readers, reader_of_booleans);
-    tcase_add_loop_test(readers, reader_of_times, 0, COUNT(times));
     tcase_add_test(readers, reader_of_lists);
     tcase_add_test(readers, reader_of_names);
     tcase_add_test(readers, reader_of_json_skips_a_byte_order_mark);
