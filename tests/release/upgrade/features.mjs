@@ -7,7 +7,7 @@ import { eventually } from './installation.mjs';
 export const BROKER_URL = 'redis://127.0.0.1:1';
 export const FEATURE_EVENT =
   /^(orders|books|authors|reminder|invoices?|parcels|labels|visa|deals?|items|claims?|photos|quotes?|boards|cards?|tags)\./;
-export const FEATURE_SECRETS = Object.fromEntries(['paid', 'copy'].map(name => [name, [`whsec_${'A'.repeat(43)}=`]]));
+const FEATURE_SECRETS = Object.fromEntries(['paid', 'copy'].map(name => [name, [`whsec_${'A'.repeat(43)}=`]]));
 const EXISTING_ORDERS = 50;
 
 const FILE = `

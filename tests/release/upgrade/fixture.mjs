@@ -21,9 +21,8 @@ export async function saveFixture(installation, release, known) {
   const [saved] = await installation.sql('postgres', 'select now() as at, pg_current_xact_id() as xact');
   saved.tables = Object.fromEntries((await installation.sql('postgres', TABLES)).map(({ oid, name }) => [oid, name]));
   writeFileSync(fileOf(release, installation, 'sql.gz'), gzipSync(dump, { level: 9 }));
-  const { calls, ...rest } = { saved, ...known };
-  const lines = object => Object.entries(object).map(([key, value]) => `${JSON.stringify(key)}: ${JSON.stringify(value)}`);
-  writeFileSync(fileOf(release, installation, 'json'), `{\n${lines(rest).join(',\n')},\n"calls": {\n${lines(calls).join(',\n')}\n}}\n`);
+  const lines = Object.entries({ saved, ...known }).map(([key, value]) => `${JSON.stringify(key)}: ${JSON.stringify(value)}`);
+  writeFileSync(fileOf(release, installation, 'json'), `{\n${lines.join(',\n')}\n}\n`);
 }
 
 export const readKnown = (release, mode) => JSON.parse(readFileSync(fileOf(release, mode, 'json'), 'utf8'));

@@ -55,12 +55,12 @@ function withFile(shop, line, { http }) {
 }
 
 // One transaction that writes a deal in steps, as an ORM does. The total 0 is never committed.
-export const winDeal = (id, tenant = 'soylent') => `
+const winDeal = (id, tenant = 'soylent') => `
   insert into deals values (${id}, '${tenant}', 1, 'won', 0);
   insert into items (deal_id, sku) values (${id}, 'anvil'), (${id}, 'rope');
   update deals set total = ${id} * 10 where id = ${id}`;
 
-export const wonDeal = id =>
+const wonDeal = id =>
   ({ total: id * 10, items: [{ sku: 'anvil' }, { sku: 'rope' }], buyer: { email: 'buyer@shop.example' } });
 
 const fileClaim = id => `

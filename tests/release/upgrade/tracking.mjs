@@ -66,12 +66,12 @@ function withFile(shop, line, { http }, moreTypes = '') {
   return shop.rowbell('app', `${line} -f boards.yaml`, { variables: { HOOKS: http, SECRET } });
 }
 
-export const acceptQuote = (id, currency = 'DKK', tenant = 'cyberdyne') =>
+const acceptQuote = (id, currency = 'DKK', tenant = 'cyberdyne') =>
   `insert into quotes values (${id}, '${tenant}', 'accepted', ${id} * 80, '${currency}')`;
-export const acceptedQuote = id => ({ id: `q_${id}`, euros: id * 10, sent_at: '2020-05-06T07:00:00+00:00' });
+const acceptedQuote = id => ({ id: `q_${id}`, euros: id * 10, sent_at: '2020-05-06T07:00:00+00:00' });
 
-export const addCard = id => `insert into cards (id, board_id, title) values (${id}, 1, 'old')`;
-export const card = members => ({ title: 'old', state: 'open', tags: [], minutes: 60, ...members });
+const addCard = id => `insert into cards (id, board_id, title) values (${id}, 1, 'old')`;
+const card = members => ({ title: 'old', state: 'open', tags: [], minutes: 60, ...members });
 
 async function write(shop, ...transactions) {
   for (const transaction of transactions) await shop.sql('app', transaction);
