@@ -5,8 +5,8 @@ import { eventually } from './installation.mjs';
 
 // The dump has this address, and loading replaces it. The broker is paused until then.
 export const BROKER_URL = 'redis://127.0.0.1:1';
-export const FEATURE_EVENT =
-  /^(orders|books|authors|reminder|invoices?|parcels|labels|visa|deals?|items|claims?|photos|quotes?|boards|cards?|tags)\./;
+export const FEATURE_EVENT = new RegExp('^(orders|books|authors|reminder|invoices?|parcels|labels|visa|deals?|items|claims?|photos|' +
+  'quotes?|boards|cards?|tags|letter|shelf|shelves|volumes|notice)\\.');
 const FEATURE_SECRETS = Object.fromEntries(['paid', 'copy'].map(name => [name, [`whsec_${'A'.repeat(43)}=`]]));
 const EXISTING_ORDERS = 50;
 

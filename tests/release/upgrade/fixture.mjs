@@ -39,12 +39,13 @@ const passObjectIds = ({ tables }) => `
     loop id := lo_create(0); perform lo_unlink(id); exit when id > ${Math.max(...Object.keys(tables).map(Number))}; end loop;
   end $$;`;
 
-// No time has passed since the dump, so nothing has expired or become due. occurred_at stays, because event ids are made of it.
+// No time has passed since the dump, so nothing has expired or become due. occurred_at stays, because event ids are made of it,
+// and so does the start of an erasure, which salts the hash of its text.
 const shiftTimes = ({ at }) => `
   select format('update %s set %I = %2$I + %L::interval', attrelid::regclass, attname, now() - '${at}')
     from pg_attribute join pg_class c on c.oid = attrelid
    where relnamespace = 'rowbell'::regnamespace and relkind = 'r' and atttypid = 'timestamptz'::regtype and attname <> 'occurred_at'
-     and attgenerated = '' \\gexec
+     and relname <> 'erasures' and attgenerated = '' \\gexec
   update rowbell.subscriptions
      set secrets[2] = regexp_replace(secrets[2], '[0-9]+', (substring(secrets[2], '[0-9]+')::bigint + extract(epoch from now() - '${at}')::bigint)::text)
    where secrets[2] like 'until=%';`;

@@ -13,6 +13,7 @@ export const RELEASES = [
   { commit: '7e81b7be', schema: 48 },
   { commit: 'ab33e214', schema: 58 },
   { commit: 'f39bbe66', schema: 68 },
+  { commit: '83ff6b06', schema: 73 },
 ];
 export const LAST = RELEASES.at(-1);
 export const releaseOf = schema => RELEASES.find(release => release.schema === schema);
@@ -20,7 +21,7 @@ export const releaseOf = schema => RELEASES.find(release => release.schema === s
 // The schema versions that introduced something that these tests use.
 export const SINCE = {
   owners: 11, capture: 16, workers: 17, subscopes: 19, mappings: 26, features: 35, customers: 41,
-  endpoints: 48, objects: 58, guards: 58, tracking: 68,
+  endpoints: 48, objects: 58, guards: 58, tracking: 68, bodies: 73, erasures: 73,
 };
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));

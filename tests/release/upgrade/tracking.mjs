@@ -92,25 +92,27 @@ export async function installTracking(shop, { origins, secrets, statuses }) {
 
 // While the release's processes run. They build the objects of these rows, or poison their jobs.
 export async function startTracking(shop) {
-  await eventually(async () => assert.deepEqual(await shop.values('postgres', 'select begun_at is not null from rowbell.trackers'), [true]));
+  await eventually(async () => assert.deepEqual(await shop.values('postgres', 'select distinct begun_at is not null from rowbell.trackers'), [true]));
   await write(shop, acceptQuote(1), acceptQuote(2, 'XTS'), acceptQuote(9, 'DKK', 'leaver'),
     `update cards set title = 'built' where id = 1`, 'update cards set points = 0 where id = 2');
 }
 
 // While no process runs. Leaves a due root, a backfill that has not begun, and writes for the next relay.
 export async function useTracking(shop) {
-  await shop.rowbell('admin', 'event erase --scope leaver --yes');
+  await shop.rowbell('admin', 'event erase --scope leaver --force --yes');
   await shop.sql('dispatcher', 'select rowbell.prune_expired_events(0, 1)');
-  const [tracker] = await shop.values('postgres', 'select subscription_id from rowbell.trackers');
+  const trackers = await shop.values('postgres', 'select subscription_id from rowbell.trackers');
   const buildBatch = async () => {
     await shop.output('relay', ['rowbell-relay', '--once']);
     // A session that has a turn builds as a dispatcher does, and not as an application's test.
-    await shop.sql('dispatcher', `set local rowbell.index_turn = '10 s'; select rowbell.build_next(${tracker}, 100, 0)`);
+    for (const tracker of trackers) {
+      await shop.sql('dispatcher', `set local rowbell.index_turn = '10 s'; select rowbell.build_next(${tracker}, 100, 0)`);
+    }
   };
   // The tenants that have moved have asked for a walk.
   await eventually(async () => {
     await buildBatch();
-    assert.deepEqual(await shop.values('postgres', 'select walk_phase from rowbell.trackers'), [null]);
+    assert.deepEqual(await shop.values('postgres', 'select distinct walk_phase from rowbell.trackers'), [null]);
   });
   await write(shop, `insert into tags (card_id, name) values (3, 'due')`);
   await buildBatch(); // before the root has settled
@@ -137,7 +139,7 @@ export async function continueTracking(shop) {
     `update cards set title = 'upgraded' where id = 6`, 'update cards set title = title where id = 1', addCard(8));
 }
 
-const walked = shop => shop.sql('postgres', 'select begun_at, shape, rows_done from rowbell.trackers');
+const walked = shop => shop.sql('postgres', 'select begun_at, shape, rows_done from rowbell.trackers order by subscription_id');
 
 export async function assertTrackingDelivered(shop) {
   const objects = name => dataOf(shop, name).map(({ object }) => object);
