@@ -25,8 +25,7 @@ rules as materialized (
 tenants as materialized (
   select distinct split_part(r.scope, chr(31), 1) as tenant from rules r where r.kind = 'scope_prefix'
 ),
--- An upgrade does not build stream_log_subject and stream_log_tenant on a large log
--- (docs/reference/upgrading-0.1.md, schema 24).
+-- An upgrade does not build stream_log_subject and stream_log_tenant on a large log.
 possible as materialized (
   select @tables::text[] = '{}'
          and exists (select from pg_index

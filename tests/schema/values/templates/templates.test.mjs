@@ -316,19 +316,18 @@ test('templates', async t => {
     await assert.rejects(set('right', { types: ['orders.delete'] }), /no data.new.total/);
   });
 
-  await check('the format follows the templates, through the flags and rowbell.yaml', async () => {
+  await check('templates pass through the flags and rowbell.yaml', async () => {
     const stored = () => value(`select settings - 'url' - 'allow_http' from rowbell.subscriptions where name = 'file'`);
     const body = '{"z": "${x} = {{id}}",\n "a": 1}', bodies = { 'orders.delete': '{"a=b": "x,y"}' };
     writeFileSync(`${folder}/body.json`, `${body}\n`);
     await rowbell('subscription', 'add', 'webhook', 'file', `${base}/file`, '--allow-http', '--type', 'orders.*',
       '--body-file', 'body.json', '--body-for', `orders.delete = ${bodies['orders.delete']}`);
-    // A dispatcher that knows no templates refuses this format.
-    assert.deepEqual(await stored(), { format: 'template', body, bodies });
+    assert.deepEqual(await stored(), { body, bodies });
     writeFileSync(`${folder}/rowbell.yaml`, await rowbell('export'));
     await rowbell('subscription', 'set', 'file', '--unset', 'body,body-for');
     assert.deepEqual(await stored(), {});
     await rowbell('apply');
-    assert.deepEqual(await stored(), { format: 'template', body, bodies });
+    assert.deepEqual(await stored(), { body, bodies });
     assert.doesNotMatch(await rowbell('plan'), /format|bod/);
   });
 
