@@ -89,7 +89,7 @@ https_rows() {
         printf '%-22s %10s %10.0f %14.1f' "$1" "$3" "$speed" "$cpu"
         if [ -n "$baseline" ]; then
             ours "$baseline" --ca-file "$run/cert.pem"
-            printf ' %14.1f' "$cpu"
+            printf ' %10.0f %14.1f' "$speed" "$cpu"
         fi
         echo
     done
@@ -98,7 +98,7 @@ https_rows() {
 part_https() {
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 \
         -keyout "$run/key.pem" -out "$run/cert.pem" 2>/dev/null
-    printf '%-22s %10s %10s %14s %14s\n' 'https connections' endpoints rowbell/s 'rowbell us' "${baseline:+baseline us}"
+    printf '%-22s %10s %10s %14s %10s %14s\n' 'https connections' endpoints rowbell/s 'rowbell us' "${baseline:+baseline/s}" "${baseline:+baseline us}"
     https_rows 'none (plain http)' '' 1 $((3 * usual))
     local plain=$https_speed
     https_rows kept 10000000 1 $((3 * usual))

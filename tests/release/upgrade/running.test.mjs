@@ -91,11 +91,11 @@ test('one login: migrate ends the sessions of the old processes, and new ones de
   await load.goesOn();
   const old = await sessions(shop);
   await shop.rowbell('admin', 'migrate --no-roles');
-  // The processes themselves would end them only at a heartbeat, so no session may be left when a second has passed.
-  await shop.sql('postgres', 'select pg_sleep(1)');
-  const working = await shop.values('postgres', `select backend_pid from rowbell.heartbeats
-    intersect select pid from pg_stat_activity where pid = any ('{${old}}')`);
-  assert.deepEqual(working, []);
+  // With this function, the processes would end their own sessions at the next heartbeat.
+  await shop.sql('postgres', 'alter function rowbell.end_silent_sessions rename to put_aside');
+  await eventually(async () => assert.deepEqual(await shop.values('postgres', `select backend_pid from rowbell.heartbeats
+    intersect select pid from pg_stat_activity where pid = any ('{${old}}')`), []));
+  await shop.sql('postgres', 'alter function rowbell.put_aside rename to end_silent_sessions');
   for (const name of PROCESSES) await logged(shop, name, 'upgrade rowbell');
   await shop.stop();
   const [, , gateway] = await Promise.all(PROCESSES.map(name => shop.start(name, ...name === 'gateway' ? ['--max-replay', '100000'] : [])));

@@ -1,4 +1,5 @@
 // Tokens and keys made by npm jose, and by hand what jose would not make (tests/gateway/unit/auth/make_vectors.mjs).
+#include "common/base/base64.h"
 #include "common/base/buffer.h"
 #include "gateway/auth/jwt.h"
 #include "tests/gateway/unit/auth/tests.h"
@@ -60,7 +61,6 @@ static const struct vector {
     const char *token;
 } vectors[] = {
 #define VECTOR(name, keys, rules, verdict, scopes, token) {#name, KEYS_##keys, rules, JWT_##verdict, scopes, token},
-#include "common/base/base64.h"
 #include "tests/gateway/unit/auth/jwt_vectors.def"
 #undef VECTOR
 };
