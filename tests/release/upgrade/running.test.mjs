@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import pg from 'pg';
 import { LONG } from '../../support/long.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
+import { withSession } from '../../system/reconcile/servers.mjs';
 import { eventually, Installation, PROCESSES, readStream } from './installation.mjs';
 import { buildRelease, isInHistory, LAST } from './releases.mjs';
 
@@ -20,16 +21,17 @@ async function runningShop(t, roles) {
   await shop.sql('postgres', 'create database shop owner app', 'postgres');
   await shop.rowbell('admin', roles ? 'migrate' : 'migrate --no-roles');
   await shop.sql('postgres', roles ? `create role deploy login in role rowbell_owner; grant create on database shop to deploy;
-    grant rowbell_app, rowbell_operator to app; ${PROCESSES.map(name => `create role ${name} login in role rowbell_${name};`).join(' ')}`
+    grant rowbell_app, rowbell_publish, rowbell_operator to app; ${PROCESSES.map(name => `create role ${name} login in role rowbell_${name};`).join(' ')}`
     : 'grant usage on schema rowbell to portal');
   const receiver = await openReceiver(t);
   await shop.sql('app', `create table posts (id int primary key, title text);
-    select rowbell.publish('posts', include => '{title}'), rowbell.declare_type('post.seen', webhook => true);
+    select rowbell.publish_table('posts', '{"include": ["title"]}'), rowbell.declare_type('post.seen', webhook => true);
     select rowbell.add_webhook('hook', '${receiver.url}', '{posts.*,post.seen}', all_scopes => true,
                                options => '{"allow_http": true, "include": ["title"]}');
     select rowbell.add_worker('mail', '{posts.*}', all_scopes => true)`);
   const [, , gateway] = await Promise.all(PROCESSES.map(name => shop.start(name)));
   const position = await eventually(async () => (await readStream(gateway, {}, read => read.some(({ id }) => id))).find(({ id }) => id).id);
+  await eventually(async () => assert.equal((await shop.values('postgres', 'select 1 from rowbell.heartbeats')).length, PROCESSES.length));
   shop.build = TODAY;
   return Object.assign(shop, { receiver, position });
 }
@@ -48,7 +50,7 @@ async function startLoad(t, shop) {
     load.written = id;
   });
   const working = repeat(() => load.works, async () => {
-    const { rows } = await worker.query("select j.subject, rowbell.complete_job(j.job, j.token) from rowbell.next_jobs('mail', 50) j");
+    const { rows } = await worker.query("select j.subject, rowbell.worker_complete(array[j.token]) from rowbell.worker_fetch('mail', 50) j");
     for (const { subject } of rows) load.worked.add(subject);
     await worker.query('select pg_sleep(0.02)');
   });
@@ -98,19 +100,36 @@ test('one login: migrate ends the sessions of the old processes, and new ones de
   await shop.sql('postgres', 'alter function rowbell.put_aside rename to end_silent_sessions');
   for (const name of PROCESSES) await logged(shop, name, 'upgrade rowbell');
   await shop.stop();
-  const [, , gateway] = await Promise.all(PROCESSES.map(name => shop.start(name, ...name === 'gateway' ? ['--max-replay', '100000'] : [])));
+  const [, , gateway] = await Promise.all(PROCESSES.map(name => shop.start(name, ...name === 'gateway' ? ['--max-replay', '50000'] : [])));
   await assertNothingLost(shop, load, gateway);
 });
 
 test('separate logins: new processes wait for the migration, and take over from old ones that nobody stops', NEEDS_HISTORY, async t => {
   const shop = await runningShop(t, true), load = await startLoad(t, shop);
-  const starting = [...PROCESSES, 'portal'].map(name => shop.start(name, ...name === 'gateway' ? ['--max-replay', '100000'] : []));
+  const starting = [...PROCESSES, 'portal'].map(name => shop.start(name, ...name === 'gateway' ? ['--max-replay', '50000'] : []));
   for (const name of [...PROCESSES, 'portal']) await logged(shop, name, 'run `rowbell migrate` first');
   await load.goesOn();
   await shop.rowbell('deploy', 'migrate');
   const [, , gateway] = await Promise.all(starting);
   for (const name of PROCESSES) await logged(shop, name, 'upgrade rowbell');
   await assertNothingLost(shop, load, gateway);
+});
+
+test('old processes that connect during the transaction of the migration lose their sessions too', NEEDS_HISTORY, async t => {
+  const shop = await runningShop(t, false), script = await shop.rowbell('admin', 'migrate --sql --no-roles');
+  await shop.stop();
+  shop.build = await buildRelease(LAST);
+  await withSession(shop.url('admin'), async tool => {
+    await tool.query('begin; select');
+    await shop.start('dispatcher');
+    await tool.query(script);
+    const relay = shop.run('relay', ['rowbell-relay']);
+    await eventually(async () => assert.deepEqual(await shop.values('postgres', `
+      select true from pg_locks where not granted and relation = 'rowbell.migrations'::regclass limit 1`), [true]));
+    await tool.query('commit');
+    assert.equal((await relay).status, 4);
+  });
+  await logged(shop, 'dispatcher', 'upgrade rowbell');
 });
 
 test('an old process that keeps its sessions claims nothing, and uses no attempt', NEEDS_HISTORY, async t => {
