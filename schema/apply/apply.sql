@@ -52,13 +52,13 @@ begin
   else
     stored := rowbell.apply_require(caller, step.name);
     entry := rowbell.plan_read_subscription(entry);
-    insert into rowbell.managed as m (file, subscription_id, sources, fingerprints, origin)
+    insert into rowbell.managed as m (file, subscription_id, sources, fingerprints, origin, derived)
       values (step.file, stored.id, entry -> 'references', rowbell.apply_fingerprints(null, entry),
-              rowbell.references_origin(caller, stored))
+              rowbell.references_origin(caller, stored), rowbell.plan_kept_format(stored, entry))
       on conflict (subscription_id) do update
         set file = excluded.file, sources = excluded.sources, origin = excluded.origin,
             fingerprints = rowbell.apply_fingerprints(m.fingerprints, entry),
-            derived = case when entry @> m.derived then '{}' else m.derived end;
+            derived = excluded.derived;
   end if;
 end $$;
 

@@ -239,6 +239,14 @@ begin
   return step;
 end $$;
 
+-- Returns the format rowbell as an option, if a webhook has it and its entry names none. An upgrade gives that format to
+-- a webhook that must keep its body, and the author of the file does not know of it.
+create or replace function rowbell.plan_kept_format(stored rowbell.subscriptions, entry jsonb) returns jsonb
+language sql immutable
+return case when (stored).kind = 'webhook' and entry ->> 'kind' = 'webhook'
+                 and (stored).settings ->> 'format' = 'rowbell' and coalesce(entry ->> 'format', 'template') = 'template'
+            then '{"format": "rowbell"}'::jsonb else '{}' end;
+
 -- Returns the step for a subscription.
 --   given  its entry, or {"remove": true} for a subscription that the document no longer has
 --   prune  allows a change that removes the subscription and adds it again
@@ -266,10 +274,8 @@ begin
   end if;
 
   options := rowbell.plan_read_subscription(rowbell.references_filled(stored, given));
-  -- An upgrade has stored this format, so that the webhook keeps its body. The file has never had it.
-  if managed.derived -> 'format' = stored.settings -> 'format' and options ->> 'kind' = stored.kind
-     and coalesce(options ->> 'format', 'template') = 'template' then
-    options := options || managed.derived;
+  if managed.file is null or managed.derived ? 'format' then   -- else the file has had the format, and drops it
+    options := options || rowbell.plan_kept_format(stored, options);
   end if;
   -- The author of a file may not know of the limits that a subscription was given by hand.
   perform rowbell.plan_refuse(format('it was added by hand with a %1$s, and the file gives none, so it would get more '

@@ -68,8 +68,8 @@ subscriptions:
   ${Object.entries(WEBHOOKS).map(([name, { options }]) => webhook(name, 'types: letter.*', options)).join('\n  ')}
 `;
 
-function withFile(shop, line, { http }) {
-  writeFileSync(`${shop.directory}/letters.yaml`, FILE);
+function withFile(shop, line, { http }, file = FILE) {
+  writeFileSync(`${shop.directory}/letters.yaml`, file);
   return shop.rowbell('app', `${line} -f letters.yaml`, { variables: { HOOKS: http, SECRET } });
 }
 
@@ -128,6 +128,10 @@ export async function leaveBodies(shop, receiver) {
 // After the upgrade, before the processes start.
 export async function continueBodies(shop) {
   assert.equal(await withFile(shop, 'plan --json', shop.receiver.origins), '[]\n');
+  // A file takes over a webhook, which keeps its body also at the next deploy.
+  for (let deploy = 0; deploy < 2; deploy++) {
+    await withFile(shop, 'apply --no-wait --adopt', shop.receiver.origins, `${FILE}  ${webhook('ignoring_unmanaged', 'types: letter.*')}`);
+  }
   await shop.sql('app', giveBody('letter.lost') + declare(LATE_TYPE) + giveBody(LATE_TYPE));
   await post(shop, 'upgraded', [...STORED_TYPES, LATE_TYPE]);
   await addVolume(shop, 3);
@@ -164,7 +168,7 @@ export async function assertBodiesDelivered(shop) {
   const changes = [{ label: 'built' }, { volumes: 1 }, { volumes: 1 }]
     .map((change, index) => ({ type: 'shelf.changed', key: `${index + 1}`, was, is: { ...was, ...change }, to: 'shelved' }));
   await eventually(() => assert.deepEqual(requests('shelved').map(({ event }) => event).sort((a, b) => a.key - b.key), changes));
-  assert.deepEqual(JSON.parse(await shop.rowbell('app', 'subscription preview shelved --type shelf.changed')).is, { label: 'Poems', volumes: 12 });
+  assert.deepEqual(JSON.parse(await shop.rowbell('admin', 'subscription preview shelved --type shelf.changed')).is, { label: 'Poems', volumes: 12 });
 }
 
 // After all is delivered, for any release. A type gets a body that applies to the shop's first webhooks, as a new one of their
