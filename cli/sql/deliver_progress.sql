@@ -3,14 +3,15 @@
 --   @start  when it began, or NULL
 --   @round  when its last round began, or NULL
 -- One row: the time, whether it needs another round, and the deliveries since @start. It does if events wait for a
--- relay, or if a builder has worked, which makes jobs for lanes that may have ended. No other index is ordered.
+-- relay, or if a builder or an index with joins has worked: their jobs may come after the lanes have ended. Only a
+-- builder is an ordered index.
 -- The last column has the milliseconds until the resting roots and walks of trackers are all due, or NULL if there are
 -- none.
 -- Locks: none. Indexes: events_claim, attempts_time.
 select clock_timestamp(),
        (select b.pending > 0 from rowbell.event_backlog(1) b) or exists (
          select from rowbell.attempts a join rowbell.subscriptions s on s.id = a.subscription_id
-          where a.started_at >= @round::timestamptz and s.kind = 'index' and s.ordered
+          where a.started_at >= @round::timestamptz and s.kind = 'index' and (s.ordered or s.settings ? 'join')
             and s.id not in (select t.subscription_id from rowbell.trackers t where t.problem is not null)),
        (select count(*) from rowbell.attempts a join rowbell.subscriptions s on s.id = a.subscription_id
          where a.started_at >= @start::timestamptz and a.class = 'delivered' and s.kind <> 'worker'
