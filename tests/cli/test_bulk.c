@@ -68,16 +68,6 @@ START_TEST(bulk_refuses_unclear_and_unshared_changes) {
 }
 END_TEST
 
-START_TEST(bulk_leaves_all_beside_a_name_its_old_meaning) {
-    set_up();
-    expect_status(RUN("subscription", "add", "webhook", "a", "https://a.example/", "--type", "*"), 0);
-    expect_status(RUN("subscription", "add", "webhook", "b", "https://b.example/", "--type", "*"), 0);
-    expect_status(RUN("subscription", "set", "--all", "--rate", "5"), 0);
-    expect_status(RUN("subscription", "set", "--all", "a"), 0);
-    expect_names("settings -> 'allow_http' = 'true'", "a");
-}
-END_TEST
-
 START_TEST(bulk_goes_on_after_a_failure) {
     set_up_customers();
     struct receiver *receiver = receiver_start();
@@ -143,7 +133,6 @@ void bulk_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "bulk", 300);
     tcase_add_test(tcase, bulk_changes_only_the_selected);
     tcase_add_test(tcase, bulk_refuses_unclear_and_unshared_changes);
-    add_long_test(tcase, bulk_leaves_all_beside_a_name_its_old_meaning);
     add_long_test(tcase, bulk_goes_on_after_a_failure);
     add_long_test(tcase, bulk_seals_a_secret_for_each_subscription);
     add_long_test(tcase, bulk_repairs_jobs_and_starts_backfills);

@@ -130,8 +130,8 @@ test('one command gives the option to the endpoints of all customers', async () 
   const periods = () => value(`select array_agg(settings -> 'expire_after_ms' order by id) from rowbell.subscriptions
                                 where scope = 'globex'`);
   assert.deepEqual(await periods(), [null, null]);
-  assert.equal((await rowbell('subscription', 'mend', 'set', '--all-customers')).status, 2);
-  assert.equal((await rowbell('subscription', 'mend', 'set', '--all-customers', '--expire-after', '30d')).status, 0);
+  assert.equal((await rowbell('subscription', 'set', '--all-customers')).status, 2);
+  assert.equal((await rowbell('subscription', 'set', '--all-customers', '--expire-after', '30d')).status, 0);
   assert.deepEqual(await periods(), [30 * 86400_000, null]);
 });
 

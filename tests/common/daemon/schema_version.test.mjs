@@ -74,25 +74,26 @@ test('each process waits for the migration of an earlier schema, alive and not r
   await Promise.all([...processes.map(running => running.isReady()), serve.says(/serve_started/)]);
 });
 
-for (const [what, setting] of [['option', { of_tomorrow: true }], ['choice', { format: 'of_tomorrow' }]]) {
-  test(`a dispatcher holds a subscription with an unknown ${what}, and uses no attempt`, what === 'option' ? {} : LONG, async t => {
-    const site = await world(t, POSTS), receiver = await openReceiver(t);
-    site.sql(`select rowbell.add_webhook(name, '${receiver.url}/' || name, '{posts.*}', all_scopes => true,
-                                         options => '{"allow_http": true}') from unnest('{held,other}'::text[]) name;
-              update rowbell.subscriptions set settings = settings || '${JSON.stringify(setting)}' where name = 'held';
-              insert into posts values (1)`);
-    const deliver = () => site.sh('rowbell-relay --once; rowbell-dispatcher --once --allow-egress 127.0.0.1 2>&1');
-    const dispatcher = await start(t, site, 'dispatcher');
-    site.sh('rowbell-relay --once');
-    const paths = () => receiver.requests.map(({ path }) => path);
-    await until('the other has its event', () => paths().length > 0);
-    await dispatcher.says(/subscription_unusable.*subscription=held.*(of_tomorrow|format)/);
-    await until('only the held job is left', () => site.sql('select count(*) from rowbell.jobs').trim() === '1');
-    assert.deepEqual(paths(), ['/other']);
-    assert.equal(site.sql('select attempts from rowbell.jobs').trim(), '0');
-    assert.doesNotThrow(deliver, 'a run with --once does not wait for it');
+async function assertHeld(t, setting) {
+  const site = await world(t, POSTS), receiver = await openReceiver(t);
+  site.sql(`select rowbell.add_webhook(name, '${receiver.url}/' || name, '{posts.*}', all_scopes => true,
+                                       options => '{"allow_http": true}') from unnest('{held,other}'::text[]) name;
+            update rowbell.subscriptions set settings = settings || '${JSON.stringify(setting)}' where name = 'held';
+            insert into posts values (1)`);
+  const deliver = () => site.sh('rowbell-relay --once; rowbell-dispatcher --once --allow-egress 127.0.0.1 2>&1');
+  const dispatcher = await start(t, site, 'dispatcher');
+  site.sh('rowbell-relay --once');
+  const paths = () => receiver.requests.map(({ path }) => path);
+  await until('the other has its event', () => paths().length > 0);
+  await dispatcher.says(/subscription_unusable.*subscription=held.*(of_tomorrow|format)/);
+  await until('only the held job is left', () => site.sql('select count(*) from rowbell.jobs').trim() === '1');
+  assert.deepEqual(paths(), ['/other']);
+  assert.equal(site.sql('select attempts from rowbell.jobs').trim(), '0');
+  assert.doesNotThrow(deliver, 'a run with --once does not wait for it');
 
-    site.sql(`update rowbell.subscriptions set settings = settings - '${Object.keys(setting)[0]}' where name = 'held'`);
-    await until('the held one has its event', () => paths().includes('/held'));
-  });
+  site.sql(`update rowbell.subscriptions set settings = settings - '${Object.keys(setting)[0]}' where name = 'held'`);
+  await until('the held one has its event', () => paths().includes('/held'));
 }
+
+test('a dispatcher holds a subscription with an unknown setting, and uses no attempt', t => assertHeld(t, { of_tomorrow: true }));
+test('it does the same for an unknown choice', LONG, t => assertHeld(t, { format: 'of_tomorrow' }));

@@ -187,7 +187,7 @@ step('an event that the database refused five times is requeued by the command l
         channel.deliveries.delete(told()[0]);
     }
     await stack.psql('drop trigger refuse on rowbell.jobs');
-    await stack.cli('requeue', 'events', '--id', event.id);
+    await stack.cli('event', 'requeue', '--id', event.id);
     await until('it arrives', ARRIVAL_MS, () => receiver.channel.deliveries.has(event.id));
     assert.deepEqual(await poisoned(), []);
 });

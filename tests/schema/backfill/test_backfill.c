@@ -247,17 +247,16 @@ static void expect_cli(const char *const *arguments, int status, const char *sai
 START_TEST(wrong_requests_are_explained) {
     existing_orders("", 2);
     worker("w", "a", "");
-    expect_cli(WITH("backfill", "nobody"), 1, "there is no subscription named");
-    expect_cli(WITH("backfill", "stream"), 1, "not a webhook, a broker or a worker");
-    expect_cli(WITH("backfill", "w", "--table", "nothing"), 1, "that is named 'nothing'");
-    expect_cli(WITH("backfill", "w", "--table", "a", "--table", "b"), 2, "one table");
-    expect_cli(WITH("backfill", "w", "--rate", "0"), 2, "--rate");
-    expect_cli(WITH("backfill", "w", "--pause", "--table", "orders"), 2, "exclude each other");
-    expect_cli(WITH("backfill", "w", "--cancel"), 1, "no such backfill");
+    expect_cli(WITH("backfill", "start", "nobody"), 1, "there is no subscription named");
+    expect_cli(WITH("backfill", "start", "stream"), 1, "not a webhook, a broker or a worker");
+    expect_cli(WITH("backfill", "start", "w", "--table", "nothing"), 1, "that is named 'nothing'");
+    expect_cli(WITH("backfill", "start", "w", "--table", "a", "--table", "b"), 2, "one table");
+    expect_cli(WITH("backfill", "start", "w", "--rate", "0"), 2, "--rate");
+    expect_cli(WITH("backfill", "cancel", "w"), 1, "no such backfill");
     expect_cli(WITH("subscription", "add", "worker", "d", "--type", "orders.delete", "--backfill"), 1,
                "no published table");
     expect_cli(WITH("subscription", "add", "worker", "d", "--type", "orders.*", "--backfill"), 0, "was added");
-    expect_cli(WITH("backfill", "d", "--status"), 0, "queued");
+    expect_cli(WITH("backfill", "status", "d"), 0, "queued");
     EXPECT_ERROR(one, "22023", "select rowbell.backfill('w', rate => 'NaN')");
     EXPECT_ERROR(one, "22023", "select rowbell.set_backfill_state('w', null)");
     EXPECT_ERROR(one, "22023", "select rowbell.set_worker('w', %s)", json(NOW));

@@ -67,7 +67,7 @@ test('broken types: a renamed table or scope is skipped, but no entry that the f
 
 test('broken types: a read-only plan fails too, and a file that publishes the table again passes', HANG, async t => {
   const p = await applied(t);
-  await p.exits(0, 'unpublish', 'users');
+  await p.exits(0, 'table', 'unpublish', 'users');
   await p.apply(file());
   p.sql('alter table lines drop sku');
   p.env.PGOPTIONS = '-c default_transaction_read_only=on';

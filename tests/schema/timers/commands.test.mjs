@@ -95,7 +95,7 @@ test('apply: schedules are added, changed, exported and pruned', { ...HANG, ...L
 
 test('a dump keeps timers and schedules, and uninstall names them', { ...HANG, ...LONG }, async t => {
   const p = await shop(t);
-  assert.doesNotMatch((await p.exits(0, 'migrate', '--uninstall', '--dry-run')).out, /timers/);
+  assert.doesNotMatch((await p.exits(0, 'schema', 'uninstall', '--dry-run')).out, /timers/);
   await p.app(`select rowbell.record_at(now(), 'due', 'once', scope => 'acme', key => 'k'), rowbell.add_schedule('nightly', '@daily', 'due')`);
   const copy = await world(t, 'select', [], { migrated: false });
   p.sh(`pg_dump '${p.superuserUrl}' | psql -qX -v ON_ERROR_STOP=1 '${copy.superuserUrl}'`);
@@ -103,7 +103,7 @@ test('a dump keeps timers and schedules, and uninstall names them', { ...HANG, .
   assert.equal(copy.sql(timers), p.sql(timers));
   copy.sh('rowbell-relay --once');
   assert.equal(copy.sql('select subject from rowbell.recorded_events()'), 'once');
-  assert.match((await p.exits(0, 'migrate', '--uninstall', '--yes')).out, /all timers and schedules/);
+  assert.match((await p.exits(0, 'schema', 'uninstall', '--yes')).out, /all timers and schedules/);
 });
 
 test('uninstall names the functions that call Rowbell', { ...HANG, ...LONG }, async t => {
@@ -115,7 +115,7 @@ test('uninstall names the functions that call Rowbell', { ...HANG, ...LONG }, as
     create function bare() returns void language plpgsql as $$ begin perform receipt(); end $$;
     create function innocent() returns void language plpgsql as $$ begin set rowbell.context = '{}'; perform my_rowbell.record(); end $$`);
   const listed = async (/** @type {string} */ flag) =>
-    [...(await p.exits(0, 'migrate', '--uninstall', flag)).out.matchAll(/^may break +function (.*)/gm)].map(match => match[1].trim());
+    [...(await p.exits(0, 'schema', 'uninstall', flag)).out.matchAll(/^may break +function (.*)/gm)].map(match => match[1].trim());
   const callers = ['by_path', 'quoted', 'reads', 'remind'].map(name => `public.${name}()`);
   assert.deepEqual(await listed('--dry-run'), callers);
   await p.admin(`alter role shop in database ${await p.admin.one('select current_database()')} set search_path = public, rowbell`);

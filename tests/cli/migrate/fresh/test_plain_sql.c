@@ -101,8 +101,6 @@ START_TEST(plain_sql_keeps_the_names_of_roles_as_text_and_has_no_placeholder) {
                   "a tool may replace a part of the SQL, or split it");
     fixture_database();
     expect_text(send_prepared(fixture_connect(), sql), "there is no role \"" ROLE "\"");
-    expect_status(RUN("migrate", "--sql", "--uninstall"), 2);
-    expect_text(err, "--sql cannot be used with");
 }
 END_TEST
 
