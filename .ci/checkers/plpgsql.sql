@@ -33,6 +33,7 @@ select format('%s:%s: %s: %s: %s', c.path, c.first_line + coalesce(finding.linen
                                               oldtable => t.tgoldtable, newtable => t.tgnewtable) finding
  where (t.oid is not null or not c.is_trigger)
    and finding.message !~ '^name of parameter .* is reserved keyword' -- callers depend on the names
+   and finding.message <> 'returned row from not a CallStmt' -- it takes a DO inside a function for a CALL
    and finding.message !~ '^(never read variable|unused parameter) "ignored"' -- see schema/README.md
 union
 select format('%s:%s: %s: no trigger uses it, so it cannot be checked; attach it in .ci/checkers/plpgsql.sql', path, first_line, function)

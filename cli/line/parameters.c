@@ -2,14 +2,14 @@
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
 #include "cli/sql.h"
-#include "common/base/memory.h"
 #include "common/base/config_parse.h"
+#include "common/base/memory.h"
 #include "common/base/typed.h"
 #include "common/db/db_array.h"
 #include "common/db/db_row.h"
 #include <ctype.h>
-#include <string.h>
 #include <stdlib.h>
+#include <string.h>
 #include <strings.h>
 
 static bool add_value(void *arg, const char *value) {

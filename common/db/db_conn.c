@@ -41,7 +41,7 @@ enum {
     STEADY_MS = 5000,           // losing a connection that lasted this long resets the backoff
     KEEPALIVE_MS = 3000,
     VERSION_MS = 2500, // between two checks of the schema's version, in one process
-    YIELD_MS = 1000, // between looks of a conn that leaves a slot to another
+    YIELD_MS = 1000,   // between looks of a conn that leaves a slot to another
     PING_DEADLINE_MS = 12000,
     SUSPECT_DEADLINE_MS = 1000, // of a ping, when another session shows that the server may be gone
 };

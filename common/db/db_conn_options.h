@@ -13,19 +13,19 @@ enum db_schema_check {
 };
 
 struct db_conn_options {
-    const char *url;                  // copied, like the next two
-    const char *direct_url;           // the same database without a transaction pooler, or NULL
-    const char *application_name;     // "rowbell-relay"
-    bool session;                     // needs a session (LISTEN, session locks). Uses direct_url if given;
-                                      // a pooler is ERROR_USAGE. channels imply it
-    bool pooled;                      // url leads to a transaction pooler for certain
-    bool writes;                      // a standby, or a login that is read-only, is ERROR_READ_ONLY: it waits for
-                                      // a server that takes writes
-    bool strict;                      // a permanent statement error (db_error_is_lasting) ends the connection
-                                      // with that error: for a process with --once
-    bool on_demand;                   // it rests until db_conn_want
-    bool yields;                      // it disconnects, and waits, while a conn without this lacks a slot
-    bool generic_plans;               // PostgreSQL plans each statement once, whatever its parameters
+    const char *url;              // copied, like the next two
+    const char *direct_url;       // the same database without a transaction pooler, or NULL
+    const char *application_name; // "rowbell-relay"
+    bool session;                 // needs a session (LISTEN, session locks). Uses direct_url if given;
+                                  // a pooler is ERROR_USAGE. channels imply it
+    bool pooled;                  // url leads to a transaction pooler for certain
+    bool writes;                  // a standby, or a login that is read-only, is ERROR_READ_ONLY: it waits for
+                                  // a server that takes writes
+    bool strict;                  // a permanent statement error (db_error_is_lasting) ends the connection
+                                  // with that error: for a process with --once
+    bool on_demand;               // it rests until db_conn_want
+    bool yields;                  // it disconnects, and waits, while a conn without this lacks a slot
+    bool generic_plans;           // PostgreSQL plans each statement once, whatever its parameters
     enum db_schema_check schema_check;
     unsigned statement_timeout_ms;    // 0: 30 s
     unsigned idle_session_timeout_ms; // 0: none. No effect behind a pooler

@@ -39,7 +39,7 @@ struct db_setup {
 // Keeps options and pg. The first question is for the connection itself.
 void db_setup_init(struct db_setup *setup, const struct db_conn_options *options, PGconn *pg);
 const char *db_setup_version_sql(const struct db_setup *setup); // for schema_version_check, as this login may ask
-void db_setup_close(struct db_setup *setup); // leaves it zeroed; allowed on a zeroed one
+void db_setup_close(struct db_setup *setup);                    // leaves it zeroed; allowed on a zeroed one
 // Adds the next question to the batch, which must be sent before the next call.
 void db_setup_ask(struct db_setup *setup, struct db_batch *batch);
 // Takes the reply or the error. Writes *ret_error only with DB_SETUP_FAILED.

@@ -239,12 +239,13 @@ begin
   return step;
 end $$;
 
--- Returns the format rowbell as an option, if a webhook has it and its entry names none. An upgrade gives that format to
--- a webhook that must keep its body, and the author of the file does not know of it.
+-- Returns the format rowbell as an option, if a webhook has it and its entry names none. An upgrade gives that format
+-- to a webhook that must keep its body, and the author of the file does not know of it.
 create or replace function rowbell.plan_kept_format(stored rowbell.subscriptions, entry jsonb) returns jsonb
 language sql immutable
 return case when (stored).kind = 'webhook' and entry ->> 'kind' = 'webhook'
-                 and (stored).settings ->> 'format' = 'rowbell' and coalesce(entry ->> 'format', 'template') = 'template'
+                 and (stored).settings ->> 'format' = 'rowbell'
+                 and coalesce(entry ->> 'format', 'template') = 'template'
             then '{"format": "rowbell"}'::jsonb else '{}' end;
 
 -- Returns the step for a subscription.

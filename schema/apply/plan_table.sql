@@ -221,7 +221,7 @@ begin
 
   perform rowbell.publish_check_table(class), rowbell.publish_check_options(wanted),
           rowbell.publish_check_columns(wanted), rowbell.publish_check_key(wanted),
-          rowbell.publish_check_net(was, wanted);
+          rowbell.publish_check_net(wanted);
   -- With prune, the name may be free by then.
   perform rowbell.publish_check_name(step.caller, was, wanted) where is_owner and prune is not true;
   perform rowbell.plan_refuse(format('it is published with %s, and the file gives %s. Declare these options, or apply '

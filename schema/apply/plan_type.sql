@@ -59,7 +59,7 @@ begin
   perform rowbell.type_schema_check(options -> 'schema', options -> 'example');
   if options ? 'body' then
     options := options || jsonb_build_object('body', rowbell.trimmed(options ->> 'body'));
-    perform rowbell.type_body_check_form(type, options ->> 'body');
+    perform rowbell.refuse('rowbell.set_type_body', 'body: ' || rowbell.template_problem(options ->> 'body'));
   end if;
   if source = '{}' then
     return options;

@@ -54,7 +54,7 @@ begin
   else
     perform rowbell.publish_check_columns(wanted);
     perform rowbell.publish_check_key(wanted);
-    perform rowbell.publish_check_net(was, wanted);
+    perform rowbell.publish_check_net(wanted);
   end if;
 
   wanted.id := was.id;

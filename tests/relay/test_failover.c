@@ -11,7 +11,8 @@
 #define NOTICES                                                                                                        \
     "select string_agg(severity || ': ' || detail, '|' order by subject) "                                             \
     "from rowbell.doctor() where problem = 'failover'"
-#define FAIL_OVER "update rowbell.installation set timeline = 'FFFFFFF0'; select (rowbell.follow_database('{}')).rebuilds"
+#define FAIL_OVER                                                                                                      \
+    "update rowbell.installation set timeline = 'FFFFFFF0'; select (rowbell.follow_database('{}')).rebuilds"
 #define ANNOUNCE "select string_agg(loss, ' ') from rowbell.failover_announce()"
 
 enum { SERVERS = 3 };

@@ -64,7 +64,8 @@ START_TEST(nothing_else_locks_a_table) {
             "delete from rowbell.capture_made where published_id = (rowbell.published_named('posts')).id");
     sql_run(migration, "begin; lock posts, writers");
     sql_run(conn, "set statement_timeout = '60s'");
-    sql_run(conn, "select (rowbell.follow_database('{}')).rebuilds; select rowbell.capture_renew(id) from rowbell.published");
+    sql_run(conn,
+            "select (rowbell.follow_database('{}')).rebuilds; select rowbell.capture_renew(id) from rowbell.published");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.published where relation_name = 'writers'"), 1);
     sql_run(conn, "select rowbell.doctor(); select rowbell.plan(rowbell.export(), adopt => true);"
                   "select rowbell.add_webhook('w', 'https://localhost/', '{posts.*}'); select rowbell.backfill('w')");
