@@ -31,8 +31,11 @@ const FULL_AFTER_MS = 500;
 
 const LOADS = Object.keys(KINDS).flatMap((kind) => /** @type {Load[]} */ ([
     { kind, part: `${kind}_lone`, rate: 2, seconds: 15, ratios: { cpu_lone: 'postgres' } },
-    { kind, part: kind, rate: 20, seconds: 9, ratios: { median: 'p50', cpu: 'postgres' } },
-    { kind, part: `${kind}_busy`, rate: 200, seconds: 5, ratios: { median_busy: 'p50', cpu_busy: 'postgres' } },
+    { kind, part: kind, rate: 20, seconds: 9, ratios: { median: 'p50', cpu: 'postgres', total: 'total' } },
+    ...Object.entries({ busy: 200, heavy: 1000 }).map(([name, rate]) => ({
+        kind, part: `${kind}_${name}`, rate, seconds: 5,
+        ratios: { [`median_${name}`]: 'p50', [`cpu_${name}`]: 'postgres', [`total_${name}`]: 'total' },
+    })),
     ...[[20, 10], [50, 6], [100, 5]].map(([rate, seconds]) =>
         ({ kind, part: `${kind}_writers`, rate, seconds, slowCommits: true, ratios: { [`writers_p99_${rate}`]: 'writerP99' } })),
     { kind, part: `${kind}_rate`, rate: Infinity, seconds: 6, ratios: { rate: 'rate' } },
@@ -120,7 +123,8 @@ function figuresOf(some) {
     const latencies = some.flatMap((sample) => sample.latencies), transactions = some.flatMap((sample) => sample.transactions);
     const [p50, p99] = [0.5, 0.99].map((share) => percentile(latencies, share));
     const [writerP50, writerP90, writerP99] = [0.5, 0.9, 0.99].map((share) => percentile(transactions, share));
-    return { ...means(some.map(({ used }) => used)), p50, p99, writerP50, writerP90, writerP99, orders: latencies.length };
+    const used = means(some.map((sample) => sample.used));
+    return { ...used, total: used.postgres + used.processes, p50, p99, writerP50, writerP90, writerP99, orders: latencies.length };
 }
 
 /** @type {(system: System, ...some: Load[]) => Sample[]} */

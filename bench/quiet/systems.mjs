@@ -1,6 +1,6 @@
 // What is compared: builds of Rowbell, and a trigger with graphile-worker or NOTIFY. All use a login that only owns its database.
 import { execFileSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { given, start } from '../kafka/processes.mjs';
 import { copyEndpoints } from '../tenants/endpoints.mjs';
@@ -17,6 +17,12 @@ import { JOBS_PORT, RECEIVER, STREAMS_PORT } from './traffic.mjs';
 
 /** @type {(name: string, ...words: string[]) => import('../kafka/processes.mjs').Child} */
 const startScript = (name, ...words) => start(name, process.execPath, [fileURLToPath(new URL(`${name}.mjs`, import.meta.url)), ...words]);
+
+/** A build runs with the worker of the checkout that it was made from. @param {string} binaries */
+function workerOf(binaries) {
+    const note = `${binaries}/.rowbell-root`, file = existsSync(note) && `${readFileSync(note, 'utf8').trim()}/client/worker.js`;
+    return file && existsSync(file) ? file : '../../client/worker.js';
+}
 
 /** @type {(name: string, binaries: string) => System} */
 export const rowbell = (name, binaries) => ({
@@ -37,7 +43,7 @@ export const rowbell = (name, binaries) => ({
         const run = (program, ...flags) =>
             start(`${name}-${program}`, `${binaries}/${program}/rowbell-${program}`, ['--database-url', url, ...flags]);
         const processes = [run('relay'), run('dispatcher', '--allow-egress', '127.0.0.1')];
-        if (kind === 'job') processes.push(startScript('worker', 'rowbell', url, `${JOBS_PORT}`));
+        if (kind === 'job') processes.push(startScript('worker', workerOf(binaries), url, `${JOBS_PORT}`));
         if (kind === 'stream') {
             processes.push(run('gateway', '--listen', `127.0.0.1:${STREAMS_PORT}`, '--auth', 'header', '--trusted-peer', '127.0.0.0/8'));
         }

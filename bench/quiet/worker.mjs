@@ -1,4 +1,4 @@
-// node worker.mjs rowbell|graphile DATABASE_URL PORT: runs jobs whose handler only reports its order to this port.
+// node worker.mjs WORKER_JS|graphile DATABASE_URL PORT: runs jobs whose handler only reports its order to this port.
 import { createRequire } from 'node:module';
 import { connect } from 'node:net';
 import { CONCURRENCY, KINDS } from './shop.mjs';
@@ -10,8 +10,8 @@ const reports = connect({ port: Number(port), host: '127.0.0.1', noDelay: true }
 /** @type {(key: unknown, tenant: unknown) => void} */
 const report = (key, tenant) => void reports.write(`${key} ${tenant}\n`);
 
-if (queue === 'rowbell') {
-    const { startWorker } = await import('../../client/worker.js');
+if (queue !== 'graphile') {
+    const { startWorker } = await import(queue);
     startWorker(pgPool, 'billing', { [KINDS.job.type]: (/** @type {any} */ job) => report(job.data.key, job.scope) },
         { concurrency: CONCURRENCY });
 } else {
