@@ -22,7 +22,8 @@ import { Watchdog } from "./worker_watchdog.js";
 const DAY_MS = 86_400_000;
 const FETCH_MAX = 500; // a larger batch is no cheaper
 const BORROWED_MAX = 3; // clients of the pool that rounds use during a backlog
-const HINT_MS = 20; // between fetches for notifications, because any login can send those
+const HINT_MS = 20; // between fetches for notifications that bring no jobs, because any login can send those
+const USUAL_MISSES = 2; // empty fetches after a job: with its result, and for a notification whose jobs came early
 const SLICE_MS = 10; // handlers that never wait must leave time for the rounds
 const ABORT_MS = 5000; // how long a stop waits for aborted handlers
 const ABANDON_MS = 250; // a handler that ends this soon after its abort keeps its connection
@@ -81,6 +82,7 @@ class Worker {
   backlog = false; // the last fetch got all that it asked for
   fetchAt = 0;
   fetchedAt = 0;
+  misses = 0; // empty fetches in a row
   retryAt = 0;
   retryMs = RETRY_FIRST_MS;
   sliceEnd = 0;
@@ -298,7 +300,7 @@ class Worker {
   }
 
   fetchSoon() {
-    this.fetchAt = Math.min(this.fetchAt, this.fetchedAt + HINT_MS);
+    this.fetchAt = Math.min(this.fetchAt, this.fetchedAt + (this.misses > USUAL_MISSES ? HINT_MS : 0));
     this.wake();
   }
 
@@ -317,6 +319,7 @@ class Worker {
       this.waiting.push(task);
     }
     this.backlog = rows.length === most;
+    this.misses = rows.length > 0 ? 0 : this.misses + 1;
     if (rows.length > 0) this.fetchAt = 0; // only an empty fetch means an empty queue
   }
 

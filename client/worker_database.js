@@ -3,7 +3,8 @@
 // The worker has one connection outside the pool. In the pool it could be starved by handlers that hold every client,
 // and lose their leases; and a LISTEN would take a client from them for good.
 //
-// Statements have no names, because a transaction pooler may send each to another session.
+// Statements have no names, because a transaction pooler may send each to another session. The exception is the fetch on a
+// session that is certainly the worker's alone.
 
 import { clearTimeout, setTimeout } from "node:timers";
 
@@ -31,6 +32,9 @@ const SERVER = `select pg_backend_pid(), version() ~ 'linux' or version() ~ 'dar
 const LISTEN = "listen rowbell_jobs";
 const NEXT = `select token, id, type, subject, scope, data, attempt, case when attempt > 3 then rowbell.worker_alone(token) end
   from rowbell.worker_next($1, $2, $3, $4)`;
+const OWN_NEXT = NEXT.replace("$4)", "$4, kept => null)"); // nobody reads lastval() there
+/** @type {WeakSet<Session>} */
+const ownSessions = new WeakSet();
 const FAIL = `select rowbell.worker_fail(f.token, f.error, f.delay_ms * interval '1 millisecond', f.final)
   from unnest($1::uuid[], $2::text[], $3::float8[], $4::boolean[]) as f (token, error, delay_ms, final)`;
 
@@ -51,10 +55,11 @@ function inTime(answer) {
  * @param {Session} session
  * @param {string} text
  * @param {unknown[]} [values]
+ * @param {string} [name]
  * @returns {Promise<any[]>}
  */
-export async function query(session, text, values) {
-  const config = { text, values, rowMode: "array", types: AS_TEXT, query_timeout: ANSWER_MS }; // not the pool's limit
+export async function query(session, text, values, name) {
+  const config = { text, values, name, rowMode: "array", types: AS_TEXT, query_timeout: ANSWER_MS }; // not the pool's limit
   return (await inTime(session.query(config))).rows;
 }
 
@@ -77,7 +82,10 @@ export const sqlState = (error) => (error?.severity && error.code) || "";
  * @param {number} leaseMs
  * @returns {Promise<Fetched[]>}
  */
-export const next = (session, subscription, done, most, leaseMs) => query(session, NEXT, [subscription, uuids(done), most, `${leaseMs} ms`]);
+export function next(session, subscription, done, most, leaseMs) {
+  const values = [subscription, uuids(done), most, `${leaseMs} ms`];
+  return ownSessions.has(session) ? query(session, OWN_NEXT, values, "rowbell_next") : query(session, NEXT, values);
+}
 
 /** @type {(session: Session, tokens: string[]) => Promise<unknown>} */
 export const complete = (session, tokens) => query(session, "select rowbell.worker_complete($1, strict => false)", [uuids(tokens)]);
@@ -234,7 +242,8 @@ export class OwnConnection {
 
     // A pooler announces a process id of its own. There, SET and LISTEN would stay on a session that others may use.
     // directUrl is trusted only for LISTEN, which changes no query of the application.
-    if (Number(pid) === client.processID) await query(client, `${SET_UP}; ${LISTEN}`);
+    if (Number(pid) === client.processID) ownSessions.add(client);
+    if (ownSessions.has(client)) await query(client, `${SET_UP}; ${LISTEN}`);
     else if (this.directUrl) await query(client, LISTEN);
     return client;
   }

@@ -1,7 +1,8 @@
 """The connections that a worker opens, and its statements.
 
 One connection is the worker's own, so that busy handlers cannot keep it from extending leases. The others are for the
-transactions of handlers. None prepares statements, because a transaction pooler may send each to another session.
+transactions of handlers. A transaction pooler may send each statement to another session, so only a session that
+is certainly the worker's alone prepares them.
 """
 
 import math
@@ -153,6 +154,7 @@ class OwnConnection:
         # A direct URL is trusted only for LISTEN, which changes no query of the application.
         if pid == db.info.backend_pid:
             self._query(f"{SET_UP}; listen rowbell_jobs")
+            db.prepare_threshold = 1
         elif self.is_direct:
             self._query("listen rowbell_jobs")
         return db

@@ -35,7 +35,8 @@ from .job import Job, Task
 
 FETCH_MOST = 500  # a larger batch is no cheaper
 GATHER_SECONDS = 0.001  # how long a round waits for more results, while handlers run
-HINT_SECONDS = 0.02  # between fetches for notifications, because any login can send those
+HINT_SECONDS = 0.02  # between fetches for notifications that bring no jobs, because any login can send those
+USUAL_MISSES = 2  # empty fetches after a job: with its result, and for a notification whose jobs came early
 ABORT_SECONDS = 5  # how long a stop waits for aborted handlers
 ABANDON_SECONDS = 0.25  # a handler that ends this soon after its abort keeps its connection
 ABANDONED_SPARE = 10  # the worker stalls at `concurrency` and this many abandoned handlers
@@ -94,6 +95,7 @@ class Runner:
         self.fetching = False
         self.extend_wanted = False
         self.fetch_at = self.fetched_at = 0.0
+        self.misses = 0  # empty fetches in a row
         self.asleep = False  # the rounds wait for the socket `alarm`
         self.alarm, self.alarm_button = socket.socketpair()
 
@@ -303,7 +305,7 @@ class Runner:
 
     def fetch_soon(self) -> None:
         with self.lock:
-            self.fetch_at = min(self.fetch_at, self.fetched_at + HINT_SECONDS)
+            self.fetch_at = min(self.fetch_at, self.fetched_at + (HINT_SECONDS if self.misses > USUAL_MISSES else 0))
 
     def run_rounds(self) -> None:
         pause = RETRY_FIRST_SECONDS
@@ -366,6 +368,7 @@ class Runner:
             elif tasks:
                 self.hand_out(tasks)
             del self.done[: len(done)], self.released[: len(released)], self.failed[: len(failed)]
+            self.misses = 0 if rows else self.misses + 1
             self.fetching = False
 
     def hand_out(self, tasks: list[Task]) -> None:

@@ -52,11 +52,12 @@ language plpgsql as $$
 declare
   bits constant varbit := ('x' || encode(uuid_send(done[1]), 'hex'))::varbit;   -- see worker_token
   seq  constant bigint := (bits << 32)::bit(64)::bigint;
+  ignored text;   -- an assignment starts no statement, unlike PERFORM
 begin
   if cardinality(done) = 1 and bits::bit(32)::int = worker_id then
-    perform rowbell.worker_end_jobs(worker_id, ordered, (bits << 96)::bit(32), array[seq], seq, seq);
+    ignored := rowbell.worker_end_jobs(worker_id, ordered, (bits << 96)::bit(32), array[seq], seq, seq);
   else
-    perform rowbell.worker_end(caller, done);
+    ignored := rowbell.worker_end(caller, done);
   end if;
 end $$;
 
@@ -162,6 +163,7 @@ declare
   batch   record;     -- from worker_read
   known   bigint[];   -- its seqs
   denied  text;
+  ignored text;
   may_have_document boolean;
   reads_documents   boolean := false;   -- the fetch has met one, and the caller may have it
 begin
@@ -171,7 +173,7 @@ begin
   worker := rowbell.worker_find(caller, subscription);
   reader := case when worker.takes_values then rowbell.worker_reader(caller, worker.id) end;
   if done <> '{}' then
-    perform rowbell.worker_end_previous(caller, worker.id, worker.ordered, done);
+    ignored := rowbell.worker_end_previous(caller, worker.id, worker.ordered, done);
   end if;
   clock := clock_timestamp();
   stamp := date_part('epoch', clock) * 1e6;
@@ -252,7 +254,9 @@ begin
     taken := taken || job;
     return next;
   end loop;
-  perform rowbell.worker_lease(taken, slots, lease_until, stamp);
+  if taken <> '{}' then
+    ignored := rowbell.worker_lease(taken, slots, lease_until, stamp);
+  end if;
   if worker.rate is not null or turns is not null then   -- other fetches pay for only one test
     perform rowbell.worker_use_turns(turns, cardinality(taken));
     if worker.rate is not null then

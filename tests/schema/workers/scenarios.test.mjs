@@ -69,6 +69,33 @@ test('scenario: a handler gets the event of its type, and its ending decides wha
   assert.deepEqual(worker.error, ['no\0\ud800', 'never'], 'all but the postponement');
 });
 
+test('scenario: hints are followed at once while they bring jobs, and otherwise 50 times a second', SLOW, async t => {
+  const HINT_MS = 20, FETCHES = 'select last_value::int from fetches';
+  const q = await queue(t);
+  await q.rows(`do $$ begin create sequence fetches; grant usage on fetches to public;
+    execute replace(pg_get_functiondef('rowbell.worker_find'::regproc),
+    E'\\nbegin\\n', E'\\nbegin perform nextval(''public.fetches'');\\n'); end $$`);
+  const worker = work(q);
+  q.start('rowbell-relay', ['--pace', '0s']);
+  await q.untilIs(LISTENERS, 1);
+
+  // A busy machine makes most jobs late, but a worker with a clock of its own would make all of them late.
+  const GAP_MS = `select date_part('epoch', min(gap)) * 1000
+    from (select started_at - lag(started_at) over (order by event_seq) as gap from rowbell.attempts) a`;
+  for (let jobs = 1; ((await q.value(GAP_MS)) ?? Infinity) >= HINT_MS - 1; jobs++) {
+    assert.ok(jobs < 1000, 'no job has followed another within 20 ms');
+    await q.rows(`select rowbell.record('mail', 'a', '{}', 't')`);
+    while (await q.value('select count(*)::int from rowbell.attempts') < jobs) assert.equal(worker.child.exitCode, null);
+  }
+
+  const began = performance.now(), before = await q.value(FETCHES);
+  while (performance.now() < began + 1000) await q.rows(`select rowbell.jobs_hint(format('worker %s 0 /%s', id % 64, id))
+    from rowbell.subscriptions where name = 'w'`);
+  const fetches = await q.value(FETCHES) - before;
+  assert.ok(fetches > 0 && fetches <= (performance.now() - began) / HINT_MS + 5, `${fetches} fetches`);
+  await worker.stop();
+});
+
 test('scenario: a transaction commits with its job, or not at all', SLOW, async t => {
   for (const style of STYLES) {
     const q = await queue(t);
