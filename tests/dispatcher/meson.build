@@ -16,6 +16,10 @@ test_programs += {
     'links': [dispatcher_dependency], 'shares': 10,
   },
   'fairness-e2e': {'sources': files('lane/test_fairness.c', 'world.c'), 'suites': ['hostile'], 'shares': 2},
+  'sim_clock-unit': {
+    'sources': files('../support/sim.c', 'sim/database.c', 'sim/fleet.c', 'sim/test_clock.c'),
+    'suites': ['sim'], 'links': [dispatcher_dependency],
+  },
   'sim_deferral-unit': {
     'sources': files('../support/sim.c', 'sim/database.c', 'sim/fleet.c', 'sim/test_deferral.c'),
     'suites': ['sim'], 'links': [dispatcher_dependency],

@@ -1,4 +1,5 @@
--- Tells gateways of an append that could not notify, because its commit waited for a standby (schema/base/notify.sql).
+-- Tells gateways of an append that could not notify, because its commit is slow or waited for a standby
+-- (schema/base/notify.sql).
 -- Parameters:
 --   @channel
 --   @position

@@ -215,7 +215,7 @@ static void notification_arrives(void *arg) {
         struct process *process = fleet.running[i];
         if (process && process->connection && !process->connection->broken) {
             int id = notification->subscription_id;
-            if (sim_chance(0.2)) { // as a relay of 0.3.0 sends it
+            if (sim_chance(0.2)) { // as the hint for very many subscriptions
                 lane_on_jobs(process->lane, shard_bit(shard_of(id)), notification->lowest, process_now(process));
             } else {
                 lane_on_jobs_of(process->lane, id, notification->lowest, process_now(process));

@@ -123,6 +123,25 @@ START_TEST(without_redis_gateways_are_notified) {
 }
 END_TEST
 
+START_TEST(a_slow_append_notifies_after_its_commit) { // G8
+    PGconn *conn = fresh();
+    sql_run(conn, "create table notified (xid xid, commit_mode text); grant insert on notified to public;"
+                  "create or replace function rowbell.notify(channel text, payload text) returns void language sql as"
+                  "  $$ insert into public.notified select pg_current_xact_id()::xid,"
+                  "            current_setting('synchronous_commit') where channel = 'rowbell_stream' $$;"
+                  "create function slow() returns trigger language plpgsql as"
+                  "  $$ begin perform pg_sleep(0.01); return null; end $$;"
+                  "create trigger slow after insert on rowbell.stream_log execute function slow()");
+    start(sse_only);
+    queue(conn, stream_subscription(conn), 1);
+    sql_wait(conn, WAIT_MS, "select exists (select from notified)");
+    sql_run(conn, "delete from notified");
+    queue(conn, stream_subscription(conn), 1);
+    sql_wait(conn, WAIT_MS, "select exists (select from notified where commit_mode = 'off')");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from notified n join rowbell.stream_log l on l.xmin = n.xid"), 0);
+}
+END_TEST
+
 START_TEST(with_redis_only_gateways_without_it_are_notified) {
     PGconn *conn = fresh();
     sql_run(conn, "listen rowbell_stream; listen rowbell_stream_no_redis");
@@ -201,6 +220,7 @@ void append_tests(Suite *suite) {
     tcase_add_test(tcase, a_new_timeline_moves_the_positions_on);
     add_long_test(tcase, a_bad_entry_does_not_block_the_others);
     tcase_add_test(tcase, without_redis_gateways_are_notified);
+    add_long_test(tcase, a_slow_append_notifies_after_its_commit);
     add_long_loop_test(tcase, with_redis_only_gateways_without_it_are_notified, 0, 2);
     tcase_add_test(tcase, entries_are_published_on_redis);
 }

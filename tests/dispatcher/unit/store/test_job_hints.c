@@ -83,13 +83,26 @@ START_TEST(hints_have_a_pace_and_the_lowest_of_them_counts) {
     job_hints_take(&hints, "webhook 3 20 sse 3 1");
     job_hints_take(&hints, "webhook 3 70");
     ck_assert_int_eq(lowest[3], 0); // not yet
-    pass(10);
+    pass(5);
     ck_assert_int_eq(lowest[3], 20);
     ck_assert_int_eq(lowest[4], 5);
     job_hints_take(&hints, "webhook 3 80"); // what was followed is not said again
     pass(10);
     ck_assert_int_eq(lowest[3], 80);
     ck_assert_int_eq(wide + wide_sse, 0);
+    stop();
+}
+END_TEST
+
+START_TEST(the_hints_of_a_relay_never_wait) {
+    start();
+    for (int seq = 1; seq < 1000; seq++, now_ms += 5) {
+        char payload[32];
+        snprintf(payload, sizeof payload, "webhook 1 %d", seq);
+        job_hints_take(&hints, "sse 1 1"); // each kind has its own
+        job_hints_take(&hints, payload);
+        ck_assert_int_eq(lowest[1], seq);
+    }
     stop();
 }
 END_TEST
@@ -177,6 +190,7 @@ END_TEST
 void add_job_hints_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "job_hints", 20);
     tcase_add_test(tcase, hints_have_a_pace_and_the_lowest_of_them_counts);
+    tcase_add_test(tcase, the_hints_of_a_relay_never_wait);
     tcase_add_test(tcase, what_cannot_be_read_wakes_everything_now_and_then);
     tcase_add_test(tcase, a_hint_with_subscriptions_wakes_no_shard);
     tcase_add_test(tcase, a_requeue_names_its_subscription);
