@@ -24,8 +24,8 @@ struct relay_pass {
     struct low_water_claim claim;
     struct low_water_sample sample; // xid 0: no sample was taken
     bool deferred;                  // it left claimed events for the next pass on purpose
-    bool was_short;                 // it took the short way, which is cheap enough for each commit
-    double commit_ms;               // if so: the time from the capture of its newest event until it began
+    bool reads_rows;                // a job is for the index lane, which has the builders too
+    double commit_ms;               // the time from the capture of its newest event until it began
 };
 
 // The result of an examination. An empty key means that no condition was slow.

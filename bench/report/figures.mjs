@@ -139,7 +139,7 @@ export function costsByPace(output) {
     const point = (name, row) => ({ name, latency: after(table, row, 8), cpu: after(table, row, 1) / 1000 });
     const paces = table.flatMap((line) => /^\| pace (\w+)/.exec(line)?.[1] ?? []).map((pace) => point(pace, `pace ${pace}`));
     return {
-        curve: [...paces, point('50ms, the default', 'Rowbell')].sort((a, b) => parseInt(a.name) - parseInt(b.name)),
+        curve: [...paces, point('5ms, the default', 'Rowbell')].sort((a, b) => parseInt(a.name) - parseInt(b.name)),
         peer: point('graphile-worker', 'graphile'),
     };
 }

@@ -7,7 +7,7 @@ export const RUNS = {
     streams: { command: 'quiet --only stream,stream_busy,stream_rate --seconds 15', smoke: '--rounds 1 --seconds 1' },
     tenants: { command: 'tenants --quiet-seconds 0', smoke: '--seconds 1 --rounds 1 --idle-seconds 1' },
     pace: {
-        command: 'tenants --endpoints 1000 --paces 0ms,10ms,20ms,100ms,200ms --idle-seconds 0 --quiet-seconds 0',
+        command: 'tenants --endpoints 1000 --paces 0ms,20ms,50ms,100ms,200ms --idle-seconds 0 --quiet-seconds 0',
         smoke: '--seconds 1 --rounds 1',
     },
     write_path: { command: 'write_path --rounds 3', smoke: '--rounds 1 --seconds 1' },

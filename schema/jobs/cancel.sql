@@ -100,7 +100,7 @@ declare
 begin
   -- A covered step must stay a part of its net change, which the stream gets instead. The fold of a survivor may be
   -- what has failed.
-  perform rowbell.net_fold(array_agg(e.ctid), array_agg(e.seq)) from rowbell.events e
+  perform rowbell.net_fold(array_agg(e.ctid)) from rowbell.events e
     where e.seq = any (seqs) and e.fanned_out_at is null
       and (coalesce(e.poisoned_at, e.retry_at) is null
            or (select p.is_covered from rowbell.net_place(e.xact, e.subject, e.key, e.scope, e.seq) p));

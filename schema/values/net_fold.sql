@@ -197,18 +197,15 @@ begin
 end $$;
 
 -- INTERNAL for relay.
--- Folds the flagged events of a batch that the caller has locked. Returns the seqs that this pass must not fan out:
--- the covered events, and all from the first survivor that has changed. The pass's snapshot has its former values, so
--- the next pass takes it, and later events keep their place behind it.
-create or replace function rowbell.net_fold(row_ids tid[], seqs bigint[]) returns bigint[]
+-- Folds the flagged events of a batch that the caller has locked. Returns the seqs of the covered events, and of the
+-- first survivor that has changed.
+create or replace function rowbell.net_fold(row_ids tid[], out covered bigint[], out first_changed bigint)
 language plpgsql strict security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  covered       bigint[];
-  survivors     rowbell.events[];
-  survivor      rowbell.events;
-  has_retries   boolean;
-  first_changed bigint;
+  survivors   rowbell.events[];
+  survivor    rowbell.events;
+  has_retries boolean;
 begin
   with placed as materialized (
     select f.*, p.*
@@ -232,5 +229,4 @@ begin
   if has_retries then
     delete from rowbell.events_set_aside a where a.event_seq = any (covered);
   end if;
-  return covered || array(select s from unnest(seqs) as s where s >= first_changed);
 end $$;

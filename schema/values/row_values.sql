@@ -67,16 +67,23 @@ begin
   return query select * from rowbell.routed_tables(target.id, target.scope);
 end $$;
 
+-- Returns the stored OID of a publication's table, if it is still right. The planner inlines it.
+create or replace function rowbell.stored_relation(published_id int) returns table (relation oid)
+language sql stable
+begin atomic
+  select g.tgrelid from pg_trigger g
+   where g.tgrelid = (select p.relation_oid from rowbell.published p where p.id = published_id)
+     and g.tgname = '~rowbell_truncate'
+     and g.tgfoid = to_regproc(concat('rowbell.capture_', published_id, '_truncate'));
+end;
+
 -- Returns the table of a publication, or NULL if it is gone. As in capture_covers, the stored OID is tried first.
 create or replace function rowbell.values_relation(published_id int) returns oid
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   relation oid;
 begin
-  select g.tgrelid into relation from pg_trigger g
-   where g.tgrelid = (select p.relation_oid from rowbell.published p where p.id = published_id)
-     and g.tgname = '~rowbell_truncate'
-     and g.tgfoid = to_regproc(concat('rowbell.capture_', published_id, '_truncate'));
+  select s.relation into relation from rowbell.stored_relation(published_id) s;
   if not found then
     select t.relation into relation from rowbell.published_tables() t where t.id = published_id;
   end if;

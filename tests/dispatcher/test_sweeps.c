@@ -35,8 +35,6 @@ static const char spy[] =
 // The short ways run no UPDATE if they find nothing. This gives them one, so that the spy sees each of their claims.
 static const char spy_on_short_ways[] =
     "do $do$ begin"
-    "  execute replace(pg_get_functiondef('rowbell.pass_few'::regproc), 'return;',"
-    "                  'update rowbell.events set key = null where false; return;');"
     "  execute replace(pg_get_functiondef('rowbell.claim_few'::regproc), 'end $function$',"
     "                  'update rowbell.jobs set lost = 0 where false; end $function$');"
     "end $do$";

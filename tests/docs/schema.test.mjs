@@ -28,8 +28,9 @@ test('every file of schema/ is loaded, and has a name of its own', () => {
 });
 
 test('only the listed files insert jobs', () => {
-  const creating = ['relay/sql/enqueue.sql', 'relay/sql/fan_out.sql', 'schema/jobs/direct.sql', 'schema/jobs/cancel.sql', 'schema/jobs/replay.sql',
-    'schema/jobs/retry.sql', 'schema/jobs/culprits.sql', 'schema/jobs/fan_out_few.sql', 'schema/objects/object_store.sql',
+  const creating = ['relay/sql/enqueue.sql', 'relay/sql/fan_out.sql', 'relay/sql/pass_simple.sql',
+    'schema/jobs/direct.sql', 'schema/jobs/cancel.sql', 'schema/jobs/replay.sql',
+    'schema/jobs/retry.sql', 'schema/jobs/culprits.sql', 'schema/jobs/fan_out_simple.sql', 'schema/objects/object_store.sql',
     'schema/capture/deleted_rows.sql'];
   const moving = ['schema/jobs/moves.sql', 'dispatcher/store/sql/job_claim_ordered.sql', 'dispatcher/store/sql/job_finish.sql',
     'dispatcher/stream/sql/stream_fault.sql', 'schema/housekeeping/application_tests.sql'];

@@ -270,10 +270,9 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) {
     sql_wait(conn, 10000, ALL_FANNED);
     int jobs = (taken ? 2 : 3) * (kind == CONDITIONS ? 2 : 1);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), jobs);
-    // A statement for a batch leaves the touched row to a second pass. The short pass reads it again.
+    // The touched row is left to a second pass.
     ck_assert_int_eq(
-        sql_int(conn, "select count(distinct fanned_out_at) from rowbell.events where key in ('1', '2', '3')"),
-        kind == SHORT && !taken ? 1 : 2);
+        sql_int(conn, "select count(distinct fanned_out_at) from rowbell.events where key in ('1', '2', '3')"), 2);
     ck_assert_int_eq(sql_int(conn, "select sum(fanout_attempts) from rowbell.events"), 0);
 }
 END_TEST

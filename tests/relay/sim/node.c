@@ -80,8 +80,9 @@ static void commit(struct node *node) {
         }
     }
     operation->pass.claim.unfinished = operation->pass.events < operation->claimed_count;
-    operation->pass.was_short = !operation->pass.claim.unfinished && sim_chance(0.9);
-    operation->pass.commit_ms = (double)sim_between(0, 5); // so that the relay sometimes has a budget
+    operation->pass.jobs = operation->pass.events * (int64_t)sim_between(0, sim_chance(0.9) ? 2 : 100);
+    operation->pass.reads_rows = sim_chance(0.3);
+    operation->pass.commit_ms = (double)sim_between(0, 5); // so that the relay does not always gather
     outbox_end(operation->xid, !operation->error);
     set_alarm(&node->session, sim_between(0, 2) + node->answer_delay_ms, node->loses_answer ? lose_session : answer);
     node->commit_delay_ms = node->answer_delay_ms = 0;
@@ -329,6 +330,10 @@ static void on_timer(struct node *node) {
 
 static void port_wait(void *arg, uint64_t ms) {
     struct node *node = arg;
+    const struct relay *relay = &node->relay;
+    uint64_t pace_ms = relay->options.pace_ms, longest_ms = pace_ms == 0 ? 1 : pace_ms > 50 ? pace_ms : 50;
+    sim_require(relay->state != RELAY_LINGERING || relay->woken || (ms >= pace_ms && ms <= longest_ms),
+                "relay %d rests for %" PRIu64 " ms", node->id, ms);
     set_alarm(&node->timer, ms, on_timer);
 }
 

@@ -191,11 +191,12 @@ static void start(void) {
 #include "relay/metrics.def"
 #undef METRIC
     };
+    static const uint32_t paces[] = {0, 5, 5, 50, 80};
     metrics_init(metrics, METRIC_COUNT);
     outbox = (struct outbox){0};
     node_count = (int)sim_between(1, MOST_NODES);
     struct relay_options options = {.poll_ms = sim_chance(0.7) ? 200 : 0,
-                                    .pace_ms = sim_chance(0.5) ? 50 : 0,
+                                    .pace_ms = paces[sim_between(0, 4)],
                                     .sweep_ms = 4000,
                                     .random = sim_random()};
     for (int i = 0; i < node_count; i++) {

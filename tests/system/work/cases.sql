@@ -40,10 +40,9 @@ create view cases (statement, work, reads, arguments) as values
   ('relay_hints_forward', 1, 10, ''),
   ('relay_isolate', 200, 400, 'above_dead()'),
   ('relay_pass', 1000, 1000, $$above_dead(), false, '{}', '{}'$$),
-  ('relay_pass_simple', 900, 1000, 'above_dead()'),
-  ('relay_pass_simple', 1, 200, 'span(unit(1), unit(1) + 100)'),   -- a step of a sweep
-  ('relay_pass_few', 900, 4500, 'above_dead()'),   -- it reads the routes for each event
-  ('relay_pass_few', 1, 200, 'span(unit(1), unit(1) + 100)'),
+  ('relay_fold_first', 1, 400, 'above_dead()'),
+  ('relay_pass_simple', 900, 4500, 'above_dead(), true'),   -- it reads the routes for each event
+  ('relay_pass_simple', 1, 200, 'span(unit(1), unit(1) + 100), true'),   -- a step of a sweep
   ('relay_pending', 1, 201000, 'above_dead()'),
   ('relay_probe', 1, 0, $$'probe'$$),
   ('relay_raise_sequences', 0, 2000, ''),

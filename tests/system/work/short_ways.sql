@@ -1,5 +1,5 @@
 -- Random rounds in which the short pass and the short claim must do what the statements for a batch do.
--- test_short_ways.c seeds random(), and prepares pass, pass_few, claim_simple and claim_few.
+-- test_short_ways.c seeds random(), and prepares pass, fold_first, pass_simple, claim_simple and claim_few.
 create table orders (id serial primary key, tenant text, status text, total numeric, "Naïve %s" jsonb, note text);
 create table carts (like orders including all);
 select rowbell.publish_table(name::regclass, jsonb_build_object(
@@ -84,7 +84,7 @@ end $$;
 -- Fans out all events. The fold comes first, so that both ways coalesce the same batch.
 create procedure drain(whole_outbox json) language plpgsql as $$
 begin
-  perform rowbell.net_fold(array_agg(e.ctid), array_agg(e.seq)) from rowbell.events e where e.fanned_out_at is null;
+  perform rowbell.net_fold(array_agg(e.ctid)) from rowbell.events e where e.fanned_out_at is null;
   execute format('execute pass(%L, true, ''{}'', ''{}'')', whole_outbox);
 end $$;
 
@@ -108,7 +108,8 @@ begin
     expected := fan_out_of(seqs);
     raise sqlstate 'UNDO0';
   exception when sqlstate 'UNDO0' then
-    execute format('execute pass_few(%L)', whole_outbox) into short;
+    execute format('execute fold_first(%L)', whole_outbox);
+    execute format('execute pass_simple(%L, true)', whole_outbox) into short;
   end;
   insert into seen select case when nth <= short.events then 'fanned' else 'deferred' end
                      from generate_series(1, short.claimed) as nth;
@@ -156,6 +157,6 @@ begin
     select 'plain ' || rowbell.event_kind(e)
       from rowbell.jobs j join rowbell.events e on e.seq = j.event_seq join rowbell.event_values v using (event_seq)
       join rowbell.subscriptions s on s.id = j.subscription_id
-     where rowbell.plain_data(s, e, 'any', v, '{}') is not null;
+     where rowbell.plain_data(s, e, 'any', v, '{}', null) is not null;
   delete from rowbell.jobs;
 end $$;

@@ -5,7 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PASS_FEW "execute pass_few('{\"highest\": 9223372036854775807, \"floors\": {\"1\": 0}}')"
+#define OUTBOX "'{\"highest\": 9223372036854775807, \"floors\": {\"1\": 0}}'"
+#define PASS_SIMPLE "execute fold_first(" OUTBOX "); execute pass_simple(" OUTBOX ", true)"
 
 static PGconn *set_up(void) {
     fixture_database();
@@ -18,7 +19,8 @@ static PGconn *set_up(void) {
     sql_run(conn, "set search_path = public; set client_min_messages = error;"
                   "set plan_cache_mode = force_generic_plan");
     prepare_statement(conn, "pass", sql_pass.sql);
-    prepare_statement(conn, "pass_few", sql_pass_few.sql);
+    prepare_statement(conn, "fold_first", sql_fold_first.sql);
+    prepare_statement(conn, "pass_simple", sql_pass_simple.sql);
     prepare_statement(conn, "claim_simple", sql_job_claim_simple.sql);
     prepare_statement(conn, "claim_few", sql_job_claim_few.sql);
     return conn;
@@ -48,9 +50,9 @@ START_TEST(the_short_ways_fold_and_notify_in_one_pass) {
                   "                           '{\"condition\": \"$.new.total == 7\"}')");
     sql_run(conn, "insert into carts (total) values (0); insert into orders (total) values (1), (2), (3);"
                   "update carts set total = 7; listen rowbell_jobs");
-    sql_run(conn, PASS_FEW);
+    sql_run(conn, PASS_SIMPLE);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events where fanned_out_at is null"), 0);
-    const char *hint = sql_text(conn, "select format('webhook %1$s %s /1,%1$s', subscription_id, event_seq)"
+    const char *hint = sql_text(conn, "select format('webhook %1$s 2 /%1$s', subscription_id)"
                                       "  from rowbell.jobs where subscription_id > 1");
     PQfreemem(PQnotifies(conn)); // the stream's
     PGnotify *notify = PQnotifies(conn);
@@ -63,9 +65,9 @@ END_TEST
 START_TEST(the_short_ways_give_no_jobs_to_a_marked_event) { // G3
     PGconn *conn = set_up();
     sql_run(conn, "insert into orders (total) values (1)");
-    sql_run(conn, PASS_FEW "; delete from rowbell.jobs");
-    ck_assert_str_eq(sql_text(conn, "select jobs from rowbell.pass_few(null, array(select seq from rowbell.events))"),
-                     "0");
+    sql_run(conn, PASS_SIMPLE "; delete from rowbell.jobs");
+    sql_run(conn, PASS_SIMPLE);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 0);
 }
 END_TEST
 
