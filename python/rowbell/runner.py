@@ -368,7 +368,7 @@ class Runner:
             elif tasks:
                 self.hand_out(tasks)
             del self.done[: len(done)], self.released[: len(released)], self.failed[: len(failed)]
-            self.misses = 0 if rows else self.misses + 1
+            self.misses = 0 if rows else self.misses + (most > 0)
             self.fetching = False
 
     def hand_out(self, tasks: list[Task]) -> None:

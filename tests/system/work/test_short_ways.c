@@ -62,6 +62,20 @@ START_TEST(the_short_ways_fold_and_notify_in_one_pass) {
 }
 END_TEST
 
+// An ordered claim could not follow their hints, and the next pass would not repeat those.
+START_TEST(the_short_ways_defer_the_events_behind_a_deferred_one) {
+    PGconn *conn = set_up();
+    sql_run(conn, "select rowbell.add_webhook('hook', 'https://127.0.0.1:1/', '{orders.update}', null,"
+                  "                           '{\"condition\": \"$.new.total == 7\"}')");
+    sql_run(conn, "insert into orders (total) values (1); update orders set total = 7;"
+                  "insert into orders (total) values (2)");
+    sql_run(conn, "execute pass_simple(" OUTBOX ", false)");
+    ck_assert_int_eq(sql_int(conn, "select count(fanned_out_at) from rowbell.events"), 1);
+    sql_run(conn, PASS_SIMPLE);
+    ck_assert_int_eq(sql_int(conn, "select count(fanned_out_at) from rowbell.events"), 3);
+}
+END_TEST
+
 START_TEST(the_short_ways_give_no_jobs_to_a_marked_event) { // G3
     PGconn *conn = set_up();
     sql_run(conn, "insert into orders (total) values (1)");
@@ -74,6 +88,7 @@ END_TEST
 void short_way_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "short", 300);
     tcase_add_test(tcase, the_short_ways_fold_and_notify_in_one_pass);
+    add_long_test(tcase, the_short_ways_defer_the_events_behind_a_deferred_one);
     add_long_test(tcase, the_short_ways_give_no_jobs_to_a_marked_event);
     add_long_test(tcase, the_short_ways_do_what_the_statements_for_a_batch_do);
 }
