@@ -554,10 +554,10 @@ START_TEST(plain_events_and_those_with_a_condition_share_batches) { // G3
                                    "select unnest(fanout), seq from rowbell.events where fanned_out_at is not null) d"),
                      0);
     ck_assert_int_eq(sql_int(conn, "select sum(cardinality(fanout)) from rowbell.events"), 222);
-    // What is plain went out first.
-    ck_assert_str_eq(sql_text(conn, "select count(*) || ' ' || count(*) filter (where scope = 'b') from rowbell.events "
-                                    "where fanned_out_at = (select min(fanned_out_at) from rowbell.events)"),
-                     "100 0");
+    // No event has overtaken one that was deferred.
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events a join rowbell.events b on a.seq < b.seq "
+                                   "where a.fanned_out_at > b.fanned_out_at"),
+                     0);
 }
 END_TEST
 
