@@ -17,5 +17,5 @@ await listener.query('listen changes');
 
 createServer((request, response) => {
     streams.set(request.headers['x-rowbell-scopes'], response);
-    response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders();
+    response.writeHead(200, { 'content-type': 'text/event-stream' }).write('id: 0\n\n');
 }).listen(Number(port), '127.0.0.1');

@@ -68,9 +68,13 @@ export async function openStreams() {
             const request = get(`http://127.0.0.1:${STREAMS_PORT}/events`, { agent: false, headers: { 'x-rowbell-scopes': tenant } });
             const [response] = await once(request.on('error', () => {}), 'response').catch(() => []);
             if (response?.statusCode !== 200) return void request.destroy();
-            return createInterface(response).on('error', () => {}).on('line', (line) => {
-                const key = line.startsWith('data:') && JSON.parse(line.slice('data:'.length)).key;
-                if (key) arrive(Number(key), `${tenant}`);
+            // A gateway that cannot serve yet answers with 200 too, and ends the stream before it has sent a position.
+            return new Promise((resolve) => {
+                createInterface(response).on('error', () => {}).on('close', () => resolve(false)).on('line', (line) => {
+                    if (line.startsWith('id:')) resolve(true);
+                    const key = line.startsWith('data:') && JSON.parse(line.slice('data:'.length)).key;
+                    if (key) arrive(Number(key), `${tenant}`);
+                });
             });
         });
     }
