@@ -15,7 +15,7 @@ enum {
 };
 
 // What a batch of any size costs the database after its pass: a claim and its results, and reading the rows.
-static const double DELIVERY_MS = 0.5, READING_MS = 0.75;
+static const double DELIVERY_MS = 0.5, READING_MS = 0.5;
 
 static double rest_for(const struct pass_clock *clock, const struct pass_work *work, double commit_ms) {
     double later_ms = (work->jobs > 0 ? DELIVERY_MS : 0) + (work->reads_rows ? READING_MS : 0);
