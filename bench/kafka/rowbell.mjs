@@ -4,7 +4,7 @@ import { given, start, stop } from './processes.mjs';
 
 const TUNINGS = {
     defaults: [],
-    latency: ['--pace', '10ms'],
+    latency: ['--pace', '1ms'],
     throughput: [],
 };
 
