@@ -1,5 +1,6 @@
 #include "common/db/db_url.h"
 #include "common/base/buffer.h"
+#include "common/base/memory.h"
 #include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -188,6 +189,32 @@ static bool sslmode_is_good(const char *mode, struct error *ret_error) {
                      *word ? word : "...");
 }
 
+static bool is_given(const PQconninfoOption *options, const char *keyword, const char *variable) {
+    return db_url_value(options, keyword) || (getenv(variable) && *getenv(variable));
+}
+
+// libpq's default goes on in plain text after any error of TLS, such as a certificate that it cannot use.
+static bool require_tls_with_certificates(PQconninfoOption *options, struct error *ret_error) {
+    const char *own = db_url_value(options, "sslcert"), *authority = db_url_value(options, "sslrootcert");
+    if (is_given(options, "service", "PGSERVICE")) { // it may have the key, or a stricter mode
+        return true;
+    }
+    if (own && !is_given(options, "sslkey", "PGSSLKEY")) {
+        return error_set(ret_error, ERROR_USAGE,
+                         "the database URL has sslcert, the client's certificate, but no sslkey: add that. If the file "
+                         "is the server's authority, as for Prisma, write sslrootcert in place of sslcert");
+    }
+    bool is_strict = authority && strcmp(authority, "system") == 0; // libpq then defaults to verify-full
+    bool asks = (own || authority) && !is_strict && !is_given(options, "sslmode", "PGSSLMODE");
+    for (PQconninfoOption *option = options; asks && option->keyword; option++) {
+        if (strcmp(option->keyword, "sslmode") == 0) {
+            free(option->val);
+            option->val = memory_copy_text("require");
+        }
+    }
+    return true;
+}
+
 PQconninfoOption *db_url_read(const char *url, struct error *ret_error) {
     struct buffer plain = {0};
     copy_without_ignored(url ? url : "", &plain);
@@ -199,7 +226,8 @@ PQconninfoOption *db_url_read(const char *url, struct error *ret_error) {
     }
     bool good = ports_are_good(db_url_value(options, "port")) ||
                 error_set(ret_error, ERROR_USAGE, "%s; the port is 1 to 65535", malformed);
-    if (good && sslmode_is_good(db_url_value(options, "sslmode"), ret_error)) {
+    if (good && sslmode_is_good(db_url_value(options, "sslmode"), ret_error) &&
+        require_tls_with_certificates(options, ret_error)) {
         return options;
     }
     PQconninfoFree(options);

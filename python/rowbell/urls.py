@@ -1,5 +1,6 @@
 """Reads the URL of a database, and keeps its password out of errors."""
 
+import os
 import re
 from collections.abc import Callable
 from contextlib import suppress
@@ -47,6 +48,24 @@ def _without_ignored(text: str) -> str:
     return parts[1] + "&".join(part for part in parts[2].split("&") if not OF_AN_ORM.fullmatch(part))
 
 
+def _with_tls(settings: dict[str, Any]) -> dict[str, Any]:
+    """libpq's default goes on in plain text after any error of TLS. common/db/db_url.c has the same rule."""
+
+    def is_given(name: str) -> bool:
+        return bool(settings.get(name) or os.environ.get(f"PG{name.upper()}"))
+
+    own, authority = settings.get("sslcert"), settings.get("sslrootcert")
+    if is_given("service"):
+        return settings
+    if own and not is_given("sslkey"):
+        raise InvalidUrl(
+            "rowbell: the URL of the database has sslcert, the client's certificate, but no sslkey: add that. "
+            "If the file is the server's authority, as for Prisma, write sslrootcert in place of sslcert"
+        )
+    asks = (own or authority) and authority != "system" and not is_given("sslmode")
+    return {**settings, "sslmode": "require"} if asks else settings
+
+
 def settings_of(url: Url) -> dict[str, Any]:
     """Takes what libpq does, and the forms of Prisma and SQLAlchemy, such as postgresql+asyncpg://h/d?ssl=require."""
     given = url() if callable(url) else url
@@ -55,10 +74,11 @@ def settings_of(url: Url) -> dict[str, Any]:
         raise InvalidUrl(f"rowbell: the URL of the database must be a str, not {type(text).__name__}")
     if DRIVER.match(text):
         text = ASYNCPG_SSL.sub("sslmode=", ASYNCPG_CACHE.sub("", DRIVER.sub("postgresql://", text)))
+    settings = None
     with suppress(psycopg.Error, UnicodeError):  # these quote the text, so they must not become the context of ours
         settings = conninfo_to_dict(_without_ignored(text))
-        if not SLASH_IN_PASSWORD.match(text) and not _is_misread(settings):
-            return settings
+    if settings is not None and not SLASH_IN_PASSWORD.match(text) and not _is_misread(settings):
+        return _with_tls(settings)
     raise InvalidUrl(
         "rowbell: the URL of the database is invalid. It must begin with postgresql://, and have only parameters "
         "that libpq knows. In its password, write @ as %40, / as %2F and % as %25"

@@ -14,6 +14,7 @@ START_TEST(parameters_that_libpq_does_not_know_are_named) {
         {"postgres://u:hunter2@h/d?schema=publications", "write options=-csearch_path%3DNAME"},
         {"postgres://h/d?schema=public&sslaccept=strict", "write sslmode=verify-full"},
         {"postgres://h/d?sslidentity=me.p12&sslpassword=hunter2", "sslcert=FILE and sslkey=FILE"},
+        {"postgres://h/d?schema=public&sslcert=ca.pem", "write sslrootcert in place of sslcert"},
         {"postgres://h/d?pool-size=5&x.y=1", "know: pool-size, x.y."},
         {"postgres://h/d?sslmode=no-verify", "sslmode=no-verify, which"},
         {"postgres://h/d?schema=a%zz", "the parameter schema,"},
@@ -36,6 +37,26 @@ START_TEST(parameters_that_libpq_does_not_know_are_named) {
         ck_assert_msg(good || error.code == ERROR_USAGE, "%s", cases[i].url);
         ck_assert_msg(strstr(error.text, cases[i].says), "%s: %s", cases[i].url, error.text);
         ck_assert_msg(!strstr(error.text, "hunter2"), "%s: %s", cases[i].url, error.text);
+    }
+}
+END_TEST
+
+START_TEST(a_url_with_certificates_never_falls_back_to_plain_text) {
+    static const struct {
+        const char *url, *mode;
+    } cases[] = {
+        {"postgres://h/d?sslrootcert=ca.pem", "require"},
+        {"host=h sslcert=me.pem sslkey=me.key", "require"},
+        {"postgres://h/d?sslrootcert=ca.pem&sslmode=verify-full", "verify-full"},
+        {"postgres://h/d?sslrootcert=system", NULL},
+        {"service=s sslrootcert=ca.pem", NULL},
+        {"postgres://h/d", NULL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        PQconninfoOption *options = db_url_read(cases[i].url, &(struct error){0});
+        ck_assert_ptr_nonnull(options);
+        ck_assert_pstr_eq(db_url_value(options, "sslmode"), cases[i].mode);
+        PQconninfoFree(options);
     }
 }
 END_TEST
@@ -82,6 +103,7 @@ END_TEST
 void db_url_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "db_url", 10);
     tcase_add_test(tcase, parameters_that_libpq_does_not_know_are_named);
+    tcase_add_test(tcase, a_url_with_certificates_never_falls_back_to_plain_text);
     tcase_add_test(tcase, what_libpq_takes_is_taken);
     tcase_add_test(tcase, parameters_of_an_orms_pool_are_ignored);
 }
