@@ -49,7 +49,9 @@ static void refresh(const struct admin_endpoint *admin) {
 static void handle_ready(struct admin_endpoint *admin, struct http_exchange *exchange) {
     refresh(admin);
     bool ready = !admin->not_ready;
-    const char *reason = db_conn_shortage() ? db_conn_shortage() : admin->not_ready; // the more exact one
+    const char *reason = db_conn_shortage()       ? db_conn_shortage() // the most exact one
+                         : db_conn_is_read_only() ? "database: it is read-only"
+                                                  : admin->not_ready;
     respond_text(exchange, ready ? 200 : 503, ready ? "ready" : reason);
 }
 

@@ -672,6 +672,15 @@ const char *db_conn_shortage(void) {
     return slots_lacking > 0 ? "database: too many connections" : NULL;
 }
 
+bool db_conn_is_read_only(void) {
+    for (const struct db_conn *conn = all_conns; conn; conn = conn->next) {
+        if (conn->state != STATE_UP && conn->down_error.code == ERROR_READ_ONLY) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool db_conn_is_up(const struct db_conn *conn) {
     return conn->state == STATE_UP;
 }

@@ -35,6 +35,7 @@ void db_conn_release(struct db_conn *conn, unsigned after_ms);
 void db_conn_on_outdated(void (*report)(void *arg, const struct error *error), void *arg);
 bool db_conn_is_resting(const struct db_conn *conn);
 bool db_conn_lacks_slot(const struct db_conn *conn); // its last try was refused because of too many connections
+bool db_conn_is_read_only(void);    // a conn of this process is down, because the database takes no writes
 const char *db_conn_shortage(void); // a static reason while any conn of this process lacks a slot, else NULL
 bool db_conn_is_up(const struct db_conn *conn);
 bool db_conn_is_pooled(const struct db_conn *conn);       // up, and without settings for the session

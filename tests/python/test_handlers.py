@@ -292,6 +292,7 @@ def test_urls_of_prisma_are_read_unless_a_parameter_changes_their_meaning():
         settings = urls.settings_of(f"postgresql://u:a?pool=1&b@h/d?{query}")
         assert settings == {"user": "u", "password": "a?pool=1&b", "host": "h", "dbname": "d"}
     assert urls.settings_of("postgres://h?pool=5&sslmode=require&schema=public") == {"host": "h", "sslmode": "require"}
+    assert urls.settings_of("postgres://h?sslrootcert=ca.pem")["sslmode"] == "require"
     for query in "schema=publications", "schema=public&sslaccept=strict", "sslcert=ca.pem":
         with pytest.raises(urls.InvalidUrl):
             urls.settings_of(f"postgresql://h/d?{query}")
