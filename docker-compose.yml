@@ -286,7 +286,7 @@ services:
       timeout: 3s
       retries: 3
 
-  # Seals plain-text secrets, and reseals all secrets after a key change: docker compose run --rm rekey
+  # Seals all secrets again after a key change: docker compose run --rm rekey
   rekey:
     <<: *once
     profiles: [tools]

@@ -1,4 +1,4 @@
-// sealer: seals the plain secrets of customers' endpoints. The portal stores them plain, because it never has the key.
+// sealer: seals plain secrets. SQL functions and the portal store them plain, because they never have the key.
 //
 // It looks for them every two seconds. It does not need the housekeeper's lock, whose holder may have no key: if
 // several dispatchers seal the same secret, one of them stores it. With a wrong key it seals nothing
@@ -14,7 +14,7 @@ struct sealer {
     struct seal_keys keys;
     bool in_flight;
     bool may_seal;           // the keys have been checked for this pass
-    int after_id;            // where the pass continues, so that locked endpoints hold up no others
+    int after_id;            // where the pass continues, so that locked ones hold up no others
     uint64_t quiet_until_ms; // limits the warnings
 };
 

@@ -91,7 +91,7 @@ test('keys: every command that stores a secret is checked, and no other', LONG, 
 
   assert.doesNotMatch(await s.cli(NONE, 'subscription set chat --rate 5'), /KEY/);
   assert.match(await s.cli(OTHER, 'subscription set chat --rate 6'), /the secret of chat is sealed under key/);
-  assert.match(await s.cli(NONE, add), /stored as plain text.*secrets rekey/);
+  assert.match(await s.cli(NONE, add), /stored as plain text, until a dispatcher/);
 
   // The first subscription is now plain, so a rekey would seal it before it meets the other key.
   await s.cli(NONE, 'apply --unsealed');

@@ -1,4 +1,4 @@
-// Dispatchers seal the secrets of customers' endpoints.
+// Dispatchers seal the secrets that were stored plain.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
@@ -7,7 +7,7 @@ import { CLIENT_SECRET, key, partner, sender } from '../../dispatcher/webhook/oa
 
 const GIVE = `select rowbell.set_subscription_customer(name, name) from rowbell.subscriptions where name like 'customer%'`;
 
-test('a dispatcher seals what customers have stored, and passes locked endpoints by', async t => {
+test('a dispatcher seals what customers and SQL have stored, and passes locked endpoints by', async t => {
   const s = await sender(t), to = await partner(t), holder = await s.connect();
   const isPlain = async (/** @type {string} */ name) => JSON.stringify(await s.stored(name)).includes('plain:');
   // They fill a whole step.
@@ -35,7 +35,7 @@ test('a dispatcher seals what customers have stored, and passes locked endpoints
   assert.equal(status, 200);
   for (const name of ['customer', 'customer-1', 'customer-100']) await until(`${name} is sealed`, async () => !await isPlain(name));
   assert.equal((await s.stored('customer-1')).secrets[0], foreign);
-  assert.ok(await isPlain('own'));
+  assert.equal(await isPlain('own'), false);
   assert.equal(await s.row('select * from rowbell.sealing_due(0, 1)'), undefined);
 
   await s.ping('customer');

@@ -166,7 +166,7 @@ test('every kind moves with its options and secrets, through a pooler and withou
   eu.sql(`select rowbell.set_subscription_state('hook', 'paused');
     update rowbell.subscriptions set state = 'disabled' where name = 'broker'`);
   const state = (/** @type {import('./shards.mjs').Shard} */ shard) => shard.rows(`
-    select (to_jsonb(s) - '{id,secrets}'::text[] #- '{settings,oauth_client_secret}' #- '{settings,url}')::text
+    select (to_jsonb(s) - '{id,secrets,awaits_sealing}'::text[] #- '{settings,oauth_client_secret}' #- '{settings,url}')::text
            || rowbell.url_digest(coalesce(settings ->> 'url', ''))
       from rowbell.subscriptions s where kind <> 'sse'
     union all select to_jsonb(t)::text from rowbell.timers t order by 1`);
