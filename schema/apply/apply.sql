@@ -143,7 +143,7 @@ begin
   elsif step.action <> 'none' or step.locks then
     -- Only publish_as takes the option `followers`. publish_table then has just the triggers left to make.
     perform rowbell.publish_as(step.relation, step.options, dry_run => false) where step.options ? 'followers';
-    perform rowbell.publish_table(step.relation, step.options - 'followers');
+    perform rowbell.publish_exactly(step.relation, step.options - 'followers');
     if step.action = 'none' then
       raise warning 'rowbell.apply: table % lacked auxiliary triggers, and has them now', step.name;
     end if;

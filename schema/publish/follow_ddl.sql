@@ -102,7 +102,7 @@ begin
         publication.relation::regclass;
     end if;
     begin
-      perform rowbell.publish_table(publication.relation, publication.options);
+      perform rowbell.publish_exactly(publication.relation, publication.options);
       if publication.lost is not null then
         raise warning 'rowbell: table % is now captured without its column %', publication.relation::regclass,
           array_to_string(publication.lost, ', ')

@@ -106,25 +106,14 @@ begin
 end $$;
 
 -- INTERNAL for everybody. Public functions call it with their caller's rights.
--- Publishes one of many tables, and returns published, changed or unchanged. A table that is published already keeps
--- the options that are not given, because a pattern may cover tables that have options of their own.
+-- Publishes one of many tables, and returns published, changed or unchanged.
 create or replace function rowbell.publish_or_set(relation regclass, options jsonb) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  before constant jsonb := (select n from rowbell.published_now_json(array[relation::oid]) n
-                             where (n ->> 'relation')::oid = relation);
+  is_new constant boolean := rowbell.published_present(relation) is null;
 begin
-  if before is null then
-    perform rowbell.publish_table(relation, options);
-    return 'published';
-  elsif before ->> 'lost' is null
-        and not exists (select from jsonb_each(options) o where o.value is distinct from before -> o.key) then
-    -- Unlike set_published, this takes no lock if nothing needs a repair.
-    return case when rowbell.publish_table(relation, before - '{relation,lost,gone}'::text[])
-                then 'changed' else 'unchanged' end;
-  end if;
-  perform rowbell.set_published(relation, options);
-  return 'changed';
+  return case when not rowbell.publish_table(relation, options) then 'unchanged'
+              when is_new then 'published' else 'changed' end;
 end $$;
 
 -- PUBLIC for everybody.

@@ -62,11 +62,10 @@ begin
   end if;
 end $$;
 
--- PUBLIC for everybody.
--- Publishes a table, with its options as one JSON object.
--- common/rules/publish_options.def lists them. Returns false if nothing had to change.
+-- INTERNAL for everybody. Public functions call it with their caller's rights.
+-- Publishes a table with these options, in place of its former ones. Returns false if nothing had to change.
 -- A session that publishes many tables makes its plans while Rowbell's tables are small, so they must use indexes at any size.
-create or replace function rowbell.publish_table(relation regclass, options jsonb default '{}') returns boolean
+create or replace function rowbell.publish_exactly(relation regclass, options jsonb) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 #variable_conflict use_variable
 declare
@@ -77,10 +76,6 @@ declare
   missing   text[];
   ddl       text;
 begin
-  if relation is null then
-    raise exception 'rowbell.publish: relation is NULL' using errcode = 'null_value_not_allowed';
-  end if;
-  perform rowbell.publish_check_json('rowbell.publish_table', options);
   options := options || jsonb_build_object('capture', coalesce(options ->> 'capture', 'rows'));
   lastval := (options ->> 'lastval')::boolean;
   capture := rowbell.capture_mode(options ->> 'capture', rowbell.call_texts(options, 'include')::name[]);
@@ -114,8 +109,21 @@ begin
   return true;
 end $$;
 
+-- PUBLIC for everybody.
+-- Publishes a table, with its options as one JSON object. common/rules/publish_options.def lists them. A published
+-- table keeps the options that are left out or null. Returns false if nothing had to change.
+create or replace function rowbell.publish_table(relation regclass, options jsonb default '{}') returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if relation is null then
+    raise exception 'rowbell.publish: relation is NULL' using errcode = 'null_value_not_allowed';
+  end if;
+  perform rowbell.publish_check_json('rowbell.publish_table', options);
+  return rowbell.publish_changes(relation, jsonb_strip_nulls(options));
+end $$;
+
 -- PUBLIC for publish.
--- Captures every change of `relation` from now on. Calling it again replaces the options (see republish.sql). Options:
+-- Captures every change of `relation` from now on. For a published table, NULL keeps an option. Options:
 --   scope        column whose value says who may see the row's address; NULL: as it is, *: none
 --   subscope     up to 3 more columns that divide the scope for streams, such as a team (docs/browsers/rows.md)
 --   soft_delete  column that is neither NULL nor false in a deleted row
@@ -127,7 +135,7 @@ end $$;
 --   lastval      whether statements on it preserve lastval(); NULL: if a column takes values from a sequence
 -- Readers never wait. Writers wait while triggers are created (see rowbell.lock_gently). If nothing changes, no lock is taken.
 create or replace function rowbell.publish(relation regclass, scope name default null, soft_delete name default null,
-  watch name[] default null, key name[] default null, name text default null, webhook boolean default null, capture text default 'rows',
+  watch name[] default null, key name[] default null, name text default null, webhook boolean default null, capture text default null,
   lastval boolean default null, subscope name[] default null)
 returns void language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin

@@ -1,5 +1,5 @@
--- Publishes a table that is published already. publish replaces all options, but it widens access only if the caller
--- says so, and it warns of the options that it drops. set_published changes some options and keeps the rest.
+-- Publishes a table that is published already, or that takes the name of a dropped one. The first keeps all options
+-- that the caller does not name. The second may have other columns, so it keeps only the limits on access.
 
 -- Returns the publication of this name that has lost its table. Its `relation` is set to `heir`, the table that takes
 -- over the name. Its id is NULL if there is no such publication.
@@ -70,7 +70,7 @@ return array(select distinct r.subscription_id from rowbell.event_types t join r
                                (publication).name || '.delete')
                 and (r.scope is null or (publication).scope is not null or (publication).tenant is not null));
 
--- Warns of the options that a new publication has dropped, and of the subscribers that it has lost.
+-- Warns of the options that a table made again has not taken over, and of the subscribers that a publication has lost.
 -- Other owners' subscriptions are only counted.
 create or replace function rowbell.publish_tell_losses(
   caller name, was rowbell.published, publication rowbell.published, arguments jsonb, subscribers int[])
@@ -91,9 +91,8 @@ begin
    where (arguments ->> o.name is null or o.name in ('scope', 'subscope', 'schema_scope')
           or o.name = 'capture' and publication.capture = 'rows')
      and before ->> o.name is not null and before -> o.name not in (after -> o.name, '[]');
-  if dropped is not null then
-    raise warning 'rowbell.publish: table % no longer has %. '
-                  'Only rowbell table set and rowbell.set_published keep the options that you leave out',
+  if dropped is not null and was.id <> publication.id then
+    raise warning 'rowbell.publish: table % lacks these options of the table that it replaces: %',
       publication.relation, dropped;
   end if;
 
@@ -146,32 +145,40 @@ begin
   end if;
 end $$;
 
--- PUBLIC for everybody.
--- Changes some options of a published table, and keeps the others. `changes` is as in publish_table; null restores a
--- default. Renamed columns are followed, so '{}' repairs a table after a rename. It needs the rights of publish.
-create or replace function rowbell.set_published(relation regclass, changes jsonb) returns void
+-- INTERNAL for everybody. Public functions call it with their caller's rights.
+-- Returns the options of one of the caller's tables as in published_now_json, or NULL if it is not published.
+create or replace function rowbell.published_present(relation regclass) returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select n from rowbell.published_now_json(array[relation::oid]) n where (n ->> 'relation')::oid = relation);
+end $$;
+
+-- INTERNAL for everybody. Public functions call it with their caller's rights.
+-- Publishes a table with some options changed; null restores a default. Returns false if nothing had to change.
+create or replace function rowbell.publish_changes(relation regclass, changes jsonb) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  present jsonb;
+  present jsonb := rowbell.published_present(relation);
+  changed boolean;
 begin
-  perform rowbell.publish_check_json('rowbell.set_published', changes);
-  -- Take only the publication lock. Without it, we could undo a concurrent change.
-  perform rowbell.lock_gently('{}', 'share row exclusive');
-  select n into present from rowbell.published_now_json(array[relation::oid]) n
-   where (n ->> 'relation')::oid = relation;
-  if not found then
-    raise exception 'rowbell.set_published: % is not a published table of %', relation, quote_ident(current_user)
-      using errcode = 'undefined_object',
-        hint = 'Only its owner may change it. '
-               'If it is not published, or its triggers are gone, call rowbell.publish_table.';
+  if present is not null
+     and exists (select from jsonb_each(changes) c where c.value <> coalesce(present -> c.key, 'null')) then
+    -- Take only the publication lock. Without it, we could undo a concurrent change.
+    perform rowbell.lock_gently('{}', 'share row exclusive');
+    present := rowbell.published_present(relation);
   end if;
-  -- One kind of scope replaces the other. Each default is spelled out where publish would keep what is left out.
+  if present is null then
+    return rowbell.publish_exactly(relation, changes);
+  end if;
+  -- One kind of scope replaces the other. Each default is spelled out where publish_keep_access would keep a limit.
   if changes -> 'scope' = 'null' or changes -> 'schema_scope' = 'true' and not changes ? 'scope' then
     changes := '{"subscope": null}' || changes || '{"scope": "*"}';
+  elsif changes ->> 'scope' = '*' then
+    changes := '{"subscope": null, "schema_scope": null}' || changes;
   elsif changes ? 'scope' then
     changes := '{"schema_scope": null}' || changes;
   end if;
-  perform rowbell.publish_table(
+  changed := rowbell.publish_exactly(
     relation,
     jsonb_build_object('webhook', rowbell.webhook_default(), 'subscope', '[]'::jsonb, 'schema_scope', false)
       || jsonb_strip_nulls(present - '{relation,lost,gone}'::text[] || changes));
@@ -179,4 +186,22 @@ begin
     raise warning 'rowbell: table % is now captured without its column %',
       relation, array_to_string(rowbell.call_texts(present, 'lost'), ', ');
   end if;
+  return changed;
+end $$;
+
+-- PUBLIC for everybody.
+-- Changes some options of a published table, and keeps the others. `changes` is as in publish_table; null restores a
+-- default. Renamed columns are followed, so '{}' repairs a table after a rename. It needs the rights of publish.
+create or replace function rowbell.set_published(relation regclass, changes jsonb) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.publish_check_json('rowbell.set_published', changes);
+  perform rowbell.lock_gently('{}', 'share row exclusive');
+  if rowbell.published_present(relation) is null then
+    raise exception 'rowbell.set_published: % is not a published table of %', relation, quote_ident(current_user)
+      using errcode = 'undefined_object',
+        hint = 'Only its owner may change it. '
+               'If it is not published, or its triggers are gone, call rowbell.publish_table.';
+  end if;
+  perform rowbell.publish_changes(relation, changes);
 end $$;
