@@ -46,13 +46,14 @@ static bool is_marked(json_object *step, const char *key) {
     return json_object_get_boolean(json_object_object_get(step, key));
 }
 
-// Runs a statement that takes a document, and a setting as its last parameter. *ret_steps is owned.
+// Runs a statement that takes a document and a setting. *ret_steps is owned.
 static bool ask(struct cli *cli, const struct db_statement *statement, json_object *document, bool prune,
                 const char *setting, json_object **ret_steps, struct error *ret_error) {
     PGresult *result;
     if (!cli_query(cli, statement,
                    DB_VALUES(json_object_to_json_string_ext(document, JSON_C_TO_STRING_PLAIN), prune ? "true" : "false",
-                             option_given(cli, "adopt") ? "true" : "false", cli->search_path, setting),
+                             option_given(cli, "adopt") ? "true" : "false", cli->search_path, setting,
+                             option_given(cli, "drop-jobs") ? "true" : "false"),
                    &result, ret_error)) {
         return false;
     }

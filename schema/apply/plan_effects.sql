@@ -50,6 +50,17 @@ begin
     case when stored.settings ->> 'target' = 'postgres' then 'deletes its documents' end], null);
 end $$;
 
+-- Refuses to prune a subscription that has undelivered jobs, unless the command has --drop-jobs. They may be those of
+-- another service, whose file has the same name.
+create or replace function rowbell.plan_check_drop(stored rowbell.subscriptions) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.plan_refuse('prune would drop its undelivered jobs: let them be delivered, cancel them, or add '
+                              '--drop-jobs. If it belongs to another file, give each file a name')
+    where current_setting('rowbell.drops_jobs', true) is distinct from 'true'
+      and exists (select from rowbell.job_states j where j.subscription_id = stored.id and j.state <> 'cancelled');
+end $$;
+
 -- Returns the side effects of adding a subscription, in place of `stored` if that exists.
 create or replace function rowbell.plan_add_effects(stored rowbell.subscriptions, kind text, passed jsonb)
 returns text[]

@@ -267,6 +267,7 @@ begin
     step.action := case when managed.file is not null then 'remove' end;
     step.kind := stored.kind;
     step.effects := rowbell.plan_dropped_jobs(stored);
+    perform rowbell.plan_check_drop(stored) where prune;
     return step;
   elsif not adopt and rowbell.subscription_is_customers(step.caller, stored) then
     perform rowbell.plan_refuse(format('role %I added it for %s: choose another name, or apply with adopt',
@@ -284,6 +285,7 @@ begin
      from (values ('scope', stored.scope), ('condition', stored.condition::text)) as limits (key, value)
     where managed.file is null and not adopt and limits.value is not null and options ->> limits.key is null;
   step := rowbell.plan_subscription_step(step, stored, managed, options);
+  perform rowbell.plan_check_drop(stored) where prune and step.action = 'replace';
   -- The CLI applies one entry at a time, without prune, and sets `replace` instead.
   if step.action = 'replace' and not prune and given -> 'replace' is distinct from 'true' then
     perform rowbell.plan_refuse('this change removes it with its jobs, and adds it again: allow that with prune');

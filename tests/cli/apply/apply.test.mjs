@@ -101,7 +101,9 @@ subscriptions:
 subscriptions:
   hook: {kind: webhook, url: 'https://b.example', types: [posts.*, people.*], include: name}
   search: {kind: index, target: postgres, types: posts.*}`);
-  assert.deepEqual(Object.fromEntries((await p.plan('--prune')).map(step => [step.name, step.effects])), {
+  assert.match((await p.exits(1, 'apply', '--prune')).error, /mail.*would drop its undelivered jobs/);
+  assert.equal(stored(p, 'scope'), 'a', 'nothing has changed');
+  assert.deepEqual(Object.fromEntries((await p.plan('--prune', '--drop-jobs')).map(step => [step.name, step.effects])), {
     'public.more': ['writes wait while its triggers are created'],
     'public.posts': ['wider access: without a scope, its changes reach subscribers of all tenants', 'rebuilds the index search',
       '1 subscription gets no more of its events'],
@@ -111,7 +113,7 @@ subscriptions:
       'wider access: no condition limits its events', 'wider access: its events go to another host'],
     mail: ['drops 1 undelivered job'],
   });
-  await p.exits(0, 'apply', '--prune');
+  await p.exits(0, 'apply', '--prune', '--drop-jobs');
   assert.deepEqual(await p.plan('--prune'), []);
   assert.equal(stored(p, 'scope, condition, types'), '||{posts.*,people.*}');
 });
@@ -238,7 +240,8 @@ test('apply: a pause, a rotation and jobs survive a change and a rename', { ...H
   await p.exits(0, 'apply');
   assert.equal(stored(p, 'secrets[1], cardinality(secrets)', 'partner'), `plain:${secret('B')}|2`);
   await p.refuses('subscriptions: {partner: {kind: worker, types: posts.*}}', /removes it with its jobs.*prune/);
-  await p.exits(0, 'apply', '--prune');
+  assert.match((await p.exits(1, 'apply', '--prune')).error, /would drop its undelivered jobs/);
+  await p.exits(0, 'apply', '--prune', '--drop-jobs');
   assert.equal(stored(p, 'kind', 'partner'), 'worker');
 });
 
