@@ -98,15 +98,6 @@ begin
    where o.id = publication.id and o.shape is distinct from present;
 end $$;
 
--- True if no UPDATE of a table can make an event of the type update, because its watched columns were dropped.
-create or replace function rowbell.watch_is_lost(publication rowbell.published) returns boolean
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return publication.watch is not null and publication.capture = 'rows'
-     and (rowbell.published_to_capture(publication, rowbell.table_columns(publication.relation))).watch is not null
-     and rowbell.published_settings(publication) ->> 'watch' is null;
-end $$;
-
 -- True if the subscribers of a name may have missed changes, which capture will see from now on. `was` is the table's
 -- publication until now.
 create or replace function rowbell.publish_missed(was rowbell.published, publication rowbell.published) returns boolean
@@ -125,7 +116,6 @@ begin
   -- published_parts_tell reports new partitions. follow_ddl has called that function already, and enables no trigger.
   return (rowbell.published_to_capture(was, rowbell.table_columns(was.relation))).scope_lost
          and not (rowbell.published_to_capture(publication, rowbell.table_columns(publication.relation))).scope_lost
-      or rowbell.watch_is_lost(was) and not rowbell.watch_is_lost(publication)
       or rowbell.shape_rewrites(was, rowbell.published_shape(was)) is null
       or exists (
         select from rowbell.publish_relations(publication.relation) r

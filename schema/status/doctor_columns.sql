@@ -7,9 +7,7 @@ return case when lost = (publication).scope
               then 'no tenant gets its changes. Bring it back, or choose another scope; without one, its addresses go '
                    'to all subscribers of unscoped events'
             when lost = any ((publication).subscope) then 'only streams of a wider scope get its changes'
-            when lost = any ((publication).key || (publication).soft_delete) then 'its events name no row'
-            when lost = any ((publication).watch) and rowbell.watch_is_lost(publication)
-              then 'no update makes an event. The remedy watches all columns; to watch fewer, name them' end;
+            when lost = any ((publication).key || (publication).soft_delete) then 'its events name no row' end;
 
 -- Returns the findings about captured columns that were lost or renamed, for rowbell.doctor_publications.
 create or replace function rowbell.doctor_columns()

@@ -299,20 +299,16 @@ START_TEST(a_scope_column_that_goes_with_its_type_is_followed) {
 }
 END_TEST
 
-START_TEST(a_table_that_has_lost_its_watched_column_is_named_until_updates_make_events) {
+START_TEST(a_table_that_has_lost_its_last_watched_column_watches_all) {
     PGconn *conn = published(false);
-    // A change of the key is no update. With an included column, the remedy keeps the other options as they are.
+    // A change of the key is no update.
     sql_run(conn, "select rowbell.set_published('t', '{\"watch\": [\"id\", \"v\"], \"include\": [\"m\"]}');"
                   "alter table t add w int; update t set w = v; alter table t drop v; update t set w = 2");
+    ck_assert_str_eq(told(conn), "update a 1");
     look(conn);
-    ck_assert_str_eq(told(conn), "");
-    ck_assert_str_eq(problems(conn), "column is gone: public.t");
-    sql_run(conn, "begin; select rowbell.set_published('t', '{}'); update t set w = 3");
-    ck_assert_str_eq(told(conn), "update * -, update a 1");
-    sql_run(conn, "rollback");
-    mend(conn);
+    told(conn);
     sql_run(conn, "update t set w = 3");
-    ck_assert_str_eq(told(conn), "update * -, update a 1");
+    ck_assert_str_eq(told(conn), "update a 1");
 }
 END_TEST
 
@@ -429,7 +425,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, an_unrelated_table_has_replaced_nothing);
     add_long_test(tcase, a_remedy_gives_no_key_to_a_table_that_was_published_without_one);
     add_long_test(tcase, a_scope_column_that_goes_with_its_type_is_followed);
-    add_long_test(tcase, a_table_that_has_lost_its_watched_column_is_named_until_updates_make_events);
+    add_long_test(tcase, a_table_that_has_lost_its_last_watched_column_watches_all);
     add_long_test(tcase, a_parent_and_its_child_are_not_both_published);
     add_long_test(tcase, an_unlogged_table_and_a_temporal_key_get_a_remedy);
 }

@@ -145,7 +145,7 @@ static const struct {
      COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("u", "w"), "id"), NULL},
     {"alter table t drop v", "update t set w = 5", "update acme 1",
      COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("w"), "id"), NULL},
-    {"alter table t drop v, drop w", "update t set other = 5", "",
+    {"alter table t drop v, drop w", "update t set other = 5", "update acme 1",
      COMMAND("public.t", SCOPE("tenant"), GONE("gone"), "", "id"), NULL},
     {"alter table t drop gone", "update t set v = 5", "update acme -",
      COMMAND("public.t", SCOPE("tenant"), "", WATCH("v", "w"), "id"), "update acme 1"},
@@ -243,9 +243,7 @@ START_TEST(what_drifted_is_named_and_mended) {
             expect(i, "doctor", remedies(conn), "none");
             // Rows may have other values if a column has another type, or is another column.
             bool is_rewritten = strcmp(moves[i].remedy, AS_BEFORE) == 0;
-            // Without a watched column, updates were missed.
-            bool has_missed = strstr(moves[i].change, "drop v, drop w") != NULL;
-            expect(i, "the remedy", told(conn), is_rewritten || has_missed ? "update * -" : "");
+            expect(i, "the remedy", told(conn), is_rewritten ? "update * -" : "");
         }
     }
 }
