@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # What capture costs a writer: single-row INSERT transactions and one large INSERT.
 # [--seconds N] per run (3; in 1 s, the first planning of the trigger in sixteen sessions distorts the result); [--rounds N] (5).
-# Tables: plain (no trigger), captured (published, a relay awake), no_lastval (the same, without preserving lastval(), as for a
-# table with UUID keys), minimal (a hand-written row trigger that inserts key and tenant into a table with one index).
+# Tables: plain (no trigger), captured (published, a relay awake), no_lastval (the same, without preserving lastval()),
+# minimal (a hand-written row trigger that inserts key and tenant into a table with one index).
 # Each has a primary key, an index on its tenant and about 100 bytes a row.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -18,7 +18,7 @@ create table users (id int primary key, age int);
 create table posts (id int primary key, user_id int references users, likes int);
 create table stock (id int primary key, amount int);
 create table orders (id int primary key, status text, total int);
-select rowbell.publish('tags', scope => 'tenant', soft_delete => 'hidden', watch => '{name}', lastval => true);
+select rowbell.publish('tags', scope => 'tenant', soft_delete => 'hidden', watch => '{name}');
 select rowbell.publish('users');
 select rowbell.publish('posts');
 select rowbell.publish_table('stock', '{"include": ["amount"], "context": true}');

@@ -5,21 +5,6 @@
 -- In that SQL, a row is `gone` if it is soft-deleted, and its `image` is a record of its watched columns, which *<>
 -- compares byte by byte. `perform where` only sets FOUND, which tells the function's ending whether there are events.
 
--- INTERNAL for everybody. Public functions call it with their caller's rights.
--- True if statements on a table preserve lastval(). `told` is the option lastval. If it is NULL, they preserve it if a
--- column takes values from a sequence. A column's default is read as a tree, because its text depends on the session's
--- settings.
-create or replace function rowbell.keeps_lastval(relation oid, told boolean) returns boolean
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return (
-    select coalesce(told, exists (
-      select from pg_attribute a left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
-       where a.attrelid = relation and not a.attisdropped
-         and (a.attidentity <> ''
-              or strpos(d.adbin::text, format(':funcid %s ', 'nextval(regclass)'::regprocedure::oid)) > 0))));
-end $$;
-
 -- Returns the alias of a row in the generated SQL; `which` is row, old row or new row. No column may have such a name.
 create or replace function rowbell.capture_alias(which text default 'row') returns text
 language sql immutable
@@ -278,7 +263,7 @@ return rowbell.capture_stranger_sql(publication) || format($sql$
 -- qualified. The next trigger function recognizes the saved value by the publication's id.
 create or replace function rowbell.capture_lastval_body(publication rowbell.published) returns text
 language sql stable
-return case when rowbell.keeps_lastval((publication).relation, (publication).lastval) then format($body$
+return case when (publication).lastval is not false then format($body$
 declare
   kept text;
 begin
@@ -296,7 +281,7 @@ end $body$, (publication).id) else ' begin return old; end ' end;
 create or replace function rowbell.capture_end_sql(publication rowbell.published) returns text
 language sql stable
 return concat(
-  case when rowbell.keeps_lastval((publication).relation, (publication).lastval) then format($sql$
+  case when (publication).lastval is not false then format($sql$
     kept := rowbell.lastval_restore(':%s:');$sql$, (publication).id) end,
   case when (select i.wake from rowbell.installation i) = 'notify' then $sql$
     if rowbell.relays_sleep() then

@@ -25,7 +25,7 @@ create or replace function rowbell.cascade_triggers(relation oid, lastval boolea
 returns table (target regclass, is_there boolean, may_create boolean, ddl text)
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 begin
-  if current_setting('server_version_num')::int < 180000 or not rowbell.keeps_lastval(relation, lastval) then
+  if current_setting('server_version_num')::int < 180000 or lastval is false then
     return;
   end if;
   return query

@@ -96,7 +96,7 @@ begin
                          ('~rowbell_truncate', 'after truncate', 'truncate', 32, false, false, false),
                          ('~rowbell_truncate_tree', 'before truncate', 'truncate', 34, false, false, true))
               as v(name, event, op, type, has_old, has_new, only_parents)
-           where (v.op <> 'lastval' or rowbell.keeps_lastval(root, lastval)) and (t.has_children or not v.only_parents)
+           where (v.op <> 'lastval' or lastval is not false) and (t.has_children or not v.only_parents)
           union all
           -- The triggers of open_statements.sql and moved_rows.sql. Dropping one would stop readers, so one that is no
           -- longer needed gets a false condition. PostgreSQL copies the row trigger to each partition.

@@ -132,7 +132,7 @@ end $$;
 --   name         `table` on the wire; NULL: the table's name without its schema
 --   webhook      whether its events may be sent to webhooks; NULL: rowbell.webhook_default()
 --   capture      rows: an event for each row; collection: one for each statement, at a constant cost
---   lastval      whether statements on it preserve lastval(); NULL: if a column takes values from a sequence
+--   lastval      whether statements on it preserve lastval(); the default is true
 -- Readers never wait. Writers wait while triggers are created (see rowbell.lock_gently). If nothing changes, no lock is taken.
 create or replace function rowbell.publish(relation regclass, scope name default null, soft_delete name default null,
   watch name[] default null, key name[] default null, name text default null, webhook boolean default null, capture text default null,

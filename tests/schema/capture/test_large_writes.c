@@ -109,7 +109,7 @@ START_TEST(a_collection_writes_no_temporary_files) {
         sql_int(conn, "select count(*) from pg_trigger where tgrelid = 'big'::regclass and (tgoldtable is not null "
                       "or tgnewtable is not null)"),
         0);
-    ck_assert_int_eq(sql_int(conn, "select count(*) from pg_trigger where tgrelid = 'big'::regclass"), 4);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from pg_trigger where tgrelid = 'big'::regclass"), 5);
     for (size_t i = 0; i < sizeof statements / sizeof *statements; i++) {
         char sql[300];
         fill_in(sql, statements[i], "big");

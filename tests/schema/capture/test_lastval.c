@@ -50,7 +50,7 @@ static PGconn *fresh(void) {
     }
     sql_run(owner, "select rowbell.publish(t::regclass, scope => case when t = 'told.orders' then 'tenant' end) from "
                    "unnest('{told.orders,told.items,told.p,told.noisy}'::text[]) as t;"
-                   "select rowbell.publish('told.named', lastval => true);"
+                   "select rowbell.publish('told.named');"
                    "select rowbell.declare_type('shop.opened', webhook => true)");
     return owner;
 }
@@ -285,7 +285,7 @@ START_TEST(without_its_trigger_an_old_number_is_not_put_back) {
 END_TEST
 
 // It costs something, so it is for tables whose keys are numbers, and where it is asked for.
-START_TEST(tables_without_numbers_keep_it_where_it_is_asked_for) {
+START_TEST(each_table_keeps_it_unless_it_is_told_otherwise) {
     fixture_database();
     PGconn *owner = fixture_connect();
     sql_run(owner,
@@ -296,18 +296,12 @@ START_TEST(tables_without_numbers_keep_it_where_it_is_asked_for) {
         "select string_agg(tgrelid::regclass::text, ' ' order by tgrelid) from pg_trigger where "
         "tgname = '~rowbell'";
     sql_run(owner, "select rowbell.publish(t::regclass) from unnest('{a,b,c,d}'::text[]) t");
-    ck_assert_str_eq(sql_text(owner, kept), "b c d");
-    sql_run(owner, "select rowbell.publish('a', lastval => true), rowbell.publish('b', lastval => false)");
     ck_assert_str_eq(sql_text(owner, kept), "a b c d");
+    sql_run(owner, "select rowbell.publish('b', lastval => false)");
     ck_assert_int_eq(sql_int(owner, "select count(*) from pg_proc where prosrc like '%lastval()%' and proname ~ "
                                     "'^capture_[0-9]+_lastval$'"),
                      3);
     ck_assert_int_eq(sql_int(fixture_admin(), "select count(*) from rowbell.doctor() where problem like '%kept%'"), 0);
-    // A number that comes later.
-    sql_run(owner, "select rowbell.publish('a'); alter table a add n int generated always as identity");
-    ck_assert_str_eq(sql_text(fixture_admin(), "select remedy from rowbell.doctor() where subject = 'public.a'"),
-                     "select rowbell.publish_table('public.a', "
-                     "'{\"key\": [\"id\"], \"name\": \"a\", \"webhook\": true}')");
 }
 END_TEST
 
@@ -421,7 +415,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, any_number_may_be_kept);
     add_long_test(tcase, sessions_have_their_own_and_see_no_other);
     add_long_test(tcase, without_its_trigger_an_old_number_is_not_put_back);
-    add_long_test(tcase, tables_without_numbers_keep_it_where_it_is_asked_for);
+    add_long_test(tcase, each_table_keeps_it_unless_it_is_told_otherwise);
     add_long_test(tcase, a_cascade_into_the_table_of_another_role_keeps_it);
     add_long_test(tcase, sequences_are_unlogged_only_from_the_fixed_minor_versions_on);
     add_long_test(tcase, migrate_changes_the_sequences_beside_a_writer);

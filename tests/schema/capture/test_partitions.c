@@ -166,7 +166,7 @@ START_TEST(what_was_detached_rings_no_more) {
     ck_assert_int_eq(
         sql_int(owner, "select count(*) from pg_trigger where tgname like '~rowbell%' and tgrelid in ('p_2'::regclass, "
                        "'p_3'::regclass, 'child'::regclass)"),
-        _i == 1 ? 0 : 16);
+        _i == 1 ? 0 : 20);
     // Back again, it rings.
     sql_run(owner, "alter table p attach partition p_2 for values from (10) to (20); select rowbell.publish('p', scope "
                    "=> 'tenant');"

@@ -287,11 +287,6 @@ START_TEST(a_publication_does_not_depend_on_its_session) {
     ck_assert_msg(strcmp(publication_of(other), expected) == 0, "read with %s", meanings[_i]);
     sql_run(other, publish);
     ck_assert_msg(strcmp(publication_of(plain), expected) == 0, "published with %s", meanings[_i]);
-    ck_assert_str_eq(
-        sql_text(
-            other,
-            "select concat(rowbell.keeps_lastval('public.n'::regclass, null), rowbell.keeps_lastval('public.word'::regclass, null))"),
-        "tf");
 }
 END_TEST
 
