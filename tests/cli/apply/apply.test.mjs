@@ -101,7 +101,7 @@ subscriptions:
 subscriptions:
   hook: {kind: webhook, url: 'https://b.example', types: [posts.*, people.*], include: name}
   search: {kind: index, target: postgres, types: posts.*}`);
-  assert.match((await p.exits(1, 'apply', '--prune')).error, /mail.*would drop its undelivered jobs/);
+  assert.match((await p.exits(2, 'apply', '--prune')).error, /mail.*would drop its undelivered jobs/);
   assert.equal(stored(p, 'scope'), 'a', 'nothing has changed');
   assert.deepEqual(Object.fromEntries((await p.plan('--prune', '--drop-jobs')).map(step => [step.name, step.effects])), {
     'public.more': ['writes wait while its triggers are created'],
@@ -123,7 +123,7 @@ test('apply: an index changes online, unless it moves', { ...HANG, ...LONG }, as
   const file = keys => `tables: {posts: , users: }\nsubscriptions:\n  search: {kind: index, ${keys}}`;
   const planned = async keys => {
     p.write(file(keys));
-    return (await p.plan('--prune')).map(step => [step.action, ...step.effects]);
+    return (await p.plan('--prune', '--drop-jobs')).map(step => [step.action, ...step.effects]);
   };
   await p.apply(file('target: postgres, types: [posts.*, users.*], max_in_flight: 7'));
   const id = stored(p, 'id', 'search');
@@ -240,7 +240,7 @@ test('apply: a pause, a rotation and jobs survive a change and a rename', { ...H
   await p.exits(0, 'apply');
   assert.equal(stored(p, 'secrets[1], cardinality(secrets)', 'partner'), `plain:${secret('B')}|2`);
   await p.refuses('subscriptions: {partner: {kind: worker, types: posts.*}}', /removes it with its jobs.*prune/);
-  assert.match((await p.exits(1, 'apply', '--prune')).error, /would drop its undelivered jobs/);
+  assert.match((await p.exits(2, 'apply', '--prune')).error, /would drop its undelivered jobs/);
   await p.exits(0, 'apply', '--prune', '--drop-jobs');
   assert.equal(stored(p, 'kind', 'partner'), 'worker');
 });

@@ -125,8 +125,8 @@ START_TEST(a_collection_writes_no_temporary_files) {
     sql_run(admin, "insert into big select * from bare limit 5000; update big set n = 2; "
                    "delete from big; truncate big");
     // As rows again.
-    sql_run(conn, "select rowbell.publish('big', scope => 'tenant'); truncate rowbell.events; insert into big values "
-                  "(1, 4, 1, 'x')");
+    sql_run(conn, "select rowbell.publish('big', scope => 'tenant', capture => 'rows'); truncate rowbell.events;"
+                  "insert into big values (1, 4, 1, 'x')");
     ck_assert_str_eq(sql_text(conn, "select concat_ws(' ', op, key, scope) from rowbell.events"), "create 1 4");
 }
 END_TEST

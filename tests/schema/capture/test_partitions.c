@@ -133,7 +133,7 @@ START_TEST(what_is_not_followed_doctor_names) {
             sql_text(owner,
                      "select string_agg(distinct remedy, '; ' order by remedy) from rowbell.doctor() where problem = "
                      "'partitions changed'"));
-    ck_assert_str_eq(told(owner), "delete - -, delete * -, create * -");
+    ck_assert_str_eq(told(owner), "delete - -, delete * -, create * -, update * -"); // the new ones had no triggers
     ck_assert_str_eq(
         sql_text(
             owner,
@@ -166,7 +166,7 @@ START_TEST(what_was_detached_rings_no_more) {
     ck_assert_int_eq(
         sql_int(owner, "select count(*) from pg_trigger where tgname like '~rowbell%' and tgrelid in ('p_2'::regclass, "
                        "'p_3'::regclass, 'child'::regclass)"),
-        _i == 1 ? 0 : 20);
+        _i == 1 ? 0 : 19);
     // Back again, it rings.
     sql_run(owner, "alter table p attach partition p_2 for values from (10) to (20); select rowbell.publish('p', scope "
                    "=> 'tenant');"

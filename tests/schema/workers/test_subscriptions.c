@@ -97,6 +97,8 @@ START_TEST(an_installation_can_forbid_webhooks_by_default) {
     ck_assert(strstr(rowbell(0, WITH("publish", "posts")), "any role that may subscribe"));
     EXPECT_ERROR(one, "42501", "select rowbell.set_webhook_default(false)");
     sql_run(admin, "select rowbell.set_webhook_default(false); select rowbell.publish('posts')");
+    EXPECT(admin, "t", "select webhook from rowbell.published");
+    rowbell(0, WITH("table", "set", "posts", "--unset", "webhook"));
     EXPECT(admin, "f", "select webhook from rowbell.published");
     ck_assert(strstr(rowbell(0, WITH("publish", "posts")), "never to webhooks"));
     EXPECT_ERROR(one, "42501", "select rowbell.add_worker('x', '{posts.*}', 't')");
