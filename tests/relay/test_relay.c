@@ -244,6 +244,11 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) {
     bool taken = _i >= KINDS;
     PGconn *conn = fresh();
     PGconn *other = fixture_connect();
+    // The claim calls this function when it reads the first event: after its snapshot, before its locks. It is replaced
+    // first, because a pass that has checked its plan just before would not call it.
+    sql_run(fixture_admin(), "create or replace function rowbell.net_is_flagged(fanout_via bigint[]) returns boolean "
+                             "language plpgsql as $$ begin perform pg_advisory_xact_lock_shared(4242); return false; "
+                             "end $$");
     struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){"--poll", "20ms", "--database-url",
                                                                                 fixture_login("rowbell_relay"), NULL});
     daemon_wait_log(daemon, "relay_started", 10000);
@@ -255,11 +260,8 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) {
         sql_run(conn, "insert into posts select i, 'x', null from generate_series(100, 249) i");
         sql_wait(conn, 10000, ALL_FANNED);
     }
-    // The claim calls this function when it reads the first event: after its snapshot, before its locks.
     sql_run(other, "select pg_advisory_lock(4242)");
-    sql_run(fixture_admin(), "create or replace function rowbell.net_is_flagged(fanout_via bigint[]) returns boolean "
-                             "language plpgsql as $$ begin perform pg_advisory_xact_lock_shared(4242); return false; "
-                             "end $$; delete from rowbell.jobs");
+    sql_run(fixture_admin(), "delete from rowbell.jobs");
     sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 3) i");
     sql_wait(fixture_admin(), 10000,
              "select count(*) from pg_stat_activity where application_name = 'rowbell-relay' and wait_event = "
