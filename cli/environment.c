@@ -1,4 +1,4 @@
-// environment set, show, unset, adopt: the mark of a database (schema/jobs/environment.sql).
+// environment set, show, unset, adopt, claim: the mark and the home of a database (schema/jobs/environment.sql).
 #include "cli/environment.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-enum { MARK, PAUSED }; // the columns; only environment_adopt.sql has the second
+enum { MARK }; // the first column of each statement
 
 bool environment_check_mark(struct cli *cli, struct error *ret_error) {
     if (!cli->checks_mark) {
@@ -37,15 +37,19 @@ bool environment_check_mark(struct cli *cli, struct error *ret_error) {
 
 static void print_text(const PGresult *result) {
     const char *mark = db_text(result, 0, MARK);
-    if (!mark) {
-        puts("this database is not marked: any dispatcher may deliver from it, and from its copies");
-        return;
+    int paused = PQfnumber(result, "paused"), error = PQfnumber(result, "error");
+    if (mark) {
+        printf("this database is marked as %s\n", mark);
+    } else {
+        puts("this database is not marked");
     }
-    printf("this database is marked as %s\n", mark);
-    if (PQnfields(result) > PAUSED) {
+    if (paused >= 0) {
         printf("paused: %d (all webhooks, brokers, workers and outside indexes)\n"
                "start Rowbell on this copy with ROWBELL_ENVIRONMENT=%s\n",
-               db_int(result, 0, PAUSED), mark);
+               db_int(result, 0, paused), mark);
+    }
+    if (error >= 0 && db_text(result, 0, error)) {
+        puts(db_text(result, 0, error));
     }
 }
 
@@ -69,11 +73,21 @@ bool run_environment_set(struct cli *cli, struct error *ret_error) {
 }
 
 bool run_environment_show(struct cli *cli, struct error *ret_error) {
-    return run_statement(cli, &sql_environment_show, ret_error);
+    return run_statement(cli, &sql_environment_state, ret_error);
 }
 
 bool run_environment_unset(struct cli *cli, struct error *ret_error) {
     return run_statement(cli, &sql_environment_unset, ret_error);
+}
+
+bool run_environment_claim(struct cli *cli, struct error *ret_error) {
+    if (!run_statement(cli, &sql_environment_claim, ret_error)) {
+        return false;
+    }
+    if (!cli->json) {
+        puts("it is the original now: deliveries go on, with higher versions, and the portal's links have ended");
+    }
+    return true;
 }
 
 bool run_environment_adopt(struct cli *cli, struct error *ret_error) {

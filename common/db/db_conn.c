@@ -383,7 +383,7 @@ static void on_dialed(void *arg, PGconn *pg, const struct error *error) {
     conn_move(conn, STATE_SETTING_UP);
     uv_timer_start(&conn->timer, on_timer, SETUP_TIMEOUT_MS, 0);
     if (db_pipeline_open(&conn->pipeline, pg)) {
-        db_setup_init(&conn->setup, &conn->options, pg);
+        db_setup_init(&conn->setup, &conn->options, pg, db_dial_addresses(conn->dial));
         setup_ask(conn);
     }
 }
@@ -691,6 +691,10 @@ bool db_conn_is_pooled(const struct db_conn *conn) {
 
 bool db_conn_is_starting(const struct db_conn *conn) {
     return !conn->resting && !conn->ever_up && !conn->down_told;
+}
+
+const char *db_conn_addresses(const struct db_conn *conn) {
+    return db_dial_addresses(conn->dial);
 }
 
 uint64_t db_conn_answered_ms(const struct db_conn *conn) {

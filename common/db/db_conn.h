@@ -38,10 +38,11 @@ bool db_conn_lacks_slot(const struct db_conn *conn); // its last try was refused
 bool db_conn_is_read_only(void);    // a conn of this process is down, because the database takes no writes
 const char *db_conn_shortage(void); // a static reason while any conn of this process lacks a slot, else NULL
 bool db_conn_is_up(const struct db_conn *conn);
-bool db_conn_is_pooled(const struct db_conn *conn);       // up, and without settings for the session
-bool db_conn_is_starting(const struct db_conn *conn);     // its first try to connect has not ended
-uint64_t db_conn_answered_ms(const struct db_conn *conn); // clock_ms of the last answer; 0 before the first
-int db_conn_backend_pid(const struct db_conn *conn);      // 0 when down
+bool db_conn_is_pooled(const struct db_conn *conn);        // up, and without settings for the session
+bool db_conn_is_starting(const struct db_conn *conn);      // its first try to connect has not ended
+const char *db_conn_addresses(const struct db_conn *conn); // while it is up; see db_target_addresses
+uint64_t db_conn_answered_ms(const struct db_conn *conn);  // clock_ms of the last answer; 0 before the first
+int db_conn_backend_pid(const struct db_conn *conn);       // 0 when down
 // In later turns of the loop batches in flight get ERROR_CANCELLED, then on_closed (may be NULL) is called, when the
 // memory is gone; their args must live until then. on_up, on_down and on_notify are not called any more. Once only.
 // NULL conn is allowed: on_closed is called at once.

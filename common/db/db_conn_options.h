@@ -31,9 +31,10 @@ struct db_conn_options {
     unsigned idle_session_timeout_ms; // 0: none. No effect behind a pooler
     unsigned keepalive_ms;            // a trivial query after this idle time; 0: 3 s
     const char *const *channels;      // to LISTEN on, NULL-terminated; static; may be NULL
-    // Runs in each new session before on_up; may be NULL. Its SQLSTATE_NOT_ADMITTED is ERROR_USAGE.
+    // Runs in each new session before on_up; may be NULL. If it returns a text, the session ends with that
+    // text as ERROR_USAGE and SQLSTATE_NOT_ADMITTED.
     const struct db_statement *admission;
-    const char *admission_value; // its one parameter; keeps
+    const char *admission_value; // its first parameter, before db_conn_addresses; keeps
     void *arg;
     // Each may be NULL. on_up after every (re)connect, before any batch is accepted from elsewhere.
     void (*on_up)(void *arg, struct db_conn *conn);

@@ -143,6 +143,10 @@ const char *db_dial_place(const struct db_dial *dial) {
     return db_target_place(dial->target);
 }
 
+const char *db_dial_addresses(const struct db_dial *dial) {
+    return db_target_addresses(dial->target);
+}
+
 struct db_dial *db_dial_new(uv_loop_t *loop, const struct db_dial_options *options) {
     struct db_dial *dial = memory_alloc(sizeof *dial);
     dial->options = *options;

@@ -20,6 +20,7 @@ struct db_dial *db_dial_new(uv_loop_t *loop, const struct db_dial_options *optio
 void db_dial_start(struct db_dial *dial);
 void db_dial_go_on(struct db_dial *dial, uint64_t waited_ms); // the place that done gave fell silent: try the rest
 const char *db_dial_place(const struct db_dial *dial);        // a URL of only that place; a view
+const char *db_dial_addresses(const struct db_dial *dial);    // see db_target_addresses
 void db_dial_cancel(struct db_dial *dial);                    // done is not called any more
 void db_dial_close(struct db_dial *dial, void (*on_closed)(void *arg), void *arg);
 

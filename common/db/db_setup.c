@@ -14,6 +14,7 @@
 // A pooler that passes both keeps our LISTEN, advisory locks and two rowbell.* variables on its backends, but no
 // setting that affects the application. Dispatchers end such a backend if it holds their locks and is idle for 10 s.
 #include "common/db/db_setup.h"
+#include "common/db/db_row.h"
 #include "common/db/db_server.h"
 #include "common/db/db_session.h"
 #include "common/db/db_url.h"
@@ -65,7 +66,7 @@ static void session_ask(struct db_setup *setup, struct db_batch *batch) {
     }
     if (setup->options->admission) {
         setup->admission = (struct db_statement){NULL, setup->options->admission->sql};
-        db_batch_add(batch, &setup->admission, 1, &setup->options->admission_value);
+        db_batch_add(batch, &setup->admission, DB_VALUES(setup->options->admission_value, setup->addresses));
     }
 }
 
@@ -174,11 +175,13 @@ enum db_setup_next db_setup_answer(struct db_setup *setup, const struct db_reply
     }
     if (error) {
         *ret_error = *error;
-        if (strcmp(error->sqlstate, SQLSTATE_NOT_ADMITTED) == 0) {
-            ret_error->code = ERROR_USAGE;
-        } else {
-            error_wrap(ret_error, "set the session up");
-        }
+        error_wrap(ret_error, "set the session up");
+        return DB_SETUP_FAILED;
+    }
+    const char *refusal = setup->options->admission ? db_text(reply->results[reply->count - 1], 0, 0) : NULL;
+    if (refusal) {
+        error_set(ret_error, ERROR_USAGE, "%s", refusal);
+        memcpy(ret_error->sqlstate, SQLSTATE_NOT_ADMITTED, sizeof SQLSTATE_NOT_ADMITTED);
         return DB_SETUP_FAILED;
     }
     return DB_SETUP_DONE;
@@ -194,8 +197,8 @@ enum db_setup_next db_setup_witnessed(struct db_setup *setup, int pid, struct er
 
 // ---- life cycle
 
-void db_setup_init(struct db_setup *setup, const struct db_conn_options *options, PGconn *pg) {
-    *setup = (struct db_setup){.options = options, .pg = pg, .stage = SETUP_LOOK};
+void db_setup_init(struct db_setup *setup, const struct db_conn_options *options, PGconn *pg, const char *addresses) {
+    *setup = (struct db_setup){.options = options, .pg = pg, .addresses = addresses, .stage = SETUP_LOOK};
 }
 
 void db_setup_close(struct db_setup *setup) {

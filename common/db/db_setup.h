@@ -27,6 +27,7 @@ struct db_setup {
 
     const struct db_conn_options *options;
     PGconn *pg;
+    const char *addresses;
     enum { SETUP_LOOK, SETUP_SESSION } stage;
     int witnesses;                                             // that have answered
     char *settings_sql;                                        // owned
@@ -36,8 +37,8 @@ struct db_setup {
     struct buffer listens[DB_SETUP_MAX_CHANNELS];
 };
 
-// Keeps options and pg. The first question is for the connection itself.
-void db_setup_init(struct db_setup *setup, const struct db_conn_options *options, PGconn *pg);
+// Keeps its arguments. The first question is for the connection itself.
+void db_setup_init(struct db_setup *setup, const struct db_conn_options *options, PGconn *pg, const char *addresses);
 const char *db_setup_version_sql(const struct db_setup *setup); // for schema_version_check, as this login may ask
 void db_setup_close(struct db_setup *setup);                    // leaves it zeroed; allowed on a zeroed one
 // Adds the next question to the batch, which must be sent before the next call.

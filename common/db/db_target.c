@@ -4,6 +4,7 @@
 #include "common/base/memory.h"
 #include "common/base/random.h"
 #include "common/base/rotation.h"
+#include "common/db/db_array.h"
 #include "common/db/db_url.h"
 #include "common/net/dead_addresses.h"
 #include <arpa/inet.h>
@@ -41,7 +42,7 @@ struct db_target {
     enum { PASS_ONLY, PASS_STANDBYS, PASS_ANY } pass; // prefer-standby goes through the hosts twice
     bool shuffles, ended;
     uint64_t timeout_ms;
-    struct buffer place;
+    struct buffer place, addresses;
 };
 
 struct db_target *db_target_new(const char *url, enum db_target_owner owner) {
@@ -61,6 +62,7 @@ static void round_free(struct db_target *target) {
     free(target->hosts);
     PQconninfoFree(target->defaults);
     buffer_free(&target->place);
+    buffer_free(&target->addresses);
     *target = (struct db_target){.owner = target->owner,
                                  .followed_url = target->followed_url,
                                  .options = target->options,
@@ -196,6 +198,24 @@ static bool hosts_read(struct db_target *target) {
     return true;
 }
 
+static void addresses_write(struct db_target *target) {
+    const char *database = *parameter(target, "dbname") ? parameter(target, "dbname") : parameter(target, "user");
+    struct buffer one = {0};
+    db_array_begin(&target->addresses);
+    for (const struct host *host = target->hosts; host < target->hosts + target->host_count; host++) {
+        buffer_clear(&one);
+        buffer_format(&one, "%s:%s/%s", *host->name ? host->name : host->address, *host->port ? host->port : "5432",
+                      database);
+        db_array_text(&target->addresses, one.bytes);
+    }
+    db_array_end(&target->addresses);
+    buffer_free(&one);
+}
+
+const char *db_target_addresses(const struct db_target *target) {
+    return target->addresses.bytes;
+}
+
 void db_target_begin(struct db_target *target) {
     round_free(target);
     target->ended = true;
@@ -211,6 +231,7 @@ void db_target_begin(struct db_target *target) {
     target->shuffles = strcmp(parameter(target, "load_balance_hosts"), "random") == 0;
     target->pass = strcmp(parameter(target, "target_session_attrs"), "prefer-standby") == 0 ? PASS_STANDBYS : PASS_ONLY;
     target->ended = !timeout_read(target) || !replication_is_off(target) || !hosts_read(target);
+    addresses_write(target);
 }
 
 // Open connections stay, so another name would put one process into two databases. The name is also what a URL that was

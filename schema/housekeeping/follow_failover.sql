@@ -3,11 +3,20 @@
 -- The new primary cannot know what it has missed. But each event passes a relay, which remembers how far the WAL had
 -- come. So follow_database records the failover, each relay calls failover_report, and failover_announce concludes.
 
+-- A failover or restore can lose commits that receivers already have, with versions above those of future events. So
+-- this raises the event sequence and queues rebuilds of the external indexes, whose number it returns. rowbell.search
+-- has lost the same commits as the tables.
+create or replace function rowbell.outrun_lost_commits() returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.raise_seq();
+  return (select count(*) from rowbell.subscriptions s cross join lateral rowbell.queue_walks(s)
+           where s.kind = 'index' and s.settings ->> 'target' <> 'postgres');
+end $$;
+
 -- INTERNAL for dispatcher.
--- A failover or restore can lose commits that search engines have already indexed, with versions above those of future
--- events. So if the timeline or system identifier has changed, this raises the event sequence and queues rebuilds of
--- the external indexes. (rowbell.search lost the same commits as the tables.) Returns the number of rebuilds. All of it
--- is one transaction, so it may be called or killed at any time. It also follows the new OIDs of restored tables,
+-- Calls outrun_lost_commits if the timeline or system identifier has changed, and returns the number of rebuilds. All
+-- of it is one transaction, so it may be called or killed at any time. It also follows the new OIDs of restored tables,
 -- and mends the sequences of lastval(). `settled` is that of rowbell.published_follow_changed.
 create or replace function rowbell.follow_database(inout settled bigint[], out rebuilds bigint)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -28,7 +37,7 @@ begin
     rebuilds := 0;
     return;
   end if;
-  perform rowbell.raise_seq();
+  rebuilds := rowbell.outrun_lost_commits();
   -- Inserts are counted by each server for itself, and a former primary may return with its old count.
   update rowbell.growth g
      set sampled_at = now(), inserted = pg_stat_get_tuples_inserted(to_regclass('rowbell.' || g.name));
@@ -40,8 +49,6 @@ begin
     values (former.timeline, coalesce((rowbell.wal_replayed()).committed_at,
                                       (select max(h.sampled_at) from rowbell.history h)));
   end if;
-  select count(*) into rebuilds from rowbell.subscriptions s cross join lateral rowbell.queue_walks(s)
-   where s.kind = 'index' and s.settings ->> 'target' <> 'postgres';
 end $$;
 
 -- Returns how many timelines have begun since this one, or NULL if the server does not number them.

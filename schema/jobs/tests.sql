@@ -83,7 +83,7 @@ begin
              row_number() over (partition by s.owner, s.customer order by k.lease_until is null, k.event_seq) as turn
         from rowbell.endpoint_tests k
        cross join lateral (select * from rowbell.subscriptions x where x.id = k.subscription_id limit 1) s
-       where s.kind = any (kinds)),
+       where s.kind = any (kinds) and not (select rowbell.is_copy())),
     claimed as (
       update rowbell.endpoint_tests t set lease_until = now() + interval '1 minute'
        where t.event_seq = any (array(

@@ -1,12 +1,6 @@
 -- The checks of rowbell.doctor for a logical subscriber. A subscriber copies either only the application's tables, or
 -- Rowbell's tables too, to take over later.
 
--- True if this database copies Rowbell's tables from another. Its events then arrive with the rows.
-create or replace function rowbell.is_logical_copy() returns boolean
-language sql stable
-return exists (select from pg_subscription_rel r join pg_class c on c.oid = r.srrelid
-                where c.relnamespace = 'rowbell'::regnamespace);
-
 -- Returns doctor's findings about logical replication. For a copy of Rowbell's tables, it reports the copy itself,
 -- tables that are not fully copied, and running relays and dispatchers. For another subscriber, it reports published
 -- tables whose replicated changes are not captured.

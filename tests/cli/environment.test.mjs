@@ -64,9 +64,10 @@ test('environment: a restored dump calls no customer, before and after it is ado
 test('environment: a running dispatcher keeps others from marking or adopting its database', { ...HANG, ...LONG }, async t => {
   const site = await shop(t), unnamed = await dispatcher(t, site);
   await dispatcher(t, site, 'production');
+  assert.equal(site.sql('select rowbell.environment_mark()'), '');
   assert.throws(() => site.sh('rowbell environment set production'), /a dispatcher runs without/);
   unnamed.stop();
-  await until('the mark is set', async () => (await start(site, 'rowbell environment set production').ended)[0] === 0);
+  await until('the other dispatcher has set the mark', () => site.sql('select rowbell.environment_mark()') === 'production');
   site.sh('rowbell environment set PRODUCTION');
   assert.throws(() => site.sh('rowbell environment adopt staging'), /may be the original/);
   assert.throws(() => site.sh('rowbell environment unset staging'), /not as "staging"/);

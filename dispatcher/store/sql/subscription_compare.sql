@@ -13,6 +13,7 @@
   from rowbell.subscriptions s
   left join lateral (select * from rowbell.subscription_state t where t.subscription_id = s.id limit 1) h on true
  where s.kind = any(@kinds::text[]) and s.id % :SHARD_COUNT = any (@shards::int[])
+   and not ((select rowbell.is_copy()) and rowbell.leaves_database(s.kind, s.settings))
    -- The subqueries hide the size of the arrays, so the planner always hashes them.
    and ((s.id, s.xmin::text) not in (select k.id, coalesce(k.version, '')
                                        from unnest((select @known_ids::int[]), (select @known_versions::text[]))
