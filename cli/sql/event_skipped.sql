@@ -49,6 +49,7 @@ select s.name as subscription, s.kind, r.reason, r.inferred, r.detail, s.custome
        (6, c.verdict in ('false', 'null'), 'condition', true, format('%s is %s', s.condition, c.verdict)),
        (7, c.skip_reason is not null, 'ddl', true,
            concat(c.ddl, ', and ', case c.skip_reason when 'option' then 'it has the option skip_ddl'
+                                                      when 'quiet' then 'only pages and indexes learn of that'
                                                       when 'columns' then 'it includes only other columns'
                                                       else 'its template needs a row' end)),
        (8, c.via is not null, 'coalesced', true, format('it got event %s of the same subject instead', c.via)),

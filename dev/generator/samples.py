@@ -77,6 +77,8 @@ CALLS = (
     "capture_key_sql(tags.relation, tags.key, 'r')",
     "capture_keyless_sql(users)",
     "capture_moved_sql(users)",
+    "capture_queries_sql(users, 'update')",
+    "capture_unusual_sql()",
     "capture_name_sql(users.relation)",
     "capture_needs_sql(tags)",
     "capture_overlap_sql(stock, 'create')",

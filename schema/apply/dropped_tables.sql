@@ -56,7 +56,7 @@ begin
    where p.id = published_id and exists (select from rowbell.dropped_tables(caller) d where d.id = published_id);
   if found and not rowbell.is_rehearsal() then
     begin
-      execute format('drop function if exists %s', rowbell.capture_functions(published_id));
+      perform rowbell.capture_drop(published_id);
     exception when dependent_objects_still_exist then
       null;   -- a detached partition still has the triggers, and doctor names it
     end;

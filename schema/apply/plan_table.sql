@@ -114,7 +114,7 @@ begin
     select from rowbell.publish_triggers(was.id, wanted.relation,
                                          rowbell.capture_mode(wanted.capture, wanted.include), wanted.lastval) t
      where not t.is_there   -- rowbell.plan_table_unchanged has the auxiliary triggers
-       and (t.name !~ '^~rowbell_(begin|moves)' or was.id is null or changes <> '{}'));
+       and (t.name !~ '^~rowbell($|_begin|_moves|_late)' or was.id is null or changes <> '{}'));
   if was.id is null or changes <> '{}' then
     return;
   elsif locks then
@@ -221,7 +221,7 @@ begin
 
   perform rowbell.publish_check_table(class), rowbell.publish_check_options(wanted),
           rowbell.publish_check_columns(wanted), rowbell.publish_check_key(wanted),
-          rowbell.publish_check_net(wanted);
+          rowbell.publish_check_net(wanted), rowbell.publish_check_hypertable(wanted);
   -- With prune, the name may be free by then.
   perform rowbell.publish_check_name(step.caller, was, wanted) where is_owner and prune is not true;
   perform rowbell.plan_refuse(format('it is published with %s, and the file gives %s. Declare these options, or apply '

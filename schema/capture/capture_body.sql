@@ -229,14 +229,21 @@ begin
     rowbell.capture_type_id(publication, event_op), event_op, rowbell.published_subject(publication)));
 end $$;
 
--- Writes the statement that records nothing if the trigger's table is no part of the publication. The published table
--- is recognized by its name. A partition, a child or a renamed table needs a lookup.
+-- Writes the statements that record no rows if the trigger's table is no part of the publication, or if the write is
+-- skipped. The published table is recognized by its name. A partition, a child or a renamed table needs a lookup.
 create or replace function rowbell.capture_stranger_sql(publication rowbell.published) returns text
 language sql stable
 return format($sql$
     exit recording when not (rowbell.capture_is_ours(%s, %s) and (tg_table_name, tg_table_schema) = (%s)
-                             or rowbell.capture_covers(%1$s, tg_relid));$sql$,
-  (publication).id, rowbell.capture_type_id(publication, 'create'), rowbell.capture_name_sql((publication).relation));
+                             or rowbell.capture_covers(%1$s, tg_relid));
+    if %4$s then
+      if rowbell.capture_skips(%1$s, tg_relid, tg_when) then
+        found := tg_when = 'AFTER';
+        exit recording;
+      end if;
+    end if;$sql$,
+  (publication).id, rowbell.capture_type_id(publication, 'create'), rowbell.capture_name_sql((publication).relation),
+  rowbell.capture_unusual_sql());
 
 -- Writes the statements that record one event for the whole collection, in all of its scopes. They handle TRUNCATE, and
 -- for a table that is captured as a collection, every kind of statement (see publish_triggers).
@@ -310,7 +317,7 @@ begin
   return rowbell.fill($sql${label}
   <<changes>> begin
   if tg_relid <> rowbell.capture_expected({id}, {create type}, {table}, {needs})
-     or current_setting('rowbell.capture', true) = 'collection'{or accompanied} then{stranger}{overlap}
+     or {unusual}{or accompanied} then{stranger}{overlap}
     if {check} is null then{adapt}
     exit changes;{collection}{journal}
     end if;
@@ -322,6 +329,7 @@ begin
     'create type', rowbell.capture_type_id(given, 'create')::text,
     'table', rowbell.capture_name_sql(given.relation),
     'needs', rowbell.capture_needs_sql(given),
+    'unusual', rowbell.capture_unusual_sql(),
     'or accompanied', case when includes then ' or accompanied' end,
     'stranger', rowbell.capture_stranger_sql(given),
     'overlap', case when includes then rowbell.capture_overlap_sql(given, event_op) end,

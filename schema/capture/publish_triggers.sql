@@ -29,6 +29,40 @@ begin
 end $$;
 
 -- INTERNAL for everybody. Public functions call it with their caller's rights.
+-- Returns the `chunk_schema` of a hypertable, whether it `is_compressed`, and the `version` of TimescaleDB. Returns NULL
+-- for any other table.
+create or replace function rowbell.hypertable_of(relation oid) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  version constant text := (select e.extversion from pg_extension e where e.extname = 'timescaledb');
+  facts   jsonb;
+begin
+  if version is not null then   -- else anybody may own these schemas
+    execute format($sql$
+      select jsonb_build_object('chunk_schema', h.associated_schema_name, 'is_compressed', v.compression_enabled)
+        from %s h join %s v on (v.hypertable_schema, v.hypertable_name) = (h.schema_name, h.table_name)
+       where array[h.schema_name, h.table_name]::text[] = $1$sql$,
+      to_regclass('_timescaledb_catalog.hypertable'), to_regclass('timescaledb_information.hypertables'))
+      into facts using (pg_identify_object_as_address('pg_class'::regclass, relation, 0)).object_names;
+  end if;
+  return facts || jsonb_build_object('version', version);
+end $$;
+
+-- Returns a text for each table of a tree, which changes when its capture triggers are switched or made again. It is
+-- `off` while one of them is missing or disabled.
+create or replace function rowbell.trigger_versions(root oid) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
+begin
+  return (select jsonb_object_agg(r, (
+                   select case count(*) when 4 then concat(sum(g.xmin::text::bigint), min(g.tgenabled::text),
+                                                           max(g.tgenabled::text)) else 'off' end
+                     from pg_trigger g
+                    where g.tgrelid = r and g.tgenabled in ('O', 'A')
+                      and g.tgname in ('~rowbell_insert', '~rowbell_update', '~rowbell_delete', '~rowbell_truncate')))
+            from rowbell.publish_relations(root) as r);
+end $$;
+
+-- INTERNAL for everybody. Public functions call it with their caller's rights.
 -- Returns the argument `capture` of publish_triggers: collection, rows, or values for rows with included columns.
 create or replace function rowbell.capture_mode(capture text, include name[]) returns text
 language sql immutable
@@ -37,6 +71,8 @@ return case when capture = 'rows' and cardinality(include) > 0 then 'values' els
 -- INTERNAL for everybody. Public functions call it with their caller's rights.
 -- Lists the capture triggers that a table, its partitions and its children need, and whether each exists in the right
 -- form. A disabled trigger counts as missing, except while DDL is followed: following must not undo DISABLE TRIGGER.
+-- The last rows have no name. They make the triggers fire also with session_replication_role = replica, which CREATE
+-- TRIGGER cannot ask for. TimescaleDB refuses that, and so does PostgreSQL for the partition of another owner.
 --
 -- If a trigger names a transition table, PostgreSQL stores every changed row, and fails for rows of foreign tables. So
 -- tables that are captured as a collection or have a foreign descendant (`blind`) use no transition tables: the
@@ -48,6 +84,8 @@ set plan_cache_mode = force_generic_plan set jit = off as $$
 declare
   partitioned constant boolean := rowbell.is_partitioned(root);
   tag         constant bigint := rowbell.version_tag(published_id, 'update');
+  owner       constant oid := (select c.relowner from pg_class c
+                                where c.oid = root and rowbell.hypertable_of(root) is null);
 begin
   return query
   with recursive over_foreign as (
@@ -59,8 +97,9 @@ begin
                     where i.inhparent = r and (select c.relnamespace::regnamespace::text <> :CHUNK_SCHEMA
                                                  from pg_class c where c.oid = i.inhrelid)) as has_children,
            capture = 'collection' or r in (select o.oid from over_foreign o) as blind
-      from rowbell.publish_relations(root) as r)
-  select t.oid::regclass, w.name,
+      from rowbell.publish_relations(root) as r),
+  wanted (target, name, is_row, is_there, ddl) as (
+  select t.oid::regclass, w.name, w.type & 1 = 1,
          exists (select from pg_trigger g
                   where g.tgrelid = t.oid and g.tgname = w.name
                     and (g.tgenabled in ('O', 'A') or rowbell.is_following())
@@ -98,9 +137,9 @@ begin
               as v(name, event, op, type, has_old, has_new, only_parents)
            where (v.op <> 'lastval' or lastval is not false) and (t.has_children or not v.only_parents)
           union all
-          -- The triggers of open_statements.sql and moved_rows.sql. Dropping one would stop readers, so one that is no
-          -- longer needed gets a false condition. PostgreSQL copies the row trigger to each partition.
-          -- The id keeps its name apart from that of an attached table's own trigger.
+          -- The triggers of open_statements.sql, moved_rows.sql and late_partitions.sql. Dropping one would stop readers,
+          -- so one that is no longer needed gets a false condition. PostgreSQL copies the row triggers to each partition.
+          -- The id keeps their names apart from those of an attached table's own triggers.
           select v.name::name, v.event, v.function, v.argument, v.type, v.has_rows and n.needed,
                  v.has_rows and n.needed, coalesce(v.condition, case when not n.needed then 'false' end)
             from (values ('~rowbell_begin', 'before insert or update or delete',
@@ -110,11 +149,27 @@ begin
                           partitioned and rowbell.is_partitioned(t.oid)),
                          (concat('~rowbell_moves_', published_id), 'after delete', 'capture_moves', tag, 9, false,
                           format('rowbell.row_may_move(%1$L) and rowbell.row_left(%1$L, old.tableoid)', tag),
+                          partitioned and t.oid = root),
+                         (concat('~rowbell_late_', published_id), 'after insert or update or delete', 'capture_late',
+                          case when t.blind then 0 else tag end, 29, false,
+                          case when not t.blind then format(
+                            'rowbell.row_is_late(%L) and not rowbell.lastval_share(rowbell.lastval_kept())', tag) end,
                           partitioned and t.oid = root))
               as v(name, event, function, argument, type, has_rows, condition, applies)
            cross join lateral (select v.applies and not t.blind as needed) n
            where n.needed or exists (select from pg_trigger g
-                                      where g.tgrelid = t.oid and g.tgname = v.name::name and g.tgparentid = 0)) w;
+                                      where g.tgrelid = t.oid and g.tgname = v.name::name and g.tgparentid = 0)) w)
+  select w.target, w.name, w.is_there, w.ddl from wanted w
+  union all
+  select w.target, null, false,
+         format('alter table %s%s %s', case when not w.is_row then 'only ' end, w.target,
+                string_agg(format('enable always trigger %I', w.name), ', '))
+    from wanted w
+   where (not w.is_there
+          or (select g.tgenabled = 'O' from pg_trigger g where g.tgrelid = w.target and g.tgname = w.name))
+     and (select bool_and((select pg_has_role(owner, c.relowner, 'usage') from pg_class c where c.oid = r))
+            from unnest(case when w.is_row then array(select t.oid from targets t) else array[w.target::oid] end) as r)
+   group by w.target, w.is_row;
 end $$;
 
 -- True if the role owns the table, is a member of its owner, or is a superuser. The snapshot may predate a change of
@@ -133,7 +188,8 @@ end $$;
 -- INTERNAL for everybody. It checks its caller's rights itself.
 -- Grants EXECUTE on a table's capture functions to the caller, or revokes it if `lend` is false. Creating a trigger
 -- needs this right; firing it does not. So the caller has it while publish makes the triggers. The owner of the
--- functions and the roles of capture_copiers always have it.
+-- functions and the roles of capture_copiers always have it. The end of the loan also notes the new triggers, so that
+-- nobody takes them for triggers that were switched off and on (publish/shapes.sql).
 create or replace function rowbell.publish_lend_as(
   published_id int, lend boolean, ticket text default rowbell.caller_ticket())
 returns void
@@ -150,4 +206,7 @@ begin
                         else 'revoke execute on function %s from %I' end,
                    rowbell.capture_functions(published_id), caller);
   end if;
+  update rowbell.published o set shape = o.shape || jsonb_build_object('triggers', rowbell.trigger_versions(p.relation))
+    from rowbell.published_tables() p
+   where not lend and o.id = published_id and p.id = published_id and rowbell.owns(caller, p.relation);
 end $$;

@@ -80,7 +80,7 @@ declare
 begin
   select t.* into p from rowbell.published_tables() t where t.id = any (ids) and t.relation = published_of.relation;
   if not found and ids <> '{}' then
-    select t.* into p from rowbell.published_tables() t cross join lateral rowbell.published_candidates(t) c
+    select t.* into p from rowbell.published_tables() t join rowbell.published o on o.id = t.id cross join lateral rowbell.published_candidates(o) c
      where t.id = any (ids) and t.relation is null and c.relation = published_of.relation order by c.known desc, t.id limit 1;
     if found then
       p.relation := published_of.relation;

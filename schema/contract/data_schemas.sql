@@ -102,6 +102,9 @@ return case type
   when 'rowbell.tracking.problem' then rowbell.schema_object(
     '{"type": {"type": "string"}, "problem": {"type": "string", "examples": ["stopped"]},
       "reason": {"type": "string"}}')
+  when 'rowbell.capture.problem' then rowbell.schema_object(
+    '{"table": {"type": "string"}, "problem": {"type": "string", "examples": ["disabled"]},
+      "reason": {"type": "string"}}')
   when 'rowbell.test' then rowbell.schema_object(
     '{"test": {"type": "boolean", "const": true}, "subscription": {"type": "string"}}')
   when 'rowbell.backfill.done' then rowbell.schema_object(

@@ -23,6 +23,7 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   former rowbell.installation;
 begin
+  perform rowbell.quiet_writes_alert();
   settled := rowbell.published_follow_changed(settled);
   -- Only migrate makes a sequence unlogged again: after an update of PostgreSQL, a standby may still be older.
   perform rowbell.lastval_mend(h.holder, h.damaged)

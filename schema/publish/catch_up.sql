@@ -177,8 +177,10 @@ declare
   moved_id    int;
   publication rowbell.published;
 begin
-  perform rowbell.published_catch_up(t) from rowbell.published_tables() t
-    where t.id = any (ids) and t.relation is not null;
+  for moved_id in select o.id from rowbell.published o where o.id = any (ids) for no key update skip locked loop
+    perform rowbell.published_parts_tell(t), rowbell.published_catch_up(t) from rowbell.published_tables() t
+      where t.id = moved_id and t.relation is not null;
+  end loop;
   for moved_id in select t.id from rowbell.published_tables() t
                    where t.id = any (ids) and rowbell.published_has_moved(t) loop
     exit when room = 0 or not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0);
@@ -186,7 +188,7 @@ begin
     select * into publication from rowbell.published_tables() t where t.id = moved_id and t.relation is not null;
     continue when not found;
     begin
-      perform rowbell.published_parts_tell(publication);
+      perform rowbell.published_parts_tell(publication);   -- the loop above may have skipped it
       if publication.function_oid is null or not rowbell.capture_is_current(publication)
          or rowbell.capture_lacks_copier(publication) then
         perform rowbell.capture_create(publication);

@@ -1,10 +1,11 @@
 -- Publishes a table again when the application's DDL has changed it.
 
--- Returns the options that follow_ddl keeps as they were given. A migration often gives a name to another column in
--- its next statement. A dropped soft-delete column is not kept, so that events go on naming their rows.
+-- Returns the options with which a table is published again unasked. Its columns stay as they were given, because a
+-- migration often gives a name to another column in its next statement. A dropped soft-delete column is not kept, so
+-- that events go on naming their rows.
 create or replace function rowbell.followed_options(publication rowbell.published) returns jsonb
 language sql stable
-return jsonb_build_object(
+return rowbell.published_settings(publication) - 'lost' || jsonb_build_object(
   'key', (publication).key, 'scope', (publication).scope, 'subscope', coalesce((publication).subscope, '{}'),
   'watch', (publication).watch,
   'soft_delete', case when rowbell.published_settings(publication) ->> 'soft_delete' is not null
@@ -13,7 +14,7 @@ return jsonb_build_object(
                      from unnest((publication).include, (publication).sources) as c (name, source)));
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
--- Returns the caller's publications that cover these relations, with the current column names. `lost` lists dropped
+-- Returns the caller's publications that cover these relations, with their followed_options. `lost` lists dropped
 -- columns, and `gone` former partitions and children. Also records events for rewritten tables and for attached and
 -- detached partitions, of any owner.
 create or replace function rowbell.published_now_as(
@@ -22,7 +23,7 @@ returns setof jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
 declare
-  caller      constant name := rowbell.caller_of(ticket, 'rowbell.published_now');
+  caller      constant name := rowbell.caller_of(ticket);
   changed     constant text[] := relations::text[];
   above       constant oid[] := array(
     with recursive above as (
@@ -49,32 +50,12 @@ begin
     perform rowbell.published_parts_tell(publication);
     perform rowbell.published_catch_up(publication);
     continue when not rowbell.owns(caller, publication.relation);
-    return next rowbell.published_settings(publication)
-                || jsonb_build_object('relation', publication.relation::oid::text, 'gone', gone,
-                                      'include', rowbell.published_include(publication, as_given => true))
-                || case when rowbell.is_following() then rowbell.followed_options(publication) else '{}' end;
+    return next rowbell.followed_options(publication) || jsonb_build_object(
+      'relation', publication.relation::oid::text, 'gone', gone,
+      'lost', rowbell.published_settings(publication) -> 'lost');
   end loop;
   perform rowbell.lastval_put(kept);
 end $$;
-
--- INTERNAL for everybody. Public functions call it with their caller's rights.
--- Returns the rows of published_now_as. It runs as the caller.
-create or replace function rowbell.published_now_json(relations oid[]) returns setof jsonb
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-begin
-  return query select * from rowbell.published_now_as(relations);
-end $$;
-
--- INTERNAL for everybody. It only passes its arguments on, with the caller's rights.
--- Returns the publications of published_now_json, with columns instead of JSON.
-create or replace function rowbell.published_now(relations oid[])
-returns table (relation oid, name text, key name[], scope name, soft_delete name, watch name[], webhook boolean,
-               capture text, lastval boolean, lost name[], gone oid[], subscope name[])
-language sql set search_path = pg_catalog, pg_temp as $$
-  select r.* from rowbell.published_now_json(relations) as n
-   cross join jsonb_to_record(n) as r(
-     relation oid, name text, key name[], scope name, soft_delete name, watch name[], webhook boolean,
-     capture text, lastval boolean, lost name[], gone oid[], subscope name[]) $$;
 
 -- INTERNAL for everybody. The event triggers of follow_ddl call it as the role that alters a table.
 -- Follows the application's migrations: renamed tables and columns, dropped columns, attached and detached partitions.
@@ -93,7 +74,7 @@ begin
   perform set_config('rowbell.following', 'on', true);   -- see publish_triggers
   for publication in
       select r.*, n - '{relation,lost,gone}'::text[] as options
-        from rowbell.published_now_json(relations) n
+        from rowbell.published_now_as(relations) n
        cross join jsonb_to_record(n) as r (relation oid, scope name, lost name[], gone oid[]) loop
     if exists (select from rowbell.publish_relations(publication.relation) r join pg_trigger g on g.tgrelid = r
                 where g.tgrelid = any (relations) and starts_with(g.tgname, '~rowbell')
@@ -117,7 +98,7 @@ begin
     for target in
         select g.tgrelid::regclass as relation, g.tgname from pg_trigger g join pg_proc f on f.oid = g.tgfoid
          where g.tgrelid = any (publication.gone)
-           and f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '^capture_([0-9]+_|moves$)' loop
+           and f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '^capture_([0-9]+_|moves$|late$)' loop
       begin
         execute format('drop trigger %I on %s', target.tgname, target.relation);
       exception when others then
@@ -137,7 +118,8 @@ declare
                                        and c.schema_name is distinct from 'pg_temp');
 begin
   -- With --no-roles, a role may have no access to the schema. Such a role has published nothing.
-  if relations <> '{}' and has_schema_privilege('rowbell', 'usage') then
+  if relations <> '{}' and has_schema_privilege('rowbell', 'usage')
+     and current_setting('rowbell.following', true) is distinct from 'triggers' then
     perform rowbell.follow_tables(relations);
   end if;
 exception when others then

@@ -110,7 +110,7 @@ end $$;
 create or replace function rowbell.publish_or_set(relation regclass, options jsonb) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  is_new constant boolean := rowbell.published_present(relation) is null;
+  is_new constant boolean := rowbell.published_present_as(relation) -> 'is_captured' is distinct from 'true';
 begin
   return case when not rowbell.publish_table(relation, options) then 'unchanged'
               when is_new then 'published' else 'changed' end;

@@ -72,8 +72,10 @@ declare
   lastval   boolean;
   capture   text;
   lock_timeout constant text := current_setting('lock_timeout');
+  following constant text := coalesce(current_setting('rowbell.following', true), '');
   published record;
   missing   text[];
+  alters    text[];
   ddl       text;
 begin
   options := options || jsonb_build_object('capture', coalesce(options ->> 'capture', 'rows'));
@@ -85,8 +87,8 @@ begin
     return false;
   end if;
   -- Lock all tables that need new triggers first, in the weakest sufficient mode, so that later steps rarely wait.
-  -- PostgreSQL copies the row trigger to each partition.
-  perform rowbell.lock_gently(array(select unnest(case when t.name = '~rowbell_moves_' || published.id
+  -- PostgreSQL copies the row triggers to each partition.
+  perform rowbell.lock_gently(array(select unnest(case when t.target = relation and rowbell.is_partitioned(relation)
                                                        then array(select rowbell.publish_relations(relation))
                                                        else array[t.target::oid] end)
                                       from rowbell.publish_triggers(published.id, relation, capture, lastval) as t
@@ -95,14 +97,22 @@ begin
                                            where not t.is_there and t.may_create), 'share row exclusive');
   perform set_config('lock_timeout', '1s', true);
   published := rowbell.publish_as(relation, options, dry_run => false);
-  missing := array(select t.ddl from rowbell.publish_triggers(published.id, relation, capture, lastval) as t where not t.is_there);
-  if missing <> '{}' then
-    perform rowbell.publish_lend_as(published.id, true);
+  select coalesce(array_agg(t.ddl) filter (where t.name is not null), '{}'), coalesce(array_agg(t.ddl) filter (where t.name is null), '{}')
+    into missing, alters from rowbell.publish_triggers(published.id, relation, capture, lastval) as t where not t.is_there;
+  if missing || alters <> '{}' then
+    perform rowbell.publish_lend_as(published.id, true), set_config('rowbell.following', 'triggers', true);
     foreach ddl in array missing loop
       execute ddl;
     end loop;
-    perform rowbell.publish_lend_as(published.id, false);
-    perform rowbell.publish_warn_foreign(relation);
+    begin
+      foreach ddl in array alters loop
+        execute ddl;
+      end loop;
+    exception when object_in_use then
+      null;   -- the caller's transaction has deferred checks on the table; a dispatcher or the next publish alters it
+    end;
+    perform rowbell.publish_lend_as(published.id, false), set_config('rowbell.following', following, true);
+    perform rowbell.publish_warn_foreign(relation) where missing <> '{}';
   end if;
   perform rowbell.publish_cascades(relation, lastval);
   perform set_config('lock_timeout', lock_timeout, true);   -- the setting would outlive the function

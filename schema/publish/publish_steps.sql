@@ -48,7 +48,7 @@ begin
       (select p.webhook from rowbell.published p where p.name = wanted.name and p.tenant is not null limit 1),
       wanted.webhook);
   end if;
-  perform rowbell.publish_check_options(wanted);
+  perform rowbell.publish_check_options(wanted), rowbell.publish_check_hypertable(wanted);
   if rowbell.is_following() then   -- its options may name former and lost columns
     perform rowbell.publish_check_key(rowbell.published_to_capture(wanted, rowbell.table_columns(wanted.relation)));
   else

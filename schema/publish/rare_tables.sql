@@ -70,25 +70,29 @@ begin
   having bool_and(not pg_index_column_has_property(i.indexrelid, 1, 'orderable'));
 end $$;
 
--- Warns of what makes no events in a hypertable of TimescaleDB. Refuses one whose chunks capture would not recognize.
-create or replace function rowbell.publish_check_hypertable(relation regclass) returns void
+-- Returns why the rows of a hypertable cannot be captured, or NULL.
+create or replace function rowbell.hypertable_fault(publication rowbell.published) returns text
+language sql stable
+return (select case when string_to_array(substring(h ->> 'version', '^[0-9.]*[0-9]'), '.')::int[] < '{2, 26, 4}'
+                      then format('TimescaleDB %s hands wrong rows to triggers, which 2.26.4 mends', h ->> 'version')
+                    when h -> 'is_compressed' = 'true'
+                      then 'TimescaleDB shows no deleted rows to triggers while the columnstore (compression) is on' end
+          from rowbell.hypertable_of((publication).relation) as h where (publication).capture = 'rows');
+
+-- Refuses a hypertable that cannot be captured with these options, or whose chunks capture would not recognize.
+create or replace function rowbell.publish_check_hypertable(wanted rowbell.published) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  chunk_schema name;
+  chunk_schema constant text := rowbell.hypertable_of(wanted.relation) ->> 'chunk_schema';
 begin
-  if exists (select from pg_extension e where e.extname = 'timescaledb') then   -- else anybody may own that schema
-    execute format('select h.associated_schema_name from %s h, pg_identify_object($1, $2, 0) o '
-                   'where (quote_ident(h.schema_name), quote_ident(h.table_name)) = (o.schema, o.name)',
-                   to_regclass('_timescaledb_catalog.hypertable'))
-      into chunk_schema using 'pg_class'::regclass, relation;
-  end if;
   if chunk_schema <> :CHUNK_SCHEMA then
     raise exception 'rowbell.publish: hypertable % keeps its chunks in schema %, and not in %',
-      relation, quote_ident(chunk_schema), :CHUNK_SCHEMA
+      wanted.relation, quote_ident(chunk_schema), :CHUNK_SCHEMA
       using errcode = 'feature_not_supported', hint = 'Create it without associated_schema_name.';
-  elsif chunk_schema is not null then
-    raise warning 'rowbell.publish: table % is a hypertable: drop_chunks, retention policies and statements that name '
-                  'a chunk make no events', relation;
+  elsif chunk_schema is not null and rowbell.hypertable_fault(wanted) is not null then
+    raise exception 'rowbell.publish: the rows of hypertable % cannot be captured: %. '
+                    'Change that, or give it the option capture: collection',
+      wanted.relation, rowbell.hypertable_fault(wanted) using errcode = 'feature_not_supported';
   end if;
 end $$;
 
@@ -101,7 +105,11 @@ begin
   if was.id is not null then
     return;
   end if;
-  perform rowbell.publish_warn_framework(wanted.relation), rowbell.publish_check_hypertable(wanted.relation);
+  perform rowbell.publish_warn_framework(wanted.relation);
+  if rowbell.hypertable_of(wanted.relation) is not null then
+    raise warning 'rowbell.publish: table % is a hypertable: drop_chunks, retention policies and statements that name '
+                  'a chunk make no events', wanted.relation;
+  end if;
   for drawback in select * from rowbell.table_drawbacks(wanted) loop
     raise warning 'rowbell.publish: table %: %. Run: %', drawback.relation, drawback.detail, drawback.sql;
   end loop;

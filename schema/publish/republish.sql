@@ -1,5 +1,5 @@
--- Publishes a table that is published already, or that takes the name of a dropped one. The first keeps all options
--- that the caller does not name. The second may have other columns, so it keeps only the limits on access.
+-- Publishes a table that is published already, or that takes the name of a dropped one. Both keep the options
+-- that the caller does not name. The second may have other columns, so it loses those that name a missing one.
 
 -- Returns the publication of this name that has lost its table. Its `relation` is set to `heir`, the table that takes
 -- over the name. Its id is NULL if there is no such publication.
@@ -52,11 +52,6 @@ begin
   end if;
   if arguments ->> 'webhook' is null and not was.webhook and rowbell.webhook_default() then
     kept := kept || jsonb_build_object('webhook', false);
-  end if;
-  if kept <> '{}' and warns then
-    raise warning 'rowbell.publish: table % keeps %, because access widens only on request: '
-                  'see rowbell table set, or rowbell.set_published',
-      was.relation, kept;
   end if;
   return arguments || kept;
 end $$;
@@ -145,12 +140,47 @@ begin
   end if;
 end $$;
 
--- INTERNAL for everybody. Public functions call it with their caller's rights.
--- Returns the options of one of the caller's tables as in published_now_json, or NULL if it is not published.
-create or replace function rowbell.published_present(relation regclass) returns jsonb
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+-- Returns the options of an earlier table that suit the table which has taken its place. publish_keep_access adds the
+-- limits on access.
+create or replace function rowbell.published_legacy(earlier rowbell.published) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  options jsonb := rowbell.published_settings(earlier) - '{scope,subscope,schema_scope,webhook,lost}'::text[];
 begin
-  return (select n from rowbell.published_now_json(array[relation::oid]) n where (n ->> 'relation')::oid = relation);
+  if array_position(rowbell.table_columns(earlier.relation), options ->> 'soft_delete') is null then
+    options := options - 'soft_delete';
+  end if;
+  begin
+    earlier.key := rowbell.call_texts(options, 'key');
+    perform rowbell.publish_check_key(earlier);
+  exception when invalid_column_reference or not_null_violation then
+    earlier.key := '{}';
+  end;
+  return options - case when earlier.key = '{}' then 'key' else '' end;
+end $$;
+
+-- INTERNAL for everybody. It checks its caller's rights itself.
+-- Returns the options that one of the caller's tables keeps, with the current column names. `lost` lists dropped
+-- columns. `is_captured` is false if they are those of a table that it replaces, whose published name may be `name`.
+-- Returns NULL if there is none either.
+create or replace function rowbell.published_present_as(
+  relation regclass, name text default null, ticket text default rowbell.caller_ticket())
+returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  caller constant name := rowbell.caller_of(ticket);
+  was    rowbell.published := rowbell.published_of(relation);
+begin
+  if not rowbell.owns(caller, relation) then
+    return null;
+  elsif exists (select from rowbell.published_tables() t where t.id = was.id and t.relation is not null) then
+    return rowbell.published_settings(was)
+           || jsonb_build_object('include', rowbell.published_include(was, as_given => true), 'is_captured', true);
+  elsif was.id is null then
+    was := rowbell.published_abandoned(
+      coalesce(name, (select c.relname from pg_class c where c.oid = published_present_as.relation)), relation);
+  end if;
+  return case when was.id is not null then rowbell.published_legacy(was) || '{"is_captured": false}' end;
 end $$;
 
 -- INTERNAL for everybody. Public functions call it with their caller's rights.
@@ -158,17 +188,18 @@ end $$;
 create or replace function rowbell.publish_changes(relation regclass, changes jsonb) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  present jsonb := rowbell.published_present(relation);
+  present jsonb := rowbell.published_present_as(relation, changes ->> 'name');
   changed boolean;
 begin
   if present is not null
      and exists (select from jsonb_each(changes) c where c.value <> coalesce(present -> c.key, 'null')) then
     -- Take only the publication lock. Without it, we could undo a concurrent change.
     perform rowbell.lock_gently('{}', 'share row exclusive');
-    present := rowbell.published_present(relation);
+    present := rowbell.published_present_as(relation, changes ->> 'name');
   end if;
-  if present is null then
-    return rowbell.publish_exactly(relation, changes);
+  present := present - case when present -> 'net' = 'true' then 'net' else '' end;   -- the default, wherever it can be
+  if present -> 'is_captured' is distinct from 'true' then
+    return rowbell.publish_exactly(relation, jsonb_strip_nulls(coalesce(present, '{}') - 'is_captured') || changes);
   end if;
   -- One kind of scope replaces the other. Each default is spelled out where publish_keep_access would keep a limit.
   if changes -> 'scope' = 'null' or changes -> 'schema_scope' = 'true' and not changes ? 'scope' then
@@ -181,7 +212,7 @@ begin
   changed := rowbell.publish_exactly(
     relation,
     jsonb_build_object('webhook', rowbell.webhook_default(), 'subscope', '[]'::jsonb, 'schema_scope', false)
-      || jsonb_strip_nulls(present - '{relation,lost,gone}'::text[] || changes));
+      || jsonb_strip_nulls(present - '{is_captured,lost}'::text[] || changes));
   if present ->> 'lost' is not null then
     raise warning 'rowbell: table % is now captured without its column %',
       relation, array_to_string(rowbell.call_texts(present, 'lost'), ', ');
@@ -197,7 +228,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   perform rowbell.publish_check_json('rowbell.set_published', changes);
   perform rowbell.lock_gently('{}', 'share row exclusive');
-  if rowbell.published_present(relation) is null then
+  if rowbell.published_present_as(relation) -> 'is_captured' is distinct from 'true' then
     raise exception 'rowbell.set_published: % is not a published table of %', relation, quote_ident(current_user)
       using errcode = 'undefined_object',
         hint = 'Only its owner may change it. '

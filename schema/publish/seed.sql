@@ -54,6 +54,7 @@ insert into rowbell.event_types (type, description, webhook)
     ('rowbell.failover', 'The database failed over, and receivers may have events of lost commits', true),
     ('rowbell.objects.skipped', 'Rows were changed in bulk, and have no object events', true),
     ('rowbell.tracking.problem', 'A tracked type has stopped, or may miss changes', true),
+    ('rowbell.capture.problem', 'Changes of a table make no events, or were written quietly', true),
     ('rowbell.backfill.read', 'An existing row, for the subscription that asked for a backfill', false),
     ('rowbell.backfill.done', 'A backfill has delivered the rows of a table', false),
     ('rowbell.test', 'A test, for the endpoint whose customer asked for it', false)

@@ -7,11 +7,15 @@
 --                       is left out.
 --   storage             by table of the tree. It changes when ALTER TABLE rewrites the rows. VACUUM FULL, CLUSTER and
 --                       TRUNCATE keep the OID of a TOAST table, so they change it only for a table that has none.
+--   triggers            see rowbell.trigger_versions
+--   owner               of the table, by name
 create or replace function rowbell.published_shape(publication rowbell.published) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return jsonb_build_object(
     'relation', publication.relation::oid,
+    'triggers', rowbell.trigger_versions(publication.relation),
+    'owner', (select pg_get_userbyid(c.relowner) from pg_class c where c.oid = publication.relation),
     'function', to_regprocedure(format('rowbell.capture_%s_insert()', publication.id))::oid,
     'columns', (select coalesce(jsonb_object_agg(a.attname, (
                          select jsonb_build_object(
@@ -70,7 +74,9 @@ begin
         join pg_trigger g on g.tgrelid = a.attrelid and g.tgname = '~rowbell_truncate'
        where a.attrelid = publication.relation and a.attnum > 0 and a.attacl is null and age(a.xmin) < age(g.xmin)
          and a.attgenerated in ('', 's'));
-  elsif publication.shape -> 'relation' <> shape -> 'relation' then
+  elsif publication.shape -> 'relation' <> shape -> 'relation'
+        or exists (select from jsonb_each(shape -> 'triggers') t
+                    where t.value <> '"off"' and t.value <> publication.shape -> 'triggers' -> t.key) then
     return null;
   end if;
   replaced := replaced || array(

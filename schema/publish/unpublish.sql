@@ -29,7 +29,7 @@ begin
   if published_id is not null then
     delete from rowbell.published p where p.id = published_id returning p.name into table_name;
     perform rowbell.objects_warn(pg_get_userbyid(c.relowner), table_name) from pg_class c where c.oid = relation;
-    execute format('drop function if exists %s', rowbell.capture_functions(published_id));
+    perform rowbell.capture_drop(published_id);
   end if;
   insert into rowbell.unpublished (relation_schema, relation_name, number, catalog)
     select n.nspname, c.relname, c.oid::bigint, rowbell.catalog_id()
@@ -67,9 +67,9 @@ begin
     from pg_trigger g join pg_proc f on f.oid = g.tgfoid
    where not g.tgisinternal and g.tgparentid = 0 and f.pronamespace = 'rowbell'::regnamespace
      and (f.proname ~ format('^capture_%s(_|$)', found_id)
-          or f.proname = 'capture_moves'
+          or f.proname in ('capture_moves', 'capture_late')
              and g.tgargs = convert_to(rowbell.version_tag(found_id, 'update')::text, 'UTF8') || decode('00', 'hex')
-          or f.proname ~ '^capture_([0-9]+|moves)(_|$)'
+          or f.proname ~ '^capture_([0-9]+|moves|late)(_|$)'
              and g.tgrelid in (select r from rowbell.publish_relations(relation) as r));
   -- Dropping a trigger stops readers, too. Each partition has a copy of the row trigger, even if it has no other.
   targets := targets || array(select r from rowbell.publish_relations(relation) as r

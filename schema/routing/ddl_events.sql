@@ -1,5 +1,5 @@
--- Who skips a DDL event: the collection event of a migration, a TRUNCATE or a change of partitions. It asks a receiver
--- to read the table again, and says nothing about any row. rowbell.rewrites lists these events.
+-- Who skips a DDL event: the collection event of a migration, a TRUNCATE, a change of partitions or a quiet write. It
+-- asks a receiver to read the table again, and says nothing about any row. rowbell.rewrites lists them.
 --
 -- Other collection events stand for writes. Nothing here skips them: a subscription that needs a row gets a poisoned
 -- job. verdicts.sql has the rule for conditions, and rowbell.doctor_copies reports what a receiver has missed.
@@ -15,6 +15,7 @@ end $$;
 -- INTERNAL for relay, operator.
 -- Returns the pairs of a subscription and an event in which the subscription skips the event. The arrays have an
 -- element for each pair. The reasons are:
+--   quiet     the write was quiet, and it is a webhook, a broker or a worker
 --   option    it has skip_ddl
 --   columns   it is a webhook with values, and neither its columns nor the addresses of rows have changed
 --   template  its template needs a row
@@ -29,14 +30,15 @@ declare
 begin
   for subscription_id, seq, reason, template in
       select s.id, k.seq,
-             case when s.settings @> '{"skip_ddl": true}' then 'option'
+             case when w.is_quiet and s.kind in ('webhook', 'broker', 'worker') then 'quiet'
+                  when s.settings @> '{"skip_ddl": true}' then 'option'
                   when s.kind = 'webhook' and not (s.settings -> 'include' ?| w.columns or w.address && w.columns)
                     then 'columns' end,
              case when s.settings ?| '{body,bodies}' then rowbell.template_own(s.settings, w.type) end
         from (select u.seq, array_agg(u.id) as ids from unnest(ids, seqs) as u (id, seq) group by u.seq) k
        -- `offset 0` keeps these lookups by key, and computes their columns once.
        cross join lateral (
-         select r.columns,
+         select r.columns, r.quiet_writer is not null as is_quiet,
                 (select rowbell.published_address(p) from rowbell.published p where p.id = r.published_id) as address,
                 (select t.type from rowbell.event_types t
                   where t.id = (select e.type_id from rowbell.events e where e.seq = k.seq)) as type

@@ -27,11 +27,13 @@ begin
    where p.relation is not null or h not in (select c.relation from rowbell.published_candidates(p) c)
   union all
   select 'rows changed without events', p.relation,
-         case when s.rewritten then 'the table was rewritten or made again, or a column has other values' else 'an index has its former columns' end,
+         case when s.rewritten then 'the table was rewritten or made again, its triggers were off, or a column has other values'
+              else coalesce('partitions came or went: ' || s.parts, 'an index has its former columns') end,
          rowbell.publish_command(p)
     from rowbell.published_tables() p cross join rowbell.published_shape(p) as n (shape)
-   cross join lateral (select rowbell.shape_rewrites(p, n.shape) is distinct from '{}' offset 0) as s (rewritten)
-   where p.relation is not null and (s.rewritten or exists (select from rowbell.shape_stale_indexes(p, n.shape)))
+   cross join lateral (select rowbell.shape_rewrites(p, n.shape) is distinct from '{}',
+                              (select string_agg(c.name, ', ' order by c.name) from rowbell.published_parts_changed(p) c) offset 0) as s (rewritten, parts)
+   where p.relation is not null and (s.rewritten or s.parts is not null or exists (select from rowbell.shape_stale_indexes(p, n.shape)))
   union all
   select 'scope is not its schema', p.relation, format('its events still go to the scope %L', p.tenant), rowbell.publish_command(p)
     from rowbell.published_tables() p join pg_class c on c.oid = p.relation join pg_namespace n on n.oid = c.relnamespace where n.nspname <> p.tenant
@@ -44,33 +46,35 @@ begin
               when t.target = p.relation then 'a trigger is missing, disabled or of an earlier version' else 'written directly, its changes are missed' end,
          rowbell.publish_command(p)
     from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
-   where p.relation is not null and not t.is_there and t.name !~ '^~rowbell($|_begin|_moves)'
+   where p.relation is not null and not t.is_there and t.name !~ '^~rowbell($|_begin|_moves|_late)'
+     and (t.target = p.relation or t.target = any (rowbell.published_bare_parts(p)) or rowbell.trigger_versions(t.target) ->> t.target::oid::text <> 'off')
   union all
-  select 'some statements are captured in part', p.relation,
-         'a trigger is missing or disabled: a MERGE that moves a row to another partition may make no event, '
-         'and a row that one statement changes twice may get wrong versions', rowbell.publish_command(p)
+  select 'some statements are captured in part', p.relation, m.detail, rowbell.publish_command(p)
     from rowbell.published_tables() p
-   where p.relation is not null and (p.include is not null or rowbell.is_partitioned(p.relation))
-     and (select bool_and(t.name ~ '^~rowbell_(begin|moves)')
-            from rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t where not t.is_there)
+   cross join lateral (
+     select concat_ws('; ',
+              case when bool_or(t.name ~ '^~rowbell_(begin|moves)' and t.target = p.relation) then 'a trigger is missing or disabled: a MERGE that moves a row '
+                'to another partition may make no event, and a row that one statement changes twice may get wrong versions' end,
+              case when bool_or(t.name ~ '^~rowbell_late') then 'a write into a new partition makes no event' end,
+              case when bool_or(t.name is not null and t.target <> p.relation) then 'a partition lacks triggers: written directly, it is slower, and a TRUNCATE makes no event' end,
+              case when bool_and(t.name is null) then 'a write with session_replication_role = replica makes no event' end)
+       from rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
+      where not t.is_there and t.name is distinct from '~rowbell'
+     having bool_or(t.name !~ '^~rowbell_(begin|moves|late)' and t.target = p.relation) is not true) as m (detail)
+   where p.relation is not null and m.detail <> '' and rowbell.published_bare_parts(p) = '{}'
   union all
   select 'lastval() is not kept', t.target, 'a trigger is missing, disabled or of an earlier version: lastval() is an error after a write, also for drivers',
          rowbell.publish_command(p)
     from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
    where p.relation is not null and not t.is_there and t.name = '~rowbell'
-  union all
-  select 'partitions changed', p.relation,
-         concat_ws('; ', 'came: ' || string_agg(c.name, ', ' order by c.name) filter (where c.op = 'create'),
-                         'gone: ' || string_agg(c.name, ', ' order by c.name) filter (where c.op = 'delete')) || ': subscribers were not told of their rows',
-         rowbell.publish_command(p)
-    from rowbell.published_tables() p cross join rowbell.published_parts_changed(p) c group by p.*, p.relation
+     and rowbell.trigger_versions(t.target) ->> t.target::oid::text <> 'off'
   union all
   select 'captured as it was', p.relation,
          'a captured column has another type or has returned, or the table has another name, or a dump was restored, or an upgrade was interrupted', rowbell.publish_command(p)
     from rowbell.published_tables() p
    where p.relation is not null and (p.function_oid is null or not rowbell.capture_is_current(p))
      and not exists (select from rowbell.published_columns(p) c where c.was is distinct from c.now)
-     and not exists (select from rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t where t.target = p.relation and not t.is_there)
+     and not exists (select from rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t where t.target = p.relation and not t.is_there and t.name is not null)
   union all
   -- The function remembers how its table was published.
   select 'not published', r.relation::regclass, 'it has the triggers of ' || coalesce(n.name, 'a table') || ', but rowbell.published was not restored',
@@ -116,6 +120,11 @@ begin
   union all
   select * from rowbell.doctor_rare_tables()
   union all
+  select 'hypertable is not safe', 'table', p.relation::text, rowbell.hypertable_fault(p),
+         rowbell.remedy_of(sql => format('select rowbell.set_published(%L, %L)', p.relation, o.options), relation => p.relation, options => o.options)
+    from rowbell.published_tables() p, jsonb_build_object('capture', 'collection') as o (options)
+   where exists (select from pg_extension e where e.extname = 'timescaledb') and rowbell.hypertable_fault(p) is not null
+  union all
   select 'table is in Citus', 'table', rowbell.published_subject(p), 'Citus keeps its rows in shards',
          rowbell.remedy_of(sql => format('select rowbell.unpublish(%L)', p.relation), deletes => p.id)
     from rowbell.published_tables() p where exists (select from rowbell.citus_tables(array[p.relation::oid]))
@@ -136,7 +145,7 @@ begin
          rowbell.remedy_of(sql => format('drop trigger %I on %s', g.tgname, g.tgrelid::regclass))
     from pg_trigger g join pg_proc f on f.oid = g.tgfoid
    where f.pronamespace = 'rowbell'::regnamespace and starts_with(f.proname, 'capture_') and not g.tgisinternal
-     and case when f.proname = 'capture_moves' and g.tgparentid = 0   -- its argument is a rowbell.version_tag
+     and case when f.proname in ('capture_moves', 'capture_late') and g.tgparentid = 0   -- its argument is a rowbell.version_tag
               then (substring(encode(g.tgargs, 'escape'), '^[0-9]{1,18}')::bigint / 4)::text else split_part(f.proname, '_', 2) end
          in (select p.id::text from rowbell.published p cross join rowbell.published_candidates(p))
      and g.tgrelid not in (select r from rowbell.published p cross join rowbell.published_candidates(p) c
@@ -168,12 +177,12 @@ begin
    where exists (select from pg_event_trigger e where e.evtname = 'rowbell_follow_ddl')
      and not exists (select from pg_event_trigger e where e.evtname = 'rowbell_follow_drop')
   union all
-  select 'role writes without triggers', null, case when s.setrole = 0 then '(all)' else s.setrole::regrole::text end, 'session_replication_role = replica',
-         rowbell.remedy_of(sql => format('alter %s reset session_replication_role', case when s.setrole = 0 then format('database %I', current_database())
+  select 'role writes quietly', null, case when s.setrole = 0 then '(all)' else s.setrole::regrole::text end, 'rowbell.capture = off',
+         rowbell.remedy_of(sql => format('alter %s reset rowbell.capture', case when s.setrole = 0 then format('database %I', current_database())
            else format('role %s', s.setrole::regrole) || case when s.setdatabase <> 0 then format(' in database %I', current_database()) else '' end end))
     from pg_db_role_setting s
    where s.setdatabase in (0, (select d.oid from pg_database d where d.datname = current_database()))
-     and 'session_replication_role=replica' = any (s.setconfig)
+     and 'rowbell.capture=off' = any (s.setconfig)
   union all
   select 'prepared transactions may fail', null, 'wake', 'max_prepared_transactions is ' || current_setting('max_prepared_transactions')
          || ' and writers may NOTIFY', rowbell.remedy_of(sql => 'select rowbell.set_wake(''poll'')')

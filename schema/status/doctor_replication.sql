@@ -32,6 +32,6 @@ begin atomic
          'logical replication fires no triggers: its changes are not captured',
          rowbell.remedy_of(sql => format('select rowbell.unpublish(%L)', p.relation))
     from rowbell.published_tables() p
-   where not rowbell.is_logical_copy() and exists (select from pg_subscription_rel)
-     and exists (select from rowbell.publish_relations(p.relation) t join pg_subscription_rel r on r.srrelid = t);
+   where exists (select from pg_subscription_rel)
+     and rowbell.is_replicated(array(select rowbell.publish_relations(p.relation)));
 end;

@@ -240,7 +240,7 @@ static const struct {
      "table was replaced: public.t"},
     {COPY "alter table t set schema attic; alter table copy rename to t", "select", "table was replaced: public.t"},
     {COPY "drop table t; alter table copy rename to t", "select", "not captured: public.t"},
-    {"alter table t disable trigger user", "select", "not captured: public.t; lastval() is not kept: public.t"},
+    {"alter table t disable trigger user", "select", "not captured: public.t"},
 };
 
 START_TEST(pages_catch_up_after_changes_were_missed) {

@@ -118,12 +118,11 @@ START_TEST(what_is_not_followed_doctor_names) {
     sql_run(owner, "drop table p_3; alter table p attach partition filled for values from (40) to (50); alter table "
                    "child no inherit base");
     ck_assert_str_eq(told(owner), "");
-    ck_assert_str_eq(sql_text(owner, "select string_agg(concat_ws(' ', subject, detail), '; ' order by subject) from "
-                                     "rowbell.doctor() where problem = "
-                                     "'partitions changed'"),
-                     "public.base gone: public.child: subscribers were not told of their rows; public.p came: "
-                     "public.filled; gone: public.p_2, "
-                     "public.p_3, public.p_31: subscribers were not told of their rows");
+    ck_assert_str_eq(
+        sql_text(owner, "select string_agg(concat_ws(' ', subject, detail), '; ' order by subject) from "
+                        "rowbell.doctor() where problem = "
+                        "'rows changed without events'"),
+        "public.base partitions came or went: public.child; public.p partitions came or went: public.filled, public.p_2, public.p_3, public.p_31");
     // A partition that takes the place of another one, under its name.
     sql_run(owner,
             "alter table p_1 rename to old_1; create table p_1 (like old_1 including all); insert into p_1 values (2, "
@@ -132,8 +131,8 @@ START_TEST(what_is_not_followed_doctor_names) {
     sql_run(owner,
             sql_text(owner,
                      "select string_agg(distinct remedy, '; ' order by remedy) from rowbell.doctor() where problem = "
-                     "'partitions changed'"));
-    ck_assert_str_eq(told(owner), "delete - -, delete * -, create * -, update * -"); // the new ones had no triggers
+                     "'rows changed without events'"));
+    ck_assert_str_eq(told(owner), "delete - -, delete * -, create * -");
     ck_assert_str_eq(
         sql_text(
             owner,
@@ -205,7 +204,8 @@ START_TEST(a_detachment_that_is_broken_off) {
     sql_run(reader, "commit");
     sql_run(owner, "insert into p_2 values (14, 'a', 1); truncate p_2");
     ck_assert_str_eq(told(owner), "");
-    ck_assert_int_eq(sql_int(owner, "select count(*) from rowbell.doctor() where problem = 'partitions changed'"), 1);
+    ck_assert_int_eq(
+        sql_int(owner, "select count(*) from rowbell.doctor() where problem = 'rows changed without events'"), 1);
     sql_run(owner, "insert into p_1 values (4, 'a', 0); alter table p detach partition p_2 finalize");
     ck_assert_str_eq(told(owner), "create a 4, delete * -");
     ck_assert_str_eq(problems(owner), "none");
@@ -252,11 +252,11 @@ START_TEST(a_partition_of_another_owner) {
     sql_run(owner, "revoke usage on schema rowbell from public");
     sql_run(other, "drop table p_1");
     ck_assert_str_eq(told(owner), "");
-    ck_assert_str_eq(problems(owner), "partitions changed public.p");
+    ck_assert_str_eq(problems(owner), "rows changed without events public.p");
     // A caller cannot cause a false event.
     sql_run(owner, "grant usage on schema rowbell to public; select rowbell.publish('p', scope => 'tenant')");
     told(owner);
-    sql_run(other, "select from rowbell.published_now(array(select oid from pg_class))");
+    sql_run(other, "select from rowbell.published_now_as(array(select oid from pg_class))");
     ck_assert_str_eq(told(owner), "");
     PQfinish(other);
 }

@@ -316,7 +316,7 @@ START_TEST(following_ddl_leaves_disabled_triggers_disabled) {
     sql_run(conn, "alter table t disable trigger user; insert into t values (1); alter table t rename note to memo");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events"), 0);
     sql_run(conn, "alter table t enable trigger user; update t set memo = 'a'");
-    ck_assert_str_eq(sql_text(conn, "select string_agg(op, ' ') from rowbell.events"), "update");
+    ck_assert_str_eq(sql_text(conn, "select string_agg(subject, ' ' order by seq) from rowbell.events"), "t t/1");
 
     // The other triggers are still followed, and a change of the parent does not enable those of a child.
     sql_run(
@@ -324,7 +324,7 @@ START_TEST(following_ddl_leaves_disabled_triggers_disabled) {
         "alter table t disable trigger \"~rowbell_truncate\"; alter table t rename memo to text; update t set text = 'b';"
         "create table child () inherits (t); alter table child disable trigger user; alter table t add other int;"
         "insert into child values (2)");
-    ck_assert_str_eq(sql_text(conn, "select string_agg(op, ' ') from rowbell.events"), "update update");
+    ck_assert_str_eq(sql_text(conn, "select string_agg(subject, ' ' order by seq) from rowbell.events"), "t t/1 t/1");
 }
 END_TEST
 

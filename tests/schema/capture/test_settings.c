@@ -37,7 +37,6 @@ static const struct {
     {"rowbell.capture", "nonsense", NULL},
     {"rowbell.lastval", ":1:nonsense", NULL},
     {"search_path", "evil, pg_catalog", NULL},
-    {"session_replication_role", "local", NULL},
     {"temp_tablespaces", "nowhere", NULL},
     {"TimeZone", "Asia/Kathmandu", NULL},
     {"timezone_abbreviations", "India", NULL},
@@ -47,7 +46,6 @@ static const struct {
     {"session_preload_libraries", NULL, "a library that is missing refuses the login"},
     {"output_plugin_libraries", NULL, "only logical decoding reads it"},
     {"default_transaction_read_only", NULL, "nothing is written"},
-    {"session_replication_role=replica", NULL, "triggers are off: docs/events/capture.md"},
     {"transaction_read_only", NULL, "of one transaction"},
     {"transaction_deferrable", NULL, "of one transaction"},
     {"transaction_isolation", NULL, "of one transaction"},
@@ -382,29 +380,27 @@ START_TEST(nothing_of_ours_changes_a_setting) {
 END_TEST
 
 // The one setting that loses events; its other values do not.
-START_TEST(doctor_names_who_writes_without_triggers) {
+START_TEST(doctor_names_who_writes_quietly) {
     static const char *const found = "select coalesce(string_agg(subject || ': ' || remedy, '; '), 'none') from "
-                                     "rowbell.doctor() where problem = 'role writes without triggers'";
+                                     "rowbell.doctor() where problem = 'role writes quietly'";
     fixture_database();
     PGconn *admin = fixture_admin();
     const char *database = sql_text(admin, "select current_database()");
     PGconn *login = PQconnectdb(fixture_login("rowbell_record"));
     char sql[300], expected[400];
-    snprintf(sql, sizeof sql, "alter role %s in database %s set session_replication_role = local", PQuser(login),
-             database);
+    snprintf(sql, sizeof sql, "alter role %s in database %s set rowbell.capture = collection", PQuser(login), database);
     sql_run(admin, sql);
     ck_assert_str_eq(sql_text(admin, found), "none");
-    snprintf(sql, sizeof sql, "alter role %s in database %s set session_replication_role = replica", PQuser(login),
-             database);
+    snprintf(sql, sizeof sql, "alter role %s in database %s set rowbell.capture = off", PQuser(login), database);
     sql_run(admin, sql);
-    snprintf(sql, sizeof sql, "alter role %s in database %s reset session_replication_role", PQuser(login), database);
+    snprintf(sql, sizeof sql, "alter role %s in database %s reset rowbell.capture", PQuser(login), database);
     snprintf(expected, sizeof expected, "%s: %s", PQuser(login), sql);
     ck_assert_str_eq(sql_text(admin, found), expected);
     sql_run(admin, sql);
     ck_assert_str_eq(sql_text(admin, found), "none");
-    snprintf(sql, sizeof sql, "alter database %s set session_replication_role = replica", database);
+    snprintf(sql, sizeof sql, "alter database %s set rowbell.capture = off", database);
     sql_run(admin, sql);
-    snprintf(sql, sizeof sql, "alter database %s reset session_replication_role", database);
+    snprintf(sql, sizeof sql, "alter database %s reset rowbell.capture", database);
     snprintf(expected, sizeof expected, "(all): %s", sql);
     ck_assert_str_eq(sql_text(admin, found), expected);
     sql_run(admin, sql);
@@ -422,7 +418,7 @@ static void add_tests(Suite *suite) {
                         (int)(sizeof meanings / sizeof *meanings));
     tcase_add_test(tcase, no_body_depends_on_how_strings_are_read);
     tcase_add_test(tcase, nothing_of_ours_changes_a_setting);
-    tcase_add_test(tcase, doctor_names_who_writes_without_triggers);
+    tcase_add_test(tcase, doctor_names_who_writes_quietly);
 }
 
 int main(void) {

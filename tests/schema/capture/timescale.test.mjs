@@ -45,6 +45,17 @@ test('timescale: a hypertable stays captured while it gets chunks', TIMESCALE, a
 
       hypertable('elsewhere', `, associated_schema_name => 'chunks'`);
       assert.match(rowbell(1, ['publish', 'elsewhere']), /keeps its chunks in schema chunks/);
+
+      if (sql('show timescaledb.license') === 'timescale') { // the Apache edition has no columnstore
+        hypertable('compressed');
+        sql('alter table compressed set (timescaledb.compress)');
+        assert.match(rowbell(1, ['plan', '--file', '-'], '{"tables": {"compressed": {}}}'), /columnstore.*capture: collection/);
+        rowbell(0, ['publish', 'compressed', '--capture', 'collection']);
+      }
+      const asOld = statement => sql(`select from a; begin; update pg_extension set extversion = '2.26.3' where extname = 'timescaledb';
+        ${statement}; rollback`);
+      assert.equal(asOld(`select subject from rowbell.doctor() where problem = 'hypertable is not safe'`), 'public.b');
+      assert.throws(() => asOld(`select rowbell.publish('a')`), /TimescaleDB 2.26.3 hands wrong rows/);
     });
   }
 });

@@ -271,9 +271,8 @@ END
   assert.deepEqual([await us.rows(NAMES), await eu.findings()], [['shared', 'taken'], []]);
 
   eu.sql(`insert into orders values (1, 'acme')`);
-  await sh(ROWS.replace(/-c 'set local session_replication_role = replica' (.*)/g,
-    `-c 'alter table orders disable trigger user' $1 -c 'alter table orders enable trigger user'`));
-  const captured = 'select (select count(*)::int from orders), count(*)::int from rowbell.events where op is not null';
+  await sh(ROWS);
+  const captured = 'select (select count(*)::int from orders), count(*)::int from rowbell.events where key is not null';
   assert.deepEqual([await eu.rows(captured), await us.rows(captured)], [[0, 1], [1, 0]]);
 
   us.sql(`insert into rowbell.migrations (name, version, compatible_from, checksum) values ('later', 9999, 1, '')`);

@@ -145,7 +145,7 @@ test('like others: operators of a tracked type', async t => {
   const forum = await open(t), { cli, sql } = forum;
 
   await t.test('move a tenant without creates or deletes, and miss no later change', async () => {
-    const target = await open(t), uncaptured = 'set local session_replication_role = replica;';
+    const target = await open(t), uncaptured = 'set local rowbell.capture = off;';
     const rows = "insert into boards values (3, 'c'); insert into cards values (3, 3); insert into comments values (3, 3), (4, 3)";
     const move = () => JSON.parse(forum.sh(`DATABASE_URL=${forum.url} ROWBELL_TARGET_DATABASE_URL=${target.url} \
       rowbell tenant move --scope c --json`));
