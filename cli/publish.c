@@ -159,7 +159,7 @@ static bool read_flag(const struct cli *cli, const struct publish_flag *row, jso
 
 // The database names an unknown key, and lists the known ones.
 static bool unset_flag(void *arg, const char *flag) {
-    const char *key = strcmp(flag, "no-webhook") == 0 ? "webhook" : flag;
+    const char *key = strncmp(flag, "no-", 3) == 0 ? flag + 3 : flag;
     for (const struct publish_flag *row = publish_flags; row->key; row++) {
         key = strcmp(flag, row->flag) == 0 ? row->key : key;
     }
@@ -167,12 +167,18 @@ static bool unset_flag(void *arg, const char *flag) {
     return true;
 }
 
+static bool read_negation(const struct cli *cli, const char *flag, json_object *options, struct error *ret_error) {
+    const char *key = flag + strlen("no-");
+    if (!option_given(cli, flag)) {
+        return true;
+    }
+    json_object_object_add(options, key, json_object_new_boolean(false));
+    return !option_given(cli, key) || error_set(ret_error, ERROR_USAGE, "give --%s or --%s, not both", key, flag);
+}
+
 // Adds the given flags to `options`, under the keys of publish_options.def.
 static bool read_options(const struct cli *cli, json_object *options, struct error *ret_error) {
     bool changes = option_find(cli, "unset") != NULL;
-    if (option_given(cli, "webhook") && option_given(cli, "no-webhook")) {
-        return error_set(ret_error, ERROR_USAGE, "give --webhook or --no-webhook, not both");
-    }
     if (!option_each(cli, "scope", 0, has_no_gap, ret_error)) {
         return false;
     }
@@ -184,8 +190,8 @@ static bool read_options(const struct cli *cli, json_object *options, struct err
             return false;
         }
     }
-    if (option_given(cli, "no-webhook")) {
-        json_object_object_add(options, "webhook", json_object_new_boolean(false));
+    if (!read_negation(cli, "no-webhook", options, ret_error) || !read_negation(cli, "no-net", options, ret_error)) {
+        return false;
     }
     if (option_given(cli, "scope")) {
         json_object *columns = read_list(cli, "scope");

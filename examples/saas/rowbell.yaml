@@ -3,7 +3,6 @@ tables:
   tasks:
     scope: tenant
     include: [title, done]
-    net: true
   comments:
     include: [task_id]   # its link to the task, which has the tenant
 types:

@@ -204,6 +204,9 @@ begin
   step.options := step.options || step.derived || jsonb_strip_nulls(jsonb_build_object(
     'include', rowbell.call_texts(given, 'include') || rowbell.call_texts(step.derived, 'include'),
     'watch', rowbell.call_texts(given, 'watch') || rowbell.call_texts(step.derived, 'watch')));
+  if coalesce(rowbell.call_texts(given, 'include'), '{}') = '{}' and step.derived ? 'include' then
+    step.options := '{"net": false}' || step.options;   -- only a written include implies net
+  end if;
   wanted := rowbell.publish_wanted(class, step.options);
   wanted.id := was.id;
   written := rowbell.published_written(wanted, step.derived);

@@ -71,7 +71,7 @@ returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   derived := coalesce(derived, rowbell.published_derived(publication));
-  publication.net := publication.net and not derived ? 'net';
+  publication.net := case when not derived ? 'net' then publication.net end;
   if derived ? 'watch' and publication.watch is not null then
     publication.watch := array(select c from unnest(publication.watch) as c where not derived -> 'watch' ? c);
   end if;

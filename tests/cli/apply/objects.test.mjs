@@ -11,7 +11,7 @@ const [SHOP] = blocks(GUIDE, 'sql'), [SHORT, BY_PARENT] = blocks(GUIDE, 'yaml');
 // The guide's file with all options written out, as 0.5.0 needed it.
 const FILE = `tables:
   orders: {scope: tenant, include: [status, total, customer_id], net: true}
-  lines: {include: [order_id]}
+  lines: {include: [order_id], net: false}
   customers: {}
 types:
   order.paid:

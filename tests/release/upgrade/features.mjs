@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { eventually } from './installation.mjs';
+import { assertPlansNet, statusOf } from './shop.mjs';
 
 // The dump has this address, and loading replaces it. The broker is paused until then.
 export const BROKER_URL = 'redis://127.0.0.1:1';
@@ -30,7 +31,7 @@ subscriptions:
 
 function withFile(shop, line, origins, broker) {
   writeFileSync(`${shop.directory}/rowbell.yaml`, FILE);
-  return shop.rowbell('app', line, { variables: { HOOKS: origins.http, BROKER: broker, SECRET: FEATURE_SECRETS.paid[0] } });
+  return shop.rowbell('app', line, { status: statusOf(line), variables: { HOOKS: origins.http, BROKER: broker, SECRET: FEATURE_SECRETS.paid[0] } });
 }
 
 const pay = (shop, id) => shop.sql('app', `set local rowbell.context = '{"user": ${id}}'; update orders set status = 'paid' where id = ${id}`);
@@ -69,7 +70,7 @@ const redis = (shop, ...words) => shop.output('app', ['redis-cli', '-u', process
 
 // After the upgrade, before the processes start.
 export async function continueFeatures(shop) {
-  assert.equal(await withFile(shop, 'plan --json', shop.receiver.origins, process.env.ROWBELL_TEST_REDIS), '[]\n');
+  assertPlansNet(await withFile(shop, 'plan --json', shop.receiver.origins, process.env.ROWBELL_TEST_REDIS), 'books', 'orders');
   await shop.sql('app', `select rowbell.set_broker('bus', '{"topic": "upgrade.${shop.port}"}'), rowbell.set_subscription_state('bus', 'active')`);
   await redis(shop, 'del', `upgrade.${shop.port}`);
   await pay(shop, 3);

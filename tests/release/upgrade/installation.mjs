@@ -111,7 +111,7 @@ export class Installation {
   // The same, for a program that must succeed. Returns its standard output.
   async output(who, words, options) {
     const { status, output, errors } = await this.run(who, words, options);
-    assert.equal(status, 0, `${words.join(' ')}: ${errors}`);
+    assert.equal(status, options?.status ?? 0, `${words.join(' ')}: ${errors}`);
     return output;
   }
 

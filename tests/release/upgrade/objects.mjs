@@ -1,6 +1,7 @@
 // What schema 58 added to events, in use: net changes, object types, and a fair worker with a rate.
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
+import { assertPlansNet, statusOf } from './shop.mjs';
 
 const SECRET = `whsec_${'C'.repeat(42)}A=`;
 
@@ -51,7 +52,7 @@ subscriptions:
 
 function withFile(shop, line, { http }) {
   writeFileSync(`${shop.directory}/deals.yaml`, FILE);
-  return shop.rowbell('app', `${line} -f deals.yaml`, { variables: { HOOKS: http, SECRET } });
+  return shop.rowbell('app', `${line} -f deals.yaml`, { status: statusOf(line), variables: { HOOKS: http, SECRET } });
 }
 
 // One transaction that writes a deal in steps, as an ORM does. The total 0 is never committed.
@@ -91,7 +92,7 @@ export async function useObjects(shop) {
 
 // After the upgrade, before the processes start.
 export async function continueObjects(shop) {
-  assert.equal(await withFile(shop, 'plan --json', shop.receiver.origins), '[]\n');
+  assertPlansNet(await withFile(shop, 'plan --json', shop.receiver.origins), 'items', 'photos');
   await shop.rowbell('operator', 'job requeue --subscription saved --state waiting');
   for (const write of [winDeal(7), fileClaim(3), `update deals set status = 'lost' where id = 3`]) await shop.sql('app', write);
 }

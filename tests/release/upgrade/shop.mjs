@@ -1,4 +1,5 @@
 // The application in the fixtures: its tables, its subscriptions, what it writes, and what each webhook must get.
+import assert from 'node:assert/strict';
 import { SINCE } from './releases.mjs';
 
 export const TABLES = `
@@ -105,3 +106,9 @@ export async function commit(installation, writes, release) {
   const statements = available(writes, release).map(write => write.sql);
   return (await installation.values('app', `${statements.join(';')}; select rowbell.receipt()`))[0];
 }
+
+// A file of an earlier release plans nothing but net, for these tables with an include.
+export function assertPlansNet(output, ...tables) {
+  assert.deepEqual(JSON.parse(output).map(({ name, changes }) => `${name} ${changes}`).sort(), tables.map(name => `public.${name} net: false -> true`));
+}
+export const statusOf = line => line.startsWith('plan') ? 5 : 0;

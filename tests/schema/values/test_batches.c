@@ -56,7 +56,7 @@ START_TEST(no_job_gets_the_rights_of_another_in_its_batch) {
     orders(STATUS);
     sql_run(admin, text("create table closed (like orders including all); grant select on closed to %s;"
                         "select rowbell.publish_table('closed', %s)",
-                        PQuser(one), json(STATUS ", `scope`: `tenant`")));
+                        PQuser(one), json(STATUS ", `scope`: `tenant`, `net`: false")));
     sql_run(one, text("select rowbell.add_webhook('hook', '%s', '{orders.*,closed.*}', 'a', %s)",
                       receiver_url(receiver_start()), json(STATUS ", `allow_http`: true, `format`: `hasura`")));
     sql_run(admin, "insert into orders select i, 'a', 'v' || i, 0, 'secret' from generate_series(1, 4) i;"

@@ -35,7 +35,7 @@ START_TEST(soft_deletes_watched_columns_and_long_keys_work_as_without_values) {
             "create table docs (k text primary key, gone boolean, title text, hits int);"
             "grant select on docs to %s; select rowbell.publish_table('docs', %s);"
             "select rowbell.add_worker('w', '{docs.*}', null, %s); select rowbell.set_subscription_owner('w', current_user)",
-            PQuser(one), json("`soft_delete`: `gone`, `watch`: [`title`], `include`: [`title`, `hits`]"),
+            PQuser(one), json("`soft_delete`: `gone`, `watch`: [`title`], `include`: [`title`, `hits`], `net`: false"),
             json("`include`: [`hits`]")));
     one = admin;
     sql_run(admin,
@@ -86,12 +86,15 @@ START_TEST(no_setting_of_the_writer_changes_a_value) {
         row = text("%s, %s", row, values[i].value);
     }
     const char *include = json(text("`include`: [%s]", columns));
-    sql_run(admin, text("select rowbell.publish_table('t', %s); select rowbell.add_worker('w', '{t.*}', null, %s);"
-                        "set timezone = 'Asia/Tokyo'; set datestyle = 'German'; set intervalstyle = 'sql_standard';"
-                        "set bytea_output = 'escape'; set extra_float_digits = -5; set %s;"
-                        "set rowbell.marks = 'x;;y';"
-                        "insert into t values (1%s); update t set id = 2",
-                        include, include, server_setting(admin, "standard_conforming_strings = off"), row));
+    sql_run(
+        admin,
+        text(
+            "select rowbell.publish_table('t', %s || '{\"net\": false}'::jsonb); select rowbell.add_worker('w', '{t.*}', null, %s);"
+            "set timezone = 'Asia/Tokyo'; set datestyle = 'German'; set intervalstyle = 'sql_standard';"
+            "set bytea_output = 'escape'; set extra_float_digits = -5; set %s;"
+            "set rowbell.marks = 'x;;y';"
+            "insert into t values (1%s); update t set id = 2",
+            include, include, server_setting(admin, "standard_conforming_strings = off"), row));
     fan_out();
     sql_run(admin, "create temp table got as select data from rowbell.worker_fetch('w', 10)");
     for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
@@ -236,13 +239,15 @@ START_TEST(include_names_existing_columns) {
 START_TEST(values_keep_lastval_and_work_in_partitions) {
     orders("");
     const char *include = json("`include`: [`n`]");
-    sql_run(admin,
-            text("create table parts (id serial primary key, n int) partition by range (id);"
-                 "create table low partition of parts for values from (0) to (10);"
-                 "create table high (n int, id int not null); alter table parts attach partition high default;"
-                 "select rowbell.publish_table('parts', %s); select rowbell.add_worker('w', '{parts.*}', null, %s);"
-                 "insert into orders values (1), (2); insert into parts (n) values (5)",
-                 include, include));
+    sql_run(
+        admin,
+        text(
+            "create table parts (id serial primary key, n int) partition by range (id);"
+            "create table low partition of parts for values from (0) to (10);"
+            "create table high (n int, id int not null); alter table parts attach partition high default;"
+            "select rowbell.publish_table('parts', %s || '{\"net\": false}'::jsonb); select rowbell.add_worker('w', '{parts.*}', null, %s);"
+            "insert into orders values (1), (2); insert into parts (n) values (5)",
+            include, include));
     EXPECT(admin, "1", "select lastval()");
     sql_run(admin, "update parts set id = 20, n = 6; update high set n = 7");
     one = admin;

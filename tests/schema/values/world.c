@@ -17,7 +17,7 @@ void orders(const char *options) {
     one = open_session(app_url);
     sql_run(admin, text("create table orders (id int primary key, tenant text, status text, total numeric, note text);"
                         "grant select on orders to %s; select rowbell.publish_table('orders', %s || %s)",
-                        PQuser(one), json("`scope`: `tenant`"), json(options)));
+                        PQuser(one), json("`scope`: `tenant`, `net`: false"), json(options)));
 }
 
 void worker(const char *name, const char *scope, const char *options) {

@@ -45,7 +45,7 @@ export function fileOf({ columns, name: published, hook, formerHook, keepsNames,
   const webhook = path => ({ kind: 'webhook', url: site.hooks + path, allow_http: true, secret: '${SECRET}', scope: 'a', backfill: true,
     types, include: ['status', 'total'] });
   const file = {
-    tables: { orders: { name: published, scope: columns.tenant, include: [...values.map(entry), 'card'] }, customers: {} },
+    tables: { orders: { name: published, scope: columns.tenant, include: [...values.map(entry), 'card'], net: hasObjects }, customers: {} },
     types: { due: { description: 'A reminder', webhook: true } },
     schedules: { yearly: { cron: YEARLY, type: 'due', scope: 'a', subject: hook, latest_only: true } },
     subscriptions: {
@@ -63,9 +63,8 @@ export function fileOf({ columns, name: published, hook, formerHook, keepsNames,
     },
   };
   if (hasObjects) {
-    file.tables.orders.net = true;
     if (keepsNames) file.tables.orders.include.push(entry('customer'));
-    file.tables.lines = keepsNames ? { include: ['order_id'] } : {}; // apply derives the link
+    file.tables.lines = keepsNames ? { include: ['order_id'], net: false } : {}; // apply derives the link
     file.types[PAID_TYPE] = { webhook: true, from: published, becomes: { status: 'paid' }, columns: ['id'],
       body: '{"id": "{{id}}", "type": "{{type}}", "data": "{{data}}", "payment": "{{data.object}}"}' };
     file.types[OBJECT_TYPE] = { webhook: true, from: published, columns: ['status', 'total'], join: ['customers.name', 'lines[order_id].sku'] };

@@ -83,6 +83,7 @@ export function publish(model, keepsScope = false) {
   if (model.hasPrimaryKey && model.options.key === model.ownKey) options.key = null;
   if (model.hasValues) {
     options.include = included(model).map(name => model.columns[name]);
+    options.net = false; // the oracle expects an event for each statement
     return `select rowbell.publish_table(${literal(table(model))}, ${literal(JSON.stringify(options))})`;
   }
   const argument = given => (Array.isArray(given) ? `array[${given.map(literal).join(', ')}]::name[]` : literal(given));

@@ -19,7 +19,7 @@ export const call = (name, ...values) => `select * from rowbell.${name}(${values
 export const create = table => `create table ${table} (id text primary key, tenant text, title text, secret text);
   grant select on ${table} to rowbell_dispatcher;`;
 export const publish = table =>
-  call('publish_table', table, { scope: 'tenant', include: ['title', 'secret'], ...table === 'bonus' && { net: true } });
+  call('publish_table', table, { scope: 'tenant', include: ['title', 'secret'], net: table === 'bonus' });
 export const objectType = type => `select rowbell.declare_type('${type}', webhook => true);
   ${call('set_type_source', type, { from: 'bonus', join: ['slips.secret'] })}`;
 

@@ -43,7 +43,7 @@ export async function prepare(pgbench, databaseUrl, receiverUrl, { values: withV
     await client.connect();
     for (const table of tables) await client.query('select rowbell.publish($1)', [table]);
     const included = withValues ? Object.entries(BALANCES).map(([table, [, balance]]) => [table, balance]) : [];
-    for (const [table, balance] of included) await client.query('select rowbell.set_published($1, $2)', [table, { include: [balance] }]);
+    for (const [table, balance] of included) await client.query('select rowbell.set_published($1, $2)', [table, { include: [balance], net: false }]);
     await client.query(`select rowbell.declare_type($1, 'dev/reconcile wrote a line into its ledger', webhook => true)`,
         [DOMAIN_TYPE]);
     await client.query('create table ledger (id uuid primary key, subject text not null)');

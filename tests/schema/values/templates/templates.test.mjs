@@ -18,8 +18,8 @@ const SCHEMA = `create type price as (currency text, cents int);
   create table orders (id int primary key, tenant text, buyer text, status text, total numeric, paid_at timestamptz,
                        price price);
   create table notes (id int primary key, a text, b text, c text, d text);
-  select rowbell.publish_table('orders', '{"scope": "tenant", "include": ["buyer", "status", "total", "paid_at", "price"]}'),
-         rowbell.publish_table('notes', '{"include": ["a", "b", "c", "d"]}'),
+  select rowbell.publish_table('orders', '{"scope": "tenant", "include": ["buyer", "status", "total", "paid_at", "price"], "net": false}'),
+         rowbell.publish_table('notes', '{"include": ["a", "b", "c", "d"], "net": false}'),
          rowbell.declare_type('invoice.sent', webhook => true), rowbell.declare_type('free.form', webhook => true);
   select rowbell.set_type_schema('invoice.sent', '{"type": "object", "properties": {"number": {"type": "string"},
       "lines": {"type": "array", "items": {"$ref": "#/$defs/line"}}, "extra": {"type": "object"}},
