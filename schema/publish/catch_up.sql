@@ -177,10 +177,14 @@ declare
   moved_id    int;
   publication rowbell.published;
 begin
-  for moved_id in select o.id from rowbell.published o where o.id = any (ids) for no key update skip locked loop
-    perform rowbell.published_parts_tell(t), rowbell.published_catch_up(t) from rowbell.published_tables() t
-      where t.id = moved_id and t.relation is not null;
+  for moved_id in select t.id from rowbell.published_tables() t
+                   where t.id = any (ids) and t.relation is not null
+                     and exists (select from rowbell.published_parts_changed(t)) loop
+    perform from rowbell.published o where o.id = moved_id for no key update skip locked;
+    perform rowbell.published_parts_tell(t) from rowbell.published_tables() t where t.id = moved_id and found;
   end loop;
+  perform rowbell.published_catch_up(t) from rowbell.published_tables() t
+    where t.id = any (ids) and t.relation is not null;
   for moved_id in select t.id from rowbell.published_tables() t
                    where t.id = any (ids) and rowbell.published_has_moved(t) loop
     exit when room = 0 or not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0);

@@ -113,9 +113,4 @@ begin
   for drawback in select * from rowbell.table_drawbacks(wanted) loop
     raise warning 'rowbell.publish: table %: %. Run: %', drawback.relation, drawback.detail, drawback.sql;
   end loop;
-  if rowbell.is_partitioned(wanted.relation) and exists (select from pg_extension e where e.extname = 'pg_partman')
-     and not exists (select from pg_event_trigger e where e.evtname = 'rowbell_follow_ddl') then
-    raise warning 'rowbell.publish: if pg_partman moves rows of table % into a new partition, they seem deleted. '
-                  'Run rowbell.follow_ddl(), or rowbell.set_published after each maintenance', wanted.relation;
-  end if;
 end $$;

@@ -50,7 +50,8 @@ begin
   -- The stamps are older than this look, so a change in between gives another stamp next time.
   changed := array(select t.id from rowbell.published_tables() t
                     where t.id = any (looked)
-                      and case when t.relation is null or rowbell.published_has_moved(t) then true
+                      and case when t.relation is null or rowbell.published_has_moved(t)
+                                    or exists (select from rowbell.published_parts_changed(t)) then true
                                else t.shape is distinct from rowbell.published_shape(t) end);
   perform rowbell.published_follow_some(changed);
   changed := changed || rowbell.published_mend_some(looked);
