@@ -1,30 +1,18 @@
 -- Captures the writes into a partition that has no statement triggers yet. PostgreSQL gives a new partition only the row
--- triggers of its root. So the root has one, which fires for a row whose statement has no entry (open_statements.sql).
-
--- INTERNAL for everybody. Triggers on the application's tables call it with the writer's rights.
--- True if no statement on the table with this tag of an update is open at this depth. It runs for each row, with the
--- writer's rights, so it has no SET clause and every name is qualified.
-create or replace function rowbell.row_is_late(tag bigint) returns boolean
-language plpgsql as $$
-begin
-  -- The first test is that for the rows of a bulk INSERT.
-  return (pg_catalog.starts_with(pg_catalog.current_setting('rowbell.marks', true),
-                                 pg_catalog.concat(';', tag operator(pg_catalog.-) 1, ':',
-                                                   pg_catalog.pg_trigger_depth(), ':'))
-          or pg_catalog.current_setting('rowbell.marks', true) operator(pg_catalog.~) pg_catalog.concat(
-               ';(', tag operator(pg_catalog.-) 1, '|', tag, '|', tag operator(pg_catalog.+) 1, '):',
-               pg_catalog.pg_trigger_depth(), ':')) is not true;
-end $$;
+-- triggers of its root. So the root has two, which fire for a row unless a statement of its kind has an entry
+-- (open_statements.sql). An UPDATE counts for each kind, because it can move rows. The entry's depth cannot count: the
+-- rows of a cascade join the statement that caused it.
 
 -- INTERNAL for everybody. PostgreSQL requires EXECUTE on it of each role that adds a partition.
--- The row trigger's function; its argument is the tag. The trigger's WHEN has made the writer's lastval() readable.
+-- The row triggers' function; its argument is a tag. Their WHEN has made the writer's lastval() readable.
 create or replace function rowbell.capture_late() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   recorder constant regproc := to_regproc(format('rowbell.capture_%s_late', tg_argv[0]::bigint / 4));
   kept     constant bigint := rowbell.lastval_kept();
 begin
-  if recorder is not null and tg_level = 'ROW' and tg_when = 'AFTER' then
+  if recorder is not null and tg_level = 'ROW' and tg_when = 'AFTER'
+     and not exists (select from pg_trigger g where g.tgrelid = tg_relid and g.tgname = '~rowbell_insert') then
     execute format('select %s($1, $2, $3, $4)', recorder) using old, new, tg_op, tg_relid;
     perform rowbell.lastval_put(kept);
     if rowbell.relays_sleep() then

@@ -149,12 +149,17 @@ begin
                           partitioned and rowbell.is_partitioned(t.oid)),
                          (concat('~rowbell_moves_', published_id), 'after delete', 'capture_moves', tag, 9, false,
                           format('rowbell.row_may_move(%1$L) and rowbell.row_left(%1$L, old.tableoid)', tag),
-                          partitioned and t.oid = root),
-                         (concat('~rowbell_late_', published_id), 'after insert or update or delete', 'capture_late',
-                          case when t.blind then 0 else tag end, 29, false,
-                          case when not t.blind then format(
-                            'rowbell.row_is_late(%L) and not rowbell.lastval_share(rowbell.lastval_kept())', tag) end,
-                          partitioned and t.oid = root))
+                          partitioned and t.oid = root)
+                  union all
+                  select concat(l.name, published_id), l.event, 'capture_late', case when t.blind then 0 else tag end,
+                         l.type, false,
+                         case when not t.blind then format(
+                           '(current_setting(''rowbell.marks'', true) ~ '';(%s|%s):'') is not true '
+                           'and not rowbell.lastval_share(rowbell.lastval_kept())', tag, l.other) end,
+                         partitioned and t.oid = root
+                    from (values ('~rowbell_late_', 'after insert', 5, tag - 1),
+                                 ('~rowbell_late_change_', 'after update or delete', 25, tag + 1))
+                      as l (name, event, type, other))
               as v(name, event, function, argument, type, has_rows, condition, applies)
            cross join lateral (select v.applies and not t.blind as needed) n
            where n.needed or exists (select from pg_trigger g

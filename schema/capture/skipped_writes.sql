@@ -22,8 +22,10 @@ declare
   writer constant name := coalesce(nullif(current_setting('role'), 'none'), session_user);
 begin
   if current_setting('session_replication_role') = 'replica' then
-    if rowbell.is_logical_copy() or not exists (select from rowbell.published_tables() p
-                                                 where p.id = published_id and p.function_oid is not null) then
+    if rowbell.is_logical_copy()
+       or not exists (select from rowbell.environment e where e.home = rowbell.home_of(e.xmin))
+          and not exists (select from rowbell.published_tables() p
+                           where p.id = published_id and p.function_oid is not null) then
       return true;
     end if;
   end if;

@@ -7,13 +7,16 @@
 -- Returns what a dispatcher with this ROWBELL_ENVIRONMENT and these addresses must do about the home, or NULL.
 --   settle  there is no home yet
 --   note    this is the home, but the server or an address is new
---   claim   this is not the home, but the dispatcher has the name of the mark
+--   claim   this is not the home, but the dispatcher has the name of the mark; or a claim came too early, and the end
+--           of the restore has set the sequence back
 --   doubt   this may be a snapshot. A dispatcher with a known address ends the doubt.
 create or replace function rowbell.home_step(claimed text, reached text[]) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   return (select case
             when e.home is null then 'settle'
+            when is_same and not e.in_doubt and e.claimed_seq > (select q.last_value from rowbell.events_seq_seq q)
+              then 'claim'
             when is_same and (e.addresses = '{}' or e.addresses && reached or e.server = rowbell.server_start()) then
               case when e.in_doubt or e.server is distinct from rowbell.server_start() or not e.addresses @> reached
                    then 'note' end
@@ -35,7 +38,8 @@ begin
     raise exception 'logical replication still copies Rowbell''s tables into this database'
       using errcode = 'object_not_in_prerequisite_state', hint = 'Drop its replication subscription first.';
   end if;
-  perform rowbell.environment_write((mark, 'here', '{}', null, false)), rowbell.outrun_lost_commits();
+  perform rowbell.outrun_lost_commits();
+  perform rowbell.environment_write((mark, 'here', '{}', null, false, q.last_value)) from rowbell.events_seq_seq q;
   delete from rowbell.portal_links;
   return mark;
 end $$;
@@ -47,16 +51,20 @@ declare
   present rowbell.environment := rowbell.environment_lock();
   step    constant text := rowbell.home_step(claimed, reached);
 begin
-  if step = 'doubt' then
-    present.in_doubt := true;
-    perform rowbell.environment_write(present);
+  if step is null then
+    return;
   elsif step = 'claim' then
     perform rowbell.environment_claim();
-    perform rowbell.environment_write((present.name, 'here', reached, rowbell.server_start(), false));
-  elsif step is not null then
-    reached := reached || array(select a from unnest(present.addresses) as a where a <> all (reached) limit 100);
-    perform rowbell.environment_write((present.name, 'here', reached, rowbell.server_start(), false));
+    present := rowbell.environment_lock();
   end if;
+  present.in_doubt := step = 'doubt';
+  if step <> 'doubt' then
+    present.home := 'here';
+    present.server := rowbell.server_start();
+    present.addresses := reached
+                         || array(select a from unnest(present.addresses) as a where a <> all (reached) limit 100);
+  end if;
+  perform rowbell.environment_write(present);
 end $$;
 
 -- Marks the original with a dispatcher's name, unless a dispatcher without that name runs, which the mark would stop.

@@ -75,14 +75,13 @@ begin
   end if;
 end $$;
 
--- True while a session builds indexes or alters tables, or has just done so. A restore makes a table's triggers after
--- its indexes, and would fail if they were there already.
-create or replace function rowbell.migration_runs() returns boolean
+-- True if a table got its name after it was made, as the copy of an online migration does. A rename changes the table's
+-- row type, but not its system columns.
+create or replace function rowbell.table_was_renamed(relation oid) returns boolean
 language sql stable
-return exists (select from pg_stat_activity a
-                where a.datname = current_database() and a.pid <> pg_backend_pid()
-                  and (a.state = 'active' or a.state_change > clock_timestamp() - interval '1 second')
-                  and a.query ~* '^[[:space:]]*(create (unique )?index|create trigger|alter table)');
+return (select concat(t.xmin, '.', t.cmin) <> concat(a.xmin, '.', a.cmin)
+          from pg_class c join pg_type t on t.oid = c.reltype join pg_attribute a on a.attrelid = c.oid
+         where c.oid = relation and a.attnum = -1);
 
 -- Publishes a table again as follow_ddl would, or its heir in its place. The heir gets the options as they were given,
 -- so a column that it still lacks counts as lost. Writers wait for the lock only if their changes are being missed.
@@ -137,13 +136,17 @@ begin
        and (case when heir is not null
                    then publication.shape ->> 'owner' = (select pg_get_userbyid(c.relowner) from pg_class c
                                                           where c.oid = heir)
+                        -- Otherwise the renamed table may live on, beside an unrelated one.
+                        and (publication.relation is null or rowbell.table_was_renamed(heir))
                  when found_lapse.problem <> 'child' then false
                  else exists (select from rowbell.publish_triggers(
                                 publication.id, publication.relation,
                                 rowbell.capture_mode(publication.capture, publication.include), publication.lastval) t
                                where not t.is_there) end) then
       again := again || publication.id;
-      if (clock_timestamp() < until) is not false and not rowbell.migration_runs() then
+      -- A restore makes its triggers last, and would fail if they were there already.
+      if (clock_timestamp() < until) is not false
+         and (not rowbell.restore_may_run() or publication.relation is not null and heir is not null) then
         begin
           perform rowbell.published_mend(publication, heir, is_urgent => found_lapse.problem is not null);
           until := coalesce(until, clock_timestamp() + interval '50 ms');

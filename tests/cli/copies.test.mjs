@@ -172,6 +172,17 @@ test('copies: a dispatcher stores its name, and claims a restore with it', { ...
   assert.ok(!copy.fetches());
   await (await copy.serve('production')).isReady();
   assert.ok(await site.delivers(copy) > version);
+
+  // The claim came while the restore ran, whose last step sets the sequences.
+  copy.sql(`select setval('rowbell.events_seq_seq', 1000)`);
+  await until('the versions are raised again', () => copy.sql('select last_value > 2 ^ 32 from rowbell.events_seq_seq') === 't');
+});
+
+test('copies: a claim is enough for writes as replica to be captured', { ...HANG, ...LONG }, async t => {
+  const copy = await restored(t, await production(t));
+  await copy.sh('rowbell environment claim');
+  assert.equal(copy.sql(`set session_replication_role = replica; insert into orders values (9, 'a');
+    select count(*) from rowbell.events where subject = 'orders/9'`), '1');
 });
 
 test('copies: a snapshot waits once a dispatcher has noticed it', { ...HANG, ...LONG }, async t => {

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
+import pg from 'pg';
 import { LONG } from '../../support/long.mjs';
 import { psql, until, world } from '../../support/world.mjs';
 
@@ -151,4 +152,31 @@ test('missed writes: publish works in a transaction with deferred checks', SLOW,
   assert.equal(s.problems(), 'some statements are captured in part');
   assert.equal(s.eventsOf(`select rowbell.publish('orders_lines')`), '');
   assert.equal(s.problems(), '');
+});
+
+test('missed writes: cascades and moves in a partitioned table make each event once', SLOW, async t => {
+  const s = await shop(t);
+  s.sql(`alter table parts add parent int references parts on delete cascade; ${NEW_PART};
+    insert into parts (id, parent) values (1, null), (2, 1), (100, 2), (5, null)`);
+  assert.deepEqual(s.eventsOf('delete from parts where id = 1').split(', ').sort(), ['delete parts/1', 'delete parts/100', 'delete parts/2']);
+  assert.deepEqual(s.eventsOf('with m as (delete from parts_0 returning id) insert into parts_1 select id + 100 from m').split(', ').sort(),
+    ['create parts/105', 'delete parts/5']);
+});
+
+test('missed writes: a renamed table stays captured when a new one takes its name', SLOW, async t => {
+  const s = await shop(t, { runs: true });
+  s.sql('alter table orders rename to purchases; create table orders (like purchases including all)');
+  await until('the alert is raised', () => s.alerts() === 'orders replaced');
+  assert.equal(s.eventsOf(`insert into orders values (3, 'acme'); insert into purchases values (2, 'acme')`), 'create orders/2 acme');
+});
+
+test('missed writes: a dispatcher leaves the triggers to a restore', SLOW, async t => {
+  const s = await shop(t, { runs: true }), restore = new pg.Client({ connectionString: s.superuserUrl, application_name: 'pg_restore' });
+  await restore.connect();
+  await restore.query(`${COPY} drop table orders; create table orders (like copy including all); alter table orders owner to you`);
+  await until('the alert is raised', () => s.alerts() === 'orders replaced');
+  const hasTriggers = () => s.sql(`select count(*) > 0 from pg_trigger where tgrelid = 'orders'::regclass`) === 't';
+  assert.ok(!hasTriggers());
+  await restore.end();
+  await until('the table is published', hasTriggers);
 });
