@@ -187,6 +187,7 @@ services:
       ROWBELL_ENVIRONMENT: ${ROWBELL_ENVIRONMENT:-}
       # Webhooks go to public addresses only, unless a network is named here: 10.1.0.0/16.
       ROWBELL_ALLOW_EGRESS: ${ROWBELL_ALLOW_EGRESS:-}
+      ROWBELL_ALLOW_CUSTOMER_EGRESS: ${ROWBELL_ALLOW_CUSTOMER_EGRESS:-} # the same for customers' endpoints
       ROWBELL_PROXY: ${ROWBELL_PROXY:-}
       ROWBELL_PROXY_BYPASS: ${ROWBELL_PROXY_BYPASS:-}
       ROWBELL_PROXY_RESOLVES: ${ROWBELL_PROXY_RESOLVES:-}
@@ -270,6 +271,7 @@ services:
     command: rowbell console --listen 0.0.0.0:8070 --token-file /secrets/token ${CONSOLE_FLAGS:-}
     environment:
       ROWBELL_ALLOW_EGRESS: ${ROWBELL_ALLOW_EGRESS:-} # for "Send a test"
+      ROWBELL_ALLOW_CUSTOMER_EGRESS: ${ROWBELL_ALLOW_CUSTOMER_EGRESS:-}
       ROWBELL_ENVIRONMENT: ${ROWBELL_ENVIRONMENT:-}
       ROWBELL_PROXY: ${ROWBELL_PROXY:-}
       ROWBELL_PROXY_BYPASS: ${ROWBELL_PROXY_BYPASS:-}

@@ -74,7 +74,7 @@ export class Installation {
         const ports = [];
         for (let replica = 0; replica < replicas; replica++) {
             await this.#startProcess('relay', replica, []);
-            await this.#startProcess('dispatcher', replica, ['--allow-egress', '127.0.0.1', ...dispatcherFlags]);
+            await this.#startProcess('dispatcher', replica, ['--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1', ...dispatcherFlags]);
             ports.push(await freePort());
             await this.#startProcess('gateway', replica,
                 ['--listen', `127.0.0.1:${ports[replica]}`, '--auth', 'header', '--trusted-peer', '127.0.0.0/8']);

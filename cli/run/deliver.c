@@ -20,7 +20,8 @@ enum { ROUNDS_MOST = 20 };
 enum { SILENT_WAIT_MS = 5000 };
 enum { TIME, PENDING, DELIVERED, REST_MS }; // the columns of deliver_progress.sql
 
-static bool run_once(enum program program, const char *egress, struct error *ret_error) {
+// The relay gets NULL for both flags.
+static bool run_once(enum program program, const char *egress, const char *customer_egress, struct error *ret_error) {
     char path[PATH_MAX];
     if (!program_find(program, path, ret_error)) {
         return false;
@@ -32,7 +33,7 @@ static bool run_once(enum program program, const char *egress, struct error *ret
     if (child == 0) {
         prctl(PR_SET_PDEATHSIG, SIGTERM);
         if (getppid() == parent) {
-            execl(path, path, "--once", egress ? "--allow-egress" : NULL, egress, (char *)NULL);
+            execl(path, path, "--once", egress, customer_egress, (char *)NULL);
             perror(path);
         }
         _exit(127);
@@ -54,6 +55,12 @@ static bool add_range(void *arg, const char *range) {
     return true;
 }
 
+// A test's receivers are on the same machine.
+static void write_egress(const struct cli *cli, const char *flag, struct buffer *ret_flag) {
+    buffer_format(ret_flag, "--%s=127.0.0.0/8,::1", flag);
+    option_each(cli, flag, ',', add_range, ret_flag);
+}
+
 static bool needs_round(const PGresult *progress) {
     return db_bool(progress, 0, PENDING) || !PQgetisnull(progress, 0, REST_MS);
 }
@@ -68,9 +75,9 @@ static void await_trackers(const PGresult *progress) {
 
 // *ret_progress is owned, also after a failure.
 static bool run_rounds(struct cli *cli, const char *began, PGresult **ret_progress, struct error *ret_error) {
-    struct buffer egress = {0};
-    buffer_text(&egress, "127.0.0.0/8,::1"); // a test's receivers are on the same machine
-    option_each(cli, "allow-egress", ',', add_range, &egress);
+    struct buffer egress = {0}, customer_egress = {0};
+    write_egress(cli, "allow-egress", &egress);
+    write_egress(cli, "allow-customer-egress", &customer_egress);
     bool ok = true;
     for (int round = 0; ok && round < ROUNDS_MOST && (round == 0 || needs_round(*ret_progress)); round++) {
         PGresult *before = *ret_progress;
@@ -79,12 +86,13 @@ static bool run_rounds(struct cli *cli, const char *began, PGresult **ret_progre
             await_trackers(before);
         }
         *ret_progress = NULL;
-        ok = run_once(PROGRAM_RELAY, NULL, ret_error) &&
-             run_once(PROGRAM_DISPATCHER, buffer_cstr(&egress), ret_error) &&
+        ok = run_once(PROGRAM_RELAY, NULL, NULL, ret_error) &&
+             run_once(PROGRAM_DISPATCHER, buffer_cstr(&egress), buffer_cstr(&customer_egress), ret_error) &&
              cli_query_brin(cli, &sql_deliver_progress, 2, times, ret_progress, ret_error);
         PQclear(before);
     }
     buffer_free(&egress);
+    buffer_free(&customer_egress);
     return ok;
 }
 

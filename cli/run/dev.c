@@ -118,6 +118,8 @@ static void start(struct stack *stack, const struct cli *cli, const char *listen
     struct child *dispatcher = stack_add(stack, PROGRAM_DISPATCHER);
     words_add(&dispatcher->arguments, "--allow-egress=127.0.0.0/8,::1");
     pass_list(cli, "allow-egress", dispatcher, "allow-egress");
+    words_add(&dispatcher->arguments, "--allow-customer-egress=127.0.0.0/8,::1");
+    pass_list(cli, "allow-customer-egress", dispatcher, "allow-customer-egress");
 
     struct child *gateway = stack_add(stack, PROGRAM_GATEWAY);
     pass_list(cli, "cors-origin", gateway, "cors-origin");

@@ -6,7 +6,7 @@
 -- one), id and time of the event, whether this login may read all that a request needs, seal_id, the time in seconds
 -- since 1970, source, a subject in the first table that it gets, the scopes of the event and the subscription, and
 -- whether they exclude each other, the URL as it may be shown, and whether its owner is an operator.
--- The last column says whether it has a template.
+-- The last columns say whether it has a template, and a customer.
 -- Locks: none. Index: subscriptions_name_key.
 select s.kind, rowbell.subscription_settings(s.name)::text as settings,
        (select json_agg(case when c.ends_at is null then ''
@@ -28,7 +28,7 @@ select s.kind, rowbell.subscription_settings(s.name)::text as settings,
        coalesce(g.scope, s.scope) as scope, s.scope as subscription_scope, g.scope not in (s.scope, '*') as is_foreign,
        rowbell.url_visible(rowbell.subscription_settings(s.name)) as url_visible,
        has_function_privilege(to_regrole(quote_ident(s.owner))::oid, 'rowbell.administer()', 'execute') as of_operator,
-       rowbell.subscription_settings(s.name) ?| '{body,bodies}' as has_template
+       rowbell.subscription_settings(s.name) ?| '{body,bodies}' as has_template, s.customer is not null as of_customer
   from rowbell.subscriptions s
  cross join (select case @scope::text when '*' then '*' else rowbell.scope_of(@scope::text) end as scope) g
  where s.name = @name;

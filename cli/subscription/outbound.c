@@ -57,18 +57,19 @@ static bool authorities_read(const struct cli *cli, struct outbound *outbound, s
     return ok;
 }
 
-static bool egress_read(const struct cli *cli, struct egress_policy *ret_egress, struct error *ret_error) {
+static bool egress_read(const struct cli *cli, const char *flag, struct egress_policy *ret_egress,
+                        struct error *ret_error) {
     char name[VARIABLE_SIZE], *variable = NULL;
-    if (!variables_read("allow-egress", 0, &variable, name, ret_error)) {
+    if (!variables_read(flag, 0, &variable, name, ret_error)) {
         return false;
     }
     struct config_list ranges = {0};
-    if (option_given(cli, "allow-egress")) {
-        option_each(cli, "allow-egress", ',', add_range, &ranges);
+    if (option_given(cli, flag)) {
+        option_each(cli, flag, ',', add_range, &ranges);
     } else if (variable) {
         option_each_part(variable, ',', add_range, &ranges);
     }
-    bool ok = egress_policy_init(ret_egress, &ranges, ret_error) || error_wrap(ret_error, "--allow-egress");
+    bool ok = egress_policy_init(ret_egress, &ranges, ret_error) || error_wrap(ret_error, "--%s", flag);
     for (size_t i = 0; i < ranges.count; i++) {
         free((char *)ranges.items[i]);
     }
@@ -99,8 +100,8 @@ static bool proxy_read(const struct cli *cli, struct http_proxy *ret_proxy, stru
 }
 
 const char *outbound_flag_given(const struct cli *cli) {
-    static const char *const flags[] = {"allow-egress", "ca-file",      "ca-only",
-                                        "proxy",        "proxy-bypass", "proxy-resolves"};
+    static const char *const flags[] = {"allow-egress", "allow-customer-egress", "ca-file",       "ca-only",
+                                        "proxy",        "proxy-bypass",          "proxy-resolves"};
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (option_given(cli, flags[i])) {
             return flags[i];
@@ -111,11 +112,14 @@ const char *outbound_flag_given(const struct cli *cli) {
 
 bool outbound_read(const struct cli *cli, struct outbound *ret_outbound, struct error *ret_error) {
     return read_dns_servers(ret_error) && authorities_read(cli, ret_outbound, ret_error) &&
-           egress_read(cli, &ret_outbound->egress, ret_error) && proxy_read(cli, &ret_outbound->proxy, ret_error);
+           egress_read(cli, "allow-egress", &ret_outbound->egress, ret_error) &&
+           egress_read(cli, "allow-customer-egress", &ret_outbound->customer_egress, ret_error) &&
+           proxy_read(cli, &ret_outbound->proxy, ret_error);
 }
 
 void outbound_close(struct outbound *outbound) {
     egress_policy_close(&outbound->egress);
+    egress_policy_close(&outbound->customer_egress);
     free(outbound->ca_file);
 }
 
@@ -133,6 +137,7 @@ struct http_client *outbound_client_new(uv_loop_t *loop, const struct outbound *
     log_init("rowbell", LOG_ERROR, LOG_LOGFMT); // the command reports a failing proxy in its own words
     return http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell/" ROWBELL_VERSION,
                                                                .egress = &outbound->egress,
+                                                               .customer_egress = &outbound->customer_egress,
                                                                .ca_file = outbound->ca_file,
                                                                .ca_only = outbound->ca_only,
                                                                .proxy = &outbound->proxy});

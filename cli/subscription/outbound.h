@@ -5,7 +5,7 @@
 #include "common/http/http_client.h"
 
 struct outbound {
-    struct egress_policy egress;
+    struct egress_policy egress, customer_egress;
     struct http_proxy proxy;
     char *ca_file; // owned, or NULL: the path that the TLS library gets
     bool ca_only;

@@ -3,7 +3,7 @@
 //   settings --> dns --> egress --> (oauth) --> connect --> tls --> http     a webhook
 //   settings --> publish --> (nodes)                                         a broker
 //
-// It uses the dispatcher's code, but this machine's DNS, network and --allow-egress. Nothing is stored.
+// It uses the dispatcher's code, but this machine's DNS, network and egress settings. Nothing is stored.
 #include "cli/subscription/subscription_test.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
@@ -40,7 +40,7 @@ struct test {
     const struct seal_keys *keys;
     struct webhook_settings settings;
     struct http_target target;
-    bool is_broker;
+    bool is_broker, of_customer;
     struct broker_target broker;
     bool https;
     bool passed; // the last step
@@ -94,6 +94,7 @@ static bool read_broker(struct test *test, const PGresult *row, const char *secr
 
 static bool read_settings(struct test *test, const PGresult *row) {
     struct error error = {0};
+    test->of_customer = db_bool(row, 0, PQfnumber(row, "of_customer"));
     test->is_broker = strcmp(PQgetvalue(row, 0, 0), "broker") == 0;
     if (strcmp(PQgetvalue(row, 0, 0), "webhook") != 0 && !test->is_broker) {
         return step(test, false, "settings", "it is not a webhook: its kind is %s", PQgetvalue(row, 0, 0));
@@ -143,19 +144,23 @@ static bool read_settings(struct test *test, const PGresult *row) {
 
 static void list_addresses(struct test *test, const struct resolver_answer *answer) {
     struct buffer all = {0}, judged = {0};
+    const struct egress_policy *egress = test->of_customer ? &test->outbound->customer_egress : &test->outbound->egress;
     size_t allowed = 0;
     for (size_t i = 0; i < answer->count; i++) {
         char text[INET6_ADDRSTRLEN];
         const char *range = NULL;
         resolver_address_text(&answer->addresses[i], text);
-        bool may = egress_allows(&test->outbound->egress, &answer->addresses[i].any, &range);
+        bool may = egress_allows(egress, &answer->addresses[i].any, &range);
         allowed += may;
         buffer_format(&all, "%s%s", i > 0 ? ", " : "", text);
         buffer_format(&judged, "%s%s %s%s", i > 0 ? "; " : "", text, may ? "allowed" : "denied: ", may ? "" : range);
     }
     step(test, true, "dns", "%s is %s (%.0f ms)", test->target.host, buffer_cstr(&all), ms_since(test->began_ns));
-    step(test, allowed > 0, "egress", "%s%s", buffer_cstr(&judged),
-         allowed > 0 ? "" : "; to allow this address, give --allow-egress, here and to every dispatcher");
+    if (allowed == 0) {
+        buffer_format(&judged, "; to allow this address%s, here and to every dispatcher",
+                      test->of_customer ? " for all customers, give --allow-customer-egress" : ", give --allow-egress");
+    }
+    step(test, allowed > 0, "egress", "%s", buffer_cstr(&judged));
     buffer_free(&all);
     buffer_free(&judged);
 }
@@ -312,6 +317,7 @@ static void send_event(struct test *test, const PGresult *row) {
     const char *list[HTTP_CALL_MAX_HEADERS + 1];
     struct http_call call =
         webhook_settings_call(&test->settings, &batch.shared, db_int64(row, 0, 7), &batch.body, &headers, list);
+    call.of_customer = test->of_customer;
     test->done = false;
     oauth_send(test->settings.oauth, client, &call, (struct oauth_occasion){.now_s = db_int64(row, 0, 7)}, on_answer,
                test);

@@ -64,7 +64,7 @@ struct call {
     struct buffer request;
     size_t sent;
     struct http_connection *connection; // may be NULL
-    bool proxied, url_is_secret;
+    bool proxied, url_is_secret, of_customer;
     bool sending_failed; // the peer may still send an answer
     struct http_answer answer;
     struct http_outcome outcome;
@@ -75,7 +75,7 @@ struct http_client {
     struct http_pool *pool;
     struct known_url *known_urls;
     struct resolver *resolver;
-    const struct egress_policy *egress;
+    const struct egress_policy *egress, *customer_egress;
     const struct http_proxy *proxy;
     uint64_t proxy_failing_ms; // since when; 0: it works
     uint64_t proxy_warned_ms;
@@ -320,7 +320,7 @@ static void on_opened(void *user) {
     copy_facts(call);
     call->outcome.code = facts->code;
     if (facts->failure == HTTP_EGRESS_DENIED) {
-        set_failure(call, facts->failure, "%.100s: %.120s", call->url->target.host, facts->error);
+        set_failure(call, facts->failure, "%.100s: %.150s", call->url->target.host, facts->error);
     } else {
         set_failure(call, facts->failure, "%s", facts->error);
     }
@@ -469,6 +469,7 @@ static void call_connect(struct call *call, const struct resolver_answer *answer
     struct http_connect to = {
         .target = &call->url->target,
         .addresses = answer,
+        .of_customer = call->of_customer,
         .proxy = call->proxied ? client->proxy : NULL,
         .ca_pem = call->ca_pem,
         .certificate_pem = call->certificate_pem,
@@ -487,17 +488,18 @@ static void call_connect(struct call *call, const struct resolver_answer *answer
 // Drops the denied addresses, then connects.
 static void call_begin(struct call *call, struct resolver_answer *answer) {
     struct http_client *client = call->client;
+    const struct egress_policy *egress = call->of_customer ? client->customer_egress : client->egress;
     const char *rule = NULL;
     size_t allowed = 0;
     for (size_t i = 0; i < answer->count; i++) {
-        if (egress_allows(client->egress, &answer->addresses[i].any, &rule)) {
+        if (egress_allows(egress, &answer->addresses[i].any, &rule)) {
             answer->addresses[allowed++] = answer->addresses[i];
         }
     }
     answer->count = allowed;
     if (allowed == 0) {
-        set_failure(call, HTTP_EGRESS_DENIED, "%.100s: its address is %s, which deliveries may not reach",
-                    call->url->target.host, rule);
+        set_failure(call, HTTP_EGRESS_DENIED, "%.100s: its address is %s, which %s", call->url->target.host, rule,
+                    http_denial(call->of_customer));
         finish_later(call);
         return;
     }
@@ -534,6 +536,7 @@ void http_client_send(struct http_client *client, const struct http_call *spec, 
     call->deadline_ms = spec->deadline_ms;
     call->connect_ms = spec->connect_ms;
     call->url_is_secret = spec->url_is_secret;
+    call->of_customer = spec->of_customer;
     call->secret_words = memory_copy_text(spec->secret_words);
     call->secret = memory_copy_text(spec->secret);
     call->ca_pem = memory_copy_text(spec->ca_pem);
@@ -642,6 +645,7 @@ static void on_deferred(uv_timer_t *timer) {
 
 struct http_client *http_client_new(uv_loop_t *loop, const struct http_client_options *options) {
     static struct http_proxy no_proxy;
+    static const struct egress_policy only_public;
     static bool curl_ready;
     if (!curl_ready) {
         curl_ready = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
@@ -652,12 +656,14 @@ struct http_client *http_client_new(uv_loop_t *loop, const struct http_client_op
     struct http_client *client = memory_alloc(sizeof *client);
     client->loop = loop;
     client->egress = options->egress;
+    client->customer_egress = options->customer_egress ? options->customer_egress : &only_public;
     client->proxy = options->proxy ? options->proxy : &no_proxy;
     client->user_agent = memory_copy_text(options->user_agent);
     client->resolver = resolver_get(loop);
     client->pool =
         http_pool_new(loop, &(struct http_pool_options){
                                 .egress = options->egress,
+                                .customer_egress = client->customer_egress,
                                 .max_connections = options->max_connections > 0 ? (size_t)options->max_connections
                                                                                 : DEFAULT_MAX_CONNECTIONS,
                                 .idle_ms = options->idle_ms,

@@ -18,13 +18,14 @@ enum { HTTP_CALL_MAX_HEADERS = 80 };
 struct http_client;
 
 struct http_client_options {
-    const char *user_agent;             // copied
-    const struct egress_policy *egress; // keeps
-    long max_connections;               // in use and idle; 0: 1,024. For reuse it must exceed the calls in flight
-    unsigned idle_ms;                   // how long an idle connection is kept; 0: 3,000
-    const char *ca_file;                // PEM, trusted besides the system's authorities; may be NULL. Copied
-    bool ca_only;                       // trusts only ca_file
-    const struct http_proxy *proxy;     // keeps; may be NULL
+    const char *user_agent;                      // copied
+    const struct egress_policy *egress;          // keeps
+    const struct egress_policy *customer_egress; // keeps; for calls with of_customer. NULL: only public addresses
+    long max_connections;           // in use and idle; 0: 1,024. For reuse it must exceed the calls in flight
+    unsigned idle_ms;               // how long an idle connection is kept; 0: 3,000
+    const char *ca_file;            // PEM, trusted besides the system's authorities; may be NULL. Copied
+    bool ca_only;                   // trusts only ca_file
+    const struct http_proxy *proxy; // keeps; may be NULL
 };
 
 struct http_call {
@@ -35,6 +36,7 @@ struct http_call {
     unsigned deadline_ms; // whole: DNS to the last byte read
     unsigned connect_ms;  // TCP and TLS
     bool allow_http;
+    bool of_customer;            // customer_egress applies, and it shares connections only with other such calls
     bool url_is_secret;          // response_head and location get asterisks where they quote its path or query
     const char *secret_words;    // the same where they quote one of these, which spaces separate; NULL. Copied
     const char *secret;          // the same where they quote this (http_quote.h); NULL. Copied

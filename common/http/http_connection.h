@@ -13,9 +13,10 @@ struct http_pool;
 struct http_connection;
 
 struct http_pool_options {
-    const struct egress_policy *egress; // keeps
-    size_t max_connections;             // including idle ones; only idle ones are closed to make room
-    unsigned idle_ms;                   // as in struct http_client_options, like the next two
+    const struct egress_policy *egress;          // keeps
+    const struct egress_policy *customer_egress; // keeps; for destinations with of_customer
+    size_t max_connections;                      // including idle ones; only idle ones are closed to make room
+    unsigned idle_ms;                            // as in struct http_client_options, like the next two
     const char *ca_file;
     bool ca_only;
     struct resolver *resolver; // keeps; for the proxy's name
@@ -30,8 +31,15 @@ struct http_connect {
     const struct resolver_answer *addresses;        // checked by the egress policy; none if the proxy resolves the name
     const struct http_proxy *proxy;                 // keeps; NULL: a direct connection
     const char *ca_pem, *certificate_pem, *key_pem; // http_call
+    bool of_customer;                               // likewise
     unsigned connect_ms;
 };
+
+// The end of the error for a denied address.
+static inline const char *http_denial(bool of_customer) {
+    return of_customer ? "customers' endpoints may not reach without --allow-customer-egress"
+                       : "deliveries may not reach";
+}
 
 // Facts about a connection.
 struct http_connection_facts {

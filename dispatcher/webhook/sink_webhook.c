@@ -48,13 +48,14 @@ struct send {
 
 // A test brings its own copy of the subscription. Equal copies share the token, so that a test costs none, and so that
 // deliveries get the token with which a test has succeeded. A resumed webhook starts without its pauses.
+// A token stays with its customer, because it was fetched under the egress policy for that one.
 static void share_oauth(struct webhook *webhook, struct prepared *prepared) {
     const struct subscription *own = prepared->subscription;
     struct prepared **list = &webhook->with_oauth[own->id % OAUTH_LISTS];
     for (const struct prepared *other = *list; other; other = other->next) {
         const struct subscription *its = other->subscription;
-        if (its->id == own->id && strcmp(its->state, own->state) == 0 && strcmp(its->settings, own->settings) == 0 &&
-            strcmp(its->secrets[0], own->secrets[0]) == 0) {
+        if (its->id == own->id && its->customer == own->customer && strcmp(its->state, own->state) == 0 &&
+            strcmp(its->settings, own->settings) == 0 && strcmp(its->secrets[0], own->secrets[0]) == 0) {
             oauth_unref(prepared->settings.oauth);
             prepared->settings.oauth = oauth_ref(other->settings.oauth);
             break;
@@ -226,6 +227,7 @@ static void webhook_send(void *arg, const struct delivery *delivery, sink_done *
         send->statuses = settings->statuses;
         send->keeps_answers = settings->values.keep_answers;
     }
+    call.of_customer = delivery->subscription->customer != 0;
     oauth_send(settings ? settings->oauth : NULL, webhook->client, &call, occasion, on_answer, send);
 }
 
@@ -274,6 +276,7 @@ bool sink_webhook_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink
     webhook->client = http_client_new(loop, &(struct http_client_options){
                                                 .user_agent = "rowbell/" ROWBELL_VERSION,
                                                 .egress = options->egress,
+                                                .customer_egress = options->customer_egress,
                                                 .max_connections = options->max_connections,
                                                 .ca_file = options->ca_file,
                                                 .ca_only = options->ca_only,

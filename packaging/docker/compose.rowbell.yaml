@@ -7,6 +7,7 @@ services:
       DATABASE_URL: ${ROWBELL_DATABASE_URL:?set it in .env}
       ROWBELL_ENVIRONMENT: ${ROWBELL_ENVIRONMENT:-}
       ROWBELL_ALLOW_EGRESS: ${ROWBELL_ALLOW_EGRESS:-}
+      ROWBELL_ALLOW_CUSTOMER_EGRESS: ${ROWBELL_ALLOW_CUSTOMER_EGRESS:-}
       PORT: 8080
     volumes: ["./rowbell.yaml:/etc/rowbell/rowbell.yaml:ro"]
     ports: ["127.0.0.1:${ROWBELL_PORT:-8080}:8080"]

@@ -88,7 +88,9 @@ begin atomic
                            else array['job', 'requeue', '--subscription', b.name] || f.flags end,
            shared => case when not f.may_doubt then array['job', 'requeue', '--subscription', '{names}'] || f.flags end,
            variant => case when f.may_doubt then 'doubt'
-                           when c.class = 'egress_denied' then 'egress'
+                           when c.class = 'egress_denied' then
+                             (select case when s.customer is null then 'egress' else 'customer egress' end
+                                from rowbell.subscriptions s where s.id = b.id)
                            when c.class = 'http_4xx' and b.last_error is not null and exists (
                              select from (select w.event_seq from rowbell.jobs_waiting w
                                            where w.subscription_id = b.id order by w.event_seq desc limit 10) j

@@ -57,7 +57,8 @@ begin atomic
   notices as (
     select f.problem, min(f.kind) as kind, array_agg(distinct f.name order by f.name) as names,
            rowbell.customers_named(array_agg(f.customer order by f.jobs desc, f.customer)) as customers,
-           string_agg(nullif(f.detail, ''), '; ' order by f.detail) as detail, min((f.remedy).mend) as mend
+           string_agg(nullif(f.detail, ''), '; ' order by f.detail) as detail, min((f.remedy).mend) as mend,
+           case when bool_or((f.remedy).variant = 'customer egress') then 'customer egress' else '' end as variant
       from findings f where f.is_notice group by f.problem),
   numbered as (
     select f.*, (f.remedy).variant, (f.remedy).quote,
@@ -88,7 +89,7 @@ begin atomic
   select n.problem, n.kind, array_to_string(n.names, ', '),
          concat_ws(': ', n.customers, case when n.names[2] is null then n.detail end),
          array[rowbell.remedy_merged(n.problem, rowbell.names_listed(n.names), rowbell.remedy_of(
-           mend => n.mend,
+           mend => n.mend, variant => n.variant,
            command => case when n.names[2] is null then array['subscription', 'show', n.names[1]]
                            else array['subscription', 'list', '--finding', n.problem] end))],
          n.names, null, true

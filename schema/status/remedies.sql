@@ -76,8 +76,10 @@ begin
                      advice, file);
   end if;
   -- The advice for a private address names these settings itself.
-  if first.test is not null and first.variant <> 'egress' or '--test' = any (first.command) then
-    advice := concat_ws(' ', advice, 'The test needs the dispatchers'' ROWBELL_ALLOW_EGRESS and ROWBELL_SECRET_KEY.',
+  if first.test is not null and first.variant not in ('egress', 'customer egress')
+     or '--test' = any (first.command) then
+    advice := concat_ws(' ', advice, 'The test needs the dispatchers'' ROWBELL_SECRET_KEY and ROWBELL_ALLOW_EGRESS,',
+                        'or ROWBELL_ALLOW_CUSTOMER_EGRESS for a customer''s endpoint.',
                         case when first.test is null then 'If this shell lacks them, leave out `--test`.'
                              else 'If this shell lacks them, run only the second command.' end);
   end if;

@@ -8,7 +8,7 @@ import { HANG, shop } from '../portal/sql/shop.mjs';
 import { LONG } from '../support/long.mjs';
 
 const REFUSED = /marked as \\?"production.*rowbell environment adopt/;
-const DISPATCHER = 'rowbell-dispatcher --allow-egress 127.0.0.1';
+const DISPATCHER = 'rowbell-dispatcher --allow-egress 127.0.0.1 --allow-customer-egress 127.0.0.1';
 
 // Starts a command with this ROWBELL_ENVIRONMENT.
 function start(site, line, environment = '') {
@@ -42,7 +42,7 @@ async function production(t) {
 test('environment: a restored dump calls no customer, before and after it is adopted', HANG, async t => {
   const site = await production(t), copy = await world(t, 'select', [], { migrated: false });
   site.sh(`pg_dump ${site.superuserUrl} | psql -qX1 -v ON_ERROR_STOP=1 ${copy.superuserUrl}`);
-  const sendTest = `rowbell subscription test ${site.at.endpoint} --allow-egress 127.0.0.1`;
+  const sendTest = `rowbell subscription test ${site.at.endpoint} --allow-customer-egress 127.0.0.1`;
   await ends(start(copy, 'rowbell deliver'), 1, REFUSED);
   await ends(start(copy, DISPATCHER, 'staging'), 2, REFUSED);
   await ends(start(copy, 'rowbell check dispatcher'), 1, REFUSED);

@@ -74,7 +74,9 @@ START_TEST(bulk_goes_on_after_a_failure) {
     expect_status(RUN("subscription", "set", "b", "--url", receiver_url(receiver)), 0);
     expect_status(RUN("subscription", "pause", "--subscription", "a,absent,b,w"), 1);
     expect_text(out, "absent: pause failed: there is no such subscription");
-    expect_status(RUN("subscription", "resume", "--health", "paused", "--test", "--allow-egress", "127.0.0.1"), 1);
+    expect_status(RUN("subscription", "resume", "--health", "paused", "--test", "--allow-egress", "127.0.0.1",
+                      "--allow-customer-egress", "127.0.0.1"),
+                  1);
     expect_text(out, "a of customer acme: test failed: connect: ");
     ck_assert_str_eq(sql_text(conn, states), "paused active active active");
     ck_assert_int_eq(receiver_count(receiver), 1);

@@ -78,7 +78,8 @@ START_TEST(what_only_a_customer_can_mend_is_a_detail_in_the_log) {
         int id;
         const char *level;
     } lines[] = {{rejecting, "debug"}, {own, "error"}, {unusable, "error"}};
-    struct daemon *daemon = start(WITH("--allow-egress", "127.0.0.1", "--log-level", "debug"));
+    struct daemon *daemon =
+        start(WITH("--allow-egress", "127.0.0.1", "--allow-customer-egress", "127.0.0.1", "--log-level", "debug"));
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         char line[200];
         snprintf(line, sizeof line,

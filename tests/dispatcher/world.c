@@ -5,8 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *const plain[] = {"--allow-egress", "127.0.0.1", NULL};
-const char *const webhook_only[] = {"--allow-egress", "127.0.0.1", "--lanes", "webhook", NULL};
+const char *const plain[] = {"--allow-egress", "127.0.0.1", "--allow-customer-egress", "127.0.0.1", NULL};
+const char *const webhook_only[] = {"--allow-egress", "127.0.0.1", "--allow-customer-egress", "127.0.0.1", "--lanes",
+                                    "webhook",        NULL};
 const char *const sse_only[] = {"--lanes", "sse", NULL};
 
 static const char setup[] = "alter sequence rowbell.events_seq_seq restart 4294967296;"

@@ -9,7 +9,7 @@ import { openReceiver } from '../support/receiver.mjs';
 import { blocks, root, until, world } from '../support/world.mjs';
 
 const PAGE = 'docs/delivery/endpoints.md';
-const PROGRAMS = [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']];
+const PROGRAMS = [['rowbell-relay'], ['rowbell-dispatcher', '--allow-customer-egress', '127.0.0.1']];
 
 test(`${PAGE}: a customer hears that its endpoint is disabled`, { timeout: 300_000 }, async t => {
   const { sh, sql, env } = await world(t, blocks(PAGE, 'sql')[0], PROGRAMS, { roles: false });

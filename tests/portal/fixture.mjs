@@ -82,7 +82,7 @@ export async function fixtureStart({ flags = [], deliver = true } = {}) {
   const portal = await portalStart(...flags);
   if (deliver) {
     daemonStart('relay');
-    daemonStart('dispatcher', '--lanes', 'webhook', '--allow-egress', '127.0.0.1');
+    daemonStart('dispatcher', '--lanes', 'webhook', '--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1');
   }
   return { url, sql, login, link, portal, portalLogin, portalStart, receiver: await receiverStart(), stop };
 }

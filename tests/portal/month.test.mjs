@@ -9,7 +9,7 @@ import { fixtureStart, until } from './fixture.mjs';
 
 // The days of an outage follow each other, because a gap of 30 hours between two failures begins a new outage.
 const DAYS = [0, 1, 2, 3, 4, 5, 6, 7, 18, 22, 26, 30];
-const DISPATCHER = ['--allow-egress', '127.0.0.1', '--admin-listen', '127.0.0.1:0',
+const DISPATCHER = ['--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1', '--admin-listen', '127.0.0.1:0',
   '--keep-events', '3d', '--keep-attempts', '5d'];
 
 /**

@@ -14,7 +14,7 @@ async function runShop() {
   await sql("insert into orders select 47000 + n, 'acme', 'new', n from generate_series(1, 1200) n");
   daemonStart('relay');
   await psqlWait('select count(*) = 0 from rowbell.events where fanned_out_at is null');
-  const dispatcher = daemonStart('dispatcher', '--lanes', 'webhook', '--allow-egress', '127.0.0.1');
+  const dispatcher = daemonStart('dispatcher', '--lanes', 'webhook', '--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1');
   await sql("select rowbell.declare_type('invoice.paid', 'An invoice was paid in full', true)");
   const acme = await link('acme', { types: ['orders.*', 'invoice.paid'], options: { expire_after: '3 days' } });
   const add = (name, description, types, include) =>

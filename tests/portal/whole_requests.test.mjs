@@ -33,7 +33,7 @@ const host = `127.0.0.1:${/** @type {import('node:net').AddressInfo} */ (receive
 const site = await fixtureStart({ deliver: false });
 const [{ source }] = await site.sql('select rowbell.source()');
 daemonStart('relay');
-daemonStart('dispatcher', '--allow-egress', '127.0.0.1', '--ca-file', `${folder}/cert`);
+daemonStart('dispatcher', '--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1', '--ca-file', `${folder}/cert`);
 after(async () => {
   await site.stop();
   receiver.close().closeAllConnections();

@@ -33,7 +33,7 @@ spec:
         - {port: 6379} # Redis
         - {port: 443} # a JWK Set or a callout
 ---
-# Webhooks can use any port. The dispatcher itself refuses private addresses (--allow-egress).
+# Webhooks can use any port. The dispatcher itself refuses private addresses (--allow-egress, --allow-customer-egress).
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

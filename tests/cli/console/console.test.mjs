@@ -35,7 +35,7 @@ before(async () => {
     await psql(`insert into rowbell.history select now() - ago * interval '1 minute', 600, 7, ago * 100, 90, 10, 250, 1.5, 0
                   from unnest('{31, 30, 21, 20}'::int[]) ago`);
     daemonStart('relay');
-    daemonStart('dispatcher', '--allow-egress', '127.0.0.1/32');
+    daemonStart('dispatcher', '--allow-egress', '127.0.0.1/32', '--allow-customer-egress', '127.0.0.1/32');
     await psqlWait('select jobs_poisoned = 2 from rowbell.status');
     console = rowbell('console', '--listen', '127.0.0.1:0', '--edit-webhooks');
     [, url, token] = await logMatch(console, /(http:\S+\/)#token=(\w+)\n/);

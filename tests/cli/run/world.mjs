@@ -45,7 +45,8 @@ export async function application(t) {
 subscriptions:
   partner: {kind: webhook, url: "${receiver.url}/partner", allow_http: true, deadline: 20s, types: [posts.*], secret: "\${PARTNER_SECRET}"}
 `);
-  const env = `env -C ${folder} -u REDIS_URL ROWBELL_LISTEN= PORT= ROWBELL_ALLOW_EGRESS=127.0.0.1 PARTNER_SECRET=${SECRET} `
+  const env = `env -C ${folder} -u REDIS_URL ROWBELL_LISTEN= PORT= ROWBELL_ALLOW_EGRESS=127.0.0.1 ROWBELL_ALLOW_CUSTOMER_EGRESS=127.0.0.1 `
+    + `PARTNER_SECRET=${SECRET} `
     + `ROWBELL_SECRET_KEY=${Buffer.alloc(32, 2).toString('base64')}`;
   const start = command => shell.start(`${env} ${command}`);
   const run = (command, ...expected) => shell.run(`${env} ${command}`, ...expected);

@@ -45,7 +45,8 @@ START_TEST(healthy_deliveries_complete_while_slow_endpoints_are_held) {
 END_TEST
 
 START_TEST(more_slow_endpoints_than_slots_leave_room_for_newcomers) {
-    static const char *const small[] = {"--allow-egress", "127.0.0.1",  "--lanes", "webhook",
+    static const char *const small[] = {"--allow-egress", "127.0.0.1",  "--allow-customer-egress",
+                                        "127.0.0.1",      "--lanes",    "webhook",
                                         "--concurrency",  "webhook=64", NULL};
     PGconn *conn = fresh();
     struct receiver *slow = receiver_start(), *well = receiver_start();

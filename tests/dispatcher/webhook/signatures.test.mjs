@@ -164,7 +164,8 @@ test('nothing shows the path of a secret URL', async t => {
     owner = s.url, support = s.url.replace('//you:', '//support:');
   /** Runs a command line, and keeps what it prints. @param {string} line */
   const run = async (line, url = owner) => {
-    const env = { ...s.env, DATABASE_URL: url, ROWBELL_ALLOW_EGRESS: '127.0.0.1', HOOK: urlOf('variable'), S: SECRET };
+    const env = { ...s.env, DATABASE_URL: url, ROWBELL_ALLOW_EGRESS: '127.0.0.1', ROWBELL_ALLOW_CUSTOMER_EGRESS: '127.0.0.1',
+      HOOK: urlOf('variable'), S: SECRET };
     const { stdout, stderr } = await promisify(exec)(`${line}; true`, { cwd: s.folder, env });
     shown.push(stdout + stderr);
     return stdout + stderr;

@@ -5,7 +5,8 @@ import { until, world } from '../../support/world.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
 
 export const HANG = { timeout: 300_000 };
-const PROGRAMS = [['rowbell-relay'], ['rowbell-dispatcher', '--lanes', 'webhook,index', '--allow-egress', '127.0.0.1/32']];
+const PROGRAMS = [['rowbell-relay'], ['rowbell-dispatcher', '--lanes', 'webhook,index',
+  '--allow-egress', '127.0.0.1/32', '--allow-customer-egress', '127.0.0.1/32']];
 const SCHEMA = `set client_min_messages = error;
   do $$ begin
     create role shop in role rowbell_app; create role blue in role shop; create role stranger in role rowbell_app;

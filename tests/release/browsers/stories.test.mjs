@@ -11,7 +11,7 @@ import { KEYS, NARROW, WIDE, pageOpen } from './page.mjs';
 
 const { sql, link, receiver, stop } = await fixtureStart({ deliver: false });
 daemonStart('relay');
-daemonStart('dispatcher', '--allow-egress', '127.0.0.1');
+daemonStart('dispatcher', '--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1');
 const browsers = {}; // for each engine, the promise of its browser
 
 after(async () => {

@@ -54,7 +54,8 @@ test('webhooks for customers: Django', HANG, async t => {
   app.database('shop_production');
   migrate();
   const address = `${app.env.PGHOST}:${app.env.PGPORT}/shop_production`;
-  await deploy(app, `${PORTAL.replace('host/app', address)}ROWBELL_ALLOW_EGRESS=127.0.0.1`, () => app.sql(blocks(PRODUCTION, 'sql')[0]));
+  await deploy(app, `${PORTAL.replace('host/app', address)}ROWBELL_ALLOW_EGRESS=127.0.0.1 ROWBELL_ALLOW_CUSTOMER_EGRESS=127.0.0.1`,
+    () => app.sql(blocks(PRODUCTION, 'sql')[0]));
   const secrets = {}, received = new Set();
   const receiver = await openReceiver(t, ({ path, headers, body }) => {
     const { type, data } = new Webhook(secrets[path]).verify(body, headers);

@@ -47,7 +47,8 @@ for (const [name, service] of Object.entries(SERVICES)) {
       const listen = `127.0.0.1:${await freePort()}`;
       const deploy = blocks(PRODUCTION, 'sh')[0].replace('postgres://you@host/app', `'${shop.url('main')}'`).replace(/^rowbell serve/m, 'exec $&');
       const serve = spawn('bash', ['-ec', deploy], { cwd: shop.directory, stdio: ['ignore', 'ignore', 'pipe'],
-        env: { PATH, BILLING_SECRET, ROWBELL_ALLOW_EGRESS: '127.0.0.1', ROWBELL_LISTEN: listen, ROWBELL_PORTAL_DATABASE_URL: shop.url('portal') } });
+        env: { PATH, BILLING_SECRET, ROWBELL_ALLOW_EGRESS: '127.0.0.1', ROWBELL_ALLOW_CUSTOMER_EGRESS: '127.0.0.1',
+          ROWBELL_LISTEN: listen, ROWBELL_PORTAL_DATABASE_URL: shop.url('portal') } });
       const ended = once(serve, 'close');
       let log = '';
       serve.stderr.on('data', chunk => { log += chunk; });

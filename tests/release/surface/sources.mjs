@@ -15,7 +15,7 @@ function* programLines() {
   for (const event of [...events, ...captures(c, /\] = \{"(\w+)",\s+&sql_/g)]) yield `log-event ${event}`;
   for (const name of captures(c, /\b(?:getenv|variables_get)\("(\w+)"/g)) yield `variable read by name ${name}`;
   const plain = captures(c, /^(bool variables_has_plain\(.*?^\})/gms).flatMap(literals);
-  for (const flag of captures(c, /\b(?:variables_read\(|switch_read\(cli, )"([a-z-]+)"/g)) {
+  for (const flag of captures(c, /\b(?:variables_read\(|(?:switch|egress)_read\(cli, )"([a-z-]+)"/g)) {
     const name = flag.toUpperCase().replaceAll('-', '_');
     yield `variable read by name ROWBELL_${name}`;
     if (plain.includes(flag)) yield `variable read by name ${name}`;

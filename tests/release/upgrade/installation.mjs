@@ -95,6 +95,8 @@ export class Installation {
       ...(who !== 'portal' && { ROWBELL_SECRET_KEY: SECRET_KEY }),
       ROWBELL_ENVIRONMENT: ENVIRONMENT,
       ROWBELL_ALLOW_EGRESS: '127.0.0.1/32',
+      // Earlier releases warn of a variable that they do not know.
+      ...(this.build === process.env.ROWBELL_TEST_BIN && { ROWBELL_ALLOW_CUSTOMER_EGRESS: '127.0.0.1/32' }),
     };
   }
 

@@ -56,7 +56,7 @@ test('a test event has null for what Rowbell cannot know, until the type has an 
     return [204];
   });
   const tested = async () => {
-    await p.exits(0, 'subscription', 'test', 'acme', '--type', 'order.paid', '--allow-egress', '127.0.0.1/32');
+    await p.exits(0, 'subscription', 'test', 'acme', '--type', 'order.paid', '--allow-egress', '127.0.0.1/32', '--allow-customer-egress', '127.0.0.1/32');
     return bodies.at(-1).data.object;
   };
   assert.match((await p.apply(file(COMPUTED))).error, /order.paid: .* of items, paid, .*`example`/);

@@ -31,7 +31,7 @@ async function sealed(t) {
   const file = `subscriptions:
     chat: {kind: webhook, url: '${url}/hush', secret_url: true, allow_http: true, types: ping,
            secret: '\${SECRET}', headers: {X-A: hush}}\n`;
-  Object.assign(s.env, { SECRET: secret('A'), ROWBELL_ALLOW_EGRESS: '127.0.0.1' });
+  Object.assign(s.env, { SECRET: secret('A'), ROWBELL_ALLOW_EGRESS: '127.0.0.1', ROWBELL_ALLOW_CUSTOMER_EGRESS: '127.0.0.1' });
   s.write(file);
   s.write('hush\n', 'password');
   await cli(RIGHT, 'apply');

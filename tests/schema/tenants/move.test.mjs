@@ -59,7 +59,7 @@ test('a tenant with a dead endpoint moves while others write, with a kill after 
   const writers = [eu, us].map(async shard => {
     await shard.rows(`select rowbell.add_webhook('others', $1, '{orders.*}', 'other', '{"allow_http": true}')`, `${base}/other`);
     shard.start('rowbell-relay', []);
-    shard.start('rowbell-dispatcher', ['--allow-egress', '127.0.0.1']);
+    shard.start('rowbell-dispatcher', ['--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1']);
     const session = await shard.session();
     while (isWriting) await session.query(`insert into orders select $1, 'other' from pg_sleep(0.25)`, [100 + written++]);
   });

@@ -20,7 +20,7 @@ const ROLES = `create role team;
   create role app ${login} in role team, rowbell_app;
   create role partner ${login} in role rowbell_subscribe;
   grant create on schema public to deploy`;
-const RELAY = ['rowbell-relay'], DISPATCHER = ['rowbell-dispatcher', '--allow-egress', '127.0.0.1'];
+const RELAY = ['rowbell-relay'], DISPATCHER = ['rowbell-dispatcher', '--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1'];
 
 const SECRET = `whsec_${'a'.repeat(42)}A=`;
 
@@ -64,7 +64,7 @@ export async function openSite(t) {
   const dispatcher = [...DISPATCHER, '--ca-file', `${folder}/cert`];
   const database = await world(t, ROLES, [RELAY, RELAY, dispatcher, dispatcher]);
   const urlOf = role => database.url.replace('//you:', `//${role}:`);
-  const env = { ...database.env, DATABASE_URL: urlOf('deploy'), ROWBELL_ALLOW_EGRESS: '127.0.0.1',
+  const env = { ...database.env, DATABASE_URL: urlOf('deploy'), ROWBELL_ALLOW_EGRESS: '127.0.0.1', ROWBELL_ALLOW_CUSTOMER_EGRESS: '127.0.0.1',
     SECRET, LEGACY_URL: hooks + LEGACY_PATH };
 
   // A function that runs statements, and returns the rows of the last.

@@ -10,6 +10,7 @@ import { project } from '../../../cli/apply/project.mjs';
 
 /** @typedef {import('node:test').TestContext} Test */
 
+const LOOPBACK = ['--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1'];
 export const CLIENT_SECRET = 'hush +/%41:&=hush'; // each of these signs needs encoding
 export const key = (/** @type {number} */ byte) => Buffer.alloc(32, byte).toString('base64');
 
@@ -98,7 +99,7 @@ export async function sender(t) {
   return {
     ...base, env, connect, row, start,
     dispatcher: (/** @type {string[]} */ ...flags) =>
-      start('rowbell-dispatcher', '--allow-egress', '127.0.0.1', '--log-level', 'debug', ...flags),
+      start('rowbell-dispatcher', ...LOOPBACK, '--log-level', 'debug', ...flags),
     /** Returns the signing secret. @param {string} name @param {{ url: string, options: object }} to */
     add: async (name, to, options = {}) =>
       (await row(`select secret from rowbell.add_webhook($1, $2, '{ping}', $1, $3)`, name, to.url, { ...to.options, ...options })).secret,
@@ -109,6 +110,6 @@ export async function sender(t) {
       row(`select rowbell.record('ping', 'n' || n, scope => $1) from generate_series(1, $2::int) n`, name, count),
     /** Runs `subscription test`. @param {number} status @param {string} name @param {string[]} flags */
     tested: async (status, name, ...flags) =>
-      (await base.exits(status, 'subscription', 'test', name, '--allow-egress', '127.0.0.1', ...flags)).out,
+      (await base.exits(status, 'subscription', 'test', name, ...LOOPBACK, ...flags)).out,
   };
 }
