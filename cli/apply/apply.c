@@ -461,6 +461,9 @@ static bool read_file(struct applying *applying, struct error *ret_error) {
 }
 
 static bool run(struct cli *cli, bool applies, struct error *ret_error) {
+    if (option_given(cli, "drop-jobs") && !option_given(cli, "prune")) {
+        return error_set(ret_error, ERROR_USAGE, "--drop-jobs is an option of --prune: give both, or neither");
+    }
     struct applying applying = {.cli = cli, .applies = applies, .shown = json_object_new_array()};
     bool ok =
         read_file(&applying, ret_error) &&

@@ -88,7 +88,6 @@ declare
   stored_name constant text := coalesce(step.stored_name, step.name);
 begin
   if step.action in ('remove', 'replace') then
-    perform rowbell.apply_successor_as(stored_name, rowbell.ticket_of(step.caller)) where step.action = 'remove';
     perform rowbell.remove_subscription_as(stored_name, rowbell.ticket_of(step.caller));
   end if;
   if step.action in ('add', 'replace') then
@@ -165,6 +164,12 @@ begin
   steps := array(select s from jsonb_populate_recordset(null::rowbell.plan_step, rowbell.plan_checked(
                    rowbell.plan_steps(document, nullif(prune, false), adopt, schemas))) s);
   foreach step in array steps loop
+    if step.object = 'subscription' and step.action in ('remove', 'replace') then
+      -- The CLI prunes one entry at a time, without `prune`.
+      perform rowbell.apply_removal_as(coalesce(step.stored_name, step.name),
+                                       prune or current_setting('rowbell.drops_jobs', true) = 'false',
+                                       step.action = 'replace', rowbell.ticket_of(step.caller));
+    end if;
     perform rowbell.step_apply(step);
     if step.action <> 'remove' then
       perform rowbell.apply_note_as(step, document #> array['subscriptions', step.name]);

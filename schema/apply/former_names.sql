@@ -40,20 +40,26 @@ begin
 end $$;
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
--- Notes the name of one of the caller's subscriptions, which is about to be pruned, at the one that this transaction
--- has added for the same receiver. That is a rename without `renamed_from`.
-create or replace function rowbell.apply_successor_as(name text, ticket text default rowbell.caller_ticket())
+-- Prepares the removal of one of the caller's subscriptions. If it is pruned, the jobs are checked again under its
+-- lock, because some may have come since the plan. Unless it is replaced, its name is noted at the one that this
+-- transaction has added for the same receiver. That is a rename without `renamed_from`.
+create or replace function rowbell.apply_removal_as(
+  name text, is_pruned boolean, is_replaced boolean, ticket text default rowbell.caller_ticket())
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   caller constant name := rowbell.caller_of(ticket, 'rowbell.apply');
   stored constant rowbell.subscriptions := rowbell.apply_require(caller, name);
 begin
+  if is_pruned then
+    perform rowbell.subscription_require(caller, name, change => true);
+    perform rowbell.plan_check_drop(stored);   -- a statement of its own, whose snapshot is newer than the lock
+  end if;
   update rowbell.managed m
      set fingerprints = m.fingerprints
                         || rowbell.former_name_fingerprint(stored.name, rowbell.subscription_declared(stored))
     from rowbell.subscriptions s
-   where s.id = m.subscription_id and s.created_at = now() and rowbell.may_manage(caller, s.owner)
+   where not is_replaced and s.id = m.subscription_id and s.created_at = now() and rowbell.may_manage(caller, s.owner)
      and s.kind <> 'index' and rowbell.url_digest(s.settings ->> 'url') = rowbell.url_digest(stored.settings ->> 'url')
      and (s.scope, s.settings -> 'topic') is not distinct from (stored.scope, stored.settings -> 'topic');
 end $$;

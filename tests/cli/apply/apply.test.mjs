@@ -118,6 +118,24 @@ subscriptions:
   assert.equal(stored(p, 'scope, condition, types'), '||{posts.*,people.*}');
 });
 
+test('apply: a job that comes after the plan stops the removal or replacement', { ...HANG, ...LONG }, async t => {
+  for (const entry of ['', "hook: {kind: worker, types: ['*']}"]) {
+    const p = await project(t), holder = await connect(t, p.url);
+    await p.apply(`tables: {posts: {webhook: true}}\n${hook()}`);
+    await p.refuses(`tables: {posts: {webhook: true}}\nsubscriptions: {${entry}}`, /--drop-jobs is an option of --prune/, '--drop-jobs');
+    await holder.query(`begin; select from rowbell.subscriptions where name = 'hook' for no key update`);
+    const applied = p.run('apply', '--prune');
+    await until('it waits', () => p.sql(`select count(*) from pg_stat_activity
+      where datname = current_database() and wait_event = 'transactionid'`) === '1');
+    addJob(p);
+    await holder.query('commit');
+    const { status, error } = await applied;
+    assert.match(error, /hook.*would drop its undelivered jobs/);
+    assert.deepEqual([status, stored(p, 'kind, (select count(*) from rowbell.job_states j where j.subscription_id = id)')], [1, 'webhook|1']);
+    await p.exits(0, 'apply', '--prune', '--drop-jobs');
+  }
+});
+
 test('apply: an index changes online, unless it moves', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   const file = keys => `tables: {posts: , users: }\nsubscriptions:\n  search: {kind: index, ${keys}}`;
