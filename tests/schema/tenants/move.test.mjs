@@ -170,7 +170,7 @@ test('every kind moves with its options and secrets, through a pooler and withou
            || rowbell.url_digest(coalesce(settings ->> 'url', ''))
       from rowbell.subscriptions s where kind <> 'sse'
     union all select to_jsonb(t)::text from rowbell.timers t order by 1`);
-  const before = await state(eu);
+  const before = await state(eu), AWAITING = 'select name from rowbell.subscriptions where awaits_sealing order by name';
 
   assert.match(await move(2, eu, us, named), /sealed: set ROWBELL_TARGET_SECRET_KEY .* or give --unsealed/);
   assert.match(await move(1, eu, us, [...named, '--unsealed'], { ROWBELL_SECRET_KEY: KEY_B }), /which ROWBELL_SECRET_KEY lacks/);
@@ -180,6 +180,7 @@ test('every kind moves with its options and secrets, through a pooler and withou
   await straggler.query(`insert into orders values (1, $1, 'paid')`, [scope]);
   const moved = await move(0, eu, us, [...named, '--unsealed'], pooled);
   assert.deepEqual([moved.timers_moved, await state(us)], [2, before]);
+  assert.deepEqual([await eu.rows(AWAITING), await us.rows(AWAITING)], [[], ['broker', 'hook']]);
   assert.deepEqual(await us.rows(`select coalesce(settings ->> 'oauth_client_secret', secrets[1]) from rowbell.subscriptions
                                    where name in ('hook', 'broker')`), ['plain:hunter2', 'plain:hunter2']);
   assert.deepEqual(await us.rows(`select (select count(*)::int from rowbell.worker_slots), count(*)::int from rowbell.jobs`), [2, 1]);
