@@ -13,7 +13,7 @@ const TABLES = `create domain code as text not null;
   create table lines (id serial primary key, order_id int references orders on delete cascade, sku text default '07');
   create table buyers (id int primary key, tenant text, email text) partition by range (id);
   create table all_buyers partition of buyers default; insert into buyers values (1, 'a', 'of a'), (2, 'b', 'of b');
-  create table rates (id int primary key, tenant text, rate int); insert into rates values (1, 'b', 19);
+  create table rates (id int primary key, region text, rate int); insert into rates values (1, 'b', 19);
   create table tasks (id int primary key, order_id int references orders);
   create index on lines (order_id); create view line_view as table lines;
   create sequence runs; grant all on runs to typer;
@@ -181,7 +181,7 @@ const CASES = {
       ['alter table rates rename rate to r', 'alter table rates rename r to rate', /compute rate: column "rate"/],
       ['alter table rates rename to r; create view rates as table r', 'drop view rates; alter table r rename to rates', /plain table/],
       ["select rowbell.publish('rates', webhook => false)", "select rowbell.publish('rates', webhook => true)", /is private/],
-      ["select rowbell.publish('rates', scope => 'tenant')", "select rowbell.unpublish('rates')", /scope of table public.rates/],
+      ["select rowbell.publish('rates', scope => 'region')", "select rowbell.unpublish('rates')", /scope of table public.rates/],
     ];
     await shop.gets({ a: [event(await shop.order(), 'create', { rate: 19 })] });
     for (const [change, undo, message] of changes) {
@@ -193,7 +193,7 @@ const CASES = {
       await shop.gets({ a: [event(key, 'create', { rate: 19 })] });
     }
     await shop.sql(`revoke all on rates from readers; grant select on rates to typer;
-      grant select (id, tenant, rate) on rates to partner; alter table rates add secret text`);
+      grant select (id, region, rate) on rates to partner; alter table rates add secret text`);
     await shop.order();
     await poisons(shop, /^a: .*grant select \(secret\) on public.rates to partner/);
   },
