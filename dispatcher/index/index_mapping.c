@@ -3,8 +3,8 @@
 #include "common/base/memory.h"
 #include "dispatcher/index/index_fields.h"
 #include "dispatcher/index/index_outcome.h"
-#include "dispatcher/index/index_queue.h"
-#include "dispatcher/sql.h"
+#include "dispatcher/index/index_target.h"
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,8 +14,8 @@ struct check {
     const char *table;
     struct buffer index;
     bool read_again;
-    bool reads_whole;      // the engine cannot show single fields
-    struct buffer warning; // empty: none
+    bool reads_whole;    // the engine cannot show single fields
+    bool scope_is_exact; // by the last answer
     index_mapping_done *done;
     void *arg;
 };
@@ -25,7 +25,6 @@ struct check {
 static void check_end(struct check *check, struct attempt_outcome overall, const char *fault) {
     check->done(check->arg, overall, fault);
     buffer_free(&check->index);
-    buffer_free(&check->warning);
     free(check);
 }
 
@@ -36,19 +35,9 @@ static void check_fail(struct check *check, const char *why) {
     buffer_free(&fault);
 }
 
-static void on_saved(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct check *check = arg;
-    if (!error) {
-        index_target_note_mapping(check->target, check->table);
-    }
-    check_end(check, error ? index_outcome_of_error(error) : index_outcome_delivered(), NULL);
-}
-
-static void save(struct check *check) {
-    db_query(check->io->conn, &sql_index_mapping_save,
-             DB_VALUES(DB_INT(check->target->queue->subscription_id), check->table,
-                       check->warning.length ? check->warning.bytes : NULL),
-             INDEX_DEADLINE_MS, on_saved, check);
+static void check_pass(struct check *check) {
+    index_target_note_mapping(check->target, check->table);
+    check_end(check, index_outcome_delivered(), NULL);
 }
 
 // ---- Requests
@@ -72,14 +61,16 @@ static bool accept_answer(struct check *check, const struct http_outcome *http) 
     if (outcome.verdict == VERDICT_DELIVERED) {
         return true;
     }
-    if (status == 403 || status == 404 || lacks_api(status)) { // a credential or a proxy may allow only documents
-        if (check->warning.length == 0) {
-            buffer_format(&check->warning,
-                          "index %s: the mapping of rowbell_scope cannot be read or set (%d), so a filter on it may "
-                          "match other tenants: the credential needs the privileges view_index_metadata and manage",
-                          check->index.bytes, status);
-        }
-        save(check);
+    bool refused = status == 403 || status == 404 || lacks_api(status); // by a credential or a proxy
+    if (refused && check->scope_is_exact) { // the engine's own mapping will do for the other fields
+        check_pass(check);
+    } else if (refused) {
+        char why[240];
+        snprintf(why, sizeof why,
+                 "the mapping of rowbell_scope cannot be read or set (%d), so a filter on it could match other "
+                 "tenants: the credential needs the privileges view_index_metadata, create_index and manage",
+                 status);
+        check_fail(check, why);
     } else if (status == 400) {
         check_fail(check, outcome.error);
     } else {
@@ -94,12 +85,12 @@ static void on_put(void *arg, const struct http_outcome *http) {
     struct check *check = arg;
     if (http->failure == HTTP_OK && http->status == 400 && !check->read_again) { // another writer may have been faster
         check->read_again = true;
-        buffer_clear(&check->warning);
+        check->scope_is_exact = false;
         mapping_read(check);
     } else if (http->failure == HTTP_OK && strstr(http->answer, "resource_already_exists_exception")) {
         check_fail(check, "it exists, but shows no mapping: open it if it is closed");
     } else if (accept_answer(check, http)) {
-        save(check);
+        check_pass(check);
     }
 }
 
@@ -136,15 +127,15 @@ static void on_read(void *arg, const struct http_outcome *http) {
         return;
     }
     if (fields.wrong & INDEX_FIELD_SCOPE) {
-        buffer_format(&check->warning,
-                      "index %s: rowbell_scope is not mapped as an exact keyword, so a filter on it may match other "
-                      "tenants: the index must be made again",
-                      check->index.bytes);
+        check_fail(check, "rowbell_scope is not mapped as an exact keyword, so a filter on it would match other "
+                          "tenants: delete the index, and rebuild it");
+        return;
     }
+    check->scope_is_exact = !(fields.missing & INDEX_FIELD_SCOPE);
     if (fields.missing) {
         mapping_put(check, false, fields.missing);
     } else {
-        save(check);
+        check_pass(check);
     }
 }
 

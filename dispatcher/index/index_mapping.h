@@ -1,9 +1,9 @@
 // index_mapping: gives Rowbell's fields their mapping in an index of OpenSearch or Elasticsearch, before documents go
 // there. Left to the engine, rowbell_scope becomes analysed text, and a filter on it matches other tenants too.
 //
-//   read the mapping --> (create the index | add the missing fields) --> save the warning, or that there is none
+//   read the mapping --> (create the index | add the missing fields)
 //
-// An engine cannot change a field. So a wrong rowbell_scope is a warning for `doctor`, and documents are still written.
+// An index gets no documents until rowbell_scope is known to be exact. A failed check is repeated at each attempt.
 #pragma once
 #include "dispatcher/index/index_io.h"
 

@@ -48,6 +48,9 @@ static void write_end(struct index_write *write, struct attempt_outcome overall)
     for (size_t i = 0; i < write->count; i++) {
         if (write->documents[i].state == DOCUMENT_PENDING) {
             index_document_judge(&write->documents[i], DOCUMENT_RETRY, overall.error);
+        } else if (write->documents[i].state == DOCUMENT_RETRY && overall.verdict == VERDICT_DELIVERED) {
+            // The remedy may be to delete the index, which the next write must not make with the engine's mapping.
+            index_target_forget_mapping(write->target, write->documents[i].table);
         }
     }
     write->done(write->arg, overall);

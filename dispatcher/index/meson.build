@@ -19,7 +19,6 @@ sink_statements += files(
   'sql/index_build_announce.sql',
   'sql/index_build_next.sql',
   'sql/index_build_objects.sql',
-  'sql/index_mapping_save.sql',
   'sql/index_outrun.sql',
   'sql/index_read.sql',
   'sql/index_read_keys.sql',

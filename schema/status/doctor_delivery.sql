@@ -200,11 +200,6 @@ begin atomic
          rowbell.remedy_of(command => array['event', 'show', c.seq::text])
     from rowbell.objects_cut() c
   union all
-  select 'index mapping', 'subscription', s.name, format('table %s: %s', w.name, w.warning), rowbell.remedy_of(command => array['index', 'rebuild', s.name])
-    from rowbell.index_walks w join rowbell.subscriptions s on s.id = w.subscription_id join rowbell.published p on p.name = w.name
-   where s.kind = 'index' and w.warning is not null
-     and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id where t.published_id = p.id and r.subscription_id = s.id)
-  union all
   select 'index is not read', 'subscription', s.name, denied,
          rowbell.remedy_of(command => array['index', 'status', s.name])
     from rowbell.subscriptions s cross join rowbell.dispatchers_denied(rowbell.subscription_tables_read(s)) as denied

@@ -1,10 +1,9 @@
-// In OpenSearch and Elasticsearch, a term filter on rowbell_scope matches exactly one tenant, or doctor says why not.
+// In OpenSearch and Elasticsearch, a term filter on rowbell_scope matches exactly one tenant, or nothing is written.
 #include "tests/dispatcher/index/world.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define FINDING "select detail from rowbell.doctor() where problem = 'index mapping'"
 #define SCOPE_AS(mapping) "{\"mappings\":{\"properties\":{\"rowbell_scope\":" mapping "}}}"
 
 static struct search_fake *add_tenants(PGconn *conn) {
@@ -32,7 +31,6 @@ static void check_exact(PGconn *conn, struct search_fake *fake) {
     ck_assert_int_eq(matches(fake, "rowbell_scope", "acme"), 1);
     ck_assert_int_eq(matches(fake, "rowbell_scope", "tenant-7"), 1);
     ck_assert_int_eq(matches(fake, "rowbell_scope.keyword", "ACME"), 1); // as with the engine's own mapping
-    ck_assert_str_eq(sql_text(conn, FINDING), "");
     compare(conn, OPENSEARCH, fake, "null");
 }
 
@@ -47,37 +45,45 @@ START_TEST(a_filter_on_the_scope_is_exact) { // in an index that Rowbell creates
 }
 END_TEST
 
-START_TEST(a_wrong_mapping_of_the_scope_is_reported_until_its_remedy) {
+// The rebuild and a later change both wait.
+static void check_waiting(PGconn *conn, struct search_fake *fake, const char *error) {
+    sql_run(conn, "update posts set title = 'new' where id = '1'");
+    start_relay();
+    start_dispatcher();
+    wait_error(conn, error);
+    sql_wait(conn, WAIT_MS,
+             "select count(distinct event_seq) >= 2 from rowbell.attempts a join rowbell.subscriptions s on s.id = "
+             "a.subscription_id and s.kind = 'index' where a.class <> 'delivered'");
+    ck_assert_int_eq(search_fake_requests(fake), 0);
+    ck_assert_int_eq(sql_int(conn, POISONED), 0);
+}
+
+static void check_going_on(PGconn *conn, struct search_fake *fake) {
+    wait_documents(conn, OPENSEARCH, fake, 4);
+    sql_wait(conn, WAIT_MS, QUIET);
+    check_exact(conn, fake);
+    ck_assert_int_eq(sql_int(conn, POISONED), 0);
+}
+
+START_TEST(jobs_wait_while_the_scope_has_a_wrong_mapping) {
     static const char *const mappings[] = {SCOPE_AS("{\"type\":\"text\"}"),
                                            SCOPE_AS("{\"type\":\"keyword\",\"normalizer\":\"lowercase\"}")};
     PGconn *conn = fresh();
     struct search_fake *fake = add_tenants(conn);
     search_fake_call(fake, "PUT", "/posts", mappings[_i]);
-    index_tenants(conn, fake); // such an index still gets its documents
-    if (_i == 0) {
-        ck_assert_int_eq(matches(fake, "rowbell_scope", "acme"), 3);
-    }
-    ck_assert_ptr_nonnull(
-        strstr(sql_text(conn, FINDING), "index posts: rowbell_scope is not mapped as an exact keyword"));
-    ck_assert_str_eq(sql_text(conn, "select remedy from rowbell.doctor() where problem = 'index mapping'"),
-                     "rowbell index rebuild opensearch");
-    const char *out, *err;
-    ck_assert_int_eq(program_run("rowbell", WITH("index", "status", "opensearch", "--json"), &out, &err), 0);
-    ck_assert_ptr_nonnull(strstr(out, "may match other tenants"));
-
+    check_waiting(conn, fake, "index posts: rowbell_scope is not mapped as an exact keyword%");
     search_fake_call(fake, "DELETE", "/posts", "");
-    ck_assert_msg(program_run("rowbell", WITH("index", "rebuild", "opensearch"), &out, &err) == 0, "%s", err);
-    check_exact(conn, fake);
+    check_going_on(conn, fake);
 }
 END_TEST
 
-START_TEST(a_credential_without_the_mapping_privileges_still_writes) {
+START_TEST(jobs_wait_while_the_credential_lacks_the_mapping_privileges) {
     PGconn *conn = fresh();
     struct search_fake *fake = add_tenants(conn);
     search_fake_refuse(fake, "/_mapping", 403);
-    index_tenants(conn, fake);
-    compare(conn, OPENSEARCH, fake, "null");
-    ck_assert_ptr_nonnull(strstr(sql_text(conn, FINDING), "view_index_metadata"));
+    check_waiting(conn, fake, "%(403)%view_index_metadata%");
+    search_fake_refuse(fake, NULL, 0);
+    check_going_on(conn, fake);
 }
 END_TEST
 
@@ -91,37 +97,16 @@ START_TEST(an_engine_without_field_mappings_is_judged_by_the_whole_one) {
                        "|| repeat('{\"properties\":{\"a\":', 13) || '{\"type\":\"long\",\"meta\":{\"a\":\"b\"}}' "
                        "|| repeat('}', 29)"));
     search_fake_refuse(fake, "/_mapping/field/", 410);
-    index_tenants(conn, fake);
-    ck_assert_ptr_nonnull(strstr(sql_text(conn, FINDING), "rowbell_scope is not mapped as an exact keyword"));
-
-    const char *out, *err;
+    check_waiting(conn, fake, "index posts: rowbell_scope is not mapped as an exact keyword%");
     search_fake_call(fake, "DELETE", "/posts", "");
-    ck_assert_msg(program_run("rowbell", WITH("index", "rebuild", "opensearch"), &out, &err) == 0, "%s", err);
-    check_exact(conn, fake);
-}
-END_TEST
-
-START_TEST(a_change_checks_an_index_that_an_upgrade_has_marked) {
-    PGconn *conn = fresh();
-    struct search_fake *fake = add_tenants(conn);
-    struct daemon *dispatcher = start_dispatcher();
-    start_relay();
-    sql_wait(conn, WAIT_MS, QUIET);
-    kill_hard(dispatcher);
-    sql_run(fixture_admin(), "update rowbell.index_walks set warning = 'not checked yet'");
-    ck_assert_str_eq(sql_text(conn, FINDING), "table posts: not checked yet");
-    start_dispatcher();
-    sql_run(conn, "update posts set title = 'new'");
-    sql_wait(conn, WAIT_MS, QUIET);
-    check_exact(conn, fake);
+    check_going_on(conn, fake);
 }
 END_TEST
 
 void mappings_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "mappings", 150);
     add_sampled_loop_test(tcase, a_filter_on_the_scope_is_exact, 0, 2);
-    add_long_loop_test(tcase, a_wrong_mapping_of_the_scope_is_reported_until_its_remedy, 0, 2);
-    add_long_test(tcase, a_credential_without_the_mapping_privileges_still_writes);
+    add_long_loop_test(tcase, jobs_wait_while_the_scope_has_a_wrong_mapping, 0, 2);
+    add_long_test(tcase, jobs_wait_while_the_credential_lacks_the_mapping_privileges);
     add_long_test(tcase, an_engine_without_field_mappings_is_judged_by_the_whole_one);
-    add_long_test(tcase, a_change_checks_an_index_that_an_upgrade_has_marked);
 }

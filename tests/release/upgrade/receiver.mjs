@@ -82,7 +82,10 @@ export class Receiver {
   // The part of Elasticsearch's interface that the dispatcher needs.
   #index(url, headers, body) {
     if (headers.authorization !== ENGINE_AUTHORIZATION) throw new Error('wrong authorization');
-    if (url.includes('/_mapping/field/')) return { posts: { mappings: {} } };
+    if (url.includes('/_mapping/field/')) {
+      this.mappingWasRead = true;
+      return { posts: { mappings: {} } };
+    }
     const lines = url.includes('_bulk') ? body.trim().split('\n').map(line => JSON.parse(line)) : [];
     const items = [];
     while (lines.length > 0) {

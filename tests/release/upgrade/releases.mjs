@@ -20,7 +20,7 @@ export const releaseOf = schema => RELEASES.find(release => release.schema === s
 
 // The schema versions that introduced something that these tests use.
 export const SINCE = {
-  owners: 11, capture: 16, workers: 17, subscopes: 19, mappings: 26, features: 35, customers: 41,
+  owners: 11, capture: 16, workers: 17, subscopes: 19, features: 35, customers: 41,
   endpoints: 48, objects: 58, guards: 58, tracking: 68, bodies: 73, erasures: 73,
 };
 

@@ -125,7 +125,6 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_index_build_announce', 1, 50, $$'{""}'$$),
   ('dispatcher_index_build_next', 60, 900, 'builder(), 20, 1, null'),
   ('dispatcher_index_build_objects', 60, 800, 'builder(), seqs(4), null'),
-  ('dispatcher_index_mapping_save', 1, 50, $$7, 'posts', 'warning'$$),
   ('dispatcher_index_outrun', 1, 50, '7, 1'),
   ('dispatcher_index_read', 20, 300, '7, seqs(2), null'),
   ('dispatcher_index_read_keys', 20, 300, $$7, 'posts', seqs(2)$$),
