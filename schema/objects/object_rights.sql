@@ -48,7 +48,7 @@ begin
   end loop;
 end $$;
 
--- Warns the caller of the subscriptions that may not read a type's new source, or whose scopes it makes of two kinds.
+-- Warns the caller of the subscriptions that may not read a type's new source.
 -- Those that are alike are examined once, because there may be thousands of them.
 create or replace function rowbell.object_readers_warn(caller name, object_type int) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -69,7 +69,5 @@ begin
       raise warning 'rowbell: type %: its jobs for % will be poisoned: %',
         type_name, rowbell.subscriptions_named(caller, ids), denied;
     end if;
-    perform rowbell.scope_mix_warn(rowbell.subscriptions_named(caller, ids),
-                                   rowbell.scope_mix(rowbell.scoped_tables(sample)));
   end loop;
 end $$;

@@ -145,7 +145,8 @@ begin
   perform rowbell.link_check_rights(made);
   perform rowbell.link_check_body(made);
   perform rowbell.link_warn_of_owner(made);
-  perform rowbell.scope_mix_warn('the link to the portal', rowbell.scope_mix(rowbell.link_scoped_tables(made.types)));
+  perform rowbell.scope_mix_refuse('the link to the portal',
+                                   rowbell.scope_mix(rowbell.link_scoped_tables(made.types)));
   insert into rowbell.portal_links values (made.*);
   return next;
 end $$;

@@ -96,11 +96,13 @@ declare
   types_owner name;
   subscribers int[];
   heir        regclass;
+  clashes     jsonb[];
 begin
   perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0) where not rowbell.is_rehearsal();
   types_owner := rowbell.publish_check_name(caller, was, wanted);
   perform rowbell.publish_check_family(was, wanted), rowbell.publish_warn_rare(was, wanted);
   perform rowbell.publish_tell_indexes(wanted);
+  clashes := rowbell.publish_known_clashes(was, wanted);
   perform rowbell.publish_share_webhook(wanted);
   if wanted.key = '{}' and options ->> 'key' is null and wanted.capture = 'rows' and was.key is distinct from '{}' then
     raise warning 'rowbell.publish: table % has no primary key, so its events name no row, and it cannot be indexed',
@@ -123,7 +125,8 @@ begin
 
   -- Rebuild the indexes, and record an event for each change that no trigger has reported.
   perform rowbell.publish_walk(was, wanted);
-  perform rowbell.watch_warn(caller, was, wanted), rowbell.publish_warn_scope_mix(caller, was, wanted);
+  perform rowbell.watch_warn(caller, was, wanted);
+  perform rowbell.scope_clashes_check(caller, wanted, clashes) where clashes is not null;
   perform rowbell.objects_follow_table(was, wanted) where not rowbell.is_rehearsal();
   perform rowbell.objects_warn(caller, was.name, coalesce(options -> 'followers', '[]'));
   if earlier.id is not null then

@@ -235,8 +235,6 @@ begin
                order by problem, detail loop
     raise warning 'rowbell: subscription %: %', wanted.name, concat_ws('. ', flaw.detail, flaw.hint);
   end loop;
-  perform rowbell.scope_mix_warn('subscription ' || wanted.name, rowbell.scope_mix(rowbell.scoped_tables(wanted)))
-    where wanted.scope is not null;
 end $$;
 
 -- Warns the caller of the patterns of a subscription with a scope that match only alerts which it never gets.

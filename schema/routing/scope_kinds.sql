@@ -1,8 +1,10 @@
--- Finds scopes of two kinds. All scopes share one namespace. If orders have the scope organizer_id and their lines the
--- scope order_id, then organizer 1 gets the lines of order 1, whoever's that is.
+-- Refuses scopes of two kinds. All scopes share one namespace. If orders have the scope organizer_id and their lines
+-- have order_id, then organizer 1 gets the lines of order 1, whoever's that is.
 --
 -- The kind of a scope is the set of id columns to which foreign keys lead from its column. Two scopes are of different
 -- kinds if their sets have nothing in common. A scope that leads to no id column is never reported.
+--
+-- Only a change that makes a mix is refused. A migration can make one too, by a foreign key, and doctor reports that.
 
 -- True if a column numbers the rows of its table, and foreign keys refer to it. The tenant's column within a composite
 -- key numbers nothing. UUIDs do not count, because those of two tables never collide.
@@ -33,7 +35,8 @@ begin
   return query
   with recursive reached (name, scope, relation, attname) as (
     select p.name, p.name || '.' || p.scope, coalesce(p.relation::oid, rowbell.values_relation(p.id)),
-           rowbell.column_noted(p, p.scope)::name collate "C"
+           case when p.relation is null then rowbell.column_noted(p, p.scope)::name
+                else rowbell.column_to_read(p, p.scope) end collate "C"
       from unnest(tables) p where p.scope is not null
     union
     select r.name, r.scope, parent.* from reached r
@@ -53,16 +56,18 @@ begin
    group by r.name, r.scope;
 end $$;
 
--- Describes two scopes of different kinds among these tables. Returns NULL if there are none.
-create or replace function rowbell.scope_mix(tables rowbell.published[]) returns text
+-- Describes two scopes of different kinds among these tables, unless both tables are `known`. NULL if there are none.
+create or replace function rowbell.scope_mix(tables rowbell.published[], known text[] default '{}') returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   if (select count(p.scope) from unnest(tables) p) < 2 then
     return null;
   end if;
-  return (with kinds as (select k.ids, min(k.scope collate "C") as scope from rowbell.scope_kinds(tables) k group by 1)
+  return (with kinds as (select k.ids, k.name = any (known) as is_known, min(k.scope collate "C") as scope
+                           from rowbell.scope_kinds(tables) k group by 1, 2)
           select format('the scope %s refers to %s, but %s to %s', one.scope, one.ids[1], other.scope, other.ids[1])
             from kinds one join kinds other on one.scope < other.scope and not one.ids && other.ids
+           where not (one.is_known and other.is_known)
            order by one.scope, other.scope limit 1);
 end $$;
 
@@ -97,13 +102,13 @@ begin
                                 or p.name in (select * from rowbell.link_object_tables(types)) end);
 end $$;
 
--- Warns of a result of rowbell.scope_mix, unless it is NULL. `subject` names who has the mix.
-create or replace function rowbell.scope_mix_warn(subject text, mix text) returns void
-language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+-- Raises a result of rowbell.scope_mix, unless it is NULL. `subject` names who would have the mix.
+create or replace function rowbell.scope_mix_refuse(subject text, mix text) returns void
+language plpgsql strict set search_path = pg_catalog, pg_temp as $$
 begin
-  raise warning 'rowbell: %: scopes of two kinds, so a tenant can get the events of another: %. Use only the '
-                'tenant''s column as a scope, and object events for child tables. Or choose the types of one kind',
-    subject, mix;
+  raise exception 'rowbell: %: scopes of two kinds, so a tenant could get the events of another: %. Use only the '
+                  'tenant''s column as a scope, and object events for child tables. Or choose the types of one kind',
+    subject, mix using errcode = 'invalid_parameter_value';
 end $$;
 
 -- Returns the subscriptions and links that cover a table, with all their tables. Those with equal types share a row,
@@ -140,31 +145,49 @@ return (select case when n.names is null then format('subscriptions of other own
           from (select (array_agg(s.name order by s.name))[:5] as names from rowbell.subscriptions s
                  where s.id = any (ids) and rowbell.may_manage(caller, s.owner)) n);
 
--- Warns the caller of the subscriptions and links in which a table, as it is now published, meets a scope of another
--- kind. The table's writers may be waiting, so each step is taken only if the one before has found something.
-create or replace function rowbell.publish_warn_scope_mix(caller name, was rowbell.published, wanted rowbell.published)
-returns void
+-- Returns who covers a table together with a `rival`: a table whose scope is of another kind. Each element has the
+-- rival's name and the `id` of a subscription, or null for links. The table's writers may be waiting, so each step is
+-- taken only if the one before has found something.
+create or replace function rowbell.scope_clashes(publication rowbell.published) returns jsonb[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   kind   text[];
-  rivals text[];   -- the names of the tables whose scopes are of another kind
+  rivals text[];
 begin
-  if wanted.scope is null or (wanted.name, wanted.scope, wanted.webhook) = (was.name, was.scope, was.webhook)
+  if publication.scope is null
      or not exists (select from rowbell.subscriptions s where s.scope is not null)
         and not exists (select from rowbell.portal_links) then
-    return;
+    return '{}';
   end if;
-  kind := (select k.ids from rowbell.scope_kinds(array[wanted]) k);
+  kind := (select k.ids from rowbell.scope_kinds(array[publication]) k);
   rivals := array(select k.name from rowbell.scope_kinds(array(select p from rowbell.published p
-                                                                where p.id <> wanted.id and kind is not null)) k
+                                                                where p.id <> publication.id and kind is not null)) k
                    where not k.ids && kind);
-  perform rowbell.scope_mix_warn(
-            case when m.of_links then 'links to the portal' else rowbell.subscriptions_named(caller, m.ids) end,
-            rowbell.scope_mix(wanted || array(select p from rowbell.published p where p.name = m.rival)))
-     from (select s.subscriptions is null as of_links, r.rival, array_agg(id) as ids
-             from rowbell.scope_sharers(wanted) s
-            cross join lateral (select min(p.name) from unnest(s.tables) p where p.name = any (rivals)) as r (rival)
-             left join unnest(s.subscriptions) as id on true
-            where rivals <> '{}' and r.rival is not null
-            group by 1, 2 order by 1, 2) m;
+  return array(select jsonb_build_object('id', sharer, 'rival', p.name)
+                 from rowbell.scope_sharers(publication) s cross join unnest(s.tables) p
+                 left join unnest(s.subscriptions) as sharer on true
+                where rivals <> '{}' and p.name = any (rivals));
 end $$;
+
+-- Raises an error if a table has more scope_clashes than the `known` ones, which it had before a change.
+create or replace function rowbell.scope_clashes_check(caller name, publication rowbell.published, known jsonb[])
+returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.scope_mix_refuse(
+            case when m.of_links then 'links to the portal' else rowbell.subscriptions_named(caller, m.ids) end,
+            rowbell.scope_mix(publication || array(select p from rowbell.published p where p.name = m.rival)))
+     from (select c.clash ->> 'id' is null as of_links, c.clash ->> 'rival' as rival,
+                  array_agg((c.clash ->> 'id')::int) as ids
+             from (select unnest(rowbell.scope_clashes(publication)) except select unnest(known)) as c (clash)
+            group by 1, 2 order by 1, 2 limit 1) m;
+end $$;
+
+-- Returns the scope_clashes of a table that is about to change, or NULL if the change can make no new one.
+create or replace function rowbell.publish_known_clashes(was rowbell.published, wanted rowbell.published)
+returns jsonb[]
+language sql stable
+return case when (wanted).scope is not null
+                 and ((wanted).name, (wanted).scope, (wanted).webhook)
+                     is distinct from ((was).name, (was).scope, (was).webhook)
+            then rowbell.scope_clashes(was) end;

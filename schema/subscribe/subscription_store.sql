@@ -20,6 +20,9 @@ returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   indexed text[] := '{}'::text[];
+  may_mix constant boolean := wanted.scope is not null
+                              and rowbell.flaws_options(wanted) is distinct from rowbell.flaws_options(was);
+  scoped  text[] := '{}'::text[];
 begin
   if was.id is null then
     insert into rowbell.subscriptions
@@ -37,6 +40,7 @@ begin
     insert into rowbell.subscription_state (subscription_id) values (wanted.id);
   else
     indexed := array(select p.name from rowbell.index_tables(was.id) p where was.kind = 'index');
+    scoped := array(select p.name from unnest(case when may_mix then rowbell.scoped_tables(was) end) p);
     update rowbell.subscriptions s
        set types = wanted.types, scope = wanted.scope, chosen_by = wanted.chosen_by, condition = wanted.condition,
            ordered = wanted.ordered, "coalesce" = wanted."coalesce", settings = wanted.settings,
@@ -44,6 +48,10 @@ begin
      where s.id = was.id;
   end if;
   -- These need the routes, which a trigger has just made.
+  if may_mix then
+    perform rowbell.scope_mix_refuse('subscription ' || wanted.name,
+                                     rowbell.scope_mix(rowbell.scoped_tables(wanted), scoped));
+  end if;
   if wanted.kind = 'index' then
     perform rowbell.index_follow_change(was, wanted, indexed);
   else

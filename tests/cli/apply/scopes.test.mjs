@@ -1,4 +1,4 @@
-// Scopes of two kinds within one subscription or link: whichever comes last warns, and doctor reports it.
+// Scopes of two kinds within one subscription or link: whichever comes last is refused. Doctor reports what a migration causes.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LONG } from '../../support/long.mjs';
@@ -11,44 +11,65 @@ const SHOP = `create table organizers (id serial primary key);
 const MIX = 'the scope lines.order_id refers to public.orders.id, but orders.organizer_id to public.organizers.id';
 const LINK = 'select from rowbell.portal_link(\'https://p.example\', \'1\', \'{orders.*,lines.create}\')';
 const found = p => p.sql('select subject, detail from rowbell.doctor() where problem = \'scopes of two kinds\' order by 1');
-const said = (p, sql) => p.sh(`psql -qAt -v ON_ERROR_STOP=1 2>&1 <<'SQL'\n${sql}\nSQL`);
-const warned = text => [...text.matchAll(/rowbell: (.*): scopes of two kinds, .*?: (.*)\. Use only/g)].map(([, who, mix]) => `${who}|${mix}`);
+const said = (p, sql) => p.sh(`psql -qAt 2>&1 <<'SQL'\n${sql}\nSQL`);
+const refused = text => [...text.matchAll(/ERROR: +rowbell: (.*): scopes of two kinds, .*?: (.*)\. Use only/g)].map(([, who, mix]) => `${who}|${mix}`);
+const pairOf = text => /(subscriptions? [a-z, ]+|links to the portal): scopes of two kinds, .*?: (.*)\. Use only/.exec(text)?.slice(1).join('|');
 
-test('scopes: a mix is told by a subscription, a link and a publish, until it is mended', OPTIONS, async t => {
+test('scopes: a subscription, a link, a publish and a source that would make a mix are refused', OPTIONS, async t => {
   const p = await project(t, SHOP);
-  const run = async (...words) => warned((await p.exits(0, ...words)).error);
-  await run('publish', 'orders', '--scope', 'organizer_id');
-  assert.deepEqual(await run('publish', 'lines', '--scope', 'order_id'), []);
-  assert.deepEqual(warned(said(p, `select rowbell.add_worker('all', '{*}', all_scopes => true),
-    rowbell.add_worker('page', '{lines.*}', '1'), rowbell.add_worker('a', '{orders.*}', '1');
-    select from rowbell.portal_link('https://p.example', '1', '{orders.*}')`)), []);
-  assert.equal(found(p), '');
+  const fails = async (...words) => pairOf((await p.exits(words[0] === 'table' ? 1 : 2, ...words)).error);
+  await p.exits(0, 'publish', 'orders', '--scope', 'organizer_id');
+  await p.exits(0, 'publish', 'lines', '--scope', 'order_id');
+  p.sql(`select rowbell.add_worker('all', '{*}', all_scopes => true),
+    rowbell.add_worker('page', '{lines.*}', '1'), rowbell.add_worker('a', '{orders.*,sold}', '1');
+    select from rowbell.portal_link('https://p.example', '1', '{orders.*}'); select rowbell.declare_type('sold')`);
 
-  assert.deepEqual(await run('subscription', 'set', 'a', '--type', '*'), [`subscription a|${MIX}`]);
-  assert.deepEqual(await run('subscription', 'add', 'worker', 'b', '--type', '*.create', '--scope', '2'), [`subscription b|${MIX}`]);
-  assert.deepEqual(warned(said(p, LINK)), [`the link to the portal|${MIX}`]);
-  assert.equal(found(p), `portal links for orders.*,lines.create|${MIX}\nsubscriptions a, b|${MIX}`);
+  assert.equal(await fails('subscription', 'set', 'a', '--type', '*'), `subscription a|${MIX}`);
+  assert.equal(await fails('subscription', 'set', 'all', '--scope', '1'), `subscription all|${MIX}`);
+  assert.equal(await fails('subscription', 'add', 'worker', 'b', '--type', '*.create', '--scope', '2'), `subscription b|${MIX}`);
+  assert.deepEqual(refused(said(p, LINK)), [`the link to the portal|${MIX}`]);
+  assert.deepEqual(refused(said(p, `select rowbell.set_published('lines', '{"include": ["id"], "net": true}');
+    select rowbell.set_type_source('sold', '{"from": "lines"}')`)), [`subscription a|${MIX}`]);
 
-  assert.deepEqual(await run('table', 'set', 'lines', '--scope', 'organizer_id'), []);
-  assert.equal(found(p), '');
-  assert.deepEqual((await run('table', 'set', 'lines', '--scope', 'order_id')).sort(), [`links to the portal|${MIX}`, `subscriptions a, b|${MIX}`]);
-  assert.deepEqual(await run('table', 'set', 'lines', '--include', 'id'), []);
+  await p.exits(0, 'table', 'set', 'lines', '--scope', 'organizer_id');
+  p.sql(LINK);
+  assert.equal(await fails('table', 'set', 'lines', '--scope', 'order_id'), `links to the portal|${MIX}`);
   // Links and webhooks get no private table, but an operator's workers do.
-  await run('table', 'set', 'lines', '--no-webhook');
-  assert.deepEqual(warned(said(p, LINK.replace('lines.create', '*'))), []);
-  p.sql('alter table lines rename order_id to parent_id; select rowbell.set_published(\'lines\', \'{}\')');
-  assert.equal(found(p), `subscriptions a, b|${MIX.replace('lines.order_id', 'lines.parent_id')}`);
+  await p.exits(0, 'table', 'set', 'lines', '--scope', 'order_id', '--no-webhook');
+  assert.deepEqual(refused(said(p, `select rowbell.set_published('lines', '{"webhook": true}')`)), [`links to the portal|${MIX}`]);
+  await p.exits(0, 'table', 'set', 'lines', '--scope', 'organizer_id');
+  p.sql(`select rowbell.set_worker('a', '{"types": ["*"]}'), rowbell.add_worker('b', '{*.create}', '2')`);
+  assert.equal(await fails('table', 'set', 'lines', '--scope', 'order_id'), `subscriptions a, b|${MIX}`);
+  assert.equal(found(p), '');
 });
 
-test('scopes: plan and apply tell of a mix, whether the subscription or the table is new', OPTIONS, async t => {
+test('scopes: a mix from a migration is reported, and blocks only a change that adds to it', OPTIONS, async t => {
+  const p = await project(t, `${SHOP} alter table lines drop constraint lines_order_id_fkey; create table notes (like lines including all);
+    alter table notes add foreign key (order_id) references orders`);
+  const file = types => `tables: {orders: {scope: organizer_id}, lines: {scope: order_id}, notes: {scope: order_id}}
+subscriptions: {one: {kind: worker, types: [${types}], scope: '1'}}`;
+  await p.apply(file('orders.*, lines.*'));
+  p.sql(`${LINK}; alter table lines add foreign key (order_id) references orders`);
+  assert.equal(found(p), `portal links for orders.*,lines.create|${MIX}\nsubscription one|${MIX}`);
+  await p.exits(0, 'plan');
+  await p.exits(0, 'apply');
+  await p.apply(file('orders.*, lines.create'));
+  assert.equal(pairOf((await p.exits(2, 'subscription', 'set', 'one', '--type', '*')).error),
+    `subscription one|${MIX.replace('lines.', 'notes.')}`);
+  await p.exits(0, 'table', 'set', 'lines', '--no-webhook');
+  p.sql('alter table lines rename order_id to parent_id; select rowbell.set_published(\'lines\', \'{"scope": "parent_id"}\')');
+  assert.equal(found(p), `subscription one|${MIX.replace('lines.order_id', 'lines.parent_id')}`);
+});
+
+test('scopes: plan and apply refuse a mix, whether the subscription or the table is new', OPTIONS, async t => {
   const p = await project(t, SHOP);
   const file = scope => `tables: {orders: {scope: organizer_id}, lines: {scope: ${scope}}}
 subscriptions: {one: {kind: worker, types: ['*'], scope: '1'}}`;
   for (let turn = 0; turn < 2; turn++) {
     p.write(file('order_id'));
-    assert.deepEqual(warned((await p.exits(5, 'plan')).error), [`subscription one|${MIX}`]);
-    assert.deepEqual(warned((await p.exits(0, 'apply')).error), [`subscription one|${MIX}`]);
-    assert.deepEqual(warned((await p.apply(file('organizer_id'))).error), []);
+    for (const command of ['plan', 'apply']) assert.equal(pairOf((await p.exits(2, command)).error), `subscription one|${MIX}`);
+    assert.equal(found(p), '');
+    await p.apply(file('organizer_id'));
   }
 });
 
@@ -78,8 +99,10 @@ const SCHEMAS = {
 test('scopes: foreign keys tell a mix from an ordinary schema', OPTIONS, async t => {
   const p = await project(t, 'select');
   for (const [name, [isMix, tables]] of Object.entries(SCHEMAS)) {
-    const told = said(p, `begin; ${tables}; select rowbell.publish('a', 's'), rowbell.add_worker('early', '{*}', '1');
-      select rowbell.publish('b', 's'), rowbell.add_worker('late', '{*}', '1'); rollback`);
-    assert.deepEqual(warned(told).map(line => line.split('|')[0]), isMix ? ['subscription early', 'subscription late'] : [], name);
+    const told = said(p, `begin; ${tables}; select rowbell.publish('a', 's'); savepoint start;
+      select rowbell.add_worker('early', '{*}', '1'); select rowbell.publish('b', 's'); rollback to start;
+      select rowbell.publish('b', 's'); select rowbell.add_worker('late', '{*}', '1'); rollback`);
+    assert.deepEqual(refused(told).map(line => line.split('|')[0]), isMix ? ['subscription early', 'subscription late'] : [], name);
+    assert.equal(told.match(/ERROR/g)?.length ?? 0, isMix ? 2 : 0, told);
   }
 });
