@@ -4,7 +4,8 @@
 --   @internals  whether the settings include what Rowbell has derived from the joins of an index
 -- One row or none. Locks: none. Index: subscriptions_name_key.
 select h.name, h.id, h.kind, h.state, b.health, h.types, h.scope, h.condition::text, h.owner, h.ordered, h."coalesce",
-       case when @internals::boolean then h.settings else h.settings - 'joined' - 'unindexed' end as settings,
+       case when @internals::boolean then h.settings
+            else h.settings - 'joined' - 'unindexed' - 'kept_columns' end as settings,
        h.created_at,
        (select string_agg(case when c.key_id is null then 'plain' else 'sealed under ' || c.key_id end
                           || coalesce(' until ' || to_char(c.ends_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),

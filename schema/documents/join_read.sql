@@ -39,7 +39,7 @@ create or replace function rowbell.documents_denied(reader name, publication row
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  denied text := rowbell.table_denied(reader, publication, rowbell.index_columns(settings));
+  denied text := rowbell.table_denied(reader, publication, rowbell.document_columns(settings, publication));
 begin
   if denied is null and settings ? 'joined' then
     select case when (j.source).relation is null then rowbell.join_unreadable(j.node, j.source, j.reads, settings)
@@ -283,7 +283,7 @@ begin
                           where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped
                             and (t.reads is null and a.attgenerated in ('', 's') or a.attname = any (names))))
              order by t.node), '[]')
-      from (select 0, publication, rowbell.index_columns(settings)
+      from (select 0, publication, rowbell.document_columns(settings, publication)
             union all
             select j.* from rowbell.join_sources(publication, settings) j where settings ? 'joined'
            ) as t (node, source, reads)

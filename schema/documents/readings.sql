@@ -9,6 +9,11 @@ begin
               else array(select jsonb_array_elements_text(settings -> 'columns')) end;
 end $$;
 
+-- Returns the columns that the documents of a table have: the named ones, or else those that its index keeps.
+create or replace function rowbell.document_columns(settings jsonb, publication rowbell.published) returns text[]
+language sql stable
+return coalesce(rowbell.index_columns(settings), rowbell.columns_kept(settings, publication));
+
 -- INTERNAL for dispatcher, operator.
 create or replace function rowbell.index_document_max_bytes() returns int language sql immutable return 1048576;
 

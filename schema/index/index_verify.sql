@@ -80,7 +80,8 @@ begin
     raise exception 'rowbell: table % is not published with a key', table_name
       using errcode = 'object_not_in_prerequisite_state';
   end if;
-  perform rowbell.verify_lock(target.owner, publication, rowbell.index_columns(target.settings), trusted);
+  perform rowbell.verify_lock(target.owner, publication, rowbell.document_columns(target.settings, publication),
+                              trusted);
   fault := rowbell.index_unusable(publication, target.settings, '{}');
   if fault is not null then
     raise exception 'rowbell: %', fault using errcode = 'object_not_in_prerequisite_state';

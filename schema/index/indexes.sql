@@ -16,6 +16,35 @@ begin atomic
                                              where t.published_id = p.id and r.subscription_id = subscription and not r.joined);
 end;
 
+-- Notes the present columns of each table that is new to an index without `columns`, in settings.kept_columns. Its
+-- documents never get others, so a column that a migration adds cannot leak. A note outlives its table's publication,
+-- because a migration may make the table again.
+create or replace function rowbell.index_keep_columns(subscription int, tables rowbell.published[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if rowbell.is_rehearsal() then
+    return;
+  end if;
+  update rowbell.subscriptions s
+     set settings = s.settings || jsonb_build_object('kept_columns',
+                                                     t.kept || coalesce(s.settings -> 'kept_columns', '{}'))
+    from (select jsonb_object_agg(p.name, array_remove(rowbell.table_columns(p.relation), null)) as kept
+            from unnest(tables) p where p.relation is not null) t
+   where s.id = subscription and not s.settings ? 'columns'
+     and exists (select from jsonb_object_keys(t.kept) as name where s.settings -> 'kept_columns' -> name is null);
+end $$;
+
+-- Moves these notes to a table's new published name.
+create or replace function rowbell.indexes_follow_name(former text, present text) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  update rowbell.subscriptions s
+     set settings = jsonb_set(s.settings #- array['kept_columns', former], array['kept_columns', present],
+                              s.settings -> 'kept_columns' -> former)
+   where former <> present and not rowbell.is_rehearsal() and s.kind = 'index'
+     and s.settings -> 'kept_columns' ? former;
+end $$;
+
 -- Queues a walk for each table of an index subscription. Rows: table and event.
 create or replace function rowbell.queue_walks(s rowbell.subscriptions) returns table (name text, event bigint)
 language plpgsql set search_path = pg_catalog, pg_temp as $$

@@ -135,6 +135,8 @@ create or replace function rowbell.publish_walk(was rowbell.published, publicati
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if rowbell.publish_needs_walk(was, publication) then
+    perform rowbell.indexes_follow_name(was.name, publication.name);
+    perform rowbell.index_keep_columns(s.id, array[publication]) from rowbell.published_indexes(publication) s;
     perform rowbell.queue_walk(s, publication.name) from rowbell.published_indexes(publication) s;
     perform rowbell.join_follow_table(publication);
   end if;

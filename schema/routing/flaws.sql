@@ -116,7 +116,9 @@ begin
   elsif target.settings ? 'columns' then
     return query select jsonb_array_elements_text(target.settings -> 'columns');
   else
-    return query select c::text from unnest(rowbell.table_columns(publication.relation)) as c where c is not null;
+    return query select c from unnest(coalesce(rowbell.columns_kept(target.settings, publication),
+                                               rowbell.table_columns(publication.relation)::text[])) as c
+                  where c is not null;
   end if;
 end $$;
 

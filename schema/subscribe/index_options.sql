@@ -92,6 +92,9 @@ begin
   wanted.settings := (select jsonb_object_agg(key, rules -> key -> 'default')
                         from unnest(rowbell.option_keys('default_stored', 'index')) key
                        where key <> 'index' or wanted.settings ->> 'target' <> 'postgres') || wanted.settings;
+  if was.settings ? 'kept_columns' and not wanted.settings ? 'columns' then
+    wanted.settings := jsonb_build_object('kept_columns', was.settings -> 'kept_columns') || wanted.settings;
+  end if;
   if not planning then
     wanted := rowbell.join_declare(split_part(called, '.', 2), was, wanted, changes ?| '{types,join}');
     perform rowbell.index_tables_check(called, wanted) where changes ?| '{types,scope,all_scopes,columns,join}';
@@ -130,6 +133,8 @@ begin
     raise warning 'rowbell.set_index: the engine keeps the documents of %, which are no longer updated: '
                   'delete their index there', array_to_string(lost, ', ');
   end if;
+
+  perform rowbell.index_keep_columns(stored.id, array(select p from rowbell.index_tables(stored.id) p));
 
   -- With more types, a table gets changes that it has missed until now.
   perform rowbell.queue_walk(stored, name) from unnest(tables) name

@@ -18,7 +18,7 @@ static const char *documents(void) {
 }
 
 START_TEST(a_table_that_is_published_later_or_made_again_is_walked) {
-    index_all("create table t (id int primary key); insert into t values (1), (2)");
+    index_all("create table t (id int primary key, gone boolean); insert into t values (1), (2)");
     sql_run(conn, "select rowbell.publish('t')");
     ck_assert_str_eq(documents(), "1 2");
     sql_run(

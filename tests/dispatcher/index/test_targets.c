@@ -51,6 +51,7 @@ END_TEST
 
 START_TEST(one_bad_document_does_not_fail_its_batch) {
     PGconn *conn = fresh();
+    sql_run(conn, "alter table posts add _geo jsonb default '{\"lat\": 1, \"lng\": 2}'");
     struct search_fake *fake = add_index(conn, _i, "null", "");
     start_relay();
     start_dispatcher();
@@ -58,11 +59,8 @@ START_TEST(one_bad_document_does_not_fail_its_batch) {
     if (_i == MEILISEARCH) {
         search_fake_call(fake, "PATCH", "/indexes/posts/settings", "{\"filterableAttributes\":[\"_geo\"]}");
     }
-    sql_run(
-        conn,
-        "alter table posts add _geo jsonb default '{\"lat\": 1, \"lng\": 2}'; insert into posts values ('r1', 'row');"
-        "select rowbell.set_published('posts', '{}')"); // the walk for the new column comes now
-    wait_documents(conn, _i, fake, 1);                  // the mapping of _geo is made
+    sql_run(conn, "insert into posts values ('r1', 'row')");
+    wait_documents(conn, _i, fake, 1); // the mapping of _geo is made
     sql_wait(conn, WAIT_MS, QUIET);
     sql_run(
         conn,

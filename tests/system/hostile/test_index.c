@@ -102,7 +102,8 @@ START_TEST(a_kept_plan_follows_migrations_and_rights) {
         PQclear(PQexecPrepared(dispatcher, "dispatcher_read", 0, NULL, NULL, NULL, 0));
     }
     ck_assert_int_eq(sql_int(dispatcher, KEPT_PLANS), 64);
-    sql_run(admin, "update rowbell.subscriptions set settings = settings - 'columns' where name = 'i'");
+    sql_run(admin, "select rowbell.set_index('i', '{\"columns\": [\"id\"]}');"
+                   "select rowbell.set_index('i', '{\"columns\": null}')");
     ck_assert_int_eq(sql_int(dispatcher, "select count(*) from jsonb_each((" READ_IN_A_TURN ")::jsonb)"), 82);
 }
 END_TEST
