@@ -23,6 +23,7 @@ declare
   may_mix constant boolean := wanted.scope is not null
                               and rowbell.flaws_options(wanted) is distinct from rowbell.flaws_options(was);
   scoped  text[] := '{}'::text[];
+  tables  int[];
 begin
   if was.id is null then
     insert into rowbell.subscriptions
@@ -41,6 +42,9 @@ begin
   else
     indexed := array(select p.name from rowbell.index_tables(was.id) p where was.kind = 'index');
     scoped := array(select p.name from unnest(case when may_mix then rowbell.scoped_tables(was) end) p);
+    if (wanted.types, wanted.scope) is distinct from (was.types, was.scope) then
+      tables := array(select t.id from rowbell.values_tables(was) t where rowbell.values_columns(was) <> '{}');
+    end if;
     update rowbell.subscriptions s
        set types = wanted.types, scope = wanted.scope, chosen_by = wanted.chosen_by, condition = wanted.condition,
            ordered = wanted.ordered, "coalesce" = wanted."coalesce", settings = wanted.settings,
@@ -55,7 +59,7 @@ begin
   if wanted.kind = 'index' then
     perform rowbell.index_follow_change(was, wanted, indexed);
   else
-    perform rowbell.values_check(caller, was, wanted.id);
+    perform rowbell.values_check(caller, was, wanted.id, tables);
     perform rowbell.borrowed_rights_check(caller, was) where was.id is not null;
     perform rowbell.objects_check(was, wanted.id);
     perform rowbell.worker_slots_add(wanted), rowbell.permits_add(wanted), rowbell.turns_follow_option(wanted)

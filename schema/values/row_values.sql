@@ -129,8 +129,30 @@ begin
          is not distinct from (was.owner, was.types, was.scope, was.condition::text, was.settings - tuning);
 end $$;
 
+-- Returns the columns that a table has dropped, and that a subscription begins to read of it. Their stored values have
+-- no grants left, so they would go to a role that was granted the table only after the drop.
+create or replace function rowbell.values_newly_dropped(
+  was rowbell.subscriptions, stored rowbell.subscriptions, tables_before int[])
+returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  unknown constant text[] := rowbell.values_unknown(stored);
+begin
+  if unknown = '{}' then
+    return unknown;
+  end if;
+  return array(
+    select distinct c from unnest(unknown) c cross join rowbell.published_tables() p
+     where p.id = any (array(select t.id from rowbell.values_tables(stored) t))
+       and (p.id <> all (tables_before) or c <> all (rowbell.values_columns(was)))
+       and rowbell.included_column(p, c) is null and rowbell.column_was_dropped(p, c)
+     order by 1);
+end $$;
+
 -- Checks the columns that a subscription reads, just after it was stored. `was` is its previous row, or NULL.
-create or replace function rowbell.values_check(caller name, was rowbell.subscriptions, subscription_id int)
+-- `tables_before` has the ids of its previous tables, or is NULL if they are the same.
+create or replace function rowbell.values_check(
+  caller name, was rowbell.subscriptions, subscription_id int, tables_before int[] default null)
 returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -164,6 +186,12 @@ begin
       using errcode = 'invalid_parameter_value',
             hint = concat('Its owner adds it first: rowbell table set TABLE --include COLUMN,...',
                           rowbell.rehearsal_hint());
+  end if;
+  unknown := rowbell.values_newly_dropped(was, subscription, tables_before);
+  if unknown <> '{}' then
+    raise exception 'rowbell: subscription % would read the dropped column %',
+      subscription.name, array_to_string(unknown, ', ')
+      using errcode = 'invalid_parameter_value', hint = 'Take it out of the subscription''s include and condition.';
   end if;
   if subscription.condition::text is distinct from was.condition::text
      and rowbell.values_unknown(subscription) <> '{}'

@@ -151,6 +151,22 @@ START_TEST(a_row_that_moves_shows_each_tenant_its_own_side) {
     EXPECT(admin, "rejected", POISONED);
 }
 
+START_TEST(a_subscription_cannot_begin_to_read_a_dropped_column) {
+    orders(BOTH);
+    worker("early", "a", NOTE);
+    sql_run(admin, WRITE "; alter table orders drop note; select rowbell.set_published('orders', '{}')");
+    sql_run(one, text("select rowbell.add_worker('includes', '{later.*}', 'a', %s),"
+                      "  rowbell.add_worker('filters', '{later.*}', 'a', %s)",
+                      json(NOTE), json(GUESS)));
+    worker("plain", "a", "");
+    EXPECT_ERROR(one, "22023", "select rowbell.set_worker('includes', %s)", json("`types`: [`orders.*`]"));
+    EXPECT_ERROR(one, "22023", "select rowbell.set_worker('filters', %s)", json("`types`: [`*`]"));
+    EXPECT_ERROR(one, "22023", "select rowbell.set_worker('plain', %s)", json(GUESS));
+    EXPECT_ERROR(one, "22023", "select rowbell.add_worker('new', '{orders.*}', 'a', %s)", json(GUESS));
+    EXPECT(one, "t", "select rowbell.set_worker('early', %s)", json("`types`: [`orders.*`, `later.*`]"));
+    JOBS("early", "{op: create, key: 1, new: {note: SECRET}}");
+}
+
 START_TEST(an_operator_cannot_borrow_the_rights_of_an_owner) {
     orders(BOTH);
     struct receiver *receiver = receiver_start();
@@ -273,6 +289,7 @@ static void add_tests(Suite *suite) {
     add_long_loop_test(tests, a_right_that_is_lost_later_stops_values_and_conditions, 0, 2);
     add_long_test(tests, a_subscription_from_before_the_include_gains_nothing);
     add_sampled_loop_test(tests, a_row_that_moves_shows_each_tenant_its_own_side, 0, 2);
+    add_long_test(tests, a_subscription_cannot_begin_to_read_a_dropped_column);
     add_long_test(tests, an_operator_cannot_borrow_the_rights_of_an_owner);
     add_long_test(tests, a_relay_learns_only_a_verdict);
     add_long_test(tests, an_answer_that_quotes_a_value_is_not_kept);
