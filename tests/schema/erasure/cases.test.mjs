@@ -36,7 +36,7 @@ test('it refuses patterns, a subject of several tenants, other logins, and a scr
   refused(shop, ['--yes'], 2, /give --scope, --subject, or both/);
   refused(shop, ['--yes', '--scope', '*'], 1, /no pattern/);
   refused(shop, ['--yes', '--force', '--subject', 'orders/*'], 1, /no pattern/);
-  refused(shop, ['--yes', '--scope', '', '--subject', 'users/5'], 1, /must not be empty/);
+  refused(shop, ['--yes', '--scope', '', '--subject', 'users/5'], 2, /must not be empty/);
   refused(shop, ['--yes', '--force', '--subject', 'users/5'], 1, /several scopes, such as 'acme', 'next'.*give the scope/);
   refused(shop, ['--scope', 'acme'], 2, /nothing was erased: add --yes/);
   refused(shop, ['--scope', 'acme', '--dry-run', '--yes'], 0, /^$/);
