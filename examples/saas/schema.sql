@@ -1,6 +1,6 @@
 -- The application's tables and functions. saas_deploy runs this.
 
--- The tenant of this transaction. It is never NULL, because Rowbell reads a NULL scope as "all tenants".
+-- The tenant of this transaction. Raises an error if none is set.
 create function current_tenant() returns text language plpgsql stable as $$
 begin
   if coalesce(current_setting('saas.tenant', true), '') = '' then

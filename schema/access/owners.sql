@@ -128,18 +128,35 @@ begin
   return rowbell.scope_of(scope);
 end $$;
 
--- Returns the stored scope of a subscription; NULL means all scopes. Operators may omit the scope. Other callers must give one, or pass
--- all_scopes and have that privilege. An application that passes NULL by mistake must not get every tenant's events.
-create or replace function rowbell.subscription_scope(caller name, scope text, all_scopes boolean) returns text
+-- True if the rows of some published table belong to tenants.
+create or replace function rowbell.tables_have_scopes() returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
+  return exists (select from rowbell.published p where p.scope is not null or p.tenant is not null);
+end $$;
+
+-- Raises an error unless a call gives either a scope or all_scopes, so that a tenant that is NULL by mistake never
+-- means all tenants. With `may_omit`, the call may give neither.
+create or replace function rowbell.scope_choice_check(called text, scope text, all_scopes boolean, may_omit boolean)
+returns void
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
   if all_scopes and scope is not null then
-    raise exception 'rowbell: give a scope, or all_scopes, not both' using errcode = 'invalid_parameter_value';
+    raise exception '%: give a scope, or all_scopes, not both', called using errcode = 'invalid_parameter_value';
   end if;
-  if scope is null and not coalesce(all_scopes, false) and not rowbell.is_operator(caller) then
-    raise exception 'rowbell: the scope is missing' using errcode = 'invalid_parameter_value',
-      hint = 'Give scope => ''...'', or all_scopes => true for the events of every scope.';
+  if scope is null and not coalesce(all_scopes, false) and not may_omit then
+    raise exception '%: the scope is missing', called using errcode = 'invalid_parameter_value',
+      hint = 'Give a scope. For every scope, pass all_scopes => true, or "all_scopes": true in a change.';
   end if;
+end $$;
+
+-- Returns the stored scope of a subscription; NULL means all scopes, which needs that privilege. Only an operator may
+-- give neither a scope nor all_scopes, and only with `may_omit`.
+create or replace function rowbell.subscription_scope(caller name, scope text, all_scopes boolean, may_omit boolean)
+returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.scope_choice_check('rowbell', scope, all_scopes, may_omit and rowbell.is_operator(caller));
   if scope is null and not has_function_privilege(caller, 'rowbell.all_scopes()', 'execute') then
     raise exception 'rowbell: role % may not subscribe to all scopes', quote_ident(caller) using errcode = 'insufficient_privilege',
       hint = format('Give a scope, or ask the owner of the schema to run: grant execute on function rowbell.all_scopes() to %I.', caller);

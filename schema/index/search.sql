@@ -28,7 +28,7 @@ end $$;
 -- Searches the indexes whose owner the caller is a member of. A missing right is an error, because no rows would look like no match.
 -- Indexes of strangers are left out without a word. The arguments and results are those of rowbell.search_page.
 create or replace function rowbell.search_for(
-  called text, caller name, query text, scope text, "limit" int,
+  called text, caller name, query text, scope text, "limit" int, all_scopes boolean,
   prefix boolean default false, index_name text default null, table_name text default null, after text default null)
 returns table (name text, key text, document jsonb, rank real, headline text, subscription text, cursor text)
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
@@ -44,10 +44,12 @@ begin
     raise exception 'rowbell.%: the query has % characters, more than 1000', called, length(query) using errcode = 'invalid_parameter_value';
   elsif scope in ('', '*') then
     raise exception 'rowbell.%: % is not the name of a scope', called, quote_literal(scope)
-      using errcode = 'invalid_parameter_value', hint = 'Leave it out (NULL) for every scope.';
+      using errcode = 'invalid_parameter_value', hint = 'For every scope, pass all_scopes => true instead.';
   elsif "limit" is null or "limit" not between 0 and 1000 then
     raise exception 'rowbell.%: limit must be 0 to 1000', called using errcode = 'invalid_parameter_value';
   end if;
+  perform rowbell.scope_choice_check('rowbell.' || called, scope, all_scopes,
+                                     may_omit => scope is null and not rowbell.tables_have_scopes());
   select array_agg(i.id) filter (where i.denied is null), array_agg(i.name) filter (where i.denied is null), min(i.denied),
          bool_or(i.denied is not null and exists (select from rowbell.search d where d.subscription_id = i.id and d.name = i.name))
     into ids, names, denied, hides
@@ -107,43 +109,51 @@ begin
 end $$;
 
 -- INTERNAL for app, index, operator.
-create or replace function rowbell.search_documents_of(caller name, ticket text, query text, scope text, "limit" int)
+create or replace function rowbell.search_documents_of(
+  caller name, ticket text, query text, scope text, "limit" int, all_scopes boolean default false)
 returns table (name text, key text, document jsonb, rank real, headline text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
   select f.name, f.key, f.document, f.rank, f.headline
-    from rowbell.search_for('search_documents', rowbell.caller_of(ticket || caller), query, scope, "limit") as f;
+    from rowbell.search_for('search_documents', rowbell.caller_of(ticket || caller), query, scope, "limit",
+                            all_scopes) as f;
 end;
 
 -- INTERNAL for app, index, operator.
-create or replace function rowbell.search_prefix_of(caller name, ticket text, query text, scope text, "limit" int)
+create or replace function rowbell.search_prefix_of(
+  caller name, ticket text, query text, scope text, "limit" int, all_scopes boolean default false)
 returns table (name text, key text, document jsonb, rank real, headline text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
   select f.name, f.key, f.document, f.rank, f.headline
-    from rowbell.search_for('search_prefix', rowbell.caller_of(ticket || caller), query, scope, "limit", true) as f;
+    from rowbell.search_for('search_prefix', rowbell.caller_of(ticket || caller), query, scope, "limit",
+                            all_scopes, prefix => true) as f;
 end;
 
 -- PUBLIC for app, index, operator.
 -- Searches the documents of target postgres, in the indexes of the caller's roles, best match first. query has web search syntax:
--- words, "a phrase", or, -not. scope NULL searches all scopes, so an application should pass its user's scope. headline is escaped HTML
--- with the matches in <mark>.
-create or replace function rowbell.search_documents(query text, scope text default null, "limit" int default 20)
+-- words, "a phrase", or, -not. If a published table has a scope, the call needs `scope` or `all_scopes`. headline is
+-- escaped HTML with the matches in <mark>.
+create or replace function rowbell.search_documents(
+  query text, scope text default null, "limit" int default 20, all_scopes boolean default false)
 returns table (name text, key text, document jsonb, rank real, headline text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
-  select f.* from rowbell.caller c cross join lateral rowbell.search_documents_of(c.name, c.ticket, query, scope, "limit") as f;
+  select f.* from rowbell.caller c
+   cross join lateral rowbell.search_documents_of(c.name, c.ticket, query, scope, "limit", all_scopes) as f;
 end;
 
 -- PUBLIC for app, index, operator.
 -- Searches the indexes in PostgreSQL for a text that is still being typed.
 -- query is plain words, which must all match. The last may be the beginning of a word, unless a blank
 -- follows it.
-create or replace function rowbell.search_prefix(query text, scope text default null, "limit" int default 20)
+create or replace function rowbell.search_prefix(
+  query text, scope text default null, "limit" int default 20, all_scopes boolean default false)
 returns table (name text, key text, document jsonb, rank real, headline text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
-  select f.* from rowbell.caller c cross join lateral rowbell.search_prefix_of(c.name, c.ticket, query, scope, "limit") as f;
+  select f.* from rowbell.caller c
+   cross join lateral rowbell.search_prefix_of(c.name, c.ticket, query, scope, "limit", all_scopes) as f;
 end;
 
 -- PUBLIC for app, index, operator.
@@ -152,10 +162,10 @@ end;
 create or replace function rowbell.search_page(
   query text, scope text default null, "limit" int default 20, prefix boolean default false,
   index_name text default null, table_name text default null, after text default null,
-  ticket text default rowbell.caller_ticket())
+  all_scopes boolean default false, ticket text default rowbell.caller_ticket())
 returns table (name text, key text, document jsonb, rank real, headline text, subscription text, cursor text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
-  select f.* from rowbell.search_for('search_page', rowbell.caller_of(ticket), query, scope, "limit",
+  select f.* from rowbell.search_for('search_page', rowbell.caller_of(ticket), query, scope, "limit", all_scopes,
                                      prefix, index_name, table_name, after) as f;
 end;
