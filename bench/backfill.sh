@@ -33,7 +33,7 @@ echo 'insert into live default values;' >"$run/write.sql"
 # live_start: adds the other webhook to the database, and starts a relay; sets relay.
 live_start() {
     sql "create table live (id bigserial primary key); select rowbell.publish('live');
-         select rowbell.add_webhook('other', '$url/other', '{live.*}', null, '{\"allow_http\": true}')" >/dev/null
+         select rowbell.add_webhook('other', '$url/other', '{live.*}', null, '{\"allow_http\": true}', all_scopes => true)" >/dev/null
     "$build_directory/relay/rowbell-relay" --database-url "$database_url" --log-level error &
     relay=$!
     background+=("$relay")
@@ -93,7 +93,8 @@ backfill() {
          insert into $1 select i, 'paid', i / 100.0 from generate_series(1, $2) i;
          select rowbell.publish_table('$1', '{\"include\": [\"status\", \"total\"]}');
          select rowbell.add_webhook('$1', '$url/$1', '{$1.*}', null,
-                                    '{\"allow_http\": true, \"include\": [\"status\", \"total\"], \"max_in_flight\": 64}')" >/dev/null
+                                    '{\"allow_http\": true, \"include\": [\"status\", \"total\"], \"max_in_flight\": 64}',
+                                      all_scopes => true)" >/dev/null
     sql "vacuum analyze $1"
     sql checkpoint
     measure "$build_directory/cli/rowbell" backfill "$1" --database-url "$database_url"

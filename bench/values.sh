@@ -86,7 +86,8 @@ part_template() {
     background+=("$receiver_pid")
     start_over with_values
     sql "select rowbell.add_webhook('drain', 'http://127.0.0.1:$receiver_port/', '{with_values.update}', null, '{\"allow_http\": true,
-           \"max_in_flight\": 64, \"include\": [\"status\", \"total\", \"items\", \"paid\", \"created_at\"]}')" >/dev/null
+           \"max_in_flight\": 64, \"include\": [\"status\", \"total\", \"items\", \"paid\", \"created_at\"]}',
+             all_scopes => true)" >/dev/null
     printf '%-14s %12s %14s %8s\n' drain usual/s template/s ratio
     : >"$run/ratios"
     for ((round = 0; round < rounds; round++)); do

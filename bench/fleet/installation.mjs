@@ -69,7 +69,7 @@ export class Installation {
             create table posts (id bigint primary key, tenant int not null, title text not null);
             select rowbell.publish('posts', scope => 'tenant');
             select rowbell.add_webhook('w' || i, 'http://127.0.0.1:${this.#receiver.address().port}/' || i, '{posts.*}', null,
-                                       '{"allow_http": true}')
+                                       '{"allow_http": true}', all_scopes => true)
               from generate_series(1, ${WEBHOOKS}) i`);
         const ports = [];
         for (let replica = 0; replica < replicas; replica++) {

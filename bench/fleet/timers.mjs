@@ -56,7 +56,7 @@ const receiver = await startReceiver(reminders);
 const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address());
 await installation.query(`
     select rowbell.declare_type('alarm'), rowbell.declare_type('reminder', '', true);
-    select rowbell.add_webhook('reminders', 'http://127.0.0.1:${port}/', '{reminder}', null, '{"allow_http": true}')`);
+    select rowbell.add_webhook('reminders', 'http://127.0.0.1:${port}/', '{reminder}', null, '{"allow_http": true}', all_scopes => true)`);
 
 console.error('measuring the idle installation');
 await sleep(Math.min(IDLE_AFTER_MS, seconds * 1000));

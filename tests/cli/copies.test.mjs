@@ -76,7 +76,8 @@ async function production(t, name, on = server) {
   const callsNobody = async place => {
     const before = got.length;
     order(place);
-    await until('the order is indexed', () => place.sql(`select count(*) from rowbell.search_documents('note${orders}')`) === '1');
+    await until('the order is indexed', () => place.sql(`select count(*) from rowbell.search_documents('note${orders}',
+      all_scopes => true)`) === '1');
     assert.equal(place.sql(`select count(*) from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id
       where s.name = 'partner' and j.attempts = 0`), '1');
     assert.equal(got.length, before);

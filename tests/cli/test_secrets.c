@@ -80,7 +80,8 @@ START_TEST(test_secrets_rekey) {
     set_up();
     expect_status(RUN("secrets", "rekey"), 2);
     expect_text(err, "ROWBELL_SECRET_KEY is not set");
-    sql_run(conn, "select rowbell.add_webhook(n, 'https://a.example/', '{*}') from unnest('{a,b}'::text[]) as n; "
+    sql_run(conn, "select rowbell.add_webhook(n, 'https://a.example/', '{*}', "
+                  "all_scopes => true) from unnest('{a,b}'::text[]) as n; "
                   "select rowbell.rotate_secret('b')");
     char before[400];
     snprintf(before, sizeof before, "%s", stored_secrets("a") + strlen("plain:"));

@@ -27,7 +27,7 @@ int webhook(PGconn *conn, const char *name, struct receiver *receiver, const cha
     char sql[500];
     snprintf(sql, sizeof sql,
              "select subscription_id from rowbell.add_webhook('%s', '%s/%s', '{*}', null, "
-             "'{\"allow_http\": true%s}')",
+             "'{\"allow_http\": true%s}', all_scopes => true)",
              name, receiver_url(receiver), name, more_options);
     return (int)sql_int(conn, sql);
 }
@@ -36,7 +36,7 @@ void webhooks(PGconn *conn, const char *prefix, int count, const char *url, cons
     char sql[500];
     snprintf(sql, sizeof sql,
              "select count(*) from (select rowbell.add_webhook('%s' || i, '%s/%s' || i, '{*}', null, "
-             "'{\"allow_http\": true%s}') from generate_series(1, %d) i) added",
+             "'{\"allow_http\": true%s}', all_scopes => true) from generate_series(1, %d) i) added",
              prefix, url, prefix, more_options, count);
     sql_run(conn, sql);
 }

@@ -99,7 +99,7 @@ testEachLogin('docs/search/indexing.md: a table is searchable, an engine is adde
   assert.match(sql(prefix), /^1\|<mark>quick<\/mark> <mark>fox<\/mark> … Animals$/);
   sh(films);
   sql(`insert into films values (1, 'Alien'); insert into actors values (1, 'Sigourney Weaver'); insert into film_actors values (1, 1)`);
-  const cast = name => sql(`select document from rowbell.search_documents('${name}')`);
+  const cast = name => sql(`select document from rowbell.search_documents('${name}', all_scopes => true)`);
   await until('a film is found by its actor', () => cast('weaver') !== '');
   assert.deepEqual(JSON.parse(cast('weaver')), JSON.parse(blocks('docs/search/joined-tables.md', 'json')[0]));
   sql(`update actors set name = 'Tom Skerritt'`);
@@ -130,7 +130,7 @@ testEachLogin('docs/events/receipts.md: from SQL, HTTP and the browser', async (
   assert.deepEqual(Object.keys(told), Object.keys(answer));
   assert.deepEqual(Object.keys(told.open), Object.keys(answer.open));
   assert.equal(told.indexed, true);
-  assert.equal(sql(`select count(*) from rowbell.search_documents('new')`), '1');
+  assert.equal(sql(`select count(*) from rowbell.search_documents('new', all_scopes => true)`), '1');
   const [fromDatabase] = [...readFileSync(`${root}docs/events/receipts.md`, 'utf8').matchAll(/`(select \* from rowbell\.receipt_status.*?)`/g)];
   assert.match(sql(fromDatabase[1].replace(/r[0-9]+\.\.\.\./, receipt)), /^committed\|1\|0\|/);
   assert.equal(sql(wait.replace('r2....', receipt)), 't');
@@ -144,7 +144,8 @@ testEachLogin('docs/events/receipts.md: from SQL, HTTP and the browser', async (
     return Response.json({ receipt: sql(`begin; update posts set title = '${options.body}' where id = 'p1'; select rowbell.receipt(); commit`) });
   };
   for (const word of ['aardvark', 'badger', 'civet']) {
-    const found = await page(application, words => sql(`select key from rowbell.search_documents('${words}')`), word, word);
+    const found = await page(application, words => sql(`select key from rowbell.search_documents('${words}',
+      all_scopes => true)`), word, word);
     assert.equal(found, 'p1', `${word}: in the very next answer`);
   }
 });

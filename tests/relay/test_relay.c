@@ -8,8 +8,10 @@
 
 static int64_t webhook(PGconn *conn, const char *name, const char *types, const char *scope) {
     char sql[300];
-    snprintf(sql, sizeof sql, "select subscription_id from rowbell.add_webhook('%s', 'https://example.com/', '%s', %s)",
-             name, types, scope);
+    snprintf(sql, sizeof sql,
+             "select subscription_id from rowbell.add_webhook('%s', 'https://example.com/', '%s', %s, "
+             "all_scopes => %s is null)",
+             name, types, scope, scope);
     return sql_int(conn, sql);
 }
 
@@ -55,8 +57,9 @@ START_TEST(what_may_not_leave_by_webhook_does_not) {
     sql_run(conn, "select rowbell.declare_type('secret.thing'); create table inner_only (id int primary key);"
                   "select rowbell.publish('inner_only', webhook => false)");
     webhook(conn, "all", "{*}", "null");
-    ck_assert_str_eq(sql_error(conn, "select rowbell.add_webhook('w', 'https://x.example/', '{secret.thing}')"),
-                     "42501");
+    ck_assert_str_eq(
+        sql_error(conn, "select rowbell.add_webhook('w', 'https://x.example/', '{secret.thing}', all_scopes => true)"),
+        "42501");
     sql_run(conn, "select rowbell.record('secret.thing', 's'); insert into inner_only values (1)");
     relay();
     sql_wait(conn, 10000, ALL_FANNED);
@@ -254,7 +257,7 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) {
     daemon_wait_log(daemon, "relay_started", 10000);
     if (kind == CONDITIONS) {
         sql_run(conn, "select rowbell.add_webhook('picky', 'https://example.com/', '{posts.*}', null, "
-                      "'{\"condition\": \"$.key != \\\"0\\\"\"}')");
+                      "'{\"condition\": \"$.key != \\\"0\\\"\"}', all_scopes => true)");
     }
     if (kind != SHORT) { // after a large batch, the relay expects another
         sql_run(conn, "insert into posts select i, 'x', null from generate_series(100, 249) i");
@@ -286,7 +289,7 @@ START_TEST(a_locked_event_holds_back_no_other) {
     PGconn *other = fixture_connect();
     if (_i == CONDITIONS) {
         sql_run(conn, "select rowbell.add_webhook('picky', 'https://example.com/', '{posts.*}', null, "
-                      "'{\"condition\": \"$.key != \\\"0\\\"\"}')");
+                      "'{\"condition\": \"$.key != \\\"0\\\"\"}', all_scopes => true)");
     }
     sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 3) i");
     if (_i == ONE_BY_ONE) {
@@ -485,10 +488,11 @@ END_TEST
 
 START_TEST(a_customers_condition_without_a_result_is_a_detail_in_the_log) {
     PGconn *conn = fresh();
-    sql_run(conn, "select rowbell.add_webhook(n, 'https://example.com/', '{thing.happened}', null, "
-                  "  jsonb_build_object('condition', '$.' || n)) from unnest('{theirs,ours}'::text[]) n;"
-                  "update rowbell.subscriptions set customer = 'acme' where name = 'theirs';"
-                  "select rowbell.record('thing.happened', 'a', '{\"ours\": true}')");
+    sql_run(conn,
+            "select rowbell.add_webhook(n, 'https://example.com/', '{thing.happened}', null, "
+            "  jsonb_build_object('condition', '$.' || n), all_scopes => true) from unnest('{theirs,ours}'::text[]) n;"
+            "update rowbell.subscriptions set customer = 'acme' where name = 'theirs';"
+            "select rowbell.record('thing.happened', 'a', '{\"ours\": true}')");
     struct daemon *daemon = daemon_start("rowbell-relay", WITH("--log-level", "debug"));
     daemon_wait_log(daemon, "level=debug event=job_poisoned", HANG_MS);
     sql_run(conn, "select rowbell.record('thing.happened', 'b')");
@@ -500,11 +504,12 @@ START_TEST(a_condition_decides_and_one_that_is_not_boolean_poisons_its_job_alone
     PGconn *conn = fresh();
     int64_t plain = webhook(conn, "plain", "{*}", "null");
     sql_run(conn, "select rowbell.add_webhook('pro', 'https://example.com/', '{thing.happened}', null, "
-                  "'{\"condition\": \"$.plan == \\\"pro\\\"\"}');"
+                  "'{\"condition\": \"$.plan == \\\"pro\\\"\"}', all_scopes => true);"
                   "select rowbell.add_webhook('value', 'https://example.com/', '{thing.happened}', null, "
-                  "'{\"condition\": \"$.flag\"}');"
+                  "'{\"condition\": \"$.flag\"}', all_scopes => true);"
                   "select rowbell.add_webhook('table', 'https://example.com/', '{posts.*}', null, "
-                  "'{\"condition\": \"$.table == \\\"posts\\\" && $.key == \\\"7\\\" && $.op == \\\"create\\\"\"}')");
+                  "'{\"condition\": \"$.table == \\\"posts\\\" && $.key == \\\"7\\\" && $.op == \\\"create\\\"\"}', "
+                  "all_scopes => true)");
     sql_run(
         conn,
         "select rowbell.record('thing.happened', 'a', '{\"plan\": \"pro\", \"flag\": true}');"
@@ -529,12 +534,13 @@ START_TEST(a_condition_decides_and_one_that_is_not_boolean_poisons_its_job_alone
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         char add[300];
         snprintf(add, sizeof add,
-                 "select rowbell.add_webhook('x', 'https://example.com/', '{*}', null, '{\"condition\": \"%s\"}')",
+                 "select rowbell.add_webhook('x', 'https://example.com/', '{*}', null, '{\"condition\": \"%s\"}', "
+                 "all_scopes => true)",
                  refused[i]);
         ck_assert_str_eq(sql_error(conn, add), "22023");
     }
     sql_run(conn, "select rowbell.add_webhook('dollar', 'https://example.com/', '{*}', null, '{\"condition\": "
-                  "\"$.price == \\\"5 $\\\"\"}')");
+                  "\"$.price == \\\"5 $\\\"\"}', all_scopes => true)");
 }
 END_TEST
 

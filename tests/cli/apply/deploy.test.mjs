@@ -189,7 +189,7 @@ test('deploy: doctor\'s remedy for an object of a file is a change of the file',
 test('deploy: doctor names a file only for the subscriptions that it manages', SLOW, async t => {
   const p = await project(t);
   await p.apply(file('posts: ', `ours: {kind: webhook, url: 'https://a.example/', types: posts.*}`));
-  p.sql(`select rowbell.add_webhook('theirs', 'https://b.example/', '{posts.*}');
+  p.sql(`select rowbell.add_webhook('theirs', 'https://b.example/', '{posts.*}', all_scopes => true);
     insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class)
       select id, 1, 'poisoned', 'egress_denied' from rowbell.subscriptions where kind = 'webhook'`);
   assert.equal(p.sql(`select subject, advice ~ 'manages' from rowbell.doctor() where problem = 'poisoned'`),

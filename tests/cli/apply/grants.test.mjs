@@ -48,7 +48,7 @@ test('apply grants what types, indexes and backfills read, and plan only shows i
   p.sql(`insert into orders values (1); insert into blog.posts values (1, 'fox')`);
   await until('a dispatcher with only these rights has read them', () => {
     p.sh(`rowbell-relay --once; DATABASE_URL=${p.url.replace('you', 'courier')} rowbell-dispatcher --once`);
-    return p.sql(`select (select count(*) from rowbell.search_documents('fox', null, 9)),
+    return p.sql(`select (select count(*) from rowbell.search_documents('fox', null, 9, all_scopes => true)),
       (select count(*) from rowbell.events e join rowbell.event_types t on t.id = e.type_id where t.type = 'order.saved')`) === '1|1';
   });
 });

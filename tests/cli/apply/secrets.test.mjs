@@ -114,7 +114,7 @@ test('sealing: applied secrets open, also if a name is taken meanwhile', { ...HA
     create function race() returns trigger language plpgsql as $$ begin
       update rowbell.subscriptions set name = 'b' where name = 'other'; return null; end $$;
     create trigger race after insert on rowbell.managed execute function race()`);
-  p.sql(`select rowbell.add_webhook('other', '${SITE}', '{*}')`);
+  p.sql(`select rowbell.add_webhook('other', '${SITE}', '{*}', all_scopes => true)`);
   p.write(JSON.stringify({ subscriptions: { a: hook, b: { ...hook, secret: '${GOOD}' } } }));
   assert.match((await p.exits(1, 'apply')).error, /subscription b: it was changed meanwhile/);
   await p.exits(0, 'apply');

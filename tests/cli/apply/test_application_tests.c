@@ -63,7 +63,7 @@ START_TEST(jobs_are_made_by_the_rules_of_a_relay_and_only_once) {
     PGconn *conn = application();
     sql_run(conn, "alter table posts add n int, add serial serial;"
                   "select rowbell.set_published('posts', '{\"include\": [\"n\"], \"net\": false}');"
-                  "select rowbell.add_webhook('hook', 'https://example.com/', '{order.paid}');"
+                  "select rowbell.add_webhook('hook', 'https://example.com/', '{order.paid}', all_scopes => true);"
                   "select rowbell.add_worker('big', '{posts.*}', options => '{\"condition\": \"$.new.n > 5\"}');"
                   "select rowbell.add_worker('last', '{posts.*}', 'b', options => '{\"coalesce\": true}');"
                   "select rowbell.add_worker('off', '{order.paid}'), rowbell.set_subscription_state('off', 'paused')");

@@ -28,7 +28,7 @@ const rowbell = (...args) => programStart(`${process.env.ROWBELL_TEST_BIN}/cli/r
 before(async () => {
     await databaseMake();
     const options = `jsonb_build_object('allow_http', true, 'condition', '$.nope')`;
-    await psql(`select rowbell.add_webhook('partner', '${receiver.url}/', '{posts.*}', null, ${options});
+    await psql(`select rowbell.add_webhook('partner', '${receiver.url}/', '{posts.*}', null, ${options}, all_scopes => true);
                 select rowbell.declare_type('order.paid', 'x', true);
                 update posts set title = 'new'; insert into posts values ('<img src=x onerror=hacked()>');
                 select rowbell.record('order.paid', 'order/42', '{"amount": 123456789012345678901234567890, "price": 1.10}')`);

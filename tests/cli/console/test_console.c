@@ -375,7 +375,8 @@ END_TEST
 START_TEST(a_brief_doctor_has_five_findings_of_a_kind) {
     set_up();
     // Each has an error of its own, so the findings are not merged.
-    sql_run(conn, "select rowbell.add_webhook('w' || i, 'https://w.example/', '{*}') from generate_series(1, 8) i;"
+    sql_run(conn, "select rowbell.add_webhook('w' || i, 'https://w.example/', '{*}', "
+                  "all_scopes => true) from generate_series(1, 8) i;"
                   "update rowbell.subscriptions set state = 'disabled' where name like 'w_';"
                   "insert into rowbell.subscription_state (subscription_id, last_error)"
                   "  select id, name || repeat(' long', 100) from rowbell.subscriptions where name like 'w_'"

@@ -77,8 +77,10 @@ START_TEST(a_change_of_a_joined_row_rewrites_exactly_its_parents) {
         sql_text(conn, "select document from rowbell.search where key = '1'"),
         "{\"first\": null, \"title\": \"One\", \"actors\": [{\"name\": \"Ann\"}, {\"name\": \"Bob\"}], \"covers\": {\"url\": \"u\"}, "
         "\"studio\": {\"name\": \"Big\", \"countries\": {\"name\": \"Utopia\"}}, \"reviews\": [{\"body\": \"good\"}]}");
-    ck_assert_str_eq(sql_text(conn, "select string_agg(key, ' ' order by key) from rowbell.search_documents('bob')"),
-                     "1 3");
+    ck_assert_str_eq(
+        sql_text(conn,
+                 "select string_agg(key, ' ' order by key) from rowbell.search_documents('bob', all_scopes => true)"),
+        "1 3");
     for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
         const char *keys = rewritten_by(changes[i][0]);
         ck_assert_msg(strcmp(keys, changes[i][1]) == 0, "%s: %s", changes[i][0], keys);

@@ -29,7 +29,7 @@ START_TEST(an_index_gets_other_columns_tables_and_scopes_online) {
     ck_assert_str_eq(documents("document ? 'b'"), "false false");
     expect_status(RUN("subscription", "set", "i", "--columns", "b", "--language", "English"), 0);
     ck_assert_str_eq(documents("document"), "{\"b\": \"running\"} {\"b\": \"it's\"}");
-    ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_documents('runs')"), "1");
+    ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_documents('runs', all_scopes => true)"), "1");
 
     int64_t before = sql_int(conn, walks);
     expect_status(RUN("subscription", "set", "i", "--max-in-flight", "5", "--no-coalesce", "--columns", "b"), 0);
@@ -79,12 +79,14 @@ START_TEST(the_last_word_of_a_prefix_search_may_be_incomplete) {
     ck_assert_str_eq(documents("key"), "1 2");
     for (size_t i = 0; i < sizeof found / sizeof *found; i++) {
         char sql[200];
-        snprintf(sql, sizeof sql, "select string_agg(key, ' ') from rowbell.search_prefix($q$%s$q$)", found[i][0]);
+        snprintf(sql, sizeof sql,
+                 "select string_agg(key, ' ') from rowbell.search_prefix($q$%s$q$, all_scopes => true)", found[i][0]);
         ck_assert_pstr_eq(sql_text(conn, sql), found[i][1]);
     }
     ck_assert_str_eq(sql_text(conn, "select string_agg(key, ' ') from rowbell.search_prefix('the', 'x')"), "1");
     ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_prefix('lo', 'x')"), "");
-    expect_text(sql_text(conn, "select headline from rowbell.search_prefix('lo')"), "<mark>Lord</mark>");
+    expect_text(sql_text(conn, "select headline from rowbell.search_prefix('lo', all_scopes => true)"),
+                "<mark>Lord</mark>");
 }
 END_TEST
 
@@ -113,9 +115,11 @@ START_TEST(search_finds_each_beginning) {
         "string_to_array($$Ann.Lee+x@north-wind.example to:o'neil@b.example https://a.example:81/x?q=1#f "
         "db-1.eu.example /usr/lib/a.so.1 C:\\a\\b.txt v1.20.3-rc.1 10.0.0.1 well-to-do 1..9 -1.5e-10 INV-24-07$$, ' ')");
     ck_assert_str_eq(beginnings_missed(), "");
-    ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_prefix('see db-1.e')"), "db-1.eu.example");
-    ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_prefix('neil@c')"), "");
-    ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_prefix(repeat('z''\\:', 64))"), "");
+    ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_prefix('see db-1.e', all_scopes => true)"),
+                     "db-1.eu.example");
+    ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_prefix('neil@c', all_scopes => true)"), "");
+    ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_prefix(repeat('z''\\:', 64), all_scopes => true)"),
+                     "");
     sql_run(conn, "delete from rowbell.search where key !~ '//'; " // as version 0.2 wrote it
                   "update rowbell.search set content = to_tsvector('simple', document)");
     ck_assert_str_eq(beginnings_missed(), "h ht htt http https https: https:/ https://");
@@ -127,17 +131,21 @@ START_TEST(search_has_stable_pages_and_chooses_its_index) {
     expect_status(RUN("subscription", "add", "index", "j", "--target", "postgres", "--type", "t.*"), 0);
     write_documents("array['x x', 'x a', 'x b', 'x y z']");
     sql_run(conn,
-            "set extra_float_digits = -3; create temp table page as select * from rowbell.search_page('x', null, 3);"
+            "set extra_float_digits = -3; create temp table page as select * from rowbell.search_page('x', null, 3, "
+            "all_scopes => true);"
             "delete from rowbell.search where key = 'x x'");
     ck_assert_str_eq(sql_text(conn, "select string_agg(subscription || ':' || key, ',') from rowbell.search_page("
-                                    "'x', after => (select cursor from page where key = 'x a'))"),
+                                    "'x', after => (select cursor from page where key = 'x a'), all_scopes => true)"),
                      "j:x a,i:x b,j:x b,i:x y z,j:x y z");
-    ck_assert_str_eq(sql_text(conn, "select string_agg(subscription, '') from rowbell.search_page("
-                                    "'se', prefix => true, index_name => 'j', table_name => 't', after => '')"),
-                     "jjj");
-    ck_assert_str_eq(sql_error(conn, "select rowbell.search_page('x', index_name => 'k')"), "42704");
-    ck_assert_str_eq(sql_error(conn, "select rowbell.search_page('x', table_name => 'u')"), "42704");
-    ck_assert_str_eq(sql_error(conn, "select rowbell.search_page('x', after => '20')"), "22023");
+    ck_assert_str_eq(
+        sql_text(conn, "select string_agg(subscription, '') from rowbell.search_page("
+                       "'se', prefix => true, index_name => 'j', table_name => 't', after => '', all_scopes => true)"),
+        "jjj");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.search_page('x', index_name => 'k', all_scopes => true)"),
+                     "42704");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.search_page('x', table_name => 'u', all_scopes => true)"),
+                     "42704");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.search_page('x', after => '20', all_scopes => true)"), "22023");
 }
 END_TEST
 

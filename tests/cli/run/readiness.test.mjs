@@ -32,7 +32,8 @@ test('readiness: serve names a process that does not answer, to many probes at o
 test('readiness: a dispatcher with none of the keys fails check and /readyz, and delivers the rest', HANG, async t => {
   const app = await application(t);
   app.install();
-  app.sql(`select rowbell.add_webhook('plain', '${app.receiver.url}/plain', '{posts.*}', options => '{"allow_http": true}')`);
+  app.sql(`select rowbell.add_webhook('plain', '${app.receiver.url}/plain', '{posts.*}', options => '{"allow_http": true}',
+    all_scopes => true)`);
   app.run(`ROWBELL_SECRET_KEY=${OTHER_KEY},${KEY} rowbell check dispatcher`);
   app.run(`ROWBELL_SECRET_KEY=${OTHER_KEY} rowbell check dispatcher`, 5, /none of the keys in use.*partner \(key [0-9a-f]{16}\)/);
   app.run('ROWBELL_SECRET_KEY= rowbell check dispatcher', 5, /ROWBELL_SECRET_KEY is not set/);

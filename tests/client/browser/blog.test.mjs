@@ -125,7 +125,7 @@ test('the partner gets its webhook after an outage, and the search finds the pos
     const headers = { 'webhook-id': '1', 'webhook-timestamp': Math.floor(Date.now() / 1000), 'webhook-signature': 'v1,AAAA' };
     assert.equal((await fetch(`${origin}/partner/hook`, { method: 'POST', headers, body: '{}' })).status, 401);
 
-    while ((await psql(`select key from rowbell.search_documents('zebra')`)) === '');
+    while ((await psql(`select key from rowbell.search_documents('zebra', all_scopes => true)`)) === '');
     for (const [tenant, found] of [['acme', 'About zebras'], ['globex', 'No post has these words.']]) {
         await page.locator(`[data-tenant="${tenant}"] .search`).fill('zebra');
         assert.equal(await page.locator(`[data-tenant="${tenant}"] .found li`).innerText(), found);

@@ -150,10 +150,11 @@ START_TEST(add_set_plan_and_c_accept_the_same_options) {
 END_TEST
 
 START_TEST(every_kind_refuses_a_missing_name) {
-    static const char *const calls[] = {"select rowbell.add_webhook(null, 'https://127.0.0.1/', '{*}')",
-                                        "select rowbell.add_broker(null, 'nats://127.0.0.1', '{*}')",
-                                        "select rowbell.add_worker(null, '{*}')",
-                                        "select rowbell.add_index(null, '{*}', null, '{\"target\": \"postgres\"}')"};
+    static const char *const calls[] = {
+        "select rowbell.add_webhook(null, 'https://127.0.0.1/', '{*}', all_scopes => true)",
+        "select rowbell.add_broker(null, 'nats://127.0.0.1', '{*}', all_scopes => true)",
+        "select rowbell.add_worker(null, '{*}')",
+        "select rowbell.add_index(null, '{*}', null, '{\"target\": \"postgres\"}')"};
     PGconn *conn = fixture_connect();
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
         ck_assert_str_eq(sql_error(conn, calls[i]), "22023");
@@ -165,13 +166,16 @@ START_TEST(a_mistake_is_named_and_shows_no_secret) {
     static const char *const mistakes[][2] = {
         {"select rowbell.apply_rename_as('w', 'bad name')", "cannot be a name"},
         {"select rowbell.apply_rename_as('w', null)", "cannot be a name"},
-        {"select rowbell.add_broker('b', '127.0.0.1:1', '{*}', null, '{\"max_length\": 10}')", "must begin with"},
-        {"select rowbell.add_webhook('x', 'https://127.0.0.1/', '{*}', null, '{\"secret\": \"sealed:\"}')", "sealed"},
+        {"select rowbell.add_broker('b', '127.0.0.1:1', '{*}', null, '{\"max_length\": 10}', all_scopes => true)",
+         "must begin with"},
+        {"select rowbell.add_webhook('x', 'https://127.0.0.1/', '{*}', null, '{\"secret\": \"sealed:\"}', "
+         "all_scopes => true)",
+         "sealed"},
         {("select rowbell.plan('{\"subscriptions\": {\"w\": {\"kind\": \"webhook\", \"types\": [\"*\"], "
           "\"url\": \"https://127.0.0.1/\", \"add_headers\": {\"a\": \"whsec_\"}}}}')"),
          "no key add_headers"},
     };
-    sql_run(fixture_connect(), "select rowbell.add_webhook('w', 'https://127.0.0.1/', '{*}');"
+    sql_run(fixture_connect(), "select rowbell.add_webhook('w', 'https://127.0.0.1/', '{*}', all_scopes => true);"
                                "select rowbell.add_index('i', '{*}', null, '{\"target\": \"postgres\"}')");
     PGconn *conn = PQconnectdb(fixture_login("rowbell_operator"));
     for (size_t i = 0; i < sizeof mistakes / sizeof *mistakes; i++) {

@@ -81,7 +81,7 @@ START_TEST(a_failing_destination_holds_only_its_own_jobs) {
 }
 
 START_TEST(doctor_names_a_failing_destination_although_others_succeed) {
-    sql_run(conn, "select rowbell.add_broker('bus', 'nats://127.0.0.1:1', '{order.paid}');"
+    sql_run(conn, "select rowbell.add_broker('bus', 'nats://127.0.0.1:1', '{order.paid}', all_scopes => true);"
                   "select rowbell.record('order.paid', 'audit/1');"
                   "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts) "
                   "select s.id, e.seq, 'waiting', now(), 1 from rowbell.subscriptions s, rowbell.events e "

@@ -68,7 +68,8 @@ START_TEST(nothing_else_locks_a_table) {
             "select (rowbell.follow_database('{}')).rebuilds; select rowbell.capture_renew(id) from rowbell.published");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.published where relation_name = 'writers'"), 1);
     sql_run(conn, "select rowbell.doctor(); select rowbell.plan(rowbell.export(), adopt => true);"
-                  "select rowbell.add_webhook('w', 'https://localhost/', '{posts.*}'); select rowbell.backfill('w')");
+                  "select rowbell.add_webhook('w', 'https://localhost/', '{posts.*}', "
+                  "all_scopes => true); select rowbell.backfill('w')");
 }
 END_TEST
 

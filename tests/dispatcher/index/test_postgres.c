@@ -13,18 +13,21 @@ START_TEST(search_finds_ranks_and_escapes) {
     start_relay();
     start_dispatcher();
     wait_documents(conn, POSTGRES, NULL, 3);
-    ck_assert_str_eq(sql_text(conn, "select string_agg(key, ' ' order by key) from rowbell.search_documents('shoes')"),
-                     "1 2");
+    ck_assert_str_eq(
+        sql_text(conn,
+                 "select string_agg(key, ' ' order by key) from rowbell.search_documents('shoes', all_scopes => true)"),
+        "1 2");
     ck_assert_str_eq(sql_text(conn, "select string_agg(key, ' ') from rowbell.search_documents('shoe', 't2')"), "2");
     ck_assert_str_eq(sql_text(conn, "select string_agg(key, ' ') from rowbell.search_documents('run -park', 't1')"),
                      "1");
-    ck_assert_str_eq(
-        sql_text(
-            conn,
-            "select string_agg(key, ' ') from rowbell.search_documents('\"shoe polish\" or park') where key <> '3'"),
-        "2");
-    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.search_documents('shoes', null, 1)"), 1);
-    const char *headline = sql_text(conn, "select headline from rowbell.search_documents('running') where key = '1'");
+    ck_assert_str_eq(sql_text(conn,
+                              "select string_agg(key, ' ') from rowbell.search_documents('\"shoe polish\" or park', "
+                              "all_scopes => true) where key <> '3'"),
+                     "2");
+    ck_assert_int_eq(
+        sql_int(conn, "select count(*) from rowbell.search_documents('shoes', null, 1, all_scopes => true)"), 1);
+    const char *headline =
+        sql_text(conn, "select headline from rowbell.search_documents('running', all_scopes => true) where key = '1'");
     ck_assert_ptr_nonnull(strstr(headline, "<mark>Running</mark>"));
     ck_assert_ptr_null(strstr(headline, "<b>"));
     ck_assert_str_eq(sql_text(conn, "select document::text from rowbell.search where key = '2'"),

@@ -63,11 +63,13 @@ struct bench *open_bench(void) {
     struct bench *bench = calloc(1, sizeof *bench);
     bench->url = fixture_database();
     bench->conn = fixture_connect();
-    sql_run(bench->conn, "create table posts (id int primary key); select rowbell.publish('posts');"
-                         "select rowbell.add_webhook('a', 'https://a.example/', '{*}'), rowbell.add_webhook('b', "
-                         "'https://b.example/', '{*}');"
-                         "insert into posts select generate_series(1, 20);"
-                         "create table began as select clock_timestamp() as at");
+    sql_run(
+        bench->conn,
+        "create table posts (id int primary key); select rowbell.publish('posts');"
+        "select rowbell.add_webhook('a', 'https://a.example/', '{*}', all_scopes => true), rowbell.add_webhook('b', "
+        "'https://b.example/', '{*}', all_scopes => true);"
+        "insert into posts select generate_series(1, 20);"
+        "create table began as select clock_timestamp() as at");
     uv_loop_init(&bench->loop);
     bench->pg = job_store_pg_new(&bench->loop, &(struct job_store_pg_options){.url = bench->url,
                                                                               .kind = "webhook",

@@ -15,7 +15,8 @@ static void set_up(void) {
 
 static void add(const char *name, const char *options) {
     char sql[800];
-    snprintf(sql, sizeof sql, "select rowbell.add_webhook('%s', 'https://example.com/', '{*}', null, '%s')", name,
+    snprintf(sql, sizeof sql,
+             "select rowbell.add_webhook('%s', 'https://example.com/', '{*}', null, '%s', all_scopes => true)", name,
              options);
     sql_run(conn, sql);
 }
@@ -88,7 +89,8 @@ static const struct {
 START_TEST(options_are_checked_when_they_are_stored) {
     set_up();
     char sql[1000];
-    snprintf(sql, sizeof sql, "select rowbell.add_webhook('w', 'https://example.com/', '{*}', null, $x$%s$x$)",
+    snprintf(sql, sizeof sql,
+             "select rowbell.add_webhook('w', 'https://example.com/', '{*}', null, $x$%s$x$, all_scopes => true)",
              options[_i].options);
     PGresult *result = PQexec(conn, sql);
     if (!options[_i].says) {
@@ -121,7 +123,7 @@ START_TEST(settings_change_and_go_back) {
         sql_int(conn, "select count(*) from rowbell.routes r join rowbell.subscriptions s on s.id = r.subscription_id "
                       "where s.name = 'w' and r.scope = 't1'"),
         1);
-    ck_assert_str_eq(sql_text(conn, "select rowbell.set_webhook('w', '{\"scope\": null}')"), "t");
+    ck_assert_str_eq(sql_text(conn, "select rowbell.set_webhook('w', '{\"scope\": null, \"all_scopes\": true}')"), "t");
     ck_assert_str_eq(sql_text(conn, "select scope is null from rowbell.subscriptions where name = 'w'"), "t");
     ck_assert_str_eq(sql_text(conn, "select rowbell.set_webhook('none', '{}')"), "f");
     ck_assert_str_eq(sql_text(conn, "select rowbell.set_webhook('stream', '{}')"), "f");
@@ -242,7 +244,8 @@ START_TEST(a_url_that_is_read_in_two_ways_is_refused) {
     for (size_t i = 0; i < sizeof bad_urls / sizeof *bad_urls; i++) {
         ck_assert_msg(url_problem(bad_urls[i]), "accepted: %s", bad_urls[i]);
     }
-    ck_assert_str_eq(sql_error(conn, "select rowbell.add_webhook('w', 'https://080/', '{*}')"), "22023");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.add_webhook('w', 'https://080/', '{*}', all_scopes => true)"),
+                     "22023");
     add("w", "{}");
     ck_assert_str_eq(sql_error(conn, "select rowbell.set_webhook('w', '{\"url\": \"https://127.1/\"}')"), "22023");
     ck_assert_str_eq(sql_error(conn, "select rowbell.add_index('i', '{posts}', null, '{\"target\": \"opensearch\", "

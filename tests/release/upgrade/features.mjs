@@ -92,7 +92,8 @@ export async function assertFeaturesDelivered(shop) {
   const messages = (await redis(shop, 'xrange', `upgrade.${shop.port}`, '-', '+')).split('\n').filter(line => line.startsWith('{'));
   assert.deepEqual(messages.map(text => JSON.parse(text).data).map(data => `${data.key} ${data.new.status}`).sort(), ['1 paid', '2 paid', '3 paid']);
 
-  const [book] = await shop.values('app', `select document from rowbell.search_documents('bells') where name = 'books'`);
+  const [book] = await shop.values('app', `select document from rowbell.search_documents('bells',
+    all_scopes => true) where name = 'books'`);
   assert.deepEqual(book, { title: 'Bells', authors: { name: 'renamed' } });
 
   assert.deepEqual(await shop.values('app', `select subject from rowbell.find_timer(key => 'later')

@@ -88,11 +88,9 @@ START_TEST(the_copy_equals_the_table_despite_writers_and_kills) {
     sql_wait(admin, HANG_MS, "select count(*) > 50 from rowbell.events where fanned_out_at is not null");
 
     struct receiver *whole = receiver_start(), *tenant = receiver_start();
-    sql_run(
-        admin,
-        text(
-            "select rowbell.add_webhook('whole', '%s', '{orders.*}', null, %s), rowbell.backfill('whole', rate => 250)",
-            receiver_url(whole), json(ALL ", `allow_http`: true")));
+    sql_run(admin, text("select rowbell.add_webhook('whole', '%s', '{orders.*}', null, %s, "
+                        "all_scopes => true), rowbell.backfill('whole', rate => 250)",
+                        receiver_url(whole), json(ALL ", `allow_http`: true")));
     webhook("tenant", tenant, ALL ", `backfill`: true, `ordered`: true, `max_in_flight`: 16");
     for (int i = 1; i <= KILLS; i++) {
         await_rows("select rows_read from rowbell.backfill_status('whole')", i * ROWS / (KILLS + 2));

@@ -77,7 +77,7 @@ async function shop(t) {
     addWebhook(name, options) {
       requests[name] = [];
       site.sql(`select rowbell.add_webhook('${name}', '${receiver.url}/${name}', '{*}',
-                                           options => ${quoted({ allow_http: true, ...options })})`);
+                                           options => ${quoted({ allow_http: true, ...options })}, all_scopes => true)`);
     },
   };
 }
@@ -217,7 +217,7 @@ test('the messages of a broker fit the AsyncAPI document', SLOW, async t => {
   const brokers = { own: {}, bare: { format: 'debezium' } };
   for (const [name, options] of Object.entries(brokers)) {
     site.sql(`select rowbell.add_broker('${name}', 'redis://127.0.0.1:${port}', '{*}',
-                options => ${quoted({ include, context: true, topic: `${name}.{table}`, ...options })})`);
+                options => ${quoted({ include, context: true, topic: `${name}.{table}`, ...options })}, all_scopes => true)`);
   }
   site.sql(CHANGES);
   await deliverAll(site);

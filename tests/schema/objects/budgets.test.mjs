@@ -63,7 +63,8 @@ async function holdsBudget(t, kind, { budget, schema, write = paidOrder, arrives
   psql(url, `set client_min_messages = error; create extension pg_stat_statements; ${TABLES}; ${schema};
     select rowbell.set_stream(${kind === 'the stream'})`);
   if (!arrives) psql(url, `set client_min_messages = error;
-    select rowbell.add_webhook('hook', '${receiver.url}', '{${type}}', options => '${JSON.stringify({ allow_http: true, ...options })}')`);
+    select rowbell.add_webhook('hook', '${receiver.url}', '{${type}}', options => '${JSON.stringify({ allow_http: true, ...options })}',
+      all_scopes => true)`);
   if (kind.includes('tracked')) psql(url, 'select rowbell.trackers_clear(), rowbell.track_test_baselines()');
   const programs = [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']]
     .map(([program, ...flags]) => spawn(program, flags, { env, stdio: 'ignore' }));

@@ -59,7 +59,7 @@ test('object delivery', async t => {
   await query(TYPE);
   for (const [name, options] of Object.entries(WEBHOOKS)) await addWebhook(name, 'order.changed', options);
   await addWebhook('small', 'order.changed', { condition: '$.object.total < 50' });
-  await query(`select rowbell.add_broker('queue', $1, '{order.changed}', options => $2),
+  await query(`select rowbell.add_broker('queue', $1, '{order.changed}', options => $2, all_scopes => true),
                       rowbell.add_worker('worker', '{order.changed}', options => '{"coalesce": true}')`,
   REDIS.replace(/\/\/.*@/, '//'), { topic: STREAM, password: new URL(REDIS).password || undefined });
   await query(`set local rowbell.context = '{"user": 5}';

@@ -38,7 +38,8 @@ test('spared work: a build notifies a worker, but not the lanes of its own proce
   await once(receiver, 'listening');
   t.after(() => receiver.close() && listener.end());
   const { sql, url } = await world(t, `${SCHEMA}; ${PAID};
-    select rowbell.add_webhook('hook', 'http://127.0.0.1:${receiver.address().port}', '{order.paid}', options => '{"allow_http": true}');
+    select rowbell.add_webhook('hook', 'http://127.0.0.1:${receiver.address().port}', '{order.paid}', options => '{"allow_http": true}',
+      all_scopes => true);
     select rowbell.add_worker('ledger', '{order.paid}')`, [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']]);
   const listener = new pg.Client(url), kinds = [];
   await listener.connect();

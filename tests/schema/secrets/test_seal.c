@@ -48,7 +48,7 @@ START_TEST(a_sealed_secret_of_another_is_refused_or_does_not_open) {
                                       url, form)),
         "22023");
     ck_assert_str_eq(sql_error(operator, formatted("select rowbell.add_webhook('own', 'https://b.example/', '{*}', "
-                                                   "null, '{\"secret\": \"%s\"}')",
+                                                   "null, '{\"secret\": \"%s\"}', all_scopes => true)",
                                                    form, "")),
                      "22023");
     // Given once the index is there, it is taken, and opens for nobody.
@@ -61,7 +61,7 @@ START_TEST(a_sealed_secret_of_another_is_refused_or_does_not_open) {
     daemon_wait_log(dispatcher, "sealed for another subscription or use", HANG_MS);
     ck_assert_int_eq(receiver_count(receiver), 0);
     // Nor as another webhook's secret, with which forged events could be signed.
-    sql_run(operator, "select rowbell.add_webhook('mine', 'https://b.example/', '{*}')");
+    sql_run(operator, "select rowbell.add_webhook('mine', 'https://b.example/', '{*}', all_scopes => true)");
     sql_run(operator, formatted("select rowbell.rotate_secret('mine', '0', '%s')", form, ""));
     ck_assert_int_ne(RUN("subscription", "test", "mine"), 0);
     ck_assert_msg(strstr(out, "sealed for another subscription or use"), "%s", out);
@@ -90,7 +90,7 @@ START_TEST(a_secret_sealed_for_no_place_is_taken_from_nobody) {
         "LbOhelsDWWCoNFD633pyXpy";
     sql_run(admin, formatted("update rowbell.subscriptions set secrets = '{%s}' where name = 'victim'", old, ""));
     ck_assert_str_eq(stolen(), old);
-    sql_run(operator, "select rowbell.add_webhook('mine', 'https://b.example/', '{*}');"
+    sql_run(operator, "select rowbell.add_webhook('mine', 'https://b.example/', '{*}', all_scopes => true);"
                       "select rowbell.add_index('own', '{*}', null, '{\"target\": \"meilisearch\", \"url\": "
                       "\"https://b.example\"}')");
     ck_assert_str_eq(sql_error(operator, formatted("select rowbell.rotate_secret('mine', '0', '%s')", old, "")),
@@ -166,7 +166,7 @@ START_TEST(a_sealed_credential_stays_with_its_destination) {
         const char *sql;
         bool is_refused;
     } steps[] = {
-        {"select rowbell.add_broker('bus', 'redis://a.example', '{*}')", false},
+        {"select rowbell.add_broker('bus', 'redis://a.example', '{*}', all_scopes => true)", false},
         {SET_BUS("\"secret\": \"" FORM("AAAA") "\""), false},
         {SET_BUS("\"url\": \"redis://b.example\", \"secret\": \"" FORM("AAAA") "\""), true},
         {SET_BUS("\"url\": \"redis://a.example/1\", \"secret\": \"" FORM("AAAA") "\""), false},

@@ -10,7 +10,7 @@ static PGconn *with_webhook(void) {
     fixture_database();
     PGconn *conn = fixture_connect();
     sql_run(conn, "select rowbell.declare_type('a.b', webhook => true);"
-                  "select rowbell.add_webhook('w', 'https://w.example/', '{a.b}')");
+                  "select rowbell.add_webhook('w', 'https://w.example/', '{a.b}', all_scopes => true)");
     return conn;
 }
 
@@ -70,7 +70,7 @@ END_TEST
 START_TEST(a_finding_about_jobs_names_the_newest_of_them) {
     static const char shown[] = "substring(advice from '`rowbell job show (.*?)`')";
     PGconn *conn = with_webhook();
-    sql_run(conn, "select rowbell.add_webhook('x', 'https://w.example/', '{a.b}');"
+    sql_run(conn, "select rowbell.add_webhook('x', 'https://w.example/', '{a.b}', all_scopes => true);"
                   "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class, run_at) values "
                   "(2, 1, 'poisoned', 'http_4xx', null), (2, 2, 'poisoned', 'http_4xx', null),"
                   "(2, 3, 'poisoned', 'tls', null), (2, 4, 'waiting', 'http_5xx', now()),"
@@ -103,7 +103,8 @@ END_TEST
 
 START_TEST(equal_findings_are_one_with_one_remedy) {
     PGconn *conn = with_webhook();
-    sql_run(conn, "select rowbell.add_webhook(n, 'https://w.example/', '{a.b}') from unnest('{x,y}'::text[]) n;"
+    sql_run(conn, "select rowbell.add_webhook(n, 'https://w.example/', '{a.b}', "
+                  "all_scopes => true) from unnest('{x,y}'::text[]) n;"
                   "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class) values "
                   "(2, 1, 'poisoned', 'tls'), (3, 1, 'poisoned', 'tls'), (3, 2, 'poisoned', 'tls'),"
                   "(4, 1, 'poisoned', null); update rowbell.subscriptions set state = 'disabled' where id > 2");
@@ -267,7 +268,7 @@ END_TEST
 
 START_TEST(a_remedy_needs_no_private_address_or_says_so) {
     PGconn *conn = with_webhook();
-    sql_run(conn, "select rowbell.add_broker('b', 'kafka://127.0.0.1:9092', '{a.b}');"
+    sql_run(conn, "select rowbell.add_broker('b', 'kafka://127.0.0.1:9092', '{a.b}', all_scopes => true);"
                   "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class) "
                   "values (3, 1, 'poisoned', 'tls'); update rowbell.subscriptions set state = 'disabled' where id = 2");
     ck_assert_str_eq(finding(conn, "poisoned", "remedy"), "rowbell job requeue --subscription b --class tls");

@@ -106,14 +106,14 @@ test('teams: a search names the index of the team that it leaves out, or says th
   const add = (/** @type {string} */ name, /** @type {string} */ owner) =>
     admin(`select rowbell.add_index('${name}', '{posts.*}', '${name}', '{"target": "postgres"}'), rowbell.set_subscription_owner('${name}', '${owner}')`);
   const none = 'rowbell.search_documents: role shop has no index to search';
-  assert.equal(await told('shop', `search_documents('x')`), none);
+  assert.equal(await told('shop', `search_documents('x', all_scopes => true)`), none);
   await add('a', 'blue');
-  assert.equal(await told('shop', `search_documents('x')`), none);
-  assert.equal(await told('blue', `search_documents('x')`), '');
+  assert.equal(await told('shop', `search_documents('x', all_scopes => true)`), none);
+  assert.equal(await told('blue', `search_documents('x', all_scopes => true)`), '');
   assert.match(await told('Green', `search_prefix('x', 'a')`), /^rowbell.search_prefix: index a is not searched: it belongs to blue, and "Green"/);
   await add('b', 'Green');
-  assert.match(await told('Green', `search_documents('x')`), /index a is not searched/);
+  assert.match(await told('Green', `search_documents('x', all_scopes => true)`), /index a is not searched/);
   assert.equal(await told('Green', `search_documents('x', 'b')`), '');
   await admin(`select rowbell.set_subscription_owner('a', 'rowbell_users')`);
-  assert.equal(await told('Green', `search_documents('x')`), '');
+  assert.equal(await told('Green', `search_documents('x', all_scopes => true)`), '');
 });

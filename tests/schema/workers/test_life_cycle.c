@@ -3,7 +3,8 @@
 
 // Adds a webhook that has one event to deliver.
 static void add_endpoint(PGconn *owner, const char *name, const char *type, const char *scope) {
-    sql_run(owner, text("select rowbell.add_webhook('%s', 'https://127.0.0.1/', '{%s}', %s)", name, type, scope));
+    sql_run(owner, text("select rowbell.add_webhook('%s', 'https://127.0.0.1/', '{%s}', %s, all_scopes => %s is null)",
+                        name, type, scope, scope));
     sql_run(admin, text("select rowbell.queue_direct(s, rowbell.direct_events(s, '%s', '{null}', array[jsonb '{}'])) "
                         "from rowbell.subscriptions s where name = '%s'",
                         type, name));

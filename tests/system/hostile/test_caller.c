@@ -150,10 +150,12 @@ END_TEST
 START_TEST(calls_leave_no_cursor_open) {
     set_up();
     sql_run(admin, "create table posts (id int primary key, tenant text)");
-    sql_run(admin, "begin; select rowbell.follow_ddl(); select rowbell.publish('posts', scope => 'tenant');"
-                   "alter table posts add column title text;"
-                   "select rowbell.record_at(now(), 'thing.happened', 'a/' || n) from generate_series(1, 3) n;"
-                   "select rowbell.set_webhook('anns', '{\"rate\": 5}'), rowbell.search_documents('word')");
+    sql_run(
+        admin,
+        "begin; select rowbell.follow_ddl(); select rowbell.publish('posts', scope => 'tenant');"
+        "alter table posts add column title text;"
+        "select rowbell.record_at(now(), 'thing.happened', 'a/' || n) from generate_series(1, 3) n;"
+        "select rowbell.set_webhook('anns', '{\"rate\": 5}'), rowbell.search_documents('word', all_scopes => true)");
     static const char document[] = "{\"types\": {\"a.b\": {}}, \"subscriptions\": {\"w\": {\"kind\": \"worker\", "
                                    "\"types\": [\"a.b\"], \"scope\": \"acme\"}}}";
     sql_run(admin, sql_of("select rowbell.plan('%s'); select rowbell.apply('%s')", document, document));

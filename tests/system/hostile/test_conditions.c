@@ -286,7 +286,7 @@ START_TEST(a_stall_is_not_blamed_on_a_condition) {
     sql_run(admin, "create table orders (id int primary key, total int);"
                    "select rowbell.publish_table('orders', '{\"include\": [\"total\"]}');"
                    "select rowbell.add_webhook('cheap', 'https://a.example/', '{orders.*}', null,"
-                   "                           '{\"condition\": \"$.new.total > 0\"}');"
+                   "                           '{\"condition\": \"$.new.total > 0\"}', all_scopes => true);"
                    "insert into orders select i, i from generate_series(1, 5) i");
     sql_run(holder, "begin; lock rowbell.event_values");
     relay();
@@ -347,7 +347,8 @@ START_TEST(a_pass_looks_at_a_bounded_number_of_bytes) {
     PGconn *admin = fresh();
     sql_run(
         admin,
-        "select rowbell.add_webhook('w', 'https://a.example/', '{*}', null, '{\"condition\": \"$.a == 1\"}');"
+        "select rowbell.add_webhook('w', 'https://a.example/', '{*}', null, '{\"condition\": \"$.a == 1\"}', "
+        "all_scopes => true);"
         "insert into rowbell.events (type_id, data) select t.id, jsonb_build_object('a', 1, 'b', (select "
         "string_agg(md5(random()::text || i), '') from generate_series(1, case n when 7 then 60000 else 6250 end) i)) "
         "from rowbell.event_types t, generate_series(1, 20) n where t.type = 'thing.happened' order by n");

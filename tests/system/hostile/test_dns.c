@@ -20,7 +20,8 @@ static void named_webhooks(PGconn *conn, const char *prefix, int count, const ch
     char sql[500];
     snprintf(sql, sizeof sql,
              "select count(*) from (select rowbell.add_webhook('%s' || i, 'http://' || replace('%s', '#', i::text) || "
-             "':%s/%s' || i, '{*}', null, '{\"allow_http\": true}') from generate_series(1, %d) i) added",
+             "':%s/%s' || i, '{*}', null, '{\"allow_http\": true}', "
+             "all_scopes => true) from generate_series(1, %d) i) added",
              prefix, host, strrchr(receiver_url(receiver), ':') + 1, prefix, count);
     sql_run(conn, sql);
 }

@@ -135,7 +135,7 @@ START_TEST(a_table_that_its_owner_may_not_read_becomes_no_document) {
                      "[\"name\"]}', true)");
     ck_assert_str_eq(index_all(dispatcher), "");
     static const char *const search =
-        "select string_agg(document::text, ' ') from rowbell.search_documents('ada or 100000')";
+        "select string_agg(document::text, ' ') from rowbell.search_documents('ada or 100000', all_scopes => true)";
     ck_assert_str_eq(sql_text(mallory, search), "{\"name\": \"ada\"}");
     // A table that was never readable hides no document, so it does not stop the search.
     sql_run(admin, "begin; create table strangers (id int primary key); select rowbell.publish('strangers');"
@@ -180,7 +180,7 @@ START_TEST(documents_are_found_by_members_of_their_owner) {
     give(admin, "grant select on posts to %s", ada);
     sql_run(ada, add_posts);
     ck_assert_str_eq(index_all(dispatcher), "");
-    static const char *const found = "select count(*) from rowbell.search_documents('secret')";
+    static const char *const found = "select count(*) from rowbell.search_documents('secret', all_scopes => true)";
     ck_assert_int_eq(sql_int(ada, found), 1);
     ck_assert_int_eq(sql_int(bob, found), 0);
     ck_assert_str_eq(sql_error(operator, found), "42501"); // it can list the index, so no rows would be a lie
@@ -218,8 +218,8 @@ START_TEST(documents_are_found_by_members_of_their_owner) {
     ck_assert_int_eq(sql_int(carl, "select count(*) from rowbell.rebuild_index('i')"), 1);
     ck_assert_int_eq(sql_int(operator, "select count(*) from rowbell.rebuild_index('i')"), 1);
     // Bounds, and scopes that are none.
-    ck_assert_str_eq(sql_error(ada, "select rowbell.search_documents(repeat('x', 1001))"), "22023");
-    ck_assert_str_eq(sql_error(ada, "select rowbell.search_documents('x', null, 1001)"), "22023");
+    ck_assert_str_eq(sql_error(ada, "select rowbell.search_documents(repeat('x', 1001), all_scopes => true)"), "22023");
+    ck_assert_str_eq(sql_error(ada, "select rowbell.search_documents('x', null, 1001, all_scopes => true)"), "22023");
     ck_assert_str_eq(sql_error(ada, "select rowbell.search_documents('x', '*')"), "22023");
     ck_assert_str_eq(sql_error(ada, "select rowbell.search_documents('x', '')"), "22023");
     ck_assert_str_eq(sql_error(ada, "select rowbell.add_index('j', '{posts.*}', '*', '{\"target\": \"postgres\"}')"),
@@ -639,7 +639,7 @@ static void create_joined_tables(PGconn *admin) {
 
 START_TEST(a_joined_column_needs_its_owner_s_right_now_and_later) {
     static const char add[] = ADD_JOINED("\"people.name\""),
-                      search[] = "select document from rowbell.search_documents('ada')";
+                      search[] = "select document from rowbell.search_documents('ada', all_scopes => true)";
     static const char *const losses[][2] = {
         {"revoke select (name) on people from %s", "grant select (name) on people to %s"},
         {"revoke select (id) on people from %s", "grant select (id) on people to %s"},

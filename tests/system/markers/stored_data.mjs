@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { conditionOf, TEMPLATES } from './calls.mjs';
 import { call, create, publish } from './site.mjs';
 
-const SEARCH = "select document from rowbell.search_documents('-nothing')";
+const SEARCH = "select document from rowbell.search_documents('-nothing', all_scopes => true)";
 const NARROW = call('set_index', 'people', { columns: ['title'], join: null });
 const FAN_OUT = 'select value from harness.fan_out()', INDEX = 'select harness.index()';
 const EARLIER = { code: '42501', message: /earlier documents/ }, UNDER_WAY = { code: '42501', message: /under way/ };

@@ -128,7 +128,7 @@ export class Story {
   async #read(login) {
     const { name, kind } = this.scene;
     if (kind === 'index') {
-      await this.#run(login, call('search_documents', '-nothing'));
+      await this.#run(login, call('search_documents', '-nothing', null, 20, true));
     } else if (kind === 'schedule') {
       await this.#run(login, call('find_timer', null, name));
     } else {

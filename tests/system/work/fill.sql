@@ -11,7 +11,8 @@ insert into posts select i, i % 100, 'title' from units(1, 3) i;
 select rowbell.publish('posts', scope => 'tenant');
 
 -- Subscription 1 is the stream. These are 2 to 8. Subscription 0 was removed.
-select rowbell.add_webhook(name, 'https://w.example/', '{posts.*}') from unnest('{busy,ordered,paused,retrying,resumed}'::text[]) name;
+select rowbell.add_webhook(name, 'https://w.example/', '{posts.*}',
+  all_scopes => true) from unnest('{busy,ordered,paused,retrying,resumed}'::text[]) name;
 select rowbell.add_index('search', '{posts.*}', null, '{"target": "postgres"}');
 select rowbell.add_worker('worker', '{posts.*}');
 update rowbell.subscriptions set ordered = (name = 'ordered'), "coalesce" = false;

@@ -15,16 +15,20 @@ create function rarely(choice text) returns text return case when random() < 0.1
 create table seen (what text);
 
 create procedure subscribe() language plpgsql as $$
+declare
+  tenant text;
 begin
   perform rowbell.remove_subscription(s.name) from rowbell.subscriptions s where s.kind <> 'sse';
   for nth in 1 .. 3 loop
+    tenant := pick('a', 'a', 'b', null);
     perform rowbell.add_webhook(
-      'hook' || nth, 'https://127.0.0.1:1/', '{orders.*,carts.*,told}', pick('a', 'a', 'b', null),
+      'hook' || nth, 'https://127.0.0.1:1/', '{orders.*,carts.*,told}', tenant,
       jsonb_strip_nulls(jsonb_build_object(
         'include', pick('["status"]', '["total", "Naïve %s", "status"]', '["note", "total"]', null)::jsonb,
         'condition', pick(null, null, null, null, '$.new.status == "paid"', '$.op != "delete"', '$.old.total > 1',
                           '$.changed[*] == "total"', '$.new.* == "paid"', '$.object.total > 1', '$.context.by == 1'),
-        'context', random() < 0.5, 'ordered', random() < 0.3, 'numbers', rarely('strings'))));
+        'context', random() < 0.5, 'ordered', random() < 0.3, 'numbers', rarely('strings'))),
+      all_scopes => tenant is null);
     update rowbell.subscriptions s
        set owner = pick(s.owner, 'pg_monitor'), state = coalesce(rarely('paused'), s.state),
            steered_by = rarely('{pg_signal_backend}')::name[], changed_by = rarely('{pg_signal_backend}')::name[],

@@ -103,7 +103,7 @@ START_TEST(a_receipt_reads_only_its_own_jobs) {
     fixture_database();
     PGconn *conn = fixture_connect();
     sql_run(conn, "create table posts (id int primary key); select rowbell.publish('posts');"
-                  "select rowbell.add_webhook('w', 'https://w.example/', '{posts.*}');"
+                  "select rowbell.add_webhook('w', 'https://w.example/', '{posts.*}', all_scopes => true);"
                   "select rowbell.add_index('i', '{posts.*}', null, '{\"target\": \"postgres\"}');"
                   "insert into rowbell.subscriptions (name, kind, types, \"coalesce\") "
                   "select 'other' || i, 'index', '{other.*}', true from generate_series(1, 500) i");
@@ -137,7 +137,8 @@ START_TEST(a_step_through_a_backlog_reads_only_its_own_rows) {
     sql_run(
         conn,
         "insert into rowbell.subscriptions (name, kind, types, state) values ('w2', 'webhook', '{*}', 'paused');"
-        "select rowbell.add_webhook('w' || i, 'https://w.example/', '{*}') from generate_series(3, 4) i;"
+        "select rowbell.add_webhook('w' || i, 'https://w.example/', '{*}', "
+        "all_scopes => true) from generate_series(3, 4) i;"
         "insert into rowbell.jobs select 2, generate_series(10001, 20000);"
         "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at) "
         "select s, i, (array['waiting', 'poisoned'])[s - 1], now() from generate_series(2, 3) s, generate_series(1, 10000) i;"
@@ -160,7 +161,7 @@ START_TEST(a_resume_with_a_rate_finishes_the_pause) {
     PGconn *conn = fixture_connect();
     sql_run(
         conn,
-        "select rowbell.add_webhook('w', 'https://w.example/', '{*}');"
+        "select rowbell.add_webhook('w', 'https://w.example/', '{*}', all_scopes => true);"
         "select rowbell.set_webhook('w', '{\"resume_rate\": 1}');"
         "insert into rowbell.jobs select 2, generate_series(1, 2500);"
         "select rowbell.set_subscription_state('w', 'active'); select rowbell.set_subscription_state('w', 'paused')");

@@ -47,7 +47,7 @@ END_TEST
 START_TEST(the_short_ways_fold_and_notify_in_one_pass) {
     PGconn *conn = set_up();
     sql_run(conn, "select rowbell.add_webhook('hook', 'https://127.0.0.1:1/', '{carts.*}', null,"
-                  "                           '{\"condition\": \"$.new.total == 7\"}')");
+                  "                           '{\"condition\": \"$.new.total == 7\"}', all_scopes => true)");
     sql_run(conn, "insert into carts (total) values (0); insert into orders (total) values (1), (2), (3);"
                   "update carts set total = 7; listen rowbell_jobs");
     sql_run(conn, PASS_SIMPLE);
@@ -66,7 +66,7 @@ END_TEST
 START_TEST(the_short_ways_defer_the_events_behind_a_deferred_one) {
     PGconn *conn = set_up();
     sql_run(conn, "select rowbell.add_webhook('hook', 'https://127.0.0.1:1/', '{orders.update}', null,"
-                  "                           '{\"condition\": \"$.new.total == 7\"}')");
+                  "                           '{\"condition\": \"$.new.total == 7\"}', all_scopes => true)");
     sql_run(conn, "insert into orders (total) values (1); update orders set total = 7;"
                   "insert into orders (total) values (2)");
     sql_run(conn, "execute pass_simple(" OUTBOX ", false)");

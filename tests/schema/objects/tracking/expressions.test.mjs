@@ -133,7 +133,8 @@ test('changes of the rows that expressions read are sent', async t => {
 
 test('soft-deleted rows are followed, and no other subscriber learns of them', async t => {
   const { changes, sql } = await openIssues(t);
-  await sql(`select rowbell.add_webhook('rows', replace(settings ->> 'url', '/a', '/rows'), '{users.*}', options => '{"allow_http": true}')
+  await sql(`select rowbell.add_webhook('rows', replace(settings ->> 'url', '/a', '/rows'), '{users.*}', options => '{"allow_http": true}',
+    all_scopes => true)
     from rowbell.subscriptions where name = 'a'`);
   assert.deepEqual(await changes('update users set deleted_at = now() where id = 2'), ['rows delete']);
   assert.deepEqual(await changes("update users set name = 'anonymous' where id = 2"), ['1 assignee anonymous']);

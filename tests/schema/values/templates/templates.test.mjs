@@ -65,7 +65,7 @@ test('templates', async t => {
     return out;
   };
   /** @type {(name: string, types: string[], options: object) => Promise<unknown>} */
-  const add = (name, types, options) => query('select rowbell.add_webhook($1, $2, $3, options => $4)', name,
+  const add = (name, types, options) => query('select rowbell.add_webhook($1, $2, $3, options => $4, all_scopes => true)', name,
     `${base}/${name}`, types, { allow_http: true, retry: Array(9).fill(100), ...options });
   const set = (/** @type {string} */ name, /** @type {object} */ changes) =>
     query('select rowbell.set_webhook($1, $2)', name, changes);
@@ -112,7 +112,8 @@ test('templates', async t => {
       body: '["{{data.new.total}}","{{data.new.price.cents}}","{{data.context.actor}}"]' });
     await add('batched', ['orders.create'], { batch_size: 5, body: '{"key":"{{data.key}}"}' });
     await query(`select rowbell.set_published('orders', '{"context": true}')`);
-    await query(`select rowbell.add_broker('queue', $1, '{orders.create}', options => $2)`, REDIS.replace(/\/\/.*@/, '//'),
+    await query(`select rowbell.add_broker('queue', $1, '{orders.create}', options => $2,
+      all_scopes => true)`, REDIS.replace(/\/\/.*@/, '//'),
       { include, body: '"{{data.new.total}}"', topic: STREAM, password: new URL(REDIS).password || undefined });
     await query(`set local rowbell.context = '{"actor": "ann"}';
       insert into orders values (2, 'acme', null, null, 9007199254740993.10, '2001-09-09 03:46:40.9+02', ('EUR', 5));
