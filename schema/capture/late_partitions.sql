@@ -1,5 +1,5 @@
--- Captures the writes into a partition that has no statement triggers yet. PostgreSQL gives a new partition only the row
--- triggers of its root. So the root has two, which fire for a row unless a statement of its kind has an entry
+-- Captures the writes into a partition that has no statement triggers yet. PostgreSQL gives a new partition only the
+-- row triggers of its root. So the root has two, which fire for a row unless a statement of its kind has an entry
 -- (open_statements.sql). An UPDATE counts for each kind, because it can move rows. The entry's depth cannot count: the
 -- rows of a cascade join the statement that caused it.
 

@@ -29,8 +29,8 @@ begin
 end $$;
 
 -- INTERNAL for everybody. Public functions call it with their caller's rights.
--- Returns the `chunk_schema` of a hypertable, whether it `is_compressed`, and the `version` of TimescaleDB. Returns NULL
--- for any other table.
+-- Returns the `chunk_schema` of a hypertable, whether it `is_compressed`, and the `version` of TimescaleDB. Returns
+-- NULL for any other table.
 create or replace function rowbell.hypertable_of(relation oid) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -137,9 +137,9 @@ begin
               as v(name, event, op, type, has_old, has_new, only_parents)
            where (v.op <> 'lastval' or lastval is not false) and (t.has_children or not v.only_parents)
           union all
-          -- The triggers of open_statements.sql, moved_rows.sql and late_partitions.sql. Dropping one would stop readers,
-          -- so one that is no longer needed gets a false condition. PostgreSQL copies the row triggers to each partition.
-          -- The id keeps their names apart from those of an attached table's own triggers.
+          -- The triggers of open_statements.sql, moved_rows.sql and late_partitions.sql. Dropping one would stop
+          -- readers, so one that is no longer needed gets a false condition. PostgreSQL copies the row triggers to each
+          -- partition. The id keeps their names apart from those of an attached table's own triggers.
           select v.name::name, v.event, v.function, v.argument, v.type, v.has_rows and n.needed,
                  v.has_rows and n.needed, coalesce(v.condition, case when not n.needed then 'false' end)
             from (values ('~rowbell_begin', 'before insert or update or delete',

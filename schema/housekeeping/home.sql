@@ -1,8 +1,8 @@
 -- How a database learns where dispatchers deliver from it, and tells that place from a copy (jobs/environment.sql).
 --
 -- A restore or a clone shows in the stored home. A snapshot is the same in every byte, so only a dispatcher can notice
--- it: the server is another, and so is the address. The address is the one in the dispatcher's URL, because the server's
--- own IP changes with each restart of a container.
+-- it: the server is another, and so is the address. The address is the one in the dispatcher's URL, because the
+-- server's own IP changes with each restart of a container.
 
 -- Returns what a dispatcher with this ROWBELL_ENVIRONMENT and these addresses must do about the home, or NULL.
 --   settle  there is no home yet

@@ -107,13 +107,15 @@ begin
     end loop;
     update rowbell.published p
        set (relation_schema, relation_name) = (
-             select n.nspname, c.relname from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = heir),
+             select n.nspname, c.relname from pg_class c join pg_namespace n on n.oid = c.relnamespace
+              where c.oid = heir),
            relation_oid = null, former_names = '{}'
      where p.id = publication.id;
   end if;
   perform rowbell.publish_exactly(coalesce(heir, former), options);
   perform rowbell.published_catch_up(t, missed => true) from rowbell.published_tables() t
-    where t.id = publication.id and heir is null and exists (select from unnest(bare) b where rowbell.may_have_had_rows(b));
+    where t.id = publication.id and heir is null
+      and exists (select from unnest(bare) b where rowbell.may_have_had_rows(b));
   perform set_config('rowbell.following', '', true);
 end $$;
 

@@ -12,8 +12,9 @@ create or replace function rowbell.worker_find(
   out has_held boolean, out takes_values boolean, out takes_turns boolean, out rate float8)
 language plpgsql as $$
 begin
-  select s.id, s.state = 'active' and not rowbell.is_copy(), s.ordered, (s.settings -> 'max_in_flight')::int,
-         s.settings ?| '{include,context}', s.takes_turns, (s.settings -> 'rate')::float8,
+  select s.id, s.state = 'active' and exists (select from rowbell.original()), s.ordered,
+         (s.settings -> 'max_in_flight')::int, s.settings ?| '{include,context}', s.takes_turns,
+         (s.settings -> 'rate')::float8,
          (select true from rowbell.jobs_waiting w   -- held.sql explains this form
            where w.subscription_id between s.id and s.id and w.state = 'held' and not w.blocked
            order by w.subscription_id, w.event_seq limit 1)
