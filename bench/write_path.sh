@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What capture costs a writer: single-row INSERT transactions and one large INSERT.
+# What capture costs a writer: single-row INSERT transactions and one large INSERT, also into four partitions.
 # [--seconds N] per run (3; in 1 s, the first planning of the trigger in sixteen sessions distorts the result); [--rounds N] (5).
 # Tables: plain (no trigger), captured (published, a relay awake), no_lastval (the same, without preserving lastval()),
 # minimal (a hand-written row trigger that inserts key and tenant into a table with one index).
@@ -53,18 +53,24 @@ done
 session_end
 
 echo
-: >"$run/ratios"
-timed() { psql -qXAt "$database_url" -c '\timing on' -c "$1" | sed -n 's/^Time: \([0-9.]*\) ms.*/\1/p'; }
+sql "create table partitioned (like plain including all) partition by hash (id)"
+for part in 0 1 2 3; do sql "create table part_$part partition of partitioned for values with (modulus 4, remainder $part)"; done
+sql "select rowbell.publish('partitioned', scope => 'tenant')" >/dev/null
+: >"$run/ratios" && : >"$run/partitioned"
+bulk() {
+    psql -qXAt "$database_url" -c '\timing on' -c "insert into $1 (tenant, title, body) select i % 100, 'hello world', 'a row of some
+        hundred bytes, as most tables have them' from generate_series(1, 100000) i" | sed -n 's/^Time: \([0-9.]*\) ms.*/\1/p'
+}
 for ((round = 0; round < rounds; round++)); do
-    for table in plain captured; do
-        took=$(timed "insert into $table (tenant, title, body) select i % 100, 'hello world', 'a row of some hundred bytes, as most
-                      tables have them' from generate_series(1, 100000) i")
-        [ $table = plain ] && plain=$took || captured=$took
-    done
+    plain=$(bulk plain) captured=$(bulk captured)
+    sql 'truncate rowbell.events'
+    partitioned=$(bulk partitioned)
     divide "$captured" "$plain" >>"$run/ratios"
-    printf '100,000 rows: plain %.0f ms, captured %.0f ms, %s\n' "$plain" "$captured" "$(tail -n 1 "$run/ratios")"
-    sql 'truncate rowbell.events, plain, captured' && sql checkpoint
+    divide "$partitioned" "$plain" >>"$run/partitioned"
+    printf '100,000 rows: plain %.0f ms, captured %.0f ms, partitioned %.0f ms\n' "$plain" "$captured" "$partitioned"
+    sql 'truncate rowbell.events, plain, captured, partitioned' && sql checkpoint
 done
 results+=("$(ratio write_bulk_100000 "$(median <"$run/ratios")")")
+results+=("$(ratio write_bulk_partitioned "$(median <"$run/partitioned")")")
 echo
 printf '%s\n' "${results[@]}"

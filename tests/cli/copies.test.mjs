@@ -179,6 +179,19 @@ test('copies: a dispatcher stores its name, and claims a restore with it', { ...
   await until('the versions are raised again', () => copy.sql('select last_value > 2 ^ 32 from rowbell.events_seq_seq') === 't');
 });
 
+test('copies: a restore of the structure and then the data makes no events, and waits', { ...HANG, ...LONG }, async t => {
+  const site = await production(t), copy = created(t), events = 'select string_agg(subject, \' \' order by seq) from rowbell.events';
+  // The rows of this schema are loaded after those of the schema rowbell.
+  site.sql(`create schema shop; create table shop.parts (id int primary key) partition by range (id);
+    create table shop.parts_0 partition of shop.parts for values from (0) to (10); select rowbell.publish('shop.parts');
+    create table shop.parts_1 partition of shop.parts default; insert into shop.parts values (1), (11)`);
+  await copy.sh(`pg_dump --schema-only ${site.url} | psql -qX -v ON_ERROR_STOP=1 ${copy.url}
+    pg_dump --data-only ${site.url} | PGOPTIONS='-c session_replication_role=replica' psql -qX -v ON_ERROR_STOP=1 ${copy.url}`);
+  assert.equal(copy.sql('select count(*) from shop.parts'), '2');
+  assert.equal(copy.sql(events), site.sql(events));
+  assert.ok(!copy.fetches());
+});
+
 test('copies: a claim is enough for writes as replica to be captured', { ...HANG, ...LONG }, async t => {
   const copy = await restored(t, await production(t));
   await copy.sh('rowbell environment claim');
