@@ -51,7 +51,7 @@ const SHOP = `set client_min_messages = warning; create extension hstore;
   create table orders (${include.map(name => `${name} ${COLUMNS[name][0]}`)}, tenant text);
   create table users (id int primary key);
   select rowbell.publish('orders', scope => 'tenant'), rowbell.publish('users');
-  select rowbell.set_published('orders', ${quoted({ include, context: true })});
+  select rowbell.set_published('orders', ${quoted({ include, context: true, net: false })});
   select rowbell.declare_type('order.paid', 'Paid', true), rowbell.declare_type('private');
   select rowbell.set_type_schema('order.paid', ${quoted(PAID)}, '{"cents": 5}')`;
 const CHANGES = `select set_config('rowbell.context', '{"actor": 7}', true),

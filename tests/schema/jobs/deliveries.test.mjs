@@ -29,7 +29,7 @@ const BROKERS = {
   'debezium-scoped': { format: 'debezium', scope_in_body: true },
 };
 const SCHEMA = `create table orders (id text primary key, tenant text, note text, total numeric);
-  select rowbell.publish_table('orders', '{"scope": "tenant", "include": ["note", "total"]}'),
+  select rowbell.publish_table('orders', '{"scope": "tenant", "include": ["note", "total"], "net": false}'),
          rowbell.declare_type('orders.paid', webhook => true);
   create role support login in role rowbell_operator`;
 const WRITES = String.raw`set local rowbell.context = '{"user": "é"}';

@@ -13,9 +13,12 @@ const TABLES = `create table boards (id int primary key, tenant text, title text
   reset role; grant create on schema public to typer; select rowbell.trust_role('typer');
   select rowbell.publish_table('boards', '{"scope": "tenant", "include": ["id", "title"], "net": true}'),
     rowbell.publish_table('cards', '{"include": ["board_id"]}'), rowbell.publish_table('notes', '{"include": ["card_id"]}')`;
-const GROW = `set local session_replication_role = replica; drop index slow;
-  insert into cards select n, 2 from generate_series(1, 20000) n; insert into notes select n, 0 from generate_series(1, 100000) n`;
-const SHRINK = 'set local session_replication_role = replica; delete from cards; reset session_replication_role';
+// Not even the tracker learns of these writes.
+const unseen = writes => `set local rowbell.capture = off; ${writes}; reset rowbell.capture;
+  delete from rowbell.events where xact = pg_current_xact_id()`;
+const GROW = unseen(`drop index slow;
+  insert into cards select n, 2 from generate_series(1, 20000) n; insert into notes select n, 0 from generate_series(1, 100000) n`);
+const SHRINK = unseen('delete from cards');
 const JOINED = { from: 'boards', columns: ['title'], join: ['cards[board_id].notes[card_id].body'] };
 
 /** @param {import('node:test').TestContext} t @param {object} source */

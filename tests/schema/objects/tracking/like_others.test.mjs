@@ -152,9 +152,11 @@ test('like others: operators of a tracked type', async t => {
     await target.sql('update rowbell.installation set id = default');
     await forum.addWebhook('c', 'comment.*', 'c');
     const before = await sql(rows).then(forum.settled);
+    for (const side of [forum, target]) side.cli('subscription pause tracked.comments');
     await target.sql(uncaptured + rows);
     await sql(`${uncaptured} delete from comments where card_id = 3`);
     assert.match(move().warnings.join(), /tracked types/);
+    for (const side of [forum, target]) side.cli('subscription resume tracked.comments');
     await target.gets({});
     await forum.gets({});
     await sql("set local rowbell.capture = 'collection'; update comments set views = 1");
@@ -195,7 +197,7 @@ test('like others: operators of a tracked type', async t => {
     await sql(`select rowbell.remove_subscription('a'), rowbell.remove_subscription('b');
       set local role partner; select rowbell.add_worker('all', '{comment.*}', 'a'); reset role; update comments set n = 4 where id = 1`);
     const copy = await restored('');
-    copy.sh('rowbell deliver');
+    copy.sh('rowbell environment claim; rowbell deliver');
     assert.equal(copy.sql("select data ->> 'previous' from rowbell.worker_fetch('all', 9)"), '{"n": 3}');
     assert.equal(copy.sql('select count(*) from rowbell.trackers join rowbell.tracked_copies using (shape)'), '2');
     copy.sh('rowbell schema uninstall --yes');
