@@ -47,6 +47,7 @@ begin
          rowbell.publish_command(p)
     from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
    where p.relation is not null and not t.is_there and t.name !~ '^~rowbell($|_begin|_moves|_late)'
+     and not (t.name = '~rowbell_truncate_tree' and rowbell.trigger_versions(t.target) @? '$.* ? (@ == "off")')   -- the first partition is new
      and (t.target = p.relation or t.target = any (rowbell.published_bare_parts(p)) or rowbell.trigger_versions(t.target) ->> t.target::oid::text <> 'off')
   union all
   select 'some statements are captured in part', p.relation, m.detail, rowbell.publish_command(p)
@@ -60,7 +61,7 @@ begin
               case when bool_and(t.name is null) then 'a write with session_replication_role = replica makes no event' end)
        from rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
       where not t.is_there and t.name is distinct from '~rowbell'
-     having bool_or(t.name !~ '^~rowbell_(begin|moves|late)' and t.target = p.relation) is not true) as m (detail)
+     having bool_or(t.name !~ '^~rowbell_(begin|moves|late|truncate_tree)' and t.target = p.relation) is not true) as m (detail)
    where p.relation is not null and m.detail <> '' and rowbell.published_bare_parts(p) = '{}'
   union all
   select 'lastval() is not kept', t.target, 'a trigger is missing, disabled or of an earlier version: lastval() is an error after a write, also for drivers',

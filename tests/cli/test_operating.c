@@ -51,8 +51,10 @@ START_TEST(test_doctor) {
         {"alter table posts enable trigger \"~rowbell_update\"; create table q (id int primary key) partition by range "
          "(id);"
          "select rowbell.publish('q'); create table q1 partition of q default",
-         "not captured: public.q1 (written directly, its changes are missed)"},
-        {"select rowbell.publish('q'); create table k (id int not null unique); select rowbell.publish('k', key => "
+         "some statements are captured in part: public.q (a partition lacks triggers"},
+        {"create table base (id int primary key); select rowbell.publish('base'); create table child () inherits (base)",
+         "not captured: public.child (written directly, its changes are missed)"},
+        {"select rowbell.publish('q'), rowbell.publish('base'); create table k (id int not null unique); select rowbell.publish('k', key => "
          "'{id}');"
          "alter table k drop constraint k_id_key",
          "key is not unique: public.k (id)"},

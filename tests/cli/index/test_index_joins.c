@@ -25,7 +25,8 @@ static void create_films(void) {
         "insert into actors values (1, 'Ann'), (2, 'Bob'), (3, 'Cy'); insert into roles values (1, 2), (1, 1), (3, 2);"
         "insert into reviews values (1, 1, 'good'), (2, null, 'lost'); insert into covers values (1, 'u');"
         "select rowbell.publish(t) from unnest('{countries,studios,films,roles,reviews,covers}'::regclass[]) t;"
-        "select rowbell.publish('actors', soft_delete => 'gone'), rowbell.set_published('reviews', '{\"include\": [\"film\"]}')");
+        "select rowbell.publish('actors', soft_delete => 'gone'),"
+        "rowbell.set_published('reviews', '{\"include\": [\"film\"], \"net\": false}')");
 }
 
 static void start(void) {
@@ -95,7 +96,7 @@ START_TEST(a_change_of_a_joined_row_rewrites_exactly_its_parents) {
 
     sql_run(
         conn,
-        "alter table actors disable trigger user; update actors set name = 'unseen'; alter table actors enable trigger user");
+        "alter table actors disable trigger user; update actors set name = 'unseen'; alter table actors enable trigger user" SWITCH_UNNOTICED);
     expect_status(RUN("index", "verify", "i"), 5);
     expect_text(out, "stale    films/2\n");
 }

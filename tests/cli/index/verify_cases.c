@@ -7,7 +7,7 @@
 
 #define VERIFY(...) RUN("index", "verify", "i", "--allow-egress", "127.0.0.1" __VA_OPT__(, ) __VA_ARGS__)
 // Changes that capture does not see.
-#define UNSEEN(sql) "alter table t disable trigger user; " sql "; alter table t enable trigger user"
+#define UNSEEN(sql) "alter table t disable trigger user; " sql "; alter table t enable trigger user" SWITCH_UNNOTICED
 
 static struct target {
     const char *name, *url;

@@ -85,8 +85,15 @@ START_TEST(a_table_that_is_only_applied_here_is_not_captured) {
     subscribe_to("table t");
     const char *out, *err;
     ck_assert_msg(program_run("rowbell", WITH("migrate", "--database-url", copy_url), &out, &err) == 0, "%s", err);
-    sql_run(copy, "select rowbell.publish('t')");
+    ck_assert_str_eq(sql_error(copy, "select rowbell.publish('t')"), "0A000");
+
+    // Replication may also begin after the table was published.
+    sql_run(copy, "create temp table kept as select * from pg_subscription_rel; delete from pg_subscription_rel;"
+                  "select rowbell.publish('t'); insert into pg_subscription_rel table kept");
     ck_assert_str_eq(critical(), "applied without triggers, no process");
+    sql_run(copy, "select rowbell.follow_database(null)");
+    ck_assert_str_eq(sql_text(copy, "select data ->> 'problem' from rowbell.events where data ? 'problem'"),
+                     "replicated");
     PQfinish(copy);
 }
 END_TEST

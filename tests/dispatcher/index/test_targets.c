@@ -142,7 +142,7 @@ START_TEST(a_rebuild_restarts_and_survives_a_kill) {
     sql_run(
         conn,
         "alter table posts disable trigger user; delete from posts where id like '%7'; update posts set title = 'new' "
-        "where id like '%1'; insert into posts values ('silent', 's'); alter table posts enable trigger user");
+        "where id like '%1'; insert into posts values ('silent', 's'); alter table posts enable trigger user" SWITCH_UNNOTICED);
     snprintf(sql, sizeof sql, "select count(*) from rowbell.rebuild_index('%s')", targets[_i].name);
     ck_assert_int_eq(sql_int(conn, sql), 1);
     sql_wait(conn, WAIT_MS,

@@ -128,7 +128,7 @@ START_TEST(the_end_waits_for_every_row_and_counts_those_that_were_not_sent) {
     existing_orders(STATUS, 6);
     sql_run(admin,
             "alter table orders disable trigger user; update orders set status = repeat('x', 70000) where id = 4;"
-            "alter table orders enable trigger user");
+            "alter table orders enable trigger user" SWITCH_UNNOTICED);
     worker("w", "a", NOW ", `condition`: `$.new.status == \\`paid\\``");
     step_until_detail("w", "%1 poisoned%");
     JOBS("w", "{op: read, key: 2}\n{op: read, key: 6}");

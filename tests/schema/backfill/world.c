@@ -8,7 +8,7 @@ void existing_orders(const char *options, int count) {
     sql_run(admin,
             text("grant select on orders to %s; alter table orders disable trigger user;"
                  "insert into orders select i, (array['a', 'b'])[i %% 2 + 1], (array['paid', 'open'])[i %% 2 + 1], i"
-                 "  from generate_series(1, %d) i; alter table orders enable trigger user",
+                 "  from generate_series(1, %d) i; alter table orders enable trigger user" SWITCH_UNNOTICED,
                  PQuser(walker), count));
 }
 

@@ -27,7 +27,7 @@ const comes = async (session, text) => {
   while ((await rows(session, text)).length === 0);
 };
 const NEXT = `select token from rowbell.worker_next('hook', $1, 8)`;
-const ROW = { schema: published({ include: ['status', 'total'] }), options: { include: ['total'], condition: '$.new.status == "paid"' } };
+const ROW = { schema: published({ include: ['status', 'total'], net: false }), options: { include: ['total'], condition: '$.new.status == "paid"' } };
 
 // `arrives` waits for an order that no webhook gets.
 const KINDS = {
@@ -43,6 +43,7 @@ const KINDS = {
     },
   },
   'a new row': { ...ROW, budget: 7, write: newRow, type: 'orders.create' },
+  'a net row': { ...ROW, schema: published({ include: ['status', 'total'] }), budget: 14, write: newRow, type: 'orders.create' },
   'a changed row': { ...ROW, budget: 9, type: 'orders.update' },
   'an object': { budget: 38, schema: typeWith({}) },
   'a computed object': { budget: 66, schema: typeWith({ compute: { n: 'select count(*) from lines where order_id = new.id' } }) },

@@ -24,7 +24,7 @@ START_TEST(values_are_stored_only_for_the_subscription_and_only_its_columns) {
     existing_orders("`include`: [`note`, `status`]", 0);
     sql_run(admin, "alter table orders disable trigger user;"
                    "insert into orders values (1, 'a', 'HIDDEN', 1, 'SECRET'), (2, 'b', 'HIDDEN', 1, 'HIDDEN');"
-                   "alter table orders enable trigger user");
+                   "alter table orders enable trigger user" SWITCH_UNNOTICED);
     worker("w", "a", NOW ", " NOTE);
     BACKFILLED("w", "{op: read, key: 1, new: {note: SECRET}}\n" DONE(1));
     EXPECT(
