@@ -23,7 +23,8 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exi
 export function start(name, program, words) {
     const log = `${given('DIRECTORY')}/${name}.log`;
     const file = openSync(log, 'a');
-    const child = spawn(program, words, { stdio: ['ignore', file, file] });
+    const env = { ...process.env, ROWBELL_ALLOW_CUSTOMER_EGRESS: '127.0.0.1' }; // older builds would refuse the flag
+    const child = spawn(program, words, { env, stdio: ['ignore', file, file] });
     running.add(child);
     child.on('exit', () => {
         if (running.has(child)) throw new Error(`${name} has ended:\n${readFileSync(log, 'utf8').slice(-3000)}`);

@@ -42,7 +42,7 @@ export const rowbell = (name, binaries) => ({
         /** @type {(program: string, ...flags: string[]) => import('../kafka/processes.mjs').Child} */
         const run = (program, ...flags) =>
             start(`${name}-${program}`, `${binaries}/${program}/rowbell-${program}`, ['--database-url', url, ...flags]);
-        const processes = [run('relay'), run('dispatcher', '--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1')];
+        const processes = [run('relay'), run('dispatcher', '--allow-egress', '127.0.0.1')];
         if (kind === 'job') processes.push(startScript('worker', workerOf(binaries), url, `${JOBS_PORT}`));
         if (kind === 'stream') {
             processes.push(run('gateway', '--listen', `127.0.0.1:${STREAMS_PORT}`, '--auth', 'header', '--trusted-peer', '127.0.0.0/8'));

@@ -96,7 +96,7 @@ export class Rowbell extends Unpublished {
 
     /** @param {string} database */
     start(database) {
-        this.processes = Object.entries({ relay: [], dispatcher: ['--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1'] }).map(
+        this.processes = Object.entries({ relay: [], dispatcher: ['--allow-egress', '127.0.0.1'] }).map(
             ([program, flags]) => start(`${this.database}-${program}`, `${this.binaries}/${program}/rowbell-${program}`,
                 ['--database-url', urlOf(database), ...flags, ...this.flags]));
     }
