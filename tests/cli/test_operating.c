@@ -54,7 +54,7 @@ START_TEST(test_doctor) {
          "some statements are captured in part: public.q (a partition lacks triggers"},
         {"create table base (id int primary key); select rowbell.publish('base'); create table child () inherits (base)",
          "not captured: public.child (written directly, its changes are missed)"},
-        {"select rowbell.publish('q'), rowbell.publish('base'); create table k (id int not null unique); select rowbell.publish('k', key => "
+        {"select rowbell.publish(t) from unnest('{posts,q,base}'::regclass[]) t; create table k (id int not null unique); select rowbell.publish('k', key => "
          "'{id}');"
          "alter table k drop constraint k_id_key",
          "key is not unique: public.k (id)"},
