@@ -157,7 +157,7 @@ begin
   if publication.scope is null
      or not exists (select from rowbell.subscriptions s where s.scope is not null)
         and not exists (select from rowbell.portal_links) then
-    return '{}';
+    return '{}'::jsonb[];
   end if;
   kind := (select k.ids from rowbell.scope_kinds(array[publication]) k);
   rivals := array(select k.name from rowbell.scope_kinds(array(select p from rowbell.published p

@@ -60,7 +60,7 @@ function created(t, on = server, how = '') {
 // A shop whose dispatcher has run and stopped. The worker has a job left.
 async function production(t, name, on = server) {
   const site = created(t, on), got = [];
-  const { url } = await openReceiver(t, ({ body }) => void got.push(JSON.parse(body).data) ?? [200, {}, '']);
+  const { url } = await openReceiver(t, ({ body }) => void got.push(JSON.parse(body).data));
   await site.sh('rowbell migrate --no-roles');
   site.sql(SCHEMA);
   await site.sh(`rowbell subscription add webhook partner ${url} --allow-http --type 'orders.*' --include note`);
@@ -95,7 +95,7 @@ async function restored(t, site) {
   return copy;
 }
 
-// A server of its own, from a base backup. `restart` may give it another port.
+// A server of its own, from a base backup.
 async function snapshotOf(t, url) {
   const directory = mkdtempSync(`${tmpdir()}/snapshot-`), place = new URL(url);
   const asOwner = process.getuid() === 0 ? ['setpriv', '--reuid=postgres', '--regid=postgres', '--init-groups'] : [];
@@ -130,7 +130,11 @@ async function snapshotOf(t, url) {
     data = `${directory}/new`;
     start();
   };
-  return { ...at(t, place.href), upgrade, restart: () => void stop() ?? start() };
+  const restart = () => {
+    stop();
+    start();
+  };
+  return { ...at(t, place.href), upgrade, restart };
 }
 
 test('copies: a restored dump waits until it is claimed, and then its versions are higher', HANG, async t => {
