@@ -87,7 +87,8 @@ return (select concat(t.xmin, '.', t.cmin) <> concat(a.xmin, '.', a.cmin)
 -- so a column that it still lacks counts as lost. Writers wait for the lock only if their changes are being missed.
 create or replace function rowbell.published_mend(publication rowbell.published, heir regclass, is_urgent boolean)
 returns void
-language plpgsql set search_path = pg_catalog, pg_temp set lock_timeout = '1ms' as $$
+language plpgsql set search_path = pg_catalog, pg_temp set lock_timeout = '1ms'
+set client_min_messages = error as $$
 declare
   former  constant regclass := publication.relation;
   bare    constant oid[] := rowbell.published_bare_parts(publication);
@@ -141,6 +142,8 @@ begin
                         -- Otherwise the renamed table may live on, beside an unrelated one.
                         and (publication.relation is null or rowbell.table_was_renamed(heir))
                  when found_lapse.problem <> 'child' then false
+                 -- An upgrade has yet to renew it (capture_renew.sql).
+                 when not exists (select from rowbell.capture_made m where m.published_id = publication.id) then false
                  else exists (select from rowbell.publish_triggers(
                                 publication.id, publication.relation,
                                 rowbell.capture_mode(publication.capture, publication.include), publication.lastval) t
