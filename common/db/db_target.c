@@ -202,7 +202,8 @@ static void addresses_write(struct db_target *target) {
     const char *database = *parameter(target, "dbname") ? parameter(target, "dbname") : parameter(target, "user");
     struct buffer one = {0};
     db_array_begin(&target->addresses);
-    for (const struct host *host = target->hosts; host < target->hosts + target->host_count; host++) {
+    for (size_t i = 0; i < target->host_count; i++) {
+        const struct host *host = &target->hosts[i];
         buffer_clear(&one);
         buffer_format(&one, "%s:%s/%s", *host->name ? host->name : host->address, *host->port ? host->port : "5432",
                       database);
