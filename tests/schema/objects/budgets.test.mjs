@@ -43,7 +43,7 @@ const KINDS = {
     },
   },
   'a new row': { ...ROW, budget: 7, write: newRow, type: 'orders.create' },
-  'a net row': { ...ROW, schema: published({ include: ['status', 'total'] }), budget: 14, write: newRow, type: 'orders.create' },
+  'a net row': { ...ROW, schema: published({ include: ['status', 'total'] }), budget: 8, write: newRow, type: 'orders.create' },
   'a changed row': { ...ROW, budget: 9, type: 'orders.update' },
   'an object': { budget: 38, schema: typeWith({}) },
   'a computed object': { budget: 66, schema: typeWith({ compute: { n: 'select count(*) from lines where order_id = new.id' } }) },
