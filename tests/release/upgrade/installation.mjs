@@ -15,7 +15,7 @@ export const ENVIRONMENT = 'staging';
 
 // Repeats `check` until it does not throw, and returns its result.
 export async function eventually(check) {
-  const end = performance.now() + 60_000;
+  const end = performance.now() + 1000 * (process.env.ROWBELL_TEST_HANG_SECONDS ?? 60); // of dev/test --hang-seconds
   for (;;) {
     try {
       return await check();

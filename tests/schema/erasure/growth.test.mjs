@@ -25,9 +25,9 @@ async function costs(t, rounds) {
       do $$ begin for n in 1 .. 50 loop insert into users values (1000 + ${round} * 50 + n, 'acme'); end loop; end $$`);
     await shop.sql(`do $$ begin for n in 1 .. 50 loop update users set logins = logins + 1 where id = 1; commit; end loop; end $$`);
   }
-  await shop.settled();
+  await shop.settled(5);
   await shop.sql(`update users set email = 'forgotten' where id = 1`);
-  await shop.settled();
+  await shop.settled(5);
   await stop();
   await shop.sql('vacuum analyze');
   await writer(`set lock_timeout = '1ms'`);

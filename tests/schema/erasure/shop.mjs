@@ -95,11 +95,11 @@ export async function openShop(t, { roles = false } = {}) {
     },
 
     // Waits until only the jobs of workers, and those that need a person, are left.
-    settled: () => until('all is delivered', async () => (await sql(`
+    settled: minutes => until('all is delivered', async () => (await sql(`
       select from rowbell.events where fanned_out_at is null and poisoned_at is null
       union all select from rowbell.backfills
       union all select from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
-                 where s.kind <> 'worker' and s.state = 'active' and j.state in ('ready', 'running', 'waiting')`)).length === 0),
+                 where s.kind <> 'worker' and s.state = 'active' and j.state in ('ready', 'running', 'waiting')`)).length === 0, minutes),
 
     // One transaction saves an order twice, gives it a line, and records a mail.
     order: (id, tenant) => sql(`begin; set local rowbell.context = '{"by": "MARK-${tenant}-context"}';
