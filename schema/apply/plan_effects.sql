@@ -50,6 +50,27 @@ begin
     case when stored.settings ->> 'target' = 'postgres' then 'deletes its documents' end], null);
 end $$;
 
+-- True if a subscription is owed an event for which it has no job yet: a relay has yet to route the event, or a builder
+-- to make it.
+create or replace function rowbell.plan_awaits_jobs(stored rowbell.subscriptions) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  builders constant int[] := array(select o.subscription_id from rowbell.routes r
+                                     join rowbell.object_types o using (type_id) where r.subscription_id = stored.id);
+begin
+  return exists (
+    select from (select e.scope from rowbell.events e
+                  where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+                    and e.type_id in (select r.type_id from rowbell.routes r
+                                       where r.subscription_id = any (stored.id || builders))
+                 union all
+                 select e.scope from rowbell.job_states j join rowbell.events e on e.seq = j.event_seq
+                  where j.subscription_id = any (builders) and j.state <> 'cancelled') e
+     -- A change without a scope can be that of an object's child.
+     where stored.scope is null or split_part(e.scope, chr(31), 1) in (stored.scope, '*')
+        or e.scope is null and builders <> '{}');
+end $$;
+
 -- Refuses to prune a subscription that has undelivered jobs, unless the command has --drop-jobs. They may be those of
 -- another service, whose file has the same name.
 create or replace function rowbell.plan_check_drop(stored rowbell.subscriptions) returns void
@@ -58,7 +79,8 @@ begin
   perform rowbell.plan_refuse('prune would drop its undelivered jobs: let them be delivered, cancel them, or add '
                               '--drop-jobs. If it belongs to another file, give each file a name')
     where current_setting('rowbell.drops_jobs', true) is distinct from 'true'
-      and exists (select from rowbell.job_states j where j.subscription_id = stored.id and j.state <> 'cancelled');
+      and (exists (select from rowbell.job_states j where j.subscription_id = stored.id and j.state <> 'cancelled')
+           or rowbell.plan_awaits_jobs(stored));
 end $$;
 
 -- Returns the side effects of adding a subscription, in place of `stored` if that exists.

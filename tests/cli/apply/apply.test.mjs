@@ -118,6 +118,22 @@ subscriptions:
   assert.equal(stored(p, 'scope, condition, types'), '||{posts.*,people.*}');
 });
 
+test('apply: prune also keeps the events that have no job yet', { ...HANG, ...LONG }, async t => {
+  const p = await project(t, 'create table posts (id int primary key, tenant text)');
+  const declared = 'tables: {posts: {scope: tenant}}\ntypes: {post.saved: {from: posts}}\n';
+  const workers = { rows: 'types: posts.*', objects: 'types: post.saved', own: 'types: post.*, scope: a', other: 'types: [posts.*, post.*], scope: b' };
+  const without = name => `${declared}subscriptions: {${Object.entries(workers).filter(([key]) => key !== name)
+    .map(([key, keys]) => `${key}: {kind: worker, ${keys}}`)}}`;
+  await p.apply(without());
+  p.sql('insert into posts values (1, \'a\')');
+  for (const step of ['true', 'rowbell-relay --once']) { // the relay gives the object's builder a job
+    p.sh(step);
+    for (const name of ['rows', 'objects', 'own']) await p.refuses(without(name), /would drop its undelivered jobs/, '--prune');
+    p.write(without('other'));
+    await p.exits(5, 'plan', '--prune');
+  }
+});
+
 test('apply: a job that comes after the plan stops the removal or replacement', { ...HANG, ...LONG }, async t => {
   for (const entry of ['', "hook: {kind: worker, types: ['*']}"]) {
     const p = await project(t), holder = await connect(t, p.url);
