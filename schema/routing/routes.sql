@@ -123,8 +123,15 @@ create or replace function rowbell.routes_of_type() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   is_streamed boolean;
+  scoped      rowbell.published;
+  clashes     jsonb[];
 begin
   perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0) where not rowbell.is_rehearsal();
+  if new.webhook and not old.webhook and new.published_id is null then   -- links offer it already, so none is known
+    scoped := rowbell.published_named((select rowbell.object_scope_table(o) from rowbell.object_types o
+                                        where o.type_id = new.id));
+    clashes := array(select c from unnest(rowbell.scope_clashes(scoped)) as c where c ->> 'id' is not null);
+  end if;
   is_streamed := new.published_id is not null and rowbell.stream_has_routes();
   delete from rowbell.routes r where r.type_id = new.id;
   insert into rowbell.routes (type_id, subscription_id, scope, joined)
@@ -132,6 +139,7 @@ begin
      where exists (select from unnest(s.types) p where rowbell.type_matches(p, new.type)) and rowbell.route_allowed(s, new)
        and (s.kind <> 'sse' or is_streamed);
   perform rowbell.join_routes(s) from rowbell.subscriptions s where new.published_id <> 0 and s.kind = 'index' and s.settings ? 'joined';
+  perform rowbell.scope_clashes_check(new.owner, scoped, clashes) where clashes is not null;
   return null;
 end $$;
 

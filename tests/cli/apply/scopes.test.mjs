@@ -43,6 +43,17 @@ test('scopes: a subscription, a link, a publish and a source that would make a m
   assert.equal(found(p), '');
 });
 
+test('scopes: an object type that would make a mix stays private', OPTIONS, async t => {
+  for (const [sharer, who] of [
+    ['select rowbell.add_webhook(\'w\', \'https://127.0.0.1\', \'{orders.*,line.*}\', \'1\')', 'subscription w'],
+    ['select from rowbell.portal_link(\'https://127.0.0.1\', \'1\', \'{orders.*,line.*}\')', 'links to the portal']]) {
+    const p = await project(t, SHOP);
+    await p.apply('tables: {orders: {scope: organizer_id}, lines: {scope: order_id}}\ntypes: {line.sold: {from: lines, webhook: false}}');
+    p.sql(sharer);
+    assert.deepEqual(refused(said(p, 'select rowbell.declare_type(\'line.sold\', webhook => true)')), [`${who}|${MIX}`]);
+  }
+});
+
 test('scopes: a mix from a migration is reported, and blocks only a change that adds to it', OPTIONS, async t => {
   const p = await project(t, `${SHOP} alter table lines drop constraint lines_order_id_fkey; create table notes (like lines including all);
     alter table notes add foreign key (order_id) references orders`);
