@@ -138,14 +138,17 @@ language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $
 declare
   unknown constant text[] := rowbell.values_unknown(stored);
 begin
-  if unknown = '{}' then
-    return unknown;
-  end if;
   return array(
-    select distinct c from unnest(unknown) c cross join rowbell.published_tables() p
-     where p.id = any (array(select t.id from rowbell.values_tables(stored) t))
+    select distinct c from unnest(rowbell.values_columns(stored)) c cross join rowbell.values_tables(stored) t
+     cross join lateral (select * from rowbell.published_tables() o where o.id = t.id offset 0) p
+     where (t.attnums ? c or t.renamed ? c)
        and (p.id <> all (tables_before) or c <> all (rowbell.values_columns(was)))
-       and rowbell.included_column(p, c) is null and rowbell.column_was_dropped(p, c)
+       and case when rowbell.included_column(p, c) is not null or not rowbell.column_was_dropped(p, c) then false
+                when c = any (unknown) then true
+                -- Another table has the name, so it is refused only while it would reveal something.
+                else not rowbell.owns(stored.owner, p.relation) and exists (
+                  select from rowbell.event_values v cross join unnest(rowbell.values_names(v)) as n
+                   where v.published_id = p.id and rowbell.column_noted(p, n) = rowbell.column_noted(p, c)) end
      order by 1);
 end $$;
 

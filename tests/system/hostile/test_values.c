@@ -167,6 +167,18 @@ START_TEST(a_subscription_cannot_begin_to_read_a_dropped_column) {
     JOBS("early", "{op: create, key: 1, new: {note: SECRET}}");
 }
 
+START_TEST(a_column_of_another_table_does_not_open_a_dropped_one) {
+    orders(BOTH);
+    sql_run(admin, text("create table memos (id int primary key, tenant text, note text); grant select on memos to %s;"
+                        "select rowbell.publish_table('memos', %s)",
+                        PQuser(one), json("`scope`: `tenant`, " NOTE)));
+    sql_run(admin, WRITE "; alter table orders drop note; select rowbell.set_published('orders', '{}')");
+    const char *add = text("select rowbell.add_worker('both', '{orders.*,memos.*}', 'a', %s) > 0", json(NOTE));
+    EXPECT_ERROR(one, "22023", "%s", add);
+    sql_run(fixture_admin(), "delete from rowbell.event_values");
+    EXPECT(one, "t", "%s", add);
+}
+
 START_TEST(an_operator_cannot_borrow_the_rights_of_an_owner) {
     orders(BOTH);
     struct receiver *receiver = receiver_start();
@@ -290,6 +302,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tests, a_subscription_from_before_the_include_gains_nothing);
     add_sampled_loop_test(tests, a_row_that_moves_shows_each_tenant_its_own_side, 0, 2);
     add_long_test(tests, a_subscription_cannot_begin_to_read_a_dropped_column);
+    add_long_test(tests, a_column_of_another_table_does_not_open_a_dropped_one);
     add_long_test(tests, an_operator_cannot_borrow_the_rights_of_an_owner);
     add_long_test(tests, a_relay_learns_only_a_verdict);
     add_long_test(tests, an_answer_that_quotes_a_value_is_not_kept);
