@@ -45,6 +45,26 @@ begin
      and s.settings -> 'kept_columns' ? former;
 end $$;
 
+-- Adds the new names of a table's columns to these notes, while the publication still has their former numbers.
+create or replace function rowbell.indexes_follow_renames(publication rowbell.published) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  columns constant name[] := rowbell.table_columns(publication.relation);
+begin
+  if publication.id is null or rowbell.is_rehearsal() then
+    return;
+  end if;
+  update rowbell.subscriptions s set settings = jsonb_set(s.settings, array['kept_columns', publication.name], k.kept)
+    from (select i.id, jsonb_agg(case when present <> e.names ->> 0 then to_jsonb(present) || e.names else e.names end
+                                 order by e.place) as kept
+            from rowbell.subscriptions i
+           cross join jsonb_array_elements(i.settings -> 'kept_columns' -> publication.name)
+                        with ordinality as e (names, place)
+           cross join rowbell.column_kept(publication, columns, e.names) as present
+           where i.kind = 'index' group by i.id) k
+   where s.id = k.id and s.settings -> 'kept_columns' -> publication.name <> k.kept;
+end $$;
+
 -- Queues a walk for each table of an index subscription. Rows: table and event.
 create or replace function rowbell.queue_walks(s rowbell.subscriptions) returns table (name text, event bigint)
 language plpgsql set search_path = pg_catalog, pg_temp as $$

@@ -53,11 +53,15 @@ create or replace function rowbell.shape_stale_indexes(publication rowbell.publi
 returns setof rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  if rowbell.shape_changed_columns(publication, shape) <> '{}' then
-    return query select s.* from rowbell.published_indexes(publication) s
-                 where (rowbell.index_columns(s.settings) && rowbell.shape_other_columns(publication, shape))
-                       is not false;
-  end if;
+  return query
+  select s.* from rowbell.shape_changed_columns(publication, shape) as changed
+   cross join rowbell.published_indexes(publication) s
+   where changed <> '{}'
+     and (case when s.settings ? 'columns'
+               then rowbell.index_columns(s.settings) && rowbell.shape_other_columns(publication, shape)
+               else rowbell.columns_kept(s.settings, publication) && changed
+                    or jsonb_path_query_array(s.settings -> 'kept_columns' -> publication.name, '$[*][*]') ?| changed
+          end) is not false;
 end $$;
 
 -- Sends a collection event or queues walks if a change of the table's shape needs them, and then stores the new shape.
@@ -81,6 +85,12 @@ begin
   end;
   if not found then
     return;
+  end if;
+  -- Chunks are no parts of a publication: they need no triggers, and there may be thousands.
+  if publication.shape -> 'function' = present -> 'function'
+     and not present -> 'storage' ?& array(select jsonb_object_keys(publication.shape -> 'storage'))
+     and rowbell.hypertable_of(publication.relation) is not null then
+    perform rowbell.published_tell_ddl(publication, 'delete', 'a chunk was dropped');
   end if;
   rewritten := case when not missed then rowbell.shape_rewrites(publication, present) end;
   if rewritten is distinct from '{}' then
@@ -200,7 +210,8 @@ begin
       end if;
       perform rowbell.values_disinherit(publication);
       -- A change since the look above must not be noted before it is reported.
-      perform rowbell.published_note(publication) where publication.shape = rowbell.published_shape(publication);
+      perform rowbell.indexes_follow_renames(publication), rowbell.published_note(publication)
+        where publication.shape = rowbell.published_shape(publication);
     exception when others then
       raise warning 'rowbell: table % is not followed: %', publication.relation, sqlerrm;   -- rowbell doctor names it
     end;

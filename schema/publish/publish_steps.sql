@@ -111,7 +111,7 @@ begin
 
   perform rowbell.reset_note() where was.function_oid is null;
   subscribers := rowbell.published_subscribers(earlier);
-  perform rowbell.values_disinherit(was);
+  perform rowbell.values_disinherit(was), rowbell.indexes_follow_renames(was);
   -- Stored values must not get the rights of a column to which the owner now gives their name.
   update rowbell.published p set reused_seq = (select q.last_value from rowbell.events_seq_seq q)
    where p.id = was.id

@@ -106,10 +106,6 @@ begin
     return;
   end if;
   perform rowbell.publish_warn_framework(wanted.relation);
-  if rowbell.hypertable_of(wanted.relation) is not null then
-    raise warning 'rowbell.publish: table % is a hypertable: drop_chunks, retention policies and statements that name '
-                  'a chunk make no events', wanted.relation;
-  end if;
   for drawback in select * from rowbell.table_drawbacks(wanted) loop
     raise warning 'rowbell.publish: table %: %. Run: %', drawback.relation, drawback.detail, drawback.sql;
   end loop;

@@ -24,11 +24,14 @@ returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   published_id constant int := rowbell.unpublish_find_as(relation, ticket);
-  table_name   text;
+  was          rowbell.published;
 begin
   if published_id is not null then
-    delete from rowbell.published p where p.id = published_id returning p.name into table_name;
-    perform rowbell.objects_warn(pg_get_userbyid(c.relowner), table_name) from pg_class c where c.oid = relation;
+    delete from rowbell.published p where p.id = published_id returning p.* into was;
+    was.relation := relation;
+    perform rowbell.indexes_follow_renames(was) from rowbell.published_candidates(was) c
+      where c.relation = was.relation and c.known;
+    perform rowbell.objects_warn(pg_get_userbyid(c.relowner), was.name) from pg_class c where c.oid = relation;
     perform rowbell.capture_drop(published_id);
   end if;
   insert into rowbell.unpublished (relation_schema, relation_name, number, catalog)

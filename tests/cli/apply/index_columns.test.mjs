@@ -46,3 +46,31 @@ test('index columns: they last through renames, drops and later tables', { ...HA
          select rowbell.publish('posts')`);
   assert.equal(fields(p, 'posts'), 'id,title');
 });
+
+test('index columns: a renamed column stays in, and one that takes its name only replaces it', { ...HANG, ...LONG }, async t => {
+  for (const look of ['', 'select rowbell.published_follow()', 'select rowbell.set_published(\'users\', \'{}\')',
+    'select rowbell.unpublish(\'users\'); select rowbell.publish(\'users\')']) {
+    const p = await project(t, TABLES);
+    await p.apply(file('users: {}'));
+    const after = migration => {
+      p.sql(`${migration}; ${look}`);
+      return fields(p, 'users');
+    };
+    assert.equal(after('alter table users rename name to nick; alter table users add name text'), 'age,id,nick', look);
+    if (look === '') continue;
+    assert.equal(after('alter table users rename age to x; alter table users rename nick to age'), 'age,id,x', look);
+    assert.equal(after('alter table users drop age'), 'id,name,x', look);
+  }
+});
+
+test('index columns: a new column starts no rebuild, and a renamed or dropped one does', { ...HANG, ...LONG }, async t => {
+  const p = await project(t, TABLES);
+  await p.apply(file('users: {}'));
+  const walks = migration => {
+    p.sql(`${migration}; select rowbell.published_follow()`);
+    return Number(p.sql('select count(*) from rowbell.events e where e.data ->> \'table\' = \'users\''));
+  };
+  const first = walks('select');
+  assert.deepEqual(['add city text', 'drop city', 'rename name to nick', 'drop age'].map(change => walks(`alter table users ${change}`) - first),
+    [0, 0, 1, 2]);
+});

@@ -31,7 +31,7 @@ test('timescale: a hypertable stays captured while it gets chunks', TIMESCALE, a
       hypertable('b');
       sql(`insert into b values (1, 1, 'acme')`);
       const tables = { a: { scope: 'tenant', include: ['v'] }, b: { scope: 'tenant' } };
-      assert.match(apply(tables), /table public.a is a hypertable: drop_chunks/);
+      assert.doesNotMatch(apply(tables), /hypertable/);
       for (const name of ['a', 'b']) {
         assert.equal(eventsOf(`insert into ${name} values (2, 20, 'acme'), (3, 30, 'acme')`), `${name}.create ${name}/2/20, ${name}.create ${name}/3/30`);
         assert.equal(eventsOf(`update ${name} set v = 1 where id = 2`), `${name}.update ${name}/2/20`);
@@ -39,7 +39,8 @@ test('timescale: a hypertable stays captured while it gets chunks', TIMESCALE, a
       }
       assert.equal(sql(`select string_agg(problem || ': ' || detail, ', ') from rowbell.doctor() where subject ~ '\\m[ab]$|chunk'`), '');
       assert.equal(eventsOf(`select from rowbell.set_published('b', '{}')`), '');
-      assert.doesNotMatch(apply(tables), /hypertable/);
+      assert.equal(eventsOf(`insert into b values (4, 40, 'acme'); select from rowbell.published_follow()`), 'b.create b/4/40');
+      assert.equal(eventsOf(`select from drop_chunks('b', older_than => 25); select from rowbell.published_follow()`), 'b.delete b');
       assert.match(eventsOf('truncate b'), /^b\.\w+ b$/);
       rowbell(0, ['table', 'unpublish', 'a']);
 
