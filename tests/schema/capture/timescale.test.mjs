@@ -53,7 +53,9 @@ test('timescale: a hypertable stays captured while it gets chunks', TIMESCALE, a
         assert.match(rowbell(1, ['plan', '--file', '-'], '{"tables": {"compressed": {}}}'), /columnstore.*capture: collection/);
         rowbell(0, ['publish', 'compressed', '--capture', 'collection']);
       }
-      const asOld = statement => sql(`select from a; begin; update pg_extension set extversion = '2.26.3' where extname = 'timescaledb';
+      // TimescaleDB ends a session whose catalog names another version, so our function pretends instead.
+      const asOld = statement => sql(`begin; do $do$ begin
+        execute replace(pg_get_functiondef('rowbell.hypertable_of'::regproc), 'e.extversion', '''2.26.3'''); end $do$;
         ${statement}; rollback`);
       assert.equal(asOld(`select subject from rowbell.doctor() where problem = 'hypertable is not safe'`), 'public.b');
       assert.throws(() => asOld(`select rowbell.publish('a')`), /TimescaleDB 2.26.3 hands wrong rows/);
