@@ -86,7 +86,11 @@ export const CHANGES = {
   'dispatch': story => story.dispatch(),
 
   async 'publish again'(story, dice, model) {
+    const { options } = model, { softDelete, watch, key } = options;
     const names = dice.chance(0.7) ? changeOption(model, dice) : [];
+    // The table keeps the options that the call leaves out.
+    Object.assign(options, { softDelete: options.softDelete || softDelete, watch: options.watch ?? watch },
+      model.hasPrimaryKey && options.key === model.ownKey && { key });
     const keepsScope = !names.includes('scope') && !story.state.moved && dice.chance(0.5);
     await story[names.includes('name') ? 'change' : 'quiet'](publish(model, keepsScope));
     Object.assign(story.state, { keyless: false, blind: false });
@@ -103,6 +107,12 @@ export const CHANGES = {
     await story.change(publish(model));
   },
 
+  'write quietly'(story, dice, model) {
+    const name = dice.pick(present(model, ['tenant', 'gone', 'title', 'amount']));
+    const write = dice.pick([`update ${target(model, dice)} set ${column(model, name)} = ${value(model, dice, name)} where ${some(model, dice)}`,
+      `delete from ${target(model, dice)} where ${some(model, dice)}`]);
+    return story.change(`set local rowbell.capture = 'off'; ${write}`);
+  },
   rewrite(story, dice, model) {
     const name = dice.pick(present(model, ['tenant', 'title', 'amount', 'note']));
     const using = name === 'amount' ? `${column(model, name)} + 10` : `concat(${column(model, name)}, '${dice.pick(['', 'z'])}')`;
