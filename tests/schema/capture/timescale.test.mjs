@@ -50,7 +50,7 @@ test('timescale: a hypertable stays captured while it gets chunks', TIMESCALE, a
       if (sql('show timescaledb.license') === 'timescale') { // the Apache edition has no columnstore
         hypertable('compressed');
         sql('alter table compressed set (timescaledb.compress)');
-        assert.match(rowbell(1, ['plan', '--file', '-'], '{"tables": {"compressed": {}}}'), /columnstore.*capture: collection/);
+        assert.match(rowbell(2, ['plan', '--file', '-'], '{"tables": {"compressed": {}}}'), /columnstore.*capture: collection/);
         rowbell(0, ['publish', 'compressed', '--capture', 'collection']);
       }
       // TimescaleDB ends a session whose catalog names another version, so our function pretends instead.
