@@ -45,8 +45,11 @@ set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
   caller    constant name := rowbell.caller_of(ticket, 'rowbell.replay');
   target    constant rowbell.subscriptions := rowbell.subscription_require(caller, subscription);
-  -- Times rise with seq only roughly, so the end has a margin.
-  end_seq   constant bigint := rowbell.seq_before(coalesce(until + interval '1 minute', 'infinity')) + 200;
+  -- Times rise with seq only roughly, so the end has a margin. An object can be built at any later time.
+  end_seq   constant bigint := 200 + rowbell.seq_before(
+    case when until is null or exists (select from rowbell.routes r join rowbell.object_types o using (type_id)
+                                        where r.subscription_id = target.id)
+         then 'infinity' else until + interval '1 minute' end);
   on_values constant boolean := rowbell.condition_may_read_values(target.condition);
   first_seq bigint;
   wanted    bigint[];
@@ -83,14 +86,15 @@ begin
            or e.scope = '*' and e.type_id in (select r.type_id from own_routes r) as is_routed
       from rowbell.events e where e.seq between first_seq and end_seq order by e.seq limit least(most, 10000)),
   routed as materialized (
-    select e.seq, e.type_id, e.scope, e.key, e.op, e.subject, e.data, e.occurred_at, e.fanned_out_at, e.fanout,
+    select e.seq, e.type_id, e.scope, e.key, e.op, e.subject, e.data, e.fanned_out_at, e.fanout,
+           rowbell.event_is_within(e, since, until) as is_within,
            rowbell.event_kind(e) as kind, rowbell.net_is_partial(e) as is_partial,
            rowbell.may_have_document(e) and rowbell.event_is_read(e) as is_read,
            (select true from rowbell.erased_events x where x.event_seq = e.seq) is not null as is_erased
       from rowbell.events e where e.ctid = any (array(select k.at from looked k where k.is_routed)))
   select (select max(k.seq) from looked k), (select count(*) from looked),
          array_agg(l.seq order by l.seq) filter (
-           where l.fanned_out_at is not null and l.occurred_at >= since and (until is null or l.occurred_at < until)
+           where l.fanned_out_at is not null and l.is_within
              and (not target.id = any (l.fanout) or again and (l.is_erased or not rowbell.job_exists(target.id, l.seq)))
              and l.kind in ('row', 'collection', 'domain')
              and l.type_id not in (select t.id from rowbell.event_types t

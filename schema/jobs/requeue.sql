@@ -95,7 +95,7 @@ begin
         select count(*) from rowbell.jobs_waiting w
          where 'cancelled' = any (states) and w.subscription_id = target.id and w.event_seq = any (seqs)
            and w.last_class = 'erased'
-           and (select e.occurred_at >= coalesce(since, '-infinity') and e.occurred_at < coalesce(until, 'infinity')
+           and (select rowbell.event_is_within(e, since, until)
                   from rowbell.events e where e.seq = w.event_seq));
       after_seq := seqs[cardinality(seqs)];
       exit walk when requeued >= most;
@@ -153,7 +153,7 @@ begin
        and case when matching and w.last_class in ('condition', 'expired')
                 then rowbell.condition_wants(target, s.seq) is not null else true end
        and ((since, until) is null
-            or (select e.occurred_at >= coalesce(since, '-infinity') and e.occurred_at < coalesce(until, 'infinity')
+            or (select rowbell.event_is_within(e, since, until)
                   from rowbell.events e where e.seq = s.seq limit 1))
      order by s.seq limit most),
   chosen as materialized (
