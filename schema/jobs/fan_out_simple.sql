@@ -16,6 +16,7 @@ create or replace function rowbell.condition_holds(subscription int, event_seq b
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
 declare
   pair record;
+  seen jsonb;
 begin
   select s as target, e as event, v as stored, (select t.type from rowbell.event_types t where t.id = e.type_id),
          (select o.is_open from rowbell.values_open(s.owner, s.steered_by, v.published_id, rowbell.values_origin(v)) o)
@@ -23,12 +24,12 @@ begin
     from rowbell.subscriptions s, rowbell.events e
     left join rowbell.event_values v on v.event_seq = condition_holds.event_seq and v.subscription_id = 0
    where s.id = subscription and e.seq = condition_holds.event_seq and pg_column_size(e.data) > 65536 is not true;
-  return case rowbell.condition_alone(
-      case when rowbell.condition_may_read_values((pair.target).condition)
-           then rowbell.plain_data(pair.target, pair.event, pair.type, pair.stored,
-                                   array_remove((pair.target).condition_columns, null), pair.is_open)
-           else coalesce((pair.event).data, rowbell.event_address(pair.type, (pair.event).key, (pair.event).op)) end,
-      (pair.target).condition)
+  seen := case when rowbell.condition_may_read_values((pair.target).condition)
+               then rowbell.plain_data(pair.target, pair.event, pair.type, pair.stored,
+                                       array_remove((pair.target).condition_columns, null), pair.is_open)
+               else coalesce((pair.event).data, rowbell.event_address(pair.type, (pair.event).key, (pair.event).op))
+          end;
+  return case rowbell.condition_alone(case when not seen ? 'omitted' then seen end, (pair.target).condition)
     when 'true' then true when 'false' then false when 'null' then false end;
 end $$;
 

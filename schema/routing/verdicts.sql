@@ -43,6 +43,16 @@ begin
   data := case when missing is null then data end;
 end $$;
 
+-- Returns a field that an object omits and a condition may need, or NULL. A condition that reads `omitted` decides for
+-- itself. The joins of a delete are not unknown: it has none.
+create or replace function rowbell.condition_object_gap(condition jsonpath, data jsonb) returns text
+language sql stable
+return (select min(field) from jsonb_array_elements_text(data -> 'omitted') as field
+         where data ->> 'op' <> 'delete' and strpos(condition::text, '."omitted"') = 0
+           and (strpos(condition::text, '."object".' || to_jsonb(field)::text) > 0
+                or condition::text ~ '[.]"object"(?![.]")' and strpos(condition::text, to_jsonb(field)::text) > 0
+                or condition::text ~ '([$]|[.]"object")[.][*]'));
+
 -- Returns what conditions see of events. The arguments, `reader` and `denied` are those of rowbell.values_read. `data`
 -- is NULL if the condition cannot be evaluated: it is denied, or it needs the column `missing`.
 create or replace function rowbell.condition_inputs(targets rowbell.subscriptions[], ids int[], seqs bigint[])
@@ -51,13 +61,18 @@ language plpgsql stable as $$
 declare
   unknown text[];
   has_gap boolean;
+  is_row  boolean;
 begin
-  for reader, seq, data, denied, unknown, has_gap in
-      select v.reader, v.seq, coalesce(v.data, v.printed::jsonb), v.denied, v.unknown, v.of_table and v.data ? 'omitted'
+  for reader, seq, data, denied, unknown, has_gap, is_row in
+      select v.reader, v.seq, coalesce(v.data, v.printed::jsonb), v.denied, v.unknown,
+             (v.of_table or v.row_version is not null) and v.data ? 'omitted', v.of_table
         from rowbell.values_read(targets, ids, seqs, true) v loop
     missing := null;
-    if has_gap then
+    if has_gap and is_row then
       select * into data, missing from rowbell.condition_despite_gaps(targets[reader], seq, unknown, data);
+    elsif has_gap then
+      missing := rowbell.condition_object_gap((targets[reader]).condition, data);
+      data := case when missing is null then data end;
     end if;
     return next;
   end loop;
@@ -131,6 +146,8 @@ return (select v.verdict from rowbell.condition_verdicts(subscription_id, array[
 create or replace function rowbell.condition_lacks(subscription_id int, seq bigint) returns text
 language sql stable security definer set search_path = pg_catalog, pg_temp
 return (select (select case when i.missing is null then i.denied
+                            when exists (select from rowbell.event_sources(i.seq))
+                              then format('the object lacks the field %s, which the condition needs', i.missing)
                             else format('the event lacks the value of %s, which the condition needs: %s',
                                         i.missing, rowbell.value_missing_cause(i.seq, i.missing)) end
                   from rowbell.condition_inputs(array[s], array[s.id], array[condition_lacks.seq]) i)
