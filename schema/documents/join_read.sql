@@ -180,7 +180,8 @@ end $$;
 -- INTERNAL for dispatcher, operator.
 -- Returns the SQL expression for the object of a node's row, which has the alias "rowbell$r". A child's subquery uses
 -- the same alias and so hides the parent's row. Therefore it first copies the parent's link to "rowbell$p". A table
--- with a scope gives only its rows of the document's scope, whatever the foreign keys allow.
+-- with a scope gives only its rows of the document's scope, whatever the foreign keys allow. In an object, a row
+-- without a scope is not denied: it leaves a mark, and the root's join that has one is omitted.
 create or replace function rowbell.join_object_sql(reading rowbell.reading, sources rowbell.published[], node int)
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -191,6 +192,9 @@ declare
   source  rowbell.published;
   rows    text;
   value   text;
+  is_ours text;
+  unknown text;
+  mark    constant text := '{"rowbell$unknown": true}';
 begin
   select m.members, m.bytes into members, bytes
     from rowbell.row_members(sources[node], rowbell.index_columns(reading.tree -> 'joined' -> (node - 1))) m;
@@ -213,20 +217,25 @@ begin
   for child in select * from rowbell.join_nodes(reading.tree) n where n.parent = node loop
     continue when child.id <= reading.scope_node or node = 1 and child.field <> all (reading.joins);
     source := sources[child.id];
+    is_ours := case when source.scope is null then 'true'
+                    else rowbell.row_scope_sql(source)
+                         || ' is not distinct from nullif(split_part("rowbell$d".scope, chr(31), 1), '''')' end;
+    unknown := case when source.scope is not null and reading.whole_scope
+                    then rowbell.row_scope_sql(source) || ' is null' end;
+    value := rowbell.join_object_sql(reading, sources, child.id);
     -- `offset 0` keeps the child's subquery a lookup by the link of one parent.
     rows := format(
       '(select %s) as "rowbell$p" cross join lateral ('
       'select %s, %s from %s as "rowbell$r" where %s and %s and %s %s) as o (value, %s)',
       rowbell.join_links_given_sql(sources[node], child.ours,
                                    case when node = 1 and reading.links_given then reading.links end),
-      rowbell.join_object_sql(reading, sources, child.id),
+      case when unknown is null then value else format('case when %s then %s else %L end', is_ours, value, mark) end,
       rowbell.row_key_columns_sql(source), source.relation,
       rowbell.join_match_sql(rowbell.columns_to_read(source, child.theirs), '"rowbell$p"', child.ours, child.type),
       rowbell.row_alive_sql(source),
-      case when source.scope is null then 'true'
-           else rowbell.row_scope_sql(source)
-                || ' is not distinct from nullif(split_part("rowbell$d".scope, chr(31), 1), '''')' end,
-      case when child.many then 'offset 0' else 'limit 1' end, rowbell.join_list_sql('k{place}', source.key));
+      coalesce('(' || is_ours || ' or ' || unknown || ')', is_ours),
+      case when child.many then 'offset 0' else concat('order by ' || unknown || ' ', 'limit 1') end,
+      rowbell.join_list_sql('k{place}', source.key));
     value := case when not child.many then format('(select o.value from %s)', rows) else format(
       '(select coalesce(jsonb_agg(w.value order by %s), ''[]'') '
       'from (select o.*, sum(octet_length(o.value::text)) over (rows unbounded preceding) as bytes from %s) as w '
@@ -238,6 +247,10 @@ begin
     members := members || format('%L, %s', child.field, value);
   end loop;
   value := rowbell.json_object_sql(members);
+  if node = 1 and strpos(value, mark) > 0 then
+    value := format('(select coalesce(jsonb_object_agg(m.key, m.value), ''{}'') from jsonb_each(%s) as m '
+                    'where m.key ^@ ''rowbell_'' or not m.value @? %L)', value, '$.**."rowbell$unknown"');
+  end if;
   return case when bytes is null then value
               else format('case when rowbell.join_fits(%s) then %s end', bytes, value) end;
 end $$;
