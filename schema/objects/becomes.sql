@@ -157,3 +157,21 @@ begin
             || rowbell.column_value_fault(a, choice) end) as f (fault)
      where f.fault is not null;
 end $$;
+
+-- Returns such a fault that a migration has caused, as by renaming a label. A change may then be meant although it does
+-- not match. NOT NULL hides no change, so null is not asked for.
+create or replace function rowbell.becomes_lapse(becomes jsonb, root rowbell.published) returns text
+language sql stable
+return (select min(fault) from rowbell.becomes_faults(
+          (select jsonb_object_agg(t.name, jsonb_path_query_array(t.choices, '$[*] ? (@ != null)'))
+             from rowbell.becomes_tests(becomes) t), root) as fault);
+
+-- Writes the parts of a stamp for that. A renamed label changes no table, so PostgreSQL would keep the statement.
+create or replace function rowbell.becomes_stamps(becomes jsonb, root rowbell.published) returns setof text
+language sql stable
+begin atomic
+  select format('array(select e.xmin from pg_enum e where e.enumtypid = %L order by e.enumsortorder)', y.oid)
+    from jsonb_object_keys(becomes) as name
+    join pg_attribute a on a.attrelid = (root).relation and a.attname = rowbell.included_column(root, name)
+    join pg_type y on y.oid = rowbell.type_base(a.atttypid) where y.typtype = 'e';
+end;

@@ -23,6 +23,10 @@ begin
     if rowbell.object_reads_joins(declared) then
       readers := readers || (rowbell.object_head(declared)).owner;
     end if;
+    if declared.source ? 'becomes' then
+      more := more || array(select rowbell.becomes_stamps(declared.source -> 'becomes',
+                                                          rowbell.published_named(declared.source ->> 'from')));
+    end if;
     if declared.settings ? 'computed' then
       relations := rowbell.compute_relations(declared.settings)
                    || (rowbell.published_named(declared.source ->> 'from')).relation::oid;

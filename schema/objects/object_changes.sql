@@ -51,6 +51,41 @@ begin
   problem := case when not object ?& names then rowbell.object_table_fault(plan.root, names) end;
 end $$;
 
+-- True if the root of a create was as the type's `becomes` says before its transaction: with another tenant, or while it
+-- was soft-deleted. A row with a new key is a new row.
+create or replace function rowbell.becomes_was_so(plan rowbell.object_plan, event rowbell.events, type_name text)
+returns boolean
+language plpgsql stable as $$
+declare
+  becomes constant jsonb := (plan.declared).source -> 'becomes';
+  first   bigint := event.seq;
+  stored  rowbell.event_values;
+  names   text[];
+  data    jsonb;
+begin
+  if (plan.root).scope is not null then
+    -- A fold leaves the row's first values with its delete. Until then, the first step has them.
+    select coalesce(min(s.seq) filter (where (select e.fanned_out_at is null from rowbell.events e where e.seq = s.seq)),
+                    max(s.seq), first) into first
+      from rowbell.steps s
+     where s.xact = event.xact and s.subject = event.subject and s.scope <> coalesce(event.scope, '')
+       and s.seq < event.seq and s.op is not null;
+  end if;
+  if first = event.seq and event.op = 'create' and (plan.root).soft_delete is null then
+    return false;
+  end if;
+  select * into stored from rowbell.event_values v where v.event_seq = first and v.subscription_id = 0;
+  if stored.old is null and stored.unchanged is null then
+    return false;
+  end if;
+  stored.old := coalesce(stored.old, array(select case when u.name = any (stored.unchanged) then u.value end
+                                             from unnest(stored.columns, stored.new) as u (name, value)));
+  names := array(select jsonb_object_keys(becomes));
+  event.op := 'delete';
+  data := (rowbell.object_data(plan, event, type_name, stored, false, names)).data;
+  return (data -> 'old' ?& names and data @@ rowbell.becomes_side(becomes, 'old')::jsonpath) is true;
+end $$;
+
 -- Decides by a type's condition whether it wants a change of its root, and gives it the captured values that the type
 -- needs. If one side of an update belongs to another tenant, neither the condition nor the object sees it.
 create or replace function rowbell.object_valued(
@@ -75,6 +110,14 @@ begin
             else rowbell.values_context(stored) || given.data end || jsonb_build_object('op', change.op))
         - case change.op when 'create' then '{old,changed}' when 'delete' then '{new,changed}' else '{}'::text[] end,
       plan.condition) end;
+    if verdict = 'true' and change.op = 'create' and (plan.declared).source ? 'becomes' then
+      verdict := to_jsonb(not rowbell.becomes_was_so(plan, event, type_name));
+    elsif verdict = 'false' and plan.becomes_fault is not null then
+      change.is_wanted := change.op = 'create' or given.data -> 'changed' ?| array(
+        select jsonb_object_keys((plan.declared).source -> 'becomes'));
+      change.problem := plan.becomes_fault;
+      return change;
+    end if;
     if verdict is distinct from 'true' then
       change.is_wanted := verdict is null or verdict not in ('false', 'null');
       change.problem := case when missing is null then 'the condition is neither true nor false' else format(

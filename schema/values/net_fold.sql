@@ -151,6 +151,9 @@ begin
   if old_unknown or new_unknown then
     net.old := case when old_unknown then array_fill(null::jsonb, array[cardinality(net.old)]) else net.old end;
     net.new := case when new_unknown then array_fill(null::jsonb, array[cardinality(net.new)]) else net.new end;
+  elsif op = 'create' and first.unchanged is not null and first.columns = net.columns then   -- an undelete
+    select array_agg(u.name) into net.unchanged from unnest(net.columns, first.new, net.new) as u (name, was, now)
+     where u.name = any (first.unchanged) and u.was = u.now;
   elsif op = 'update' and array_position(net.old || net.new, null) is not null then
     -- A value that was too large is unchanged if each step says so.
     with lists as materialized (

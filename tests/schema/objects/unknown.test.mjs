@@ -1,0 +1,158 @@
+// An object event says only what happened: nothing unknown passes for null or false, and nothing old for new.
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { test } from 'node:test';
+import { HANG, project } from '../../cli/apply/project.mjs';
+import { until } from '../../support/world.mjs';
+
+const IDLE = `select not exists (select from rowbell.events where fanned_out_at is null)
+  and not exists (select from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
+                   where s.kind = 'index' and j.state <> 'poisoned') and not exists (select from rowbell.due_roots)`;
+
+// Returns the project with a worker for all types of the file. `got` commits each write, and returns the new jobs.
+async function open(t, tables, file, worker = {}) {
+  const p = await project(t, tables, { roles: false });
+  const apply = types => p.apply(JSON.stringify({ ...file, types, subscriptions: { w: { kind: 'worker', types: ['order.*'], ...worker } } }));
+  await apply(file.types);
+  const start = () => {
+    const children = ['relay', 'dispatcher'].map(name => spawn(`rowbell-${name}`, { env: p.env, stdio: 'ignore' }));
+    const exits = children.map(child => once(child, 'exit'));
+    t.after(() => children.forEach(child => child.kill()) ?? Promise.all(exits));
+  };
+  const got = async (...writes) => {
+    writes.forEach(write => p.sql(write));
+    await until('all is built', () => p.sql(IDLE) === 't');
+    return JSON.parse(p.sql(`select coalesce(jsonb_agg(data || jsonb_build_object('scope', scope) order by data ->> 'version'), '[]')
+      from rowbell.worker_fetch('w', 1000), rowbell.worker_complete(array[token])`));
+  };
+  const poisoned = () => p.sql(`select string_agg(e.subject, ' ' order by e.seq) from rowbell.jobs_waiting w
+    join rowbell.events e on e.seq = w.event_seq where w.state = 'poisoned'`);
+  return { ...p, apply, start, got, poisoned };
+}
+
+const PAID = { 'order.paid': { from: 'orders', becomes: { status: ['paid', 'shipped'] }, columns: ['status'] } };
+const set = changes => `update orders set ${changes}`;
+
+test('becomes fires when a row gets the value, and not when it moves or comes back', HANG, async t => {
+  const p = await open(t, 'create table orders (id int primary key, tenant text, status text, total int, gone boolean)',
+    { tables: { orders: { scope: 'tenant', soft_delete: 'gone', include: ['total'] } }, types: PAID });
+  p.start();
+  const insert = status => `insert into orders values (1, 'a', '${status}', 0)`;
+  // The former status, the transactions, and the tenants that get an event.
+  for (const [status, writes, tenants] of [
+    ['paid', [set("tenant = 'b'")], []],
+    ['paid', [set('tenant = null')], []],
+    ['paid', [set("tenant = 'b', status = 'shipped'")], []],
+    ['paid', [`${set("tenant = 'b'")}; ${set("tenant = 'c'")}; ${set('total = 1')}`], []],
+    ['paid', [set('gone = true'), set('gone = false')], []],
+    ['paid', [set('gone = true'), `${set("gone = false, tenant = 'b'")}; ${set('total = 1')}`], []],
+    ['open', [set("tenant = 'b', status = 'paid'")], ['b']],
+    ['open', [`${set("status = 'paid'")}; ${set("tenant = 'b'")}`], ['b']],
+    ['open', [`${set("tenant = 'b'")}; ${set("status = 'paid'")}`], ['b']],
+    ['open', [`${set("status = 'paid'")}; ${set('id = 2')}`], ['a']],
+    ['open', [set('gone = true'), set("gone = false, status = 'paid'")], ['a']],
+    ['open', [set('gone = true'), `${set('gone = false')}; ${set("status = 'paid'")}`], ['a']],
+    ['open', ['delete from orders', `${insert('paid')}; ${set("tenant = 'b'")}`], ['b']],
+  ]) {
+    assert.equal((await p.got('delete from orders', insert(status))).length, Number(status === 'paid'));
+    assert.deepEqual((await p.got(...writes)).map(job => job.scope), tenants, writes.join(' | '));
+  }
+  assert.equal(p.poisoned(), '');
+});
+
+test('becomes does not fire when a row gets the parent of another tenant', HANG, async t => {
+  const p = await open(t, `create table shops (id int primary key, tenant text); insert into shops values (1, 'a'), (2, 'b');
+    create table orders (id int primary key, shop_id int references shops, status text)`,
+  { tables: { shops: { scope: 'tenant' }, orders: {} }, types: { 'order.paid': { ...PAID['order.paid'], scope: 'shops.tenant' } } });
+  p.start();
+  assert.equal((await p.got("insert into orders values (1, 1, 'paid'), (2, 1, 'open')")).length, 1);
+  assert.deepEqual((await p.got(set("shop_id = 2, status = 'paid'"))).map(job => `${job.scope} ${job.key}`), ['b 2']);
+});
+
+test('a change that may be meant waits while becomes names a value that the column cannot have', HANG, async t => {
+  for (const [type, migration] of [['state', "alter type state rename value 'paid' to 'settled'"],
+    ["text constraint allowed check (status in ('open', 'paid'))",
+      "alter table orders drop constraint allowed, add check (status in ('open', 'settled'))"]]) {
+    const types = status => ({ 'order.paid': { from: 'orders', becomes: { status }, columns: ['total'] } });
+    const p = await open(t, `create type state as enum ('open', 'paid'); create table orders (id int primary key, total int, status ${type});
+      insert into orders select n, 0, 'open' from generate_series(1, 3) n`, { tables: { orders: {} }, types: types('paid') });
+    p.start();
+    assert.equal((await p.got(set("status = 'paid' where id = 1"))).length, 1); // the dispatcher now keeps its statement
+    assert.deepEqual(await p.got('delete from orders where id = 1', migration,
+      set("status = 'settled' where id = 2"), set('total = 1 where id = 3')), []);
+    assert.equal(p.poisoned(), 'orders/2');
+    await p.apply(types('settled'));
+    assert.deepEqual((await p.got()).map(job => job.key), ['2']);
+    assert.equal(p.poisoned(), '');
+  }
+});
+
+test('a condition that needs an omitted field poisons the job', HANG, async t => {
+  for (const [condition, keys, poisoned] of [
+    ['$.object.lines[*].sku == "anvil"', ['2'], 'orders/1'], ['!exists($.object.lines[*] ? (@.sku == "anvil"))', ['2'], 'orders/1'],
+    ['exists($.object ? (@.lines.sku == "anvil"))', ['2'], 'orders/1'], ['$.object.status == "paid"', ['1', '2', '2'], ''],
+    ['$.object.lines[*].sku == "anvil" || $.omitted[*] == "lines"', ['1', '2', '2'], '']]) {
+    const p = await open(t, `create table orders (id int primary key, status text); insert into orders values (1, 'open'), (2, 'open');
+      create table lines (id serial primary key, order_id int references orders on delete cascade, sku text); create index on lines (order_id);
+      insert into lines (order_id, sku) select 1, repeat('x', 100) from generate_series(1, 3000) union all select n, 'anvil' from generate_series(1, 2) n`,
+    { tables: { orders: {}, lines: {} }, types: { 'order.saved': { from: 'orders', columns: ['status'], join: ['lines.sku'] } } }, { condition });
+    p.start();
+    const jobs = [...await p.got(set("status = 'paid'")), ...await p.got('delete from orders where id = 2')]; // a delete has no joins
+    assert.deepEqual([jobs.map(job => job.key).sort(), p.poisoned()], [keys, poisoned], condition);
+    if (poisoned) assert.match(p.sh(`rowbell event show ${p.sql('select event_seq from rowbell.jobs_waiting')}`), /the object lacks the field lines, which the condition needs/);
+  }
+});
+
+for (const track of [false, true]) {
+  test(`a join with a row of no tenant is omitted: ${track ? 'tracked' : 'untracked'}`, HANG, async t => {
+    const p = await open(t, `create table products (id int primary key, tenant text, name text);
+      insert into products values (1, null, 'shared'), (2, 'a', 'own'), (3, 'b', 'foreign');
+      create table orders (id int primary key, tenant text, product_id int references products); create index on orders (product_id);
+      create table lines (id serial primary key, order_id int references orders, product_id int references products);
+      create index on lines (order_id); create index on lines (product_id)`,
+    { tables: { orders: { scope: 'tenant' }, products: { scope: 'tenant' }, lines: {} },
+      types: { 'order.saved': { from: 'orders', columns: ['id'], join: ['products.name', 'lines.products.name'], ...(track && { track }) } } });
+    p.start();
+    const order = (id, tenant, product, line) => `insert into orders values (${id}, ${tenant}, ${product});
+      insert into lines (order_id, product_id) values (${id}, ${line})`;
+    const jobs = await p.got(order(1, "'a'", 1, 2), order(2, "'a'", 2, 1), order(3, "'a'", 3, null), order(4, null, 1, 1));
+    assert.deepEqual(jobs.sort((a, b) => a.key - b.key).map(job => [job.object, job.omitted]), [
+      [{ id: 1, lines: [{ products: { name: 'own' } }] }, ['products']],
+      [{ id: 2, products: { name: 'own' } }, ['lines']],
+      [{ id: 3, products: null, lines: [{ products: null }] }, undefined],
+      [{ id: 4, products: { name: 'shared' }, lines: [{ products: { name: 'shared' } }] }, undefined]]);
+    assert.deepEqual((await p.got(set('product_id = 2 where id = 1'))).map(job => [job.object.products, job.omitted]), [[{ name: 'own' }, undefined]]);
+  });
+}
+
+test('a tracked type notices a change between NULL and the JSON value null', HANG, async t => {
+  const p = await open(t, `create table users (id int primary key, prefs jsonb); insert into users values (1, null);
+    create table orders (id int primary key, user_id int references users); create index on orders (user_id); insert into orders values (1, 1)`,
+  { tables: { orders: {}, users: {} }, types: { 'order.changed': { from: 'orders', track: true, columns: ['id'],
+    compute: { asked: 'select prefs is not null from users where id = new.user_id' } } } });
+  p.start();
+  for (const [value, asked] of [["'null'", true], ['null', false]]) {
+    assert.deepEqual((await p.got(`update users set prefs = ${value}`)).map(job => job.object.asked), [asked]);
+  }
+});
+
+test('--since and --until choose the jobs of objects by their timestamp', HANG, async t => {
+  const p = await open(t, 'create table orders (id int primary key)', { tables: { orders: {} }, types: { 'order.saved': { from: 'orders', columns: ['id'] } } });
+  for (const id of [1, 2, 3]) {
+    p.sql(`insert into orders values (${id}); update rowbell.events set occurred_at = now() - interval '${4 - id} h' where key = '${id}'`);
+  }
+  p.sql(`select rowbell.declare_type('other'); select rowbell.record('other', 'x', '{}') from generate_series(1, 1000)`);
+  p.start();
+  await until('all is built', () => p.sql(IDLE) === 't');
+  const window = '--since 150m --until 90m';
+  const count = state => p.sql(`select string_agg(e.subject, ' ' order by e.seq) from rowbell.job_states j join rowbell.events e on e.seq = j.event_seq
+    where j.state = '${state}'`);
+  p.sh(`rowbell job cancel w ${window}`);
+  assert.equal(count('cancelled'), 'orders/2');
+  p.sh('rowbell job cancel w --since 1d');
+  p.sql(`select rowbell.requeue_jobs('w', since => now() - interval '150 min', until => now() - interval '90 min', states => '{cancelled}')`);
+  assert.deepEqual((await p.got()).map(job => job.key), ['2']);
+  p.sh(`rowbell subscription replay w ${window} --again`);
+  assert.deepEqual((await p.got()).map(job => job.key), ['2']);
+});
