@@ -193,19 +193,28 @@ static bool is_given(const PQconninfoOption *options, const char *keyword, const
     return db_url_value(options, keyword) || (getenv(variable) && *getenv(variable));
 }
 
+// Whether the mode that libpq takes from PGSSLMODE, PGSERVICE or itself goes on without TLS if that fails.
+static bool default_mode_falls_back(void) {
+    PQconninfoOption *defaults = PQconndefaults();
+    const char *mode = defaults ? db_url_value(defaults, "sslmode") : NULL;
+    bool falls_back = !mode || strcmp(mode, "prefer") == 0 || strcmp(mode, "allow") == 0;
+    PQconninfoFree(defaults);
+    return falls_back;
+}
+
 // libpq's default goes on in plain text after any error of TLS, such as a certificate that it cannot use.
 static bool require_tls_with_certificates(PQconninfoOption *options, struct error *ret_error) {
     const char *own = db_url_value(options, "sslcert"), *authority = db_url_value(options, "sslrootcert");
-    if (is_given(options, "service", "PGSERVICE")) { // it may have the key, or a stricter mode
+    if (db_url_value(options, "service")) { // it may have the key, or a stricter mode, which libpq does not tell
         return true;
     }
-    if (own && !is_given(options, "sslkey", "PGSSLKEY")) {
+    if (own && !is_given(options, "sslkey", "PGSSLKEY") && !is_given(options, "service", "PGSERVICE")) {
         return error_set(ret_error, ERROR_USAGE,
                          "the database URL has sslcert, the client's certificate, but no sslkey: add that. If the file "
                          "is the server's authority, as for Prisma, write sslrootcert in place of sslcert");
     }
     bool is_strict = authority && strcmp(authority, "system") == 0; // libpq then defaults to verify-full
-    bool asks = (own || authority) && !is_strict && !is_given(options, "sslmode", "PGSSLMODE");
+    bool asks = (own || authority) && !is_strict && !db_url_value(options, "sslmode") && default_mode_falls_back();
     for (PQconninfoOption *option = options; asks && option->keyword; option++) {
         if (strcmp(option->keyword, "sslmode") == 0) {
             free(option->val);

@@ -62,7 +62,8 @@ def _with_tls(settings: dict[str, Any]) -> dict[str, Any]:
             "rowbell: the URL of the database has sslcert, the client's certificate, but no sslkey: add that. "
             "If the file is the server's authority, as for Prisma, write sslrootcert in place of sslcert"
         )
-    asks = (own or authority) and authority != "system" and not is_given("sslmode")
+    falls_back = not settings.get("sslmode") and os.environ.get("PGSSLMODE", "") in ("", "prefer", "allow")
+    asks = (own or authority) and authority != "system" and falls_back
     return {**settings, "sslmode": "require"} if asks else settings
 
 

@@ -3,6 +3,7 @@
 #include "tests/common/unit/tests.h"
 #include "tests/support/fixture.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 START_TEST(parameters_that_libpq_does_not_know_are_named) {
@@ -58,6 +59,14 @@ START_TEST(a_url_with_certificates_never_falls_back_to_plain_text) {
         ck_assert_pstr_eq(db_url_value(options, "sslmode"), cases[i].mode);
         PQconninfoFree(options);
     }
+    static const char *const inherited[][2] = {{"prefer", "require"}, {"allow", "require"}, {"verify-full", NULL}};
+    for (size_t i = 0; i < sizeof inherited / sizeof *inherited; i++) {
+        setenv("PGSSLMODE", inherited[i][0], 1);
+        PQconninfoOption *options = db_url_read(cases[0].url, &(struct error){0});
+        ck_assert_pstr_eq(db_url_value(options, "sslmode"), inherited[i][1]);
+        PQconninfoFree(options);
+    }
+    unsetenv("PGSSLMODE");
 }
 END_TEST
 
