@@ -59,10 +59,16 @@ declare
                                      join rowbell.object_types o using (type_id) where r.subscription_id = stored.id);
 begin
   return exists (
-    select from (select e.scope from rowbell.events e
-                  where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
-                    and e.type_id in (select r.type_id from rowbell.routes r
+    select from (select e.scope
+                   from (select n.type_id, n.scope from rowbell.events n
+                          where n.fanned_out_at is null and n.poisoned_at is null and n.retry_at is null
+                         union all
+                         select n.type_id, n.scope from rowbell.events_set_aside a
+                           join rowbell.events n on n.seq = a.event_seq) e
+                  where e.type_id in (select r.type_id from rowbell.routes r
                                        where r.subscription_id = any (stored.id || builders))
+                 union all
+                 select nullif(d.tenant, '') from rowbell.due_roots d where d.subscription_id = any (builders)
                  union all
                  select e.scope from rowbell.job_states j join rowbell.events e on e.seq = j.event_seq
                   where j.subscription_id = any (builders) and j.state <> 'cancelled') e
@@ -79,8 +85,10 @@ begin
   perform rowbell.plan_refuse('prune would drop its undelivered jobs: let them be delivered, cancel them, or add '
                               '--drop-jobs. If it belongs to another file, give each file a name')
     where current_setting('rowbell.drops_jobs', true) is distinct from 'true'
-      and (exists (select from rowbell.job_states j where j.subscription_id = stored.id and j.state <> 'cancelled')
-           or rowbell.plan_awaits_jobs(stored));
+      and exists (select from rowbell.job_states j where j.subscription_id = stored.id and j.state <> 'cancelled');
+  perform rowbell.plan_refuse('prune would drop its undelivered jobs, which a relay or a builder has yet to make: '
+                              'let them run (rowbell status), or add --drop-jobs')
+    where current_setting('rowbell.drops_jobs', true) is distinct from 'true' and rowbell.plan_awaits_jobs(stored);
 end $$;
 
 -- Returns the side effects of adding a subscription, in place of `stored` if that exists.
