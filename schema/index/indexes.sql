@@ -45,9 +45,10 @@ begin
      and s.settings -> 'kept_columns' ? former;
 end $$;
 
--- Adds the new names of a table's columns to these notes, while the publication still has their former numbers.
+-- Adds the new names of a table's columns to these notes, while the publication still has their former numbers. Its
+-- callers hold locks that others need, so it hardly waits.
 create or replace function rowbell.indexes_follow_renames(publication rowbell.published) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+language plpgsql set search_path = pg_catalog, pg_temp set lock_timeout = '100ms' as $$
 declare
   columns constant name[] := rowbell.table_columns(publication.relation);
 begin
