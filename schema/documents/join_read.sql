@@ -180,8 +180,8 @@ end $$;
 -- INTERNAL for dispatcher, operator.
 -- Returns the SQL expression for the object of a node's row, which has the alias "rowbell$r". A child's subquery uses
 -- the same alias and so hides the parent's row. Therefore it first copies the parent's link to "rowbell$p". A table
--- with a scope gives only its rows of the document's scope, whatever the foreign keys allow. In an object, a row
--- without a scope is not denied: it leaves a mark, and the root's join that has one is omitted.
+-- with a scope gives only its rows of the document's scope, whatever the foreign keys allow. If the tree
+-- `marks_unknown`, a row without a scope is not denied: it leaves a mark, and the root's join that has one is omitted.
 create or replace function rowbell.join_object_sql(reading rowbell.reading, sources rowbell.published[], node int)
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -220,7 +220,7 @@ begin
     is_ours := case when source.scope is null then 'true'
                     else rowbell.row_scope_sql(source)
                          || ' is not distinct from nullif(split_part("rowbell$d".scope, chr(31), 1), '''')' end;
-    unknown := case when source.scope is not null and reading.whole_scope
+    unknown := case when source.scope is not null and reading.tree ? 'marks_unknown'
                     then rowbell.row_scope_sql(source) || ' is null' end;
     value := rowbell.join_object_sql(reading, sources, child.id);
     -- `offset 0` keeps the child's subquery a lookup by the link of one parent.

@@ -175,3 +175,15 @@ begin atomic
     join pg_attribute a on a.attrelid = (root).relation and a.attname = rowbell.included_column(root, name)
     join pg_type y on y.oid = rowbell.type_base(a.atttypid) where y.typtype = 'e';
 end;
+
+-- Returns a corrected `becomes` with those values of the former one that its columns can no longer have. Changes from
+-- before the migration still have them, and may be on their way.
+create or replace function rowbell.becomes_with_former(becomes jsonb, former jsonb, root rowbell.published)
+returns jsonb
+language sql stable
+return (select jsonb_object_agg(t.name, case when t.is_negated then jsonb_build_object('not', c.choices)
+                                             else c.choices end)
+          from rowbell.becomes_tests(becomes) t cross join lateral (select t.choices || to_jsonb(array(
+            select choice from rowbell.becomes_tests(former) f cross join jsonb_array_elements(f.choices) as choice
+             where (f.name, f.is_negated) = (t.name, t.is_negated)
+               and rowbell.becomes_lapse(jsonb_build_object(t.name, choice), root) is not null))) as c (choices));

@@ -51,30 +51,21 @@ begin
   problem := case when not object ?& names then rowbell.object_table_fault(plan.root, names) end;
 end $$;
 
--- True if the root of a create was as the type's `becomes` says before its transaction: with another tenant, or while it
--- was soft-deleted. A row with a new key is a new row.
-create or replace function rowbell.becomes_was_so(plan rowbell.object_plan, event rowbell.events, type_name text)
+-- True if the root of a create was as the type's `becomes` says already: with another tenant before its transaction, or
+-- just before its undelete. A row with a new key is a new row.
+--   departure  the event of that transaction with which it has left the other tenant
+create or replace function rowbell.becomes_was_so(
+  plan rowbell.object_plan, event rowbell.events, type_name text, stored rowbell.event_values, departure bigint)
 returns boolean
 language plpgsql stable as $$
 declare
   becomes constant jsonb := (plan.declared).source -> 'becomes';
-  first   bigint := event.seq;
-  stored  rowbell.event_values;
   names   text[];
   data    jsonb;
 begin
-  if (plan.root).scope is not null then
-    -- A fold leaves the row's first values with its delete. Until then, the first step has them.
-    select coalesce(min(s.seq) filter (where (select e.fanned_out_at is null from rowbell.events e where e.seq = s.seq)),
-                    max(s.seq), first) into first
-      from rowbell.steps s
-     where s.xact = event.xact and s.subject = event.subject and s.scope <> coalesce(event.scope, '')
-       and s.seq < event.seq and s.op is not null;
+  if departure is not null then
+    select * into stored from rowbell.event_values v where v.event_seq = departure and v.subscription_id = 0;
   end if;
-  if first = event.seq and event.op = 'create' and (plan.root).soft_delete is null then
-    return false;
-  end if;
-  select * into stored from rowbell.event_values v where v.event_seq = first and v.subscription_id = 0;
   if stored.old is null and stored.unchanged is null then
     return false;
   end if;
@@ -110,10 +101,8 @@ begin
             else rowbell.values_context(stored) || given.data end || jsonb_build_object('op', change.op))
         - case change.op when 'create' then '{old,changed}' when 'delete' then '{new,changed}' else '{}'::text[] end,
       plan.condition) end;
-    if verdict = 'true' and change.op = 'create' and (plan.declared).source ? 'becomes' then
-      verdict := to_jsonb(not rowbell.becomes_was_so(plan, event, type_name));
-    elsif verdict = 'false' and plan.becomes_fault is not null then
-      change.is_wanted := change.op = 'create' or given.data -> 'changed' ?| array(
+    if plan.becomes_fault is not null and (verdict = 'false' or (plan.declared).source @? '$.becomes.*.not') then
+      change.is_wanted := change.op = 'create' or verdict is distinct from 'false' or given.data -> 'changed' ?| array(
         select jsonb_object_keys((plan.declared).source -> 'becomes'));
       change.problem := plan.becomes_fault;
       return change;
@@ -175,6 +164,12 @@ begin
       select e as event, e.seq, e.key, e.op, e.scope, t.type, t.published_id,
              (select v from rowbell.event_values v where v.event_seq = e.seq and v.subscription_id = 0) as stored,
              (select true from rowbell.net_group(e.xact, e.subject, e.scope) s where s.seq = e.seq) as is_net,
+             -- A fold leaves a row's first values with its delete. Until then, the first step has them.
+             (select coalesce(min(s.seq) filter (where (select x.fanned_out_at is null from rowbell.events x
+                                                         where x.seq = s.seq)), max(s.seq))
+                from rowbell.steps s
+               where e.op = 'create' and s.xact = e.xact and s.subject = e.subject
+                 and s.scope <> coalesce(e.scope, '') and s.seq < e.seq and s.op is not null) as departure,
              array(select concat(m.type_id, ' ', m.change) from rowbell.objects_made m
                     where m.event_seq = e.seq and (m.subscription_id = builder) is true) as notes
         from rowbell.events e
@@ -226,7 +221,9 @@ begin
           change := rowbell.object_valued(
             plan, change, cause.event, cause.type, cause.stored,
             granted and (rowbell.values_origin(cause.stored))[1] = rowbell.table_numbering((plan.root).relation));
-          continue when not change.is_wanted;
+          continue when not change.is_wanted
+                     or change.op = 'create' and (plan.declared).source ? 'becomes'
+                        and rowbell.becomes_was_so(plan, cause.event, cause.type, cause.stored, cause.departure);
           change.was_poisoned := cause.notes <> '{}';
           room := room - pg_column_size(change);
         end if;

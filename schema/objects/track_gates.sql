@@ -10,7 +10,8 @@ begin
       from rowbell.track_reads(settings, root) r cross join lateral (select array(
         select (select case when rowbell.column_is_json((r.source).relation, c) then jsonb_build_array(f)
                             else to_jsonb(f) end
-                  from unnest((r.source).include) as f where rowbell.included_column(r.source, f) = c order by f limit 1)
+                  from unnest((r.source).include) as f where rowbell.included_column(r.source, f) = c
+                 order by f limit 1)
           from unnest(r.columns) as c
          -- A row with another key or scope is a delete and a create.
          where array_position(rowbell.columns_to_read(r.source, (r.source).key || (r.source).scope), c) is null))

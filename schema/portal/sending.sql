@@ -115,8 +115,7 @@ begin
       select count(*) from rowbell.jobs_waiting w cross join lateral rowbell.offer_event(link, w.event_seq) e
        where not given @> '{"again": true}' and w.subscription_id = endpoint.id and w.event_seq > reached
          and w.event_seq <= step.last_seq and w.last_class = 'erased'
-         and (select x.occurred_at >= since and (x.occurred_at < until) is not false from rowbell.events x
-               where x.seq = w.event_seq));
+         and (select rowbell.event_is_within(x, since, until) from rowbell.events x where x.seq = w.event_seq));
     reached := case when step.looked_at = size then step.last_seq end;
     exit when reached is null or queued >= size or clock_timestamp() > stop_at;
   end loop;

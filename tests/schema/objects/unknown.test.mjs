@@ -88,6 +88,23 @@ test('a change that may be meant waits while becomes names a value that the colu
   }
 });
 
+test('a renamed label loses no change from before the migration, and makes no false one', HANG, async t => {
+  const types = (paid, draft) => ({ 'order.paid': { from: 'orders', becomes: { status: paid }, columns: ['id'] },
+    'order.placed': { from: 'orders', becomes: { status: { not: draft } }, columns: ['id'] } });
+  const p = await open(t, `create type state as enum ('draft', 'paid'); create table orders (id int primary key, status state)`,
+    { tables: { orders: {} }, types: types('paid', 'draft') });
+  const rename = (from, to) => p.sql(`alter type state rename value '${from}' to '${to}'`);
+  p.sql("insert into orders values (1, 'paid'), (2, 'draft')");
+  rename('paid', 'settled');
+  rename('draft', 'new');
+  await p.apply(types('settled', 'new'));
+  await p.exits(0, 'plan');
+  p.start();
+  assert.deepEqual((await p.got("insert into orders values (3, 'settled')")).map(job => job.key), ['1', '1', '3', '3']);
+  rename('new', 'begun');
+  assert.deepEqual([await p.got("insert into orders values (4, 'begun')"), p.poisoned()], [[], 'orders/4']);
+});
+
 test('a condition that needs an omitted field poisons the job', HANG, async t => {
   for (const [condition, keys, poisoned] of [
     ['$.object.lines[*].sku == "anvil"', ['2'], 'orders/1'], ['!exists($.object.lines[*] ? (@.sku == "anvil"))', ['2'], 'orders/1'],
@@ -104,27 +121,25 @@ test('a condition that needs an omitted field poisons the job', HANG, async t =>
   }
 });
 
-for (const track of [false, true]) {
-  test(`a join with a row of no tenant is omitted: ${track ? 'tracked' : 'untracked'}`, HANG, async t => {
-    const p = await open(t, `create table products (id int primary key, tenant text, name text);
-      insert into products values (1, null, 'shared'), (2, 'a', 'own'), (3, 'b', 'foreign');
-      create table orders (id int primary key, tenant text, product_id int references products); create index on orders (product_id);
-      create table lines (id serial primary key, order_id int references orders, product_id int references products);
-      create index on lines (order_id); create index on lines (product_id)`,
-    { tables: { orders: { scope: 'tenant' }, products: { scope: 'tenant' }, lines: {} },
-      types: { 'order.saved': { from: 'orders', columns: ['id'], join: ['products.name', 'lines.products.name'], ...(track && { track }) } } });
-    p.start();
-    const order = (id, tenant, product, line) => `insert into orders values (${id}, ${tenant}, ${product});
-      insert into lines (order_id, product_id) values (${id}, ${line})`;
-    const jobs = await p.got(order(1, "'a'", 1, 2), order(2, "'a'", 2, 1), order(3, "'a'", 3, null), order(4, null, 1, 1));
-    assert.deepEqual(jobs.sort((a, b) => a.key - b.key).map(job => [job.object, job.omitted]), [
-      [{ id: 1, lines: [{ products: { name: 'own' } }] }, ['products']],
-      [{ id: 2, products: { name: 'own' } }, ['lines']],
-      [{ id: 3, products: null, lines: [{ products: null }] }, undefined],
-      [{ id: 4, products: { name: 'shared' }, lines: [{ products: { name: 'shared' } }] }, undefined]]);
-    assert.deepEqual((await p.got(set('product_id = 2 where id = 1'))).map(job => [job.object.products, job.omitted]), [[{ name: 'own' }, undefined]]);
-  });
-}
+test('a join with a row of no tenant is omitted', HANG, async t => {
+  const p = await open(t, `create table products (id int primary key, tenant text, name text);
+    insert into products values (1, null, 'shared'), (2, 'a', 'own'), (3, 'b', 'foreign');
+    create table orders (id int primary key, tenant text, product_id int references products); create index on orders (product_id);
+    create table lines (id serial primary key, order_id int references orders, product_id int references products);
+    create index on lines (order_id); create index on lines (product_id)`,
+  { tables: { orders: { scope: 'tenant' }, products: { scope: 'tenant' }, lines: {} },
+    types: { 'order.saved': { from: 'orders', columns: ['id'], join: ['products.name', 'lines.products.name'] } } });
+  p.start();
+  const order = (id, tenant, product, line) => `insert into orders values (${id}, ${tenant}, ${product});
+    insert into lines (order_id, product_id) values (${id}, ${line})`;
+  const jobs = await p.got(order(1, "'a'", 1, 2), order(2, "'a'", 2, 1), order(3, "'a'", 3, null), order(4, null, 1, 1));
+  assert.deepEqual(jobs.sort((a, b) => a.key - b.key).map(job => [job.object, job.omitted]), [
+    [{ id: 1, lines: [{ products: { name: 'own' } }] }, ['products']],
+    [{ id: 2, products: { name: 'own' } }, ['lines']],
+    [{ id: 3, products: null, lines: [{ products: null }] }, undefined],
+    [{ id: 4, products: { name: 'shared' }, lines: [{ products: { name: 'shared' } }] }, undefined]]);
+  assert.deepEqual((await p.got(set('product_id = 2 where id = 1'))).map(job => [job.object.products, job.omitted]), [[{ name: 'own' }, undefined]]);
+});
 
 test('a tracked type notices a change between NULL and the JSON value null', HANG, async t => {
   const p = await open(t, `create table users (id int primary key, prefs jsonb); insert into users values (1, null);
