@@ -1,5 +1,6 @@
 // event erase: runs the steps of rowbell.erase_events (schema/erasure/), and asks between the count and the change.
 // Each step is one transaction, so the command can be interrupted and run again.
+#include "cli/event/erase_alphabet.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -23,9 +24,9 @@ enum { NAMES_SHOWN = 20, TEXTS_MOST_BYTES = 8192 };
 
 struct erasure {
     struct cli *cli;
-    PGresult *step;      // the latest, also after a failure
-    struct buffer texts; // of --text-file
-    int64_t hold;        // the function that takes them; 0 without texts
+    PGresult *step;     // the latest, also after a failure
+    json_object *texts; // of --text-file, with their alphabet
+    int64_t hold;       // the function that takes them; 0 without texts
 };
 
 // Runs a statement about the erasure. Its texts last only for one transaction, and are no parameter, which the server
@@ -33,8 +34,9 @@ struct erasure {
 static bool query(struct erasure *erasure, const struct db_statement *statement, PGresult **ret_result,
                   struct error *ret_error) {
     struct cli *cli = erasure->cli;
-    return (!erasure->hold || (cli_script(cli, "begin isolation level read committed", ret_error) &&
-                               cli_call_unlogged(cli, erasure->hold, buffer_cstr(&erasure->texts), ret_error))) &&
+    return (!erasure->hold ||
+            (cli_script(cli, "begin isolation level read committed", ret_error) &&
+             cli_call_unlogged(cli, erasure->hold, json_object_to_json_string(erasure->texts), ret_error))) &&
            cli_query(cli, statement, DB_VALUES(db_text(erasure->step, 0, STEP_ERASURE)), ret_result, ret_error) &&
            (!erasure->hold || cli_script(cli, "commit", ret_error));
 }
@@ -109,11 +111,21 @@ static void print_groups(const json_object *groups) {
     }
 }
 
+// By their numbers, because the output may be logged.
+static void print_texts(const json_object *counts) {
+    size_t count = json_object_array_length(counts);
+    for (size_t i = 0; count > 1 && i < count; i++) {
+        printf("events with text %zu: %" PRId64 "\n", i + 1,
+               json_object_get_int64(json_object_array_get_idx(counts, i)));
+    }
+}
+
 static void print_counts(const json_object *report, bool is_done) {
     int64_t events = count_of(report, "events"), jobs = count_of(report, "jobs");
     printf("%" PRId64 " event%s %s, %" PRId64 " open job%s %s\n", events, events == 1 ? "" : "s",
            is_done ? "erased" : "to erase", jobs, jobs == 1 ? "" : "s", is_done ? "cancelled" : "to cancel");
     print_groups(json_object_object_get(report, "groups"));
+    print_texts(json_object_object_get(report, "texts"));
     if (count_of(report, "deletes") > 0) {
         printf("deletes among these jobs, of which their receivers will not learn: %" PRId64 "\n",
                count_of(report, "deletes"));
@@ -184,16 +196,20 @@ static bool check_flags(const struct cli *cli, struct error *ret_error) {
            error_set(ret_error, ERROR_USAGE, "give --scope, --subject, or both");
 }
 
-static bool read_texts(const char *path, struct buffer *ret_texts, struct error *ret_error) {
+static bool read_texts(const char *path, json_object **ret_texts, struct error *ret_error) {
     if (strcmp(path, "-") == 0 && question_can_be_asked()) {
         fputs("The text to erase, such as an address: ", stderr);
     }
-    if (!text_file_read_given(path, TEXTS_MOST_BYTES, ret_texts, ret_error)) {
-        return error_wrap(ret_error, "--text-file");
+    struct buffer lines = {0};
+    bool ok =
+        (text_file_read_given(path, TEXTS_MOST_BYTES, &lines, ret_error) || error_wrap(ret_error, "--text-file")) &&
+        (u8_check((const uint8_t *)buffer_cstr(&lines), lines.length) == NULL ||
+         error_set(ret_error, ERROR_USAGE, "--text-file: save it as UTF-8"));
+    if (ok) {
+        *ret_texts = erase_alphabet_for(buffer_cstr(&lines));
     }
-    // The server's own error would quote some bytes.
-    return u8_check((const uint8_t *)buffer_cstr(ret_texts), ret_texts->length) == NULL ||
-           error_set(ret_error, ERROR_USAGE, "--text-file: save it as UTF-8");
+    buffer_free(&lines);
+    return ok;
 }
 
 static bool begin(struct erasure *erasure, struct error *ret_error) {
@@ -231,6 +247,6 @@ bool run_event_erase(struct cli *cli, struct error *ret_error) {
          (is_dry || ((option_given(cli, "yes") || confirm(&erasure, ret_error)) && erase(&erasure, ret_error))) &&
          print_report(&erasure, ret_error);
     PQclear(erasure.step);
-    buffer_free(&erasure.texts);
+    json_object_put(erasure.texts);
     return ok;
 }

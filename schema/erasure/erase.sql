@@ -5,12 +5,12 @@
 create or replace function rowbell.erase_step(erasure rowbell.erasure) returns rowbell.erasure
 language plpgsql set search_path = pg_catalog, pg_temp set lock_timeout = '100ms'
 set enable_seqscan = off set enable_bitmapscan = off set enable_hashjoin = off set enable_mergejoin = off
-set jit = off as $$
+set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
   after rowbell.erasure;
 begin
   perform rowbell.refuse('rowbell.erase_events', 'this transaction lacks the text')
-    where erasure.has_text and rowbell.has_erased_text('') is null;
+    where erasure.has_text and rowbell.erased_texts() = '{}';
   if erasure.waiting_since is not null then
     perform pg_sleep(0.1);
   end if;
@@ -24,6 +24,7 @@ begin
     when 'events' then rowbell.erase_some(erasure, coalesce(erasure.lowest_seq, 9223372036854775807))
     -- A builder's transaction may have begun before the erasure.
     when 'recent' then rowbell.erase_some(erasure, rowbell.seq_before(erasure.began_at - interval '1 minute'))
+    when 'captured' then rowbell.erase_builders_values(erasure)
     when 'answers' then rowbell.erase_old_answers(erasure)
     when 'end' then rowbell.erase_end(erasure) end;
   after.waiting_since := null;

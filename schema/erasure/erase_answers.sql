@@ -73,7 +73,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   with gone as (
     delete from rowbell.answers k
-     where k.event_seq >= lowest and k.event_seq < before and rowbell.has_erased_text(rowbell.answer_text(k))
+     where k.event_seq >= lowest and k.event_seq < before and rowbell.has_erased_text(to_jsonb(rowbell.answer_text(k)))
        and rowbell.attempt_may_be_of(tenant, k.subscription_id, case when k.answer is not null then k.event_seq end)
     returning k.*)
   delete from rowbell.shared_answers s using gone g
@@ -82,8 +82,8 @@ begin
   perform rowbell.erase_attempts(array(
     select a.ctid from rowbell.attempts_stored a
      where a.event_seq >= lowest and a.event_seq < before
-       and case when rowbell.has_erased_text(concat_ws(' ', a.error, a.response_head, (
-                       select string_agg(s.answer, ' ') from rowbell.shared_answers s
+       and case when rowbell.has_erased_text(jsonb_build_array(a.error, a.response_head, array(
+                       select s.answer from rowbell.shared_answers s
                         where (s.started_at, s.subscription_id) = (a.started_at, a.subscription_id) and not s.guarded)))
                 then rowbell.attempt_may_be_of(tenant, a.subscription_id,
                                                case when a.batch_offsets is null then a.event_seq end) end));

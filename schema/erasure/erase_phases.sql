@@ -3,13 +3,14 @@
 --
 --   builders  waits for the changes that builders have yet to read, or abandons their roots (erase_trackers.sql)
 --   search    with a text: finds it in the copies of trackers
---   count     counts the events and their jobs, and refuses what must be refused (erase_walk.sql)
+--   count     counts the events and their jobs, and refuses what must be refused (erase_walk.sql, erase_names.sql)
 --   related   with a subject: finds the types whose objects may have its values (erase_related.sql)
 --   confirm   nothing has changed so far, so a dry run ends here, and the command asks
 --   builders, search  again, because the answer may have taken long
 --   copies    deletes the copies of abandoned roots
---   events    erases the events, cancels their jobs, and drops the values of builders (erase_unscoped.sql)
+--   events    erases the events, and cancels their jobs
 --   recent    the same for the objects that builders have recorded meanwhile
+--   captured  drops the values that only builders needed from the other events (erase_captured.sql)
 --   answers   erases the answers to events that are already pruned, or that have the text (erase_answers.sql)
 --   end       removes the note
 
@@ -65,8 +66,9 @@ begin
   return rowbell.erasure_afresh(jsonb_populate_record(null::rowbell.erasure, jsonb_build_object(
     'scope', rowbell.scope_of(scope), 'subject', subject, 'row_subject', rowbell.subject_encoded(subject),
     'is_forced', force is true, 'has_text', has_text, 'began_at', now(), 'unscoped', '{}', 'unbuilt', '{}',
+    'keyed', '{}', 'text_events', '{}',
     'phases', checks || '{count}' || case when subject is not null then '{related}'::text[] end
-              || '{confirm}' || checks || '{copies,events,recent,answers,end}')));
+              || '{confirm}' || checks || '{copies,events,recent,captured,answers,end}')));
 end $$;
 
 -- Returns the one tenant that an erasure is about, or NULL if that is not known.

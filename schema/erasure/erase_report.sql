@@ -15,8 +15,7 @@ begin
             else 'Events without a scope keep these values for subscribers. If one is personal, erase by subject or '
                  'by text.' end),
       ('unbuilt', erasure.unbuilt,
-       'A builder or an index still has a job for these rows without a scope. Erase again when it is done, or by '
-       'subject.'),
+       'A builder or an index still needs the values of these rows. If one is personal, erase its subject afterwards.'),
       ('related',
        array(select unnest(erasure.related)
              union
@@ -24,6 +23,8 @@ begin
                from rowbell.object_types o cross join rowbell.join_nodes(o.settings) n
               where o.source ->> 'from' = table_name and n.name <> table_name order by 1),
        'The events of other subjects have these objects or values, which may be personal. Erase by text too.'),
+      ('members', erasure.keyed,
+       'Events of these types have a text only in the name of a member, so they stay. Erase their subjects.'),
       ('copies',
        array(select distinct t.type
                from rowbell.erasure_builders(erasure) k
@@ -44,7 +45,8 @@ begin
        array(select distinct t.type from rowbell.timers t
               where (erasure.scope is null or t.turn = hashtextextended(erasure.scope, 0) and t.scope = erasure.scope)
                 and (erasure.subject is null or t.subject in (erasure.subject, erasure.row_subject))
-                and case when erasure.has_text then rowbell.has_erased_text(concat_ws(' ', t.data, t.context, t.error))
+                and case when erasure.has_text
+                         then rowbell.has_erased_text(jsonb_build_array(t.key, t.subject, t.data, t.context, t.error))
                          else true end order by 1),
        'Timers or schedules of these types have data, and will record it. Cancel them: see rowbell timer list.'),
       ('subscriptions',
@@ -87,7 +89,7 @@ return '{event,erase}'::text[]
 
 -- Returns the result of rowbell.erase_events.
 create or replace function rowbell.erasure_report(erasure rowbell.erasure) returns jsonb
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 begin
   return jsonb_build_object(
     'events', erasure.events, 'jobs', erasure.jobs, 'running', erasure.running, 'deletes', erasure.deletes,
@@ -96,6 +98,7 @@ begin
       select jsonb_build_object('type', t.type, 'scope', g.key::jsonb -> 1, 'events', g.value)
         from jsonb_each(erasure.groups) g left join rowbell.event_types t on t.id = (g.key::jsonb -> 0)::int
        order by g.value desc, t.type, g.key),
+    'texts', erasure.text_events,
     'remains', array(select to_jsonb(r) from rowbell.erasure_remains(erasure) r),
     'next_command', case when erasure.subject is not null and not erasure.has_text then rowbell.shell_line(
       jsonb_build_array(rowbell.erase_command(rowbell.erasure_tenant(erasure), null, has_text => true))) end);

@@ -1,98 +1,153 @@
 -- Finds a person by a text, such as their address. The server may log the parameters of any statement, also of a nested
--- one. So the text is never one: each transaction gets it through libpq's fast path, and keeps it in a setting.
+-- one. So the text is never one: each transaction gets it through libpq's fast path, and keeps it in a setting. Only
+-- PL/pgSQL passes it on, and its callers force generic plans, which show no variable.
 
--- Returns a regular expression for one character: as it is, escaped for JSON at any depth, or percent-encoded.
-create or replace function rowbell.spellings_pattern(letter text) returns text
-language plpgsql stable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+-- Keeps the texts for this transaction, and returns their number. No error quotes them. `given` has these members
+-- (cli/event/erase_alphabet.c):
+--   lines               the texts, one in each line
+--   letters, marks      these classes of characters, as ranges of a regular expression
+--   fold_from, fold_to  the arguments of translate() that fold the texts' letters outside ASCII
+create or replace function rowbell.erasure_hold(given json) returns int
+language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 declare
-  code constant int := ascii(letter);
+  lines constant text[] := string_to_array(given ->> 'lines', chr(10));
+  texts text[] := '{}'::text[];
+  words text collate "C";
 begin
-  if letter collate "C" ~ '[0-9A-Za-z]' then
-    return letter;
-  end if;
-  return concat_ws('|',
-    case when code > 127 then letter when letter in ('"', '/', '\') then '\\*\' || letter else '\' || letter end,
-    case code when 9 then '\\+t' when 10 then '\\+n' when 13 then '\\+r' end,
-    case when code < 65536 then '\\+u' || lpad(to_hex(code), 4, '0')
-         else '\\+u' || to_hex(55232 + code / 1024) || '\\+u' || to_hex(56320 + code % 1024) end,
-    regexp_replace(encode(convert_to(letter, 'UTF8'), 'hex'), '..', '%\&', 'g'));
-end $$;
-
--- Returns a regular expression for a text as whole words. An address also goes on behind a dot, a hyphen or a plus:
--- ann@x is neither jo.ann@x nor ann@x.org. Scripts that put no space between words have no word characters here.
-create or replace function rowbell.words_pattern(words text) returns text
-language plpgsql stable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
-declare
-  word    constant text := '0-9A-Za-z_\u00c0-\u0dff\u1e00-\u1fff';
-  joints  constant text := case when strpos(words, '@') > 0 then '.+-' else '' end;
-  gap     constant text := '\\[bfnrt]|\\u00[0-9ab].|\\u[2-9a-f]...|%[0-7][0-9a-f]';   -- an escaped one
-  pattern text := '';
-  letter  text;
-  form    text;
-  forms   text[];
-begin
-  foreach letter in array string_to_array(regexp_replace(words, '[\s\u00a0]+', ' ', 'g'), null) loop
-    forms := '{}';
-    foreach form in array case when letter = ' ' then array[' ', '+', chr(9), chr(10), chr(13), chr(160)]
-                               when letter in ('''', chr(8217)) then array['''', chr(8217)]
-                               when ascii(letter) > 127 then array[lower(letter), upper(letter)]
-                               else array[letter] end loop
-      forms := forms || rowbell.spellings_pattern(form);
-    end loop;
-    pattern := concat(pattern, '(?:', array_to_string(forms, '|'), case letter when ' ' then ')+' else ')' end);
-  end loop;
-  return concat(
-    case when left(words, 1) ~ concat('[', word, ']') then
-      concat('(?:^|[^', word, joints, ']|', gap, '|(?:^|[^' || word || '])[' || nullif(joints, '') || ']', ')') end,
-    pattern,
-    case when right(words, 1) ~ concat('[', word, ']') then
-      concat('(?!', '[' || nullif(joints, '') || ']?', '(?:[', word, ']|\\+u(?:00[c-f]|0[1-9a-d])))') end);
-end $$;
-
--- Keeps the texts for this transaction, one in each line, and returns their number. No error quotes them.
--- An empty comment of the regular expression parts them.
-create or replace function rowbell.erasure_hold(lines text) returns int
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  texts    constant text[] := string_to_array(lines, chr(10));
-  patterns text[] := '{}'::text[];
-begin
-  for nth in 1 .. cardinality(texts) loop
-    continue when texts[nth] = '';
-    if octet_length(texts[nth]) not between 5 and 200 then
-      raise exception 'rowbell.erase_events: the text in line % must have 5 to 200 bytes', nth
-        using errcode = 'invalid_parameter_value', hint = 'Give a whole address or a full name.';
+  perform set_config('rowbell.erasing_letters', given ->> 'letters', true),
+          set_config('rowbell.erasing_marks', given ->> 'marks', true),
+          set_config('rowbell.erasing_from', given ->> 'fold_from', true),
+          set_config('rowbell.erasing_to', given ->> 'fold_to', true);
+  for nth in 1 .. cardinality(lines) loop
+    continue when lines[nth] = '';
+    words := rowbell.text_folded(lines[nth]);
+    if octet_length(lines[nth]) > 200 or words ~ '^[[:punct:] ]*$' then
+      raise exception 'rowbell.erase_events: the text in line % must have a letter or a digit, and at most 200 bytes',
+        nth using errcode = 'invalid_parameter_value';
     end if;
-    patterns := patterns || rowbell.words_pattern(texts[nth]);
+    texts := texts || words;
   end loop;
-  if cardinality(patterns) not between 1 and 20 then
+  if cardinality(texts) not between 1 and 20 then
     raise exception 'rowbell.erase_events: give 1 to 20 texts, one in each line'
       using errcode = 'invalid_parameter_value';
+  elsif not rowbell.texts_suffice(texts) then
+    raise exception 'rowbell.erase_events: this text is too short to tell one person from another'
+      using errcode = 'invalid_parameter_value', hint = 'Give a whole address or a full name, or add a second text.';
   end if;
-  lines := set_config('rowbell.erasing', array_to_string(patterns, '|(?#)'), true);
-  return cardinality(patterns);
+  words := set_config('rowbell.erasing', array_to_string(texts, chr(10)), true);
+  return cardinality(texts);
 end $$;
 
--- Returns the patterns of the held texts.
-create or replace function rowbell.erased_patterns() returns text[]
+-- Returns the held texts, folded.
+create or replace function rowbell.erased_texts() returns text[]
 language sql stable
-return string_to_array(current_setting('rowbell.erasing', true), '|(?#)');
+return string_to_array(coalesce(current_setting('rowbell.erasing', true), ''), chr(10));
 
--- True if something stored has one of the held texts, or the nth. The planner inlines it.
-create or replace function rowbell.has_erased_text(stored text, nth int default null) returns boolean
-language sql stable
-return stored collate "C" ~* case when nth is null then nullif(current_setting('rowbell.erasing', true), '')
-                                  else (rowbell.erased_patterns())[nth] end;
-
--- The same for an event, without its answers. Its subject stays, but tells whose the values are.
-create or replace function rowbell.event_has_erased_text(event rowbell.events, nth int default null) returns boolean
+-- True if these texts tell of one person. A short one, such as Ann, needs another beside it.
+create or replace function rowbell.texts_suffice(texts text[]) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return rowbell.has_erased_text(concat_ws(', ', event.subject, event.last_error,
-                                           case when rowbell.event_kind(event) = 'domain' then event.data end), nth)
-      or exists (select from rowbell.event_values v
-                  where v.event_seq = event.seq and rowbell.has_erased_text(
-                          concat_ws(', ', array_to_string(v.old || v.new, ', '), v.context), nth));
+  return array_remove(texts, texts[1]) <> '{}'
+      or octet_length(texts[1]) > 4 and texts[1] collate "C" !~ format(
+           '^[%s%s]{1,4}$', current_setting('rowbell.erasing_letters'), current_setting('rowbell.erasing_marks'));
+end $$;
+
+-- Returns all the objects, arrays and scalars in something stored, also those of a string that is JSON itself.
+create or replace function rowbell.stored_parts(stored jsonb) returns setof jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  part   jsonb;
+  nested jsonb;
+begin
+  -- A loop over the query would open a cursor, whose parameters auto_explain prints.
+  foreach part in array array(select jsonb_path_query(stored, 'strict $.**')) loop
+    nested := case when jsonb_typeof(part) = 'string' and part #>> '{}' ~ '^\s*[[{]\s*["[{]'
+                   then rowbell.json_or_null(part #>> '{}') end;
+    if nested is null then
+      return next part;
+    else
+      return query select rowbell.stored_parts(nested);
+    end if;
+  end loop;
+end $$;
+
+-- True if some strings of an object make up a name, as its first and its last name do. Each is used only once.
+create or replace function rowbell.object_spells(object jsonb, name text) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  words constant text := replace(name || ' ', ', ', ' ');
+begin
+  return exists (
+    with recursive spelled (rest, unused) as (
+      select words, array(select piece from jsonb_each(object) m
+                           cross join concat(rowbell.text_folded(m.value #>> '{}'), ' ') as piece
+                           where jsonb_typeof(m.value) = 'string' and strpos(words, piece) > 0)
+      union
+      select substr(s.rest, length(piece) + 1), s.unused[:place - 1] || s.unused[place + 1:]
+        from spelled s cross join unnest(s.unused) as piece cross join array_position(s.unused, piece) as place
+       where s.rest ^@ piece)
+    select from spelled s where s.rest = '');
+end $$;
+
+-- True if the values in something stored have this folded text. The names of its members do not count.
+create or replace function rowbell.values_have_text(stored jsonb, words text) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  pattern constant text := rowbell.words_pattern(words);
+begin
+  return exists (
+    select from rowbell.stored_parts(stored) as part
+     where case when jsonb_typeof(part) in ('string', 'number')
+                  then rowbell.text_folded(part #>> '{}') collate "C" ~ pattern
+                when jsonb_typeof(part) = 'object' and strpos(words, ' ') > 0
+                  then rowbell.object_spells(part, words) end);
+end $$;
+
+-- Returns the numbers of the held texts that something stored has, or NULL if they do not suffice to select it.
+create or replace function rowbell.erased_texts_in(stored jsonb) returns int[]
+language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+declare
+  texts   constant text[] := rowbell.erased_texts();
+  printed constant text := rowbell.text_folded(stored::text);
+  word    text;
+  numbers int[];
+  present text[];
+begin
+  <<each_text>>
+  for nth in 1 .. cardinality(texts) loop
+    -- Most events lack a word even in print, which is much faster to find out.
+    foreach word in array string_to_array(replace(texts[nth], ',', ' '), ' ') loop
+      continue each_text when strpos(printed, word) = 0;
+    end loop;
+    if rowbell.values_have_text(stored, texts[nth]) then
+      numbers := numbers || nth;
+      present := present || texts[nth];
+    end if;
+  end loop;
+  return case when numbers is null then null when rowbell.texts_suffice(present) then numbers end;
+end $$;
+
+-- True if the held texts select something stored.
+create or replace function rowbell.has_erased_text(stored jsonb) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.erased_texts_in(stored) is not null;
+end $$;
+
+-- Returns what is searched of an event, with each side of a row as an object. Its subject stays after an erasure, but
+-- tells whose the values are. Of an object event, it takes the cut members, and the document without its lists
+-- of names (values/event_documents.sql).
+create or replace function rowbell.event_contents(event rowbell.events) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return jsonb_build_array(
+    event.subject, event.last_error, case when rowbell.event_kind(event) = 'domain' then event.data end, array(
+      select jsonb_build_array(coalesce(rowbell.json_or_null(v.context), to_jsonb(v.context)), case
+               when v.columns is null then jsonb_build_array(v.new[1] - '{changed,omitted}'::text[], v.new[4])
+               else (select jsonb_build_array(jsonb_object_agg(c.name, c.old), jsonb_object_agg(c.name, c.new))
+                       from unnest(rowbell.values_names(v), rowbell.values_old(v.old, v.new, v.unchanged), v.new)
+                            as c (name, old, new)) end)
+        from rowbell.event_values v where v.event_seq = event.seq));
 end $$;
 
 -- Returns what tells the held texts from those of another erasure, or NULL for an erasure without a text.

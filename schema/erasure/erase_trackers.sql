@@ -139,7 +139,7 @@ begin
   last_key := case when tracker.id = erasure.after_copy[1]::int then erasure.after_copy[2] end;
   select array_agg(c.key) filter (
            where case when (erasure.scope is null or rowbell.scope_tenant(c.scope) = erasure.scope)
-                           and (c.key <> tracker.key) is not true then rowbell.has_erased_text(c.object::text) end),
+                           and (c.key <> tracker.key) is not true then rowbell.has_erased_text(c.object) end),
          case when count(*) = most_read then max(c.key) end
     into keys, last_key
     from (select * from rowbell.tracked_copies k
@@ -161,7 +161,7 @@ begin
   if 'confirm' <> all (erasure.phases) then
     perform from rowbell.trackers t where t.subscription_id = tracker.id for no key update;
     delete from rowbell.tracked_copies c
-     where c.subscription_id = tracker.id and c.key = any (keys) and rowbell.has_erased_text(c.object::text);
+     where c.subscription_id = tracker.id and c.key = any (keys) and rowbell.has_erased_text(c.object);
   end if;
   return erasure;
 end $$;

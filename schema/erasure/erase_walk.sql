@@ -33,7 +33,8 @@ begin
      where case when (erasure.scope is null or l.tenant in (erasure.scope, '*'))
                      and (erasure.subject is null or l.subject in (erasure.subject, erasure.row_subject))
                 then not erasure.has_text
-                     or (select rowbell.event_has_erased_text(e) from rowbell.events e where e.seq = l.seq) end
+                     or (select rowbell.has_erased_text(rowbell.event_contents(e))
+                           from rowbell.events e where e.seq = l.seq) end
      limit most)
   select array(select n.seq from named n where not n.is_unscoped), array(select n.seq from named n where n.is_unscoped),
          coalesce((select min(n.seq) from named n having count(*) = most),
@@ -106,23 +107,29 @@ end $$;
 create or replace function rowbell.erase_count(erasure rowbell.erasure) returns rowbell.erasure
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  step  constant record := rowbell.erasure_next_events(erasure, 0, 2000);
-  texts constant int := cardinality(rowbell.erased_patterns());
+  step    constant record := rowbell.erasure_next_events(erasure, 0, 2000);
+  texts   constant int := case when erasure.has_text then cardinality(rowbell.erased_texts()) end;
+  matches int[];
+  unfound int[];
 begin
+  if erasure.has_text then
+    erasure := rowbell.erasure_noting_names(erasure, coalesce(step.reached, 0), step.seqs);
+    matches := array(select unnest(rowbell.erased_texts_in(rowbell.event_contents(e)))
+                       from rowbell.events e where e.seq = any (step.seqs));
+    erasure.text_events := array(
+      select coalesce(erasure.text_events[nth], 0) + cardinality(array_positions(matches, nth))
+        from generate_series(1, texts) as nth);
+    unfound := case when texts > 1 then array_positions(erasure.text_events, 0) end;
+  end if;
   erasure := rowbell.erasure_noting_unscoped(rowbell.erasure_counted(erasure, step.seqs), step.unscoped);
   erasure.has_events := erasure.has_events or step.has_events;
   erasure.lowest_seq := least(erasure.lowest_seq, step.seqs[1]);
   erasure.before_seq := step.reached;
-  erasure.unfound := array(
-    select nth from generate_series(1, case when texts > 1 then texts end) as nth
-     where case when (nth = any (erasure.unfound)) is not false then not exists (
-             select from rowbell.events e where e.seq = any (step.seqs) and rowbell.event_has_erased_text(e, nth)) end);
   if step.reached is not null then
     return erasure;
-  elsif erasure.has_events is not true or erasure.unfound <> '{}' then
+  elsif erasure.has_events is not true or unfound <> '{}' then
     raise warning 'rowbell.erase_events: no stored event has %. Check the spelling%',
-      concat_ws(' and ', case when texts > 1 then
-                                format('text %s of the %s', array_to_string(erasure.unfound, ' or '), texts)
+      concat_ws(' and ', case when texts > 1 then format('text %s of the %s', array_to_string(unfound, ' or '), texts)
                               when erasure.has_text then 'this text' end,
                 'the subject ' || quote_literal(erasure.subject), 'the scope ' || quote_literal(erasure.scope)),
       case when erasure.has_text then '' else ' with rowbell event list' end;
@@ -154,7 +161,6 @@ begin
     delete from rowbell.event_values v where v.event_seq = any (step.seqs);
     insert into rowbell.erased_events (event_seq) select unnest(step.seqs) on conflict do nothing;
   end if;
-  perform rowbell.erase_builders_values(step.unscoped);
   erasure.before_seq := step.reached;
   return case when step.reached is null then rowbell.erasure_next_phase(erasure) else erasure end;
 end $$;

@@ -64,12 +64,18 @@ async function storedPeople(shop) {
 const incomplete = shop => shop.values('admin', `select subject from rowbell.doctor() where problem = 'erasure is incomplete'`);
 
 // After the upgrade, before anything is repaired. A new webhook then asks for all past notices.
-export async function continueErasures(shop) {
+// Schema 73 hashed another form of the texts, so a repeat cannot be told from a new erasure.
+export async function continueErasures(shop, knowsItsTexts) {
   assert.deepEqual([await storedPeople(shop), await incomplete(shop)], [['kept', 'interrupted'], ['scope initrode']]);
   assert.match((await shop.run('admin', ['rowbell', 'doctor'])).output,
     /erasure is incomplete.*rowbell event erase --scope initrode --text-file/s);
   assert.deepEqual([(await eraseText(shop, 'by_text')).events, await incomplete(shop)], [0, ['scope initrode']]);
-  assert.deepEqual([(await eraseText(shop, 'interrupted')).events, await incomplete(shop)], [2, []]);
+  assert.equal((await eraseText(shop, 'interrupted')).events, 2);
+  if (!knowsItsTexts) {   // the step of the changelog
+    assert.deepEqual(await incomplete(shop), ['scope initrode']);
+    await shop.sql('admin', 'delete from rowbell.erasures');
+  }
+  assert.deepEqual(await incomplete(shop), []);
 
   await addWebhook(shop, 'latecomer', shop.receiver);
   const { erased } = JSON.parse(await shop.rowbell('admin', 'subscription replay latecomer --since 2000-01-01T00:00Z --json'));

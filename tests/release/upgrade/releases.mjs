@@ -21,7 +21,7 @@ export const releaseOf = schema => RELEASES.find(release => release.schema === s
 // The schema versions that introduced something that these tests use.
 export const SINCE = {
   owners: 11, capture: 16, workers: 17, subscopes: 19, features: 35, customers: 41,
-  endpoints: 48, objects: 58, guards: 58, tracking: 68, bodies: 73, erasures: 73,
+  endpoints: 48, objects: 58, guards: 58, tracking: 68, bodies: 73, erasures: 73, foldedTexts: 74,
 };
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));

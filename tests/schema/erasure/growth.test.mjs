@@ -8,6 +8,7 @@ const ERASURES = {
   text: `'acme', null, true, has_text => true`,
   scope: `'acme', null, true`,
 };
+const TEXT = { lines: 'MARK-ann', letters: 'a-z0-9', marks: '\u0300', fold_from: '', fold_to: '' };
 
 // Makes a history with objects, values without a scope, and a backlog for one row and for many. Returns the cost of each erasure.
 async function costs(t, rounds) {
@@ -37,7 +38,7 @@ async function costs(t, rounds) {
     const cost = found[name] = { buffers: 0, largestStep: 0, stateBytes: 0 };
     await shop.sql(`drop table if exists state; create temp table state as select rowbell.erasure_new(${given}) as erasure`);
     while ((await shop.column('select (erasure).phases[1] from state'))[0]) {
-      await shop.sql(`begin; select rowbell.erasure_hold('MARK-ann')`);
+      await shop.sql(`begin; select rowbell.erasure_hold('${JSON.stringify(TEXT)}')`);
       const [[{ Plan: plan }]] = await shop.column('explain (analyze, buffers, format json) update state set erasure = rowbell.erase_step(erasure)');
       await writer(`begin; update users set logins = 0 where id = 1; update comments set stars = 1 where id = 0; update orders set email = '';
         select rowbell.record('mail.sent', 'users/1', '{}', 'acme'); rollback`);

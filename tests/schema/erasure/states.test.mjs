@@ -112,3 +112,40 @@ test('a recorded event is a last state only if a worker gets the objects of its 
   await write(`select rowbell.record('mail.sent', 'users/42', '{}', 'acme')`);
   assert.deepEqual(stale(), []);
 });
+
+// Parcels join an address of their tenant, and a courier of all tenants.
+const PARCELS = `create table homes (id int primary key, tenant text, street text, city text);
+  create table parcels (id int primary key, tenant text, note text, user_id int references users, home_id int references homes, courier_id int references couriers);
+  create index on parcels (user_id); create index on parcels (home_id); create index on parcels (courier_id)`;
+const PARCELS_FILE = PEOPLE_FILE.replace('types:', `  homes: {scope: tenant, include: [city], context: true}
+  parcels: {scope: tenant}
+types:
+  parcel.changed: {from: parcels, track: true, columns: [id], join: [users.email, homes.street, homes.city, couriers.name]}
+  parcel.saved: {webhook: true, from: parcels, columns: [note], join: [users.email]}`);
+
+for (const [sort, erase] of Object.entries({
+  subject: shop => shop.erase(...ANN),
+  text: shop => shop.eraseText('MARK-ann', '--all-scopes'),
+})) {
+  test(`the erasure of a ${sort} drops the values that only builders needed, but not those of an object that is yet to be built`, async t => {
+    const { shop, stop, write } = await openPeople(t);
+    await shop.sql(PARCELS);
+    shop.apply(PARCELS_FILE);
+    await shop.settled();
+    await write(`set local rowbell.context = '{"by": "MARK-context"}'; insert into users values (42, 'acme', 'MARK-ann'); insert into couriers values (1, 'MARK-courier');
+      insert into homes values (1, 'acme', 'MARK-street', 'MARK-city'), (2, 'next', 'MARK-next', null); insert into parcels values (1, 'acme', 'MARK-note', 42, 1, 1)`);
+    await write(`update users set email = 'forgotten'`);
+    await stop();
+    await shop.sql(`insert into parcels values (2, 'acme', 'MARK-unbuilt')`);
+    shop.sh('rowbell-relay --once; rowbell-relay --once');
+    const captured = () => shop.column(`select distinct (regexp_matches(v::text, 'MARK-\\w+', 'g'))[1] from rowbell.event_values v
+      join rowbell.events e on e.seq = v.event_seq where e.op is not null order by 1`);
+    assert.deepEqual(await captured(), ['ann', 'city', 'context', 'courier', 'next', 'note', 'street', 'unbuilt'].map(mark => `MARK-${mark}`));
+    assert.deepEqual(namesOf(erase(shop)).unbuilt, ['parcels/2']);
+    assert.deepEqual(await captured(), ['city', 'context', 'next', 'unbuilt'].map(mark => `MARK-${mark}`));
+    await shop.addWebhook('crm', 'parcel.saved');
+    shop.start();
+    await shop.settled();
+    assert.match(shop.requests[0].body, /MARK-unbuilt/);
+  });
+}

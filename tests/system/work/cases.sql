@@ -208,6 +208,7 @@ create view cases (statement, work, reads, arguments) as values
   ('cli/sql/index_verify_repair.sql', 40, 300, $$'search', 'posts', seqs(2)$$),
   ('cli/sql/erase_step.sql', 1, 45000 + subscriptions(), erasure_at('count', '1')),
   ('cli/sql/erase_step.sql', 400, 45000, erasure_at('events', '1')),
+  ('cli/sql/erase_step.sql', 1, 12000 + subscriptions(), erasure_at('captured', '1')),
   ('cli/sql/erase_step.sql', 1, 12000 + subscriptions(), erasure_at('answers', '1')),
   ('cli/sql/timer_find.sql', 1, 20, $$'1', 'one', null$$),
   ('cli/sql/tenant_timers.sql', 1, 2100 + dead(), $$'one'$$),

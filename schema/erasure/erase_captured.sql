@@ -1,11 +1,12 @@
--- The events of children, of shared rows and of roots with a parent's scope have no scope, so no erasure of a tenant
--- selects them. But most of their values were captured only for a builder. Once that has done its job, nobody can get
--- them any more, so an erasure drops them, whoever's they are.
+-- An erasure does not select every event with its person's values. Those of children and of shared rows have no scope,
+-- and a joined row need not have the subject or the text. But most such values were captured only for a builder. Once
+-- that has done its job, nobody can get them any more, so each erasure drops them, whoever's they are.
 
--- Returns what someone other than a builder can get of the values of an event without a scope: what a subscription
--- reads, and what the table includes although no type needs it.
+-- Returns what someone other than a builder can get of the values of an event: what a subscription reads, and what the
+-- table includes although no type needs it. An event with a scope also keeps its context, and all that the table
+-- includes in writing: its tenant may yet subscribe to them.
 create or replace function rowbell.values_wanted(
-  event_type int, stored rowbell.event_values, out places int[], out has_context boolean)
+  event_type int, has_scope boolean, stored rowbell.event_values, out places int[], out has_context boolean)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   publication constant rowbell.published := (
@@ -13,19 +14,20 @@ declare
   types       constant rowbell.object_types[] := array(
     select o from rowbell.built_types() o where publication.name = any (rowbell.object_tables(o)));
   readers     constant rowbell.subscriptions[] := array(
-    select s from rowbell.routes_matching(event_type, null) r
+    select s from rowbell.routes_matching(event_type, case when has_scope then '*' end) r
       join rowbell.subscriptions s on s.id = r.subscription_id where s.kind || '' not in ('index', 'sse'));
   names       constant text[] := array(
     (select unnest((rowbell.published_written(publication)).include::text[])
      except
-     select n.name from unnest(types) o cross join rowbell.object_needs(o, publication) n where n.need <> 'watch')
+     select n.name from unnest(types) o cross join rowbell.object_needs(o, publication) n
+      where n.need <> 'watch' and not has_scope)
     union
     select unnest(rowbell.call_texts(s.settings, 'include') || s.condition_columns) from unnest(readers) s);
 begin
   places := case when array_position(names, null) is null   -- NULL stands for a whole side
                  then array(select f.place from rowbell.values_find(stored, names) f where f.place is not null)
                  else array(select generate_subscripts(rowbell.values_names(stored), 1)) end;
-  has_context := cardinality(types) = 0 or exists (
+  has_context := has_scope or cardinality(types) = 0 or exists (
     select from unnest(readers) s
      where s.settings @> '{"context": true}' or rowbell.condition_may_read_values(s.condition));
 end $$;
@@ -60,16 +62,18 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
     with captured as materialized (
-      select e.*, v.stored, row(e.type_id, (v.stored).published_id, (v.stored).columns)::text as label
+      select e.*, v.stored, has_scope,
+             row(e.type_id, has_scope, (v.stored).published_id, (v.stored).columns)::text as label
         from rowbell.events e cross join lateral (
           select x from rowbell.event_values x
            where x.event_seq = e.seq and x.subscription_id = 0 offset 0) as v (stored)
-       where e.seq = any (seqs) and rowbell.event_kind(e) <> 'domain' and rowbell.scope_tenant(e.scope) is null),
+       cross join cast(rowbell.scope_tenant(e.scope) is not null as boolean) as has_scope
+       where e.seq = any (seqs) and rowbell.event_kind(e) <> 'domain'),
     -- Values with the same label share their fate, so one of them is asked.
     wanted as materialized (
       select array_agg(w.places::text) as places, array_agg(w.has_context) as contexts, array_agg(l.label) as labels
         from (select distinct on (c.label) c.* from captured c order by c.label) l
-       cross join rowbell.values_wanted(l.type_id, l.stored) w)
+       cross join rowbell.values_wanted(l.type_id, l.has_scope, l.stored) w)
     select c.seq, c.subject, r.reduced,
            c.fanned_out_at is not null
            and (select s.fanned_out_at is null from rowbell.events s where s.seq = c.fanout_via[1]) is not true
@@ -82,16 +86,50 @@ begin
      where r.reduced *<> c.stored;
 end $$;
 
--- Drops the values of these events that only builders needed.
-create or replace function rowbell.erase_builders_values(seqs bigint[]) returns void
+-- Adds these subjects to those whose values a job still needs.
+create or replace function rowbell.erasure_noting_unbuilt(erasure rowbell.erasure, subjects text[])
+returns rowbell.erasure
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  most_named constant int := 20;
+begin
+  erasure.unbuilt := array(select distinct unnest(erasure.unbuilt || subjects) order by 1 limit most_named);
+  return erasure;
+end $$;
+
+-- Drops the values that only builders needed from some events: those without a scope, and those of the tenants that
+-- the erasure names or has found. A subject's erasure reads no event if there is no sign of an object type.
+create or replace function rowbell.erase_builders_values(erasure rowbell.erasure) returns rowbell.erasure
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  kept rowbell.event_values;
+  most_read constant int := 1000;
+  tenants   constant text[] := array_remove(
+    erasure.scope || array(select distinct k::jsonb ->> 1 from jsonb_object_keys(erasure.groups) as k), null);
+  seqs      bigint[];
+  captured  record;
+  unbuilt   text[];
 begin
-  foreach kept in array array(select b.reduced from rowbell.builders_values(seqs) b where b.is_built) loop
-    update rowbell.event_values v set old = kept.old, new = kept.new, unchanged = kept.unchanged, context = kept.context
-     where v.event_seq = kept.event_seq and v.subscription_id = 0;
+  if erasure.subject is not null and not exists (select from rowbell.built_types())
+     and not exists (select from rowbell.source_notes) then
+    return rowbell.erasure_next_phase(erasure);
+  end if;
+  select array_agg(l.seq)
+           filter (where rowbell.scope_tenant(l.scope) is null or rowbell.scope_tenant(l.scope) = any (tenants)),
+         case when count(*) = most_read then min(l.seq) end
+    into seqs, erasure.before_seq
+    from (select e.seq, e.scope from rowbell.events e where e.seq < coalesce(erasure.before_seq, 9223372036854775807)
+           order by e.seq desc limit most_read) l;
+  for captured in select b.subject, b.is_built, (b.reduced).* from rowbell.builders_values(seqs) b loop
+    if captured.is_built then
+      update rowbell.event_values v
+         set old = captured.old, new = captured.new, unchanged = captured.unchanged, context = captured.context
+       where v.event_seq = captured.event_seq and v.subscription_id = 0;
+    else
+      unbuilt := unbuilt || captured.subject;
+    end if;
   end loop;
+  erasure := rowbell.erasure_noting_unbuilt(erasure, unbuilt);
+  return case when erasure.before_seq is null then rowbell.erasure_next_phase(erasure) else erasure end;
 end $$;
 
 -- Names the values that these events keep: `lines.sku` for a column, `lines (context)`, the type of a recorded or an
@@ -129,15 +167,12 @@ create or replace function rowbell.erasure_noting_unscoped(erasure rowbell.erasu
 returns rowbell.erasure
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  most_named constant int := 20;
-  builders   record;
+  builders record;
 begin
   select array_agg(b.reduced) filter (where b.is_built) as reduced,
-         array_agg(b.subject) filter (where not b.is_built) as unbuilt, min(b.seq) as lowest
+         array_agg(b.subject) filter (where not b.is_built) as unbuilt
     into builders from rowbell.builders_values(seqs) b;
   erasure.unscoped := array(
     select unnest(erasure.unscoped) union select rowbell.stored_value_names(seqs, builders.reduced) order by 1);
-  erasure.unbuilt := array(select distinct unnest(erasure.unbuilt || builders.unbuilt) order by 1 limit most_named);
-  erasure.lowest_seq := least(erasure.lowest_seq, builders.lowest);
-  return erasure;
+  return rowbell.erasure_noting_unbuilt(erasure, builders.unbuilt);
 end $$;

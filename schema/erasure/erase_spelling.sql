@@ -1,0 +1,75 @@
+-- Brings a held text and a stored string into one spelling, so that they can be compared (erase_text.sql).
+
+-- Returns the character that an escape of JSON, a URL or HTML stands for, or the escape if it is not valid.
+create or replace function rowbell.escape_decoded(escaped text) returns text
+language plpgsql immutable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare
+  entities constant jsonb := '{"amp": "&", "lt": "<", "gt": ">", "quot": "\"", "apos": "''", "nbsp": " "}'::jsonb;
+begin
+  return case when escaped ^@ '%' then convert_from(decode(replace(escaped, '%', ''), 'hex'), 'UTF8')
+              when escaped ^@ '\' then concat('"', regexp_replace(escaped, '\\+', '\\', 'g'), '"')::jsonb #>> '{}'
+              when escaped ~ '^&#[xX]' then chr(('x' || lpad(btrim(escaped, '&#xX;'), 8, '0'))::bit(32)::int)
+              when escaped ^@ '&#' then chr(btrim(escaped, '&#;')::int)
+              else entities ->> btrim(escaped, '&;') end;
+exception when data_exception or program_limit_exceeded then
+  return escaped;
+end $$;
+
+-- Decodes the escapes in a string, also those that were escaped again. \n and its like stay, because they are as
+-- likely in a path such as C:\nancy.
+create or replace function rowbell.text_decoded(string text) returns text
+language plpgsql immutable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare
+  most_layers constant int := 3;
+  escapes     constant text collate "C" :=
+    '%[0-7][[:xdigit:]]|%[c-dC-D].%[89abAB].|%[eE].(?:%[89abAB].){2}|%[fF].(?:%[89abAB].){3}'
+    '|\\+(?:["/]|u[[:xdigit:]]{4}|u[dD][89abAB]..\\+u[dD][c-fC-F]..)'
+    '|&(?:#[0-9]{1,7}|#[xX][[:xdigit:]]{1,6}|amp|lt|gt|quot|apos|nbsp);';
+  decoded     text collate "C" := string;
+begin
+  for layer in 1 .. most_layers loop
+    exit when decoded !~ escapes;
+    decoded := (select string_agg(concat(p.plain, rowbell.escape_decoded(p.escaped[1])), '' order by p.nth)
+                  from rows from (regexp_split_to_table(decoded, escapes), regexp_matches(decoded, escapes, 'g'))
+                       with ordinality as p (plain, escaped, nth));
+  end loop;
+  return regexp_replace(decoded, '\\\\+', '\\', 'g');
+end $$;
+
+-- Returns a string decoded, in one case and one normal form, and with single spaces. Outside ASCII, it folds only the
+-- letters of the held texts. Two foldings change the length: the sharp s, and the Turkish capital I with its dot.
+create or replace function rowbell.text_folded(string text) returns text
+language plpgsql stable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare
+  folded text collate "C" := rowbell.text_decoded(string);
+begin
+  if octet_length(folded) > length(folded) then
+    folded := translate(lower(normalize(folded, nfd)),
+                        current_setting('rowbell.erasing_from'), current_setting('rowbell.erasing_to'));
+    folded := normalize(replace(regexp_replace(folded, '[\u00df\u1e9e]', 'ss', 'g'), U&'i\0307', 'i'), nfc);
+  end if;
+  return btrim(regexp_replace(lower(folded), '\s\s+|[\t-\r]', ' ', 'g'));
+end $$;
+
+-- Returns a regular expression for a folded text as whole words. A mark, such as an accent, belongs to the character
+-- before it. An address also goes on behind a joint: ann@x is neither jo.ann@x nor ann@x.org. The apostrophe is one,
+-- as in o'neil@x, unless a second one closes it.
+create or replace function rowbell.words_pattern(words text) returns text
+language plpgsql stable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare
+  marks      constant text := current_setting('rowbell.erasing_marks');
+  letters    constant text := current_setting('rowbell.erasing_letters');
+  is_address constant boolean := strpos(words, '@') > 0;
+  literal    constant text :=
+    replace(regexp_replace(words collate "C", '[[:punct:]]', '\\\&', 'g'), ' ', '(?:[ +]|\\[nrt])+');
+begin
+  return concat(
+    case when words collate "C" ~ format('^[%s]', letters) then format(
+      case when is_address then '(?:(?:^|[^%1$s%2$s])[%2$s]*[.+''-]|^|[^%1$s%2$s.+''-][%2$s]*|\\[bfnrt])'
+           else '(?:^|[^%1$s%2$s][%2$s]*|\\[bfnrt])' end, letters, marks) end,
+    literal,
+    case when words collate "C" ~ format('[%s][%s]*$', letters, marks) then format(
+      case when is_address then '(?:$|[^%1$s%2$s.-]|[.-](?:$|[^%1$s]))' else '(?:$|[^%1$s%2$s])' end,
+      letters, marks) end,
+    case when is_address then format('|''%s''', literal) end);
+end $$;
