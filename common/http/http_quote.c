@@ -2,18 +2,28 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
-enum { ESCAPE_MOST_BYTES = 6 };
+// For each character of a secret, on average: the few longer names stand between plain letters.
+enum { ESCAPE_MOST_BYTES = sizeof "&#x002B;" - 1 };
+
+// Each is a character and its escape: the plus of a form, and all names that HTML has for ASCII.
+// clang-format off
+static const char *const named_escapes[] = {
+    " +", "\t&Tab;", "!&excl;", "\"&quot;", "#&num;", "$&dollar;", "%&percnt;", "&&amp;", "'&apos;", "(&lpar;",
+    ")&rpar;", "*&ast;", "*&midast;", "+&plus;", ",&comma;", ".&period;", "/&sol;", ":&colon;", ";&semi;", "<&lt;",
+    "=&equals;", ">&gt;", "?&quest;", "@&commat;", "[&lbrack;", "[&lsqb;", "\\&bsol;", "]&rbrack;", "]&rsqb;", "^&Hat;",
+    "_&lowbar;", "_&UnderBar;", "`&grave;", "`&DiacriticalGrave;", "{&lbrace;", "{&lcub;", "|&vert;", "|&verbar;",
+    "|&VerticalLine;", "}&rbrace;", "}&rcub;",
+};
+// clang-format on
 
 // Returns the length of an escape of this character at the start of the text, or 0. A backslash is already skipped.
 static size_t escape_length(const char *text, char character) {
-    static const struct {
-        char character;
-        const char *escape;
-    } names[] = {{'&', "&amp;"}, {'<', "&lt;"}, {'>', "&gt;"}, {'"', "&quot;"}, {'\'', "&apos;"}, {' ', "+"}};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (names[i].character == character && strncmp(text, names[i].escape, strlen(names[i].escape)) == 0) {
-            return strlen(names[i].escape);
+    for (size_t i = 0; i < sizeof named_escapes / sizeof *named_escapes; i++) {
+        const char *escape = named_escapes[i] + 1;
+        if (named_escapes[i][0] == character && strncasecmp(text, escape, strlen(escape)) == 0) {
+            return strlen(escape);
         }
     }
     unsigned code = 0;
@@ -21,7 +31,7 @@ static size_t escape_length(const char *text, char character) {
     if (*text == '%' || *text == 'u') {
         sscanf(text, *text == '%' ? "%%%2x%n" : "u00%2x%n", &code, &length);
     } else if (text[0] == '&' && text[1] == '#') {
-        sscanf(text, text[2] == 'x' ? "&#x%2x;%n" : "&#%3u;%n", &code, &length);
+        sscanf(text, tolower((unsigned char)text[2]) == 'x' ? "&#%*c%8x;%n" : "&#%8u;%n", &code, &length);
     }
     return code == (unsigned char)character ? (size_t)length : 0;
 }
