@@ -264,6 +264,8 @@ static void end_job(struct lane *lane, struct job *job, const struct attempt_out
 // The outcome of a batch does not say which event has caused it, so it never poisons or cancels a job. The jobs are
 // given back instead, and come again in batches of half the size, under new leases and the usual limits.
 //
+// A declined batch is split too, unless the answer asks for a delay.
+//
 // A fault that one event may have caused must not make the others wait for their retries either. The first such fault
 // is recorded, and the jobs come again at once. Any later one splits their batch. The receiver's health counts each of
 // these requests, so one that is down is soon only probed.
@@ -272,7 +274,8 @@ static void end_batch(struct lane *lane, struct job *first, struct attempt_outco
         outcome.verdict = VERDICT_RETRY; // the jobs are held
     }
     int count = 0;
-    bool splits = false, repeats = !outcome.disable_subscription && health_may_blame_event(&outcome);
+    bool splits = outcome.is_declined && outcome.after_ms == 0;
+    bool repeats = !outcome.disable_subscription && health_may_blame_event(&outcome);
     for (const struct job *job = first; job; job = job_next_in_batch(job)) {
         splits = splits || (is_result(&outcome) && job_would_give_up(job, &outcome));
         splits = splits || (repeats && job->end.attempt > 1);
@@ -313,6 +316,9 @@ void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcom
     }
     if (is_result(outcome)) {
         queue_learn(job->queue, outcome, lane->now_ms, random_next(lane->options.random));
+    }
+    if (outcome->is_declined && job->end.attempt == 1) {
+        health_declined(&job->queue->health);
     }
     if (outcome->verdict == VERDICT_DELIVERED) {
         batcher_delivered(&job->queue->batcher, job->batch_epoch);

@@ -14,6 +14,10 @@ int health_concurrency(const struct health *health) {
     return health->state == HEALTH_WELL ? (int)health->concurrency : 1;
 }
 
+bool health_accepts_nothing(const struct health *health) {
+    return health->declined == HEALTH_DECLINED;
+}
+
 int health_allows(const struct health *health, uint64_t now_ms) {
     return health->state == HEALTH_WELL ? ramp_allows(&health->ramp, now_ms) : now_ms >= health->probe_ms;
 }
@@ -36,6 +40,10 @@ void health_probe_now(struct health *health, uint64_t now_ms) {
 
 void health_split(struct health *health) {
     health->was_split = health->state == HEALTH_WELL;
+}
+
+void health_declined(struct health *health) {
+    health->declined = MIN(health->declined + 1, HEALTH_DECLINED);
 }
 
 bool health_may_blame_event(const struct attempt_outcome *outcome) {
@@ -90,7 +98,9 @@ void health_learn(struct health *health, const struct attempt_outcome *outcome, 
         on_fault(health, outcome, now_ms, unit);
         return;
     }
-    if (outcome->verdict != VERDICT_DELIVERED && outcome->class != CLASS_HTTP_4XX && outcome->class != CLASS_ABORTED) {
+    if (outcome->verdict == VERDICT_DELIVERED) {
+        health->declined = 0;
+    } else if (!outcome->is_declined && outcome->class != CLASS_HTTP_4XX && outcome->class != CLASS_ABORTED) {
         return; // no request reached the receiver
     }
     health->faults = 0;

@@ -7,6 +7,10 @@
 // FAILING: one probe at a time, 500 ms apart at first; the wait doubles up to 30 s.
 // Slow start: a concurrency of one, and a ramp (rate_limit.h) that spreads the backlog over ten seconds.
 //
+// A declined event (3xx, 4xx) is no fault, or a few bad events would keep the good ones behind probes. After
+// HEALTH_DECLINED first attempts without a delivery, the receiver gets one request at a time, until it accepts one.
+// Retries do not count: those of bad events come due together.
+//
 // A search for the bad events of a batch causes faults too. So a delivery that follows a split, and thereby shows that
 // the receiver is up, excuses the next HEALTH_EXCUSES faults that an event may have caused.
 #pragma once
@@ -15,6 +19,7 @@
 #include <stdint.h>
 
 enum { HEALTH_FAULTS = 5, HEALTH_EXCUSES = 32, HEALTH_PROBE_FIRST_MS = 500, HEALTH_PROBE_MOST_MS = 30000 };
+enum { HEALTH_DECLINED = 100 };
 
 struct health {
     enum { HEALTH_WELL, HEALTH_FAILING, HEALTH_PROBING } state;
@@ -23,6 +28,7 @@ struct health {
     double concurrency;
     uint64_t shrink_ms; // the concurrency is not halved again before this: one overload hits all requests in flight
     int faults;         // in a row
+    int declined;       // first attempts since the last delivery, up to HEALTH_DECLINED
     bool was_split;     // a batch was, since the last delivery or outage
     int excuses;        // that are left
     uint64_t probe_ms, probe_wait_ms;
@@ -35,7 +41,9 @@ int health_allows(const struct health *health, uint64_t now_ms); // requests tha
 uint64_t health_next_ms(const struct health *health);            // when health_allows is above 0
 void health_sent(struct health *health, int count);
 void health_probe_now(struct health *health, uint64_t now_ms);
-void health_split(struct health *health); // a batch was split
+void health_split(struct health *health);                 // a batch was split
+void health_declined(struct health *health);              // a first attempt was declined
+bool health_accepts_nothing(const struct health *health); // then it gets one request at a time
 // True for a fault that one event of the request may have caused, as by an exception, a crash or an endless loop.
 bool health_may_blame_event(const struct attempt_outcome *outcome);
 // in_flight includes this attempt. unit is a random number, uniform in [0, 1).

@@ -61,6 +61,7 @@ struct attempt_outcome {
     uint64_t after_ms;         // with VERDICT_RETRY: what the receiver asked for (Retry-After), 0 if nothing
     bool unsent;               // no attempt is recorded: the claim is given back, and the queue waits after_ms
     bool is_refused;           // it failed on our side, before it tried the receiver, whose health stays as it is
+    bool is_declined;          // a 3xx or 4xx that is retried, and says nothing about the receiver's load
     bool disable_subscription; // the receiver said so (410, webhook-delivery: disable)
     bool pause_endpoint;       // 429 or 503 with Retry-After: after_ms holds for the whole endpoint
     bool of_destination;       // the broker works, and the failure concerns only this topic

@@ -11,17 +11,18 @@ static const struct status_rule {
     enum attempt_class class;
     bool disables;        // the receiver wants no more of them
     bool pauses_endpoint; // its Retry-After speaks for all jobs
+    bool declines;        // it may be about one event, or come from a proxy while the receiver is down
 } status_rules[] = {
-    {200, 299, VERDICT_DELIVERED, CLASS_DELIVERED, false, false},
-    {300, 399, VERDICT_REJECTED, CLASS_REJECTED, false, false}, // redirects are never followed
-    {408, 408, VERDICT_RETRY, CLASS_HTTP_4XX, false, false},
-    {410, 410, VERDICT_REJECTED, CLASS_HTTP_4XX, true, false},
-    {425, 425, VERDICT_RETRY, CLASS_HTTP_4XX, false, false},
-    {429, 429, VERDICT_RETRY, CLASS_HTTP_4XX, false, true},
-    {400, 499, VERDICT_REJECTED, CLASS_HTTP_4XX, false, false},
-    {503, 503, VERDICT_RETRY, CLASS_HTTP_5XX, false, true},
-    {500, 999, VERDICT_RETRY, CLASS_HTTP_5XX, false, false}, // 600 and above are undefined
-    {0, 199, VERDICT_RETRY, CLASS_CONNECT, false, false},    // no final answer
+    {200, 299, VERDICT_DELIVERED, CLASS_DELIVERED, false, false, false},
+    {300, 399, VERDICT_RETRY, CLASS_REJECTED, false, false, true}, // redirects are never followed
+    {408, 408, VERDICT_RETRY, CLASS_HTTP_4XX, false, false, false},
+    {410, 410, VERDICT_REJECTED, CLASS_HTTP_4XX, true, false, false},
+    {425, 425, VERDICT_RETRY, CLASS_HTTP_4XX, false, false, false},
+    {429, 429, VERDICT_RETRY, CLASS_HTTP_4XX, false, true, false},
+    {400, 499, VERDICT_RETRY, CLASS_HTTP_4XX, false, false, true},
+    {503, 503, VERDICT_RETRY, CLASS_HTTP_5XX, false, true, false},
+    {500, 999, VERDICT_RETRY, CLASS_HTTP_5XX, false, false, false}, // 600 and above are undefined
+    {0, 199, VERDICT_RETRY, CLASS_CONNECT, false, false, false},    // no final answer
 };
 
 static const struct failure_rule {
@@ -80,6 +81,7 @@ static void judge_status(struct attempt_outcome *outcome, const struct http_outc
         outcome->after_ms = 0;
         outcome->pause_endpoint = false;
     }
+    outcome->is_declined = rule->declines && outcome->verdict == VERDICT_RETRY && !outcome->disable_subscription;
 }
 
 // Other failures of a look-up, such as a timeout, may be those of the receiver's name servers.

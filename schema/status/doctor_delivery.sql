@@ -23,6 +23,17 @@ begin atomic
    where s.id = subscription;
 end;
 
+-- Whether a subscription's last error was a 401 or 403 for one of its newest undelivered jobs.
+create or replace function rowbell.refuses_credentials(subscription int, last_error text) returns boolean
+language sql stable strict set search_path = pg_catalog, pg_temp
+return exists (
+  select from (select w.event_seq from rowbell.jobs_waiting w
+                where w.subscription_id = subscription order by w.event_seq desc limit 10) j
+   -- offset 0: to plan a join, PostgreSQL would read the pruned end of the index.
+   cross join lateral (select * from rowbell.attempts_stored k
+                        where k.event_seq = j.event_seq and k.subscription_id = subscription offset 0) a
+   where a.error = last_error and a.status in (401, 403));
+
 -- Subscriptions whose jobs are not being delivered. The last columns are for rowbell.doctor_merged: the detail of equal findings
 -- is the sum of `jobs`, followed by `shared_detail`. of_customer is as in rowbell.trouble_rows.
 -- A webhook is tested first, so the remedy changes nothing while the cause remains. A broker is not: its address is usually private,
@@ -40,7 +51,10 @@ begin atomic
   select 'failing', 'subscription', b.name,
          format('%s; %s undelivered, next try at %s', b.outage, b.ready + b.waiting, date_trunc('second', b.next_try_at)),
          rowbell.remedy_of(test => b.test, command => array['job', 'requeue', '--subscription', b.name, '--state', 'waiting'],
-                           shared => array['job', 'requeue', '--subscription', '{names}', '--state', 'waiting'], mend => '{job,requeue,--state,waiting}'),
+                           shared => array['job', 'requeue', '--subscription', '{names}', '--state', 'waiting'], mend => '{job,requeue,--state,waiting}',
+                           variant => case when not b.of_customer and b.kind = 'webhook'
+                                            and rowbell.refuses_credentials(b.id, b.last_error)
+                                           then 'credentials' else '' end),
          b.ready + b.waiting, concat(' undelivered', ', last error: ' || b.last_error), b.of_customer
     from backlog b where b.next_try_at is not null
   union all
@@ -91,14 +105,8 @@ begin atomic
                            when c.class = 'egress_denied' then
                              (select case when s.customer is null then 'egress' else 'customer egress' end
                                 from rowbell.subscriptions s where s.id = b.id)
-                           when c.class = 'http_4xx' and b.last_error is not null and exists (
-                             select from (select w.event_seq from rowbell.jobs_waiting w
-                                           where w.subscription_id = b.id order by w.event_seq desc limit 10) j
-                              -- offset 0: to plan a join, PostgreSQL would read the pruned end of the index.
-                              cross join lateral (select * from rowbell.attempts_stored k
-                                                   where k.event_seq = j.event_seq and k.subscription_id = b.id
-                                                  offset 0) a
-                              where a.error = b.last_error and a.status in (401, 403)) then 'credentials'
+                           when c.class = 'http_4xx' and rowbell.refuses_credentials(b.id, b.last_error)
+                             then 'credentials'
                            when c.class in ('http_4xx', 'rejected') then 'rejected' else '' end),
          c.jobs::bigint, ': ' || c.class, b.of_customer
     from backlog b cross join jsonb_each_text(b.poisoned_by_class - 'condition') c(class, jobs)

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define REJECTS_400 ", \"statuses\": {\"400\": \"reject\"}"
+
 START_TEST(jobs_are_delivered_and_recorded) { // G4
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
@@ -63,12 +65,27 @@ START_TEST(a_failure_is_tried_again_with_the_same_id) {
 }
 END_TEST
 
+static const int passing_statuses[] = {404, 302, 400, 401, 413};
+
+START_TEST(a_3xx_or_4xx_is_tried_again) { // G4: a proxy answers so while its service is down
+    PGconn *conn = fresh();
+    struct receiver *receiver = receiver_start();
+    receiver_answer(receiver, passing_statuses[_i], NULL, 0);
+    queue(conn, webhook(conn, "w", receiver, ", \"retry\": [20, 3600000]"), 1);
+    start(webhook_only);
+    sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.jobs_waiting where state = 'waiting' and attempts = 2");
+    receiver_answer(receiver, 200, NULL, 0);
+    sql_run(conn, "select rowbell.retry_job('w', event_seq) from rowbell.jobs_waiting");
+    sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.attempts where class = 'delivered'");
+}
+END_TEST
+
 START_TEST(what_only_a_customer_can_mend_is_a_detail_in_the_log) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     receiver_answer(receiver, 400, NULL, 0);
-    int rejecting = webhook(conn, "rejecting", receiver, ", \"signature\": \"body\"");
-    int own = webhook(conn, "own", receiver, ""), unusable = webhook(conn, "unusable", receiver, "");
+    int rejecting = webhook(conn, "rejecting", receiver, ", \"signature\": \"body\"" REJECTS_400);
+    int own = webhook(conn, "own", receiver, REJECTS_400), unusable = webhook(conn, "unusable", receiver, "");
     // The host must mend the settings. The customer has chosen the blank in its secret.
     sql_run(conn, "update rowbell.subscriptions set customer = 'acme', secrets = '{\"plain:blank \"}' "
                   "where name in ('rejecting', 'unusable');"
@@ -113,11 +130,11 @@ START_TEST(the_last_failure_poisons) { // G4: never silently
 }
 END_TEST
 
-START_TEST(a_refusal_poisons_at_once_and_410_disables) {
+START_TEST(a_status_rule_poisons_at_once_and_410_disables) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     receiver_answer(receiver, 400, NULL, 0);
-    int subscription = webhook(conn, "w", receiver, ", \"max_in_flight\": 1");
+    int subscription = webhook(conn, "w", receiver, ", \"max_in_flight\": 1" REJECTS_400);
     queue(conn, subscription, 1);
     start(plain);
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.jobs_waiting where state = 'poisoned'");
@@ -174,10 +191,10 @@ START_TEST(alerts_are_events_that_never_alert_about_themselves) {
     snprintf(
         sql, sizeof sql,
         "select rowbell.add_webhook('alarm', '%s/alarm', '{rowbell.job.poisoned,rowbell.subscription.disabled}', null, "
-        "'{\"allow_http\": true}')",
+        "'{\"allow_http\": true" REJECTS_400 "}')",
         receiver_url(alarm));
     sql_run(conn, sql);
-    int subscription = webhook(conn, "w", receiver, "");
+    int subscription = webhook(conn, "w", receiver, REJECTS_400);
     queue(conn, subscription, 3);
     start(webhook_only);
     daemon_start("rowbell-relay", (const char *const[]){NULL});
@@ -205,9 +222,11 @@ void outcomes_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "outcomes", 60);
     tcase_add_test(tcase, jobs_are_delivered_and_recorded);
     tcase_add_test(tcase, a_failure_is_tried_again_with_the_same_id);
+    tcase_add_loop_test(tcase, a_3xx_or_4xx_is_tried_again, 0, 1);
+    add_long_loop_test(tcase, a_3xx_or_4xx_is_tried_again, 1, sizeof passing_statuses / sizeof *passing_statuses);
     tcase_add_test(tcase, the_last_failure_poisons);
     add_long_test(tcase, what_only_a_customer_can_mend_is_a_detail_in_the_log);
-    tcase_add_test(tcase, a_refusal_poisons_at_once_and_410_disables);
+    tcase_add_test(tcase, a_status_rule_poisons_at_once_and_410_disables);
     add_long_test(tcase, a_resend_never_reuses_a_number_nor_uses_up_a_retry);
     tcase_add_test(tcase, a_bad_subscription_poisons_only_its_own);
     tcase_add_test(tcase, alerts_are_events_that_never_alert_about_themselves);

@@ -27,7 +27,7 @@ test('docs/reference/events.md: each example is what a receiver gets', { timeout
     return [path === '/partner' && event.type === 'orders.create' ? 400 : 200];
   });
   sql(blocks('docs/reference/sql.md', 'sql')[0]);
-  sh(`rowbell subscription add webhook partner ${receiver.url}/partner --allow-http --type '*,rowbell.job.poisoned'
+  sh(`rowbell subscription add webhook partner ${receiver.url}/partner --allow-http --type '*,rowbell.job.poisoned' --status 400=reject
       rowbell subscription add webhook copy ${receiver.url}/copy --allow-http --type 'orders.*' --include status`);
   sql('grant select on orders to public');
 

@@ -67,7 +67,8 @@ test('the client reads the success and the errors of every route', async () => {
   receiver.answer = () => [400, 'no such order'];
   const host = `${portal.url}/api/v1`, calls = [];
   for (const [customer, defaults] of [['acme', {}], ['globex', { body: '{"sum": "{{data.new.total}}"}' }]]) {
-    const { token } = await link(customer, { types: ['orders.*', 'audit.*'], options: { defaults } });
+    const { token } = await link(customer, { types: ['orders.*', 'audit.*'],
+      options: { defaults: { ...defaults, statuses: { 400: 'reject' } } } });
     const endpoint = (await portal.request(token, 'POST', '/endpoints', { url: receiver.url, types: ['orders.*'] })).body.id;
     await sql('insert into orders (tenant) values ($1)', [customer]);
     const attempt = await until('an attempt', async () => (await portal.request(token, 'GET', `/endpoints/${endpoint}/attempts`)).body.data[0]?.id);

@@ -132,7 +132,8 @@ test('G4, G7: a month of healthy, slow, quiet, flapping and gone customers needs
   [receiver.url, { allow_http: true, expire_after_ms: 5 * 86400_000 },
     [...customers.keys()].filter(name => name.startsWith('healthy'))]);
   for (const [name, customer] of [...customers].filter(([, { kind }]) => kind !== 'healthy')) {
-    const { token } = await link(name, { include: [], options: { expire_after: '5 days' } });
+    const { token } = await link(name,
+      { include: [], options: { expire_after: '5 days', defaults: { statuses: { 400: 'reject' } } } });
     const { body } = await portal.request(token, 'POST', '/endpoints',
       { url: `${receiver.url}/${name}`, types: ['orders.*'] });
     customer.api = async (method, changes) =>

@@ -92,7 +92,7 @@ const postToken = (sender, token) =>
 
 test('a customer goes from the link to a mended endpoint', async () => {
   receiver.answer = ({ path }) => (path === '/right' ? [200, 'thanks'] : [404, MARKUP]);
-  await page.goto((await link('acme')).link);
+  await page.goto((await link('acme', { options: { defaults: { statuses: { 404: 'reject' } } } })).link);
   await sees('No endpoints yet');
   await click('Add endpoint');
   await fill('Endpoint URL', `${receiver.url}/wrong`);

@@ -24,7 +24,7 @@ async function call(operation, token, ids, { replica = portal, headers, changes 
 
 // A customer with one endpoint and one failed attempt.
 async function customerMake(name) {
-  const token = await tokenOf(name);
+  const token = await tokenOf(name, { options: { defaults: { statuses: { 400: 'reject' } } } });
   const endpoint = (await call(named('add_endpoint'), token)).body.id;
   await sql('insert into orders (tenant) values ($1)', [name]);
   const attempt = await until('an attempt', async () => (await call(named('list_attempts'), token, { endpoint })).body.data[0]?.id);

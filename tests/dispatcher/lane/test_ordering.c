@@ -122,7 +122,7 @@ START_TEST(a_poisoned_job_parks_its_subject_alone) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     receiver_answer(receiver, 400, NULL, 0);
-    int subscription = webhook(conn, "w", receiver, ", \"ordered\": true");
+    int subscription = webhook(conn, "w", receiver, ", \"ordered\": true, \"statuses\": {\"400\": \"reject\"}");
     static const char *bad[] = {"bad", "bad"}, *both[] = {"bad", "good"};
     record(conn, subscription, bad, 1);
     start(webhook_only);

@@ -171,7 +171,8 @@ test('nothing shows the path of a secret URL', async t => {
     return stdout + stderr;
   };
   s.sql(`create role support login password '${new URL(s.url).password}' in role rowbell_operator`);
-  const entry = { kind: 'webhook', types: ['ping'], scope: 'a', allow_http: true, secret_url: true, secret: '${S}' };
+  const entry = { kind: 'webhook', types: ['ping'], scope: 'a', allow_http: true, secret_url: true, secret: '${S}',
+    statuses: { 404: 'reject' } };
   const subscriptions = {
     variable: { ...entry, url: `\${HOOK:-${urlOf('default')}}` }, literal: { ...entry, url: urlOf('literal') },
     half: { ...entry, url: `\${ORIGIN:-${origin}}/half/${MARKER}` },
@@ -180,7 +181,7 @@ test('nothing shows the path of a secret URL', async t => {
     rowbell plan; rowbell plan --json; rowbell apply --json`);
   for (const name of ['typed', 'moved'])
     await run(`rowbell subscription add webhook ${name} '${urlOf(name)}' --type ping --scope a \
-      --allow-http --secret-url`);
+      --allow-http --secret-url --status 301=reject,404=reject`);
   await s.row(`select rowbell.set_subscription_customer('moved', 'a')`);
 
   const processes = [s.dispatcher(), s.start('rowbell-relay', '--log-level', 'debug')];

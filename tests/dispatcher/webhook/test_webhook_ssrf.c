@@ -242,7 +242,7 @@ START_TEST(a_redirect_to_an_inner_address_is_not_followed) {
                  receiver_url(receiver), receiver_url(receiver));
         receiver_answer(outside, statuses[i], location, 0);
         struct result result = deliver("127.0.0.1", port_of(outside));
-        ck_assert_int_eq(result.outcome.verdict, VERDICT_REJECTED);
+        ck_assert_int_eq(result.outcome.verdict, VERDICT_RETRY);
         ck_assert_int_eq(result.outcome.status, statuses[i]);
         sink.forget(sink.arg, &subscription);
     }

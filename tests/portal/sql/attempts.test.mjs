@@ -5,11 +5,12 @@ import { LONG } from '../../support/long.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
 import { HANG, shop } from './shop.mjs';
 
+const REJECTS = { defaults: { statuses: { 400: 'reject' } } };
 const EVER = { since: '2020-01-01T00:00:00+01:00' };
 
 test('bodies and answers are shown only as far as the link and its owner may', { ...HANG, ...LONG }, async t => {
   const { admin, link, receiver } = await shop(t, { delivers: true });
-  const wide = { by: admin, include: ['total', 'margin'], options: { private_answers: true } };
+  const wide = { by: admin, include: ['total', 'margin'], options: { private_answers: true, ...REJECTS } };
   const acme = await link('acme', wide), at = await acme.add({ include: ['margin'] });
   receiver.status = 400;
   await admin("insert into orders values (1, 'acme', 5, 77777), (2, 'globex', 6, 8)");
@@ -43,7 +44,7 @@ test('a test, a retry and a replay reach that endpoint only', HANG, async t => {
   };
   await admin("insert into orders values (1, 'acme'), (2, 'globex')");
   await settled();
-  const acme = await link('acme'), at = await acme.add({ ordered: true, include: ['total'] });
+  const acme = await link('acme', { options: REJECTS }), at = await acme.add({ ordered: true, include: ['total'] });
   await acme.add({ url: `${receiver.url}/other`, types: ['orders.delete'] });
   await admin("select rowbell.add_worker('alerts', '{rowbell.test}')");
   const { event_id: event } = await acme.ok('send_test', at);
@@ -135,7 +136,7 @@ test('pages have each attempt once, read little, and follow retention', { ...HAN
 
 test('attempts are found by type, subject, time and batch, and are counted for the chart', { ...HANG, ...LONG }, async t => {
   const { admin, link, receiver, settled } = await shop(t, { delivers: true });
-  const acme = await link('acme', { types: ['*'] }), other = await acme.add({ types: ['orders.delete'] });
+  const acme = await link('acme', { types: ['*'], options: REJECTS }), other = await acme.add({ types: ['orders.delete'] });
   const at = await acme.add({ types: ['*'], batch_size: 10 });
   const found = async (filter, by = acme) => (await by.ok('list_attempts', { ...at, ...filter })).data.map(({ subject }) => subject).sort();
   await admin("insert into orders values (1, 'acme'), (2, 'acme'), (3, 'acme')");

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
-import { daemonStart, logMatch, programStart, psqlWait } from '../../support/harness.mjs';
+import { daemonStart, logMatch, programStart, psql, psqlWait } from '../../support/harness.mjs';
 import { fixtureStart, until } from '../../portal/fixture.mjs';
 import { freePort } from '../../support/port.mjs';
 import { ENGINES, browserStart } from './engines.mjs';
@@ -33,7 +33,7 @@ const inEachEngine = (prefix, story) => async context => {
 async function portalStory(browser, name) {
   receiver.answer = () => [404, 'no such page'];
   const url = `${receiver.url}/${name}`;
-  const page = await pageOpen(browser, (await link(name)).link);
+  const page = await pageOpen(browser, (await link(name, { options: { defaults: { statuses: { 404: 'reject' } } } })).link);
   await page.click('Add endpoint');
   await page.fill('Endpoint URL', url);
   await page.click('orders.create', 'code');
@@ -113,6 +113,7 @@ async function consoleStory(browser, name) {
   const secret = await page.sees('whsec_', 'dialog pre');
   await page.click('Close');
 
+  await psql(`select rowbell.set_webhook('${name}', '{"statuses": {"422": "reject"}}')`);
   await order(name);
   await psqlWait(`select count(*) = 1 from rowbell.job_states j
                     join rowbell.subscriptions s on s.id = j.subscription_id

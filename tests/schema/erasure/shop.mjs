@@ -70,7 +70,7 @@ export async function openShop(t, { roles = false } = {}) {
 
     addWebhook: (name, types, scope, options) => sql(`select rowbell.add_webhook('${name}',
       '${receiver.url}/${name}', '{${types}}', ${scope ? `'${scope}'` : 'null'},
-      '${JSON.stringify({ allow_http: true, ...options })}', all_scopes => ${!scope})`),
+      '${JSON.stringify({ allow_http: true, statuses: { 400: 'reject' }, ...options })}', all_scopes => ${!scope})`),
 
     apply(file) {
       const folder = mkdtempSync(`${tmpdir()}/rowbell-erasure-`);

@@ -67,7 +67,7 @@ test('deliveries', async t => {
   await query(`alter role support password '${database.env.PGPASSWORD}'`);
   for (const [name, options] of Object.entries(WEBHOOKS)) {
     await query(`select rowbell.add_webhook($1, $2, '{orders.*}', options => $3, all_scopes => true)`, name,
-      `${receiver.url}/${name}`, { ...options, allow_http: true, retry: Array(9).fill(100) });
+      `${receiver.url}/${name}`, { ...options, allow_http: true, retry: Array(9).fill(100), statuses: { 422: 'reject' } });
   }
   for (const [name, options] of Object.entries(BROKERS)) {
     await query(`select rowbell.add_broker($1, $2, '{orders.*}', options => $3, all_scopes => true)`, name, REDIS.replace(/\/\/.*@/, '//'),

@@ -8,7 +8,7 @@ import { TRACKED_TYPES } from './tracked.mjs';
 export async function addCustomer(site) {
   const [{ token }] = await site.deploy(`select token from rowbell.portal_link('https://hooks.example', 'a', '{*}',
     include => '{status}', options => '{"allow_http": true, "replays_per_hour": 10000, "retries_per_hour": 10000, "changes_per_hour": 10000,
-      "defaults": {"headers": {"X-Product": "shop"}}}')`);
+      "defaults": {"headers": {"X-Product": "shop"}, "statuses": {"4xx": "reject", "410": "disable"}}}')`);
   const since = new Date().toISOString();
   async function call(operation, parameters, body = {}) {
     const [{ status, answer }] = await site.partner(

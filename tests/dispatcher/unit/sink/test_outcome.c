@@ -17,13 +17,13 @@ static const struct {
 } statuses[] = {
     {200, VERDICT_DELIVERED, "delivered", false, false}, {202, VERDICT_DELIVERED, "delivered", false, false},
     {204, VERDICT_DELIVERED, "delivered", false, false}, {299, VERDICT_DELIVERED, "delivered", false, false},
-    {300, VERDICT_REJECTED, "rejected", false, false},   {301, VERDICT_REJECTED, "rejected", false, false},
-    {307, VERDICT_REJECTED, "rejected", false, false},   {399, VERDICT_REJECTED, "rejected", false, false},
-    {400, VERDICT_REJECTED, "http_4xx", false, false},   {401, VERDICT_REJECTED, "http_4xx", false, false},
-    {404, VERDICT_REJECTED, "http_4xx", false, false},   {408, VERDICT_RETRY, "http_4xx", false, false},
-    {409, VERDICT_REJECTED, "http_4xx", false, false},   {410, VERDICT_REJECTED, "http_4xx", true, false},
-    {422, VERDICT_REJECTED, "http_4xx", false, false},   {425, VERDICT_RETRY, "http_4xx", false, false},
-    {429, VERDICT_RETRY, "http_4xx", false, true},       {499, VERDICT_REJECTED, "http_4xx", false, false},
+    {300, VERDICT_RETRY, "rejected", false, false},      {301, VERDICT_RETRY, "rejected", false, false},
+    {307, VERDICT_RETRY, "rejected", false, false},      {399, VERDICT_RETRY, "rejected", false, false},
+    {400, VERDICT_RETRY, "http_4xx", false, false},      {401, VERDICT_RETRY, "http_4xx", false, false},
+    {404, VERDICT_RETRY, "http_4xx", false, false},      {408, VERDICT_RETRY, "http_4xx", false, false},
+    {409, VERDICT_RETRY, "http_4xx", false, false},      {410, VERDICT_REJECTED, "http_4xx", true, false},
+    {422, VERDICT_RETRY, "http_4xx", false, false},      {425, VERDICT_RETRY, "http_4xx", false, false},
+    {429, VERDICT_RETRY, "http_4xx", false, true},       {499, VERDICT_RETRY, "http_4xx", false, false},
     {500, VERDICT_RETRY, "http_5xx", false, false},      {502, VERDICT_RETRY, "http_5xx", false, false},
     {503, VERDICT_RETRY, "http_5xx", false, true},       {504, VERDICT_RETRY, "http_5xx", false, false},
     {599, VERDICT_RETRY, "http_5xx", false, false},      {999, VERDICT_RETRY, "http_5xx", false, false},
@@ -37,6 +37,8 @@ START_TEST(status_decides) {
     ck_assert_str_eq(attempt_class_name(outcome.class), statuses[_i].class);
     ck_assert_int_eq(outcome.disable_subscription, statuses[_i].disables);
     ck_assert_int_eq(outcome.status, statuses[_i].status);
+    ck_assert_int_eq(outcome.is_declined, http.status >= 300 && http.status < 500 && http.status != 408 &&
+                                              http.status != 410 && http.status != 425 && http.status != 429);
     ck_assert(!outcome.pause_endpoint); // there is no Retry-After
     ck_assert_uint_eq(outcome.after_ms, 0);
 
@@ -194,7 +196,7 @@ static const struct {
 } by_policy[] = {
     {200, VERDICT_DELIVERED, "delivered", false}, // not named: as usual
     {202, VERDICT_RETRY, "rejected", false},      {302, VERDICT_DELIVERED, "delivered", false},
-    {400, VERDICT_RETRY, "http_4xx", false}, // by its class
+    {400, VERDICT_REJECTED, "http_4xx", false}, // by its class
     {404, VERDICT_REJECTED, "http_4xx", true},    {409, VERDICT_DELIVERED, "delivered", false},
     {410, VERDICT_REJECTED, "http_4xx", false}, // without disabling
     {501, VERDICT_REJECTED, "http_5xx", false},   {500, VERDICT_RETRY, "http_5xx", false},
@@ -204,7 +206,7 @@ static const struct {
 START_TEST(a_policy_of_its_own_wins) {
     struct json_object *object =
         json_tokener_parse("{\"202\": \"retry\", \"302\": \"delivered\", \"404\": \"disable\", \"409\": \"delivered\", "
-                           "\"410\": \"reject\", \"4xx\": \"retry\", \"501\": \"reject\"}");
+                           "\"410\": \"reject\", \"4xx\": \"reject\", \"501\": \"reject\"}");
     struct status_policy policy;
     struct error error;
     ck_assert(status_policy_read(&policy, object, &error));

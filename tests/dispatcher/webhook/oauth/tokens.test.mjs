@@ -51,7 +51,7 @@ test('tokens', { concurrency: true }, async t => {
   });
 
   it('a batch is sent whole again after a 401, and is split only for the event that the receiver rejects', async () => {
-    const to = await partner(t), secret = await s.add('batched', to, { batch_size: 8, retry: [10] });
+    const to = await partner(t), secret = await s.add('batched', to, { batch_size: 8, retry: [10], statuses: { 422: 'reject' } });
     to.outage = (_, response) => {
       to.outage = null;
       response.writeHead(400).end();
@@ -72,11 +72,11 @@ test('tokens', { concurrency: true }, async t => {
   it('a second 401 counts, and a receiver that refuses all tokens does not get one for each job', async () => {
     const to = await partner(t);
     to.answer = async () => [401, `seen: ${to.grants.map(grant => grant.token)}`];
-    await s.add('refused', to, { max_in_flight: 1 });
+    await s.add('refused', to, { max_in_flight: 1, retry: [600_000] });
     await s.ping('refused', 10);
     const [first] = await attempts('refused', 10);
     assert.match(first.response_head, /^seen: \*+,\*+$/);
-    assert.deepEqual([first.status, await jobState('refused')], [401, 'poisoned']);
+    assert.deepEqual([first.status, await jobState('refused')], [401, 'waiting']);
     assert.equal(to.requests[0].body, to.requests[1].body);
     assert.notEqual(to.requests[1].body, to.requests[2].body);
     assert.ok(to.tokenRequests < 6, `${to.tokenRequests} tokens`); // 2, and one more after 5, 15 and 35 s
@@ -89,7 +89,7 @@ test('tokens', { concurrency: true }, async t => {
   it('an echo of the token is hidden, also in a redirect or cut off', async () => {
     const to = await partner(t);
     to.answer = async token => [302, `bad ${token}`.padEnd(4076) + token, { location: `/login/${token}` }];
-    await s.add('echo', to);
+    await s.add('echo', to, { retry: [] });
     await s.ping('echo');
     const [attempt] = await attempts('echo');
     assert.match(attempt.response_head, /^bad \*+ +\*{20}$/);

@@ -14,8 +14,8 @@ static const struct {
     bool disables, pauses;
 } answers[] = {
     {204, NULL, VERDICT_DELIVERED, CLASS_DELIVERED, 0, false, false},
-    {302, "Location: http://127.0.0.1/\r\n", VERDICT_REJECTED, CLASS_REJECTED, 0, false, false},
-    {400, NULL, VERDICT_REJECTED, CLASS_HTTP_4XX, 0, false, false},
+    {302, "Location: http://127.0.0.1/\r\n", VERDICT_RETRY, CLASS_REJECTED, 0, false, false},
+    {400, NULL, VERDICT_RETRY, CLASS_HTTP_4XX, 0, false, false},
     {410, NULL, VERDICT_REJECTED, CLASS_HTTP_4XX, 0, true, false},
     {429, "Retry-After: 3\r\n", VERDICT_RETRY, CLASS_HTTP_4XX, 3000, false, true},
     {500, "Retry-After: 3\r\n", VERDICT_RETRY, CLASS_HTTP_5XX, 3000, false, false},
@@ -62,7 +62,7 @@ static const struct {
     {"HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n", THEN_DRIP, 200, VERDICT_DELIVERED, CLASS_DELIVERED, 0},
     {"HTTP/1.1 503 No\r\nRetry-After: 3\r\nContent-Length: 10\r\n\r\nshort", THEN_CLOSE, 503, VERDICT_RETRY,
      CLASS_HTTP_5XX, 3000},
-    {"HTTP/1.1 422 No\r\nContent-Length: 10\r\n\r\n", THEN_RESET, 422, VERDICT_REJECTED, CLASS_HTTP_4XX, 0},
+    {"HTTP/1.1 422 No\r\nContent-Length: 10\r\n\r\n", THEN_RESET, 422, VERDICT_RETRY, CLASS_HTTP_4XX, 0},
 };
 
 START_TEST(a_status_counts_though_its_body_breaks_off) {
@@ -95,14 +95,14 @@ END_TEST
 START_TEST(a_status_policy_is_a_setting) {
     start(false);
     struct error error;
-    ck_assert_msg(prepare(&error, "{\"url\":\"%s\",\"allow_http\":true,\"statuses\":{\"404\":\"retry\"}}",
+    ck_assert_msg(prepare(&error, "{\"url\":\"%s\",\"allow_http\":true,\"statuses\":{\"404\":\"reject\"}}",
                           receiver_url(receiver)),
                   "%s", error.text);
     receiver_answer(receiver, 404, "Retry-After: 3\r\n", 0);
     struct result result = send_delivery(&usual);
-    ck_assert_int_eq(result.outcome.verdict, VERDICT_RETRY);
+    ck_assert_int_eq(result.outcome.verdict, VERDICT_REJECTED);
     ck_assert_int_eq(result.outcome.class, CLASS_HTTP_4XX);
-    ck_assert_uint_eq(result.outcome.after_ms, 3000);
+    ck_assert_uint_eq(result.outcome.after_ms, 0);
     stop();
 }
 END_TEST

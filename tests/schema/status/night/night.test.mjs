@@ -137,6 +137,27 @@ test('night: the partner has the wrong secret', async t => {
   sell(2);
   const finding = await diagnose(t, {
     status(status) {
+      assert.equal(webhooks(status).waiting, 2);
+      assert.match(status.failing[0].last_error, /401/);
+    },
+    doctor: [/^warning failing: subscription partner \(since .*401.*; 2 undelivered, next try at /],
+    alerts: ['RowbellSubscriptionFailing'],
+  });
+  assert.match(finding.advice, /right secret/);
+  site.partner.secret = site.secret;
+  await mend(finding);
+});
+
+test('night: the partner has the wrong secret, and its answer ends the retries', async t => {
+  await type('rowbell subscription set partner --status 401=reject');
+  site.partner.secret = 'whsec_d3Jvbmc=';
+  sell(2);
+  await eventually(async () => { // the first attempts may come before the dispatcher knows the rule
+    await site.type('rowbell job requeue --subscription partner --state waiting');
+    assert.equal(site.sql('select jobs_poisoned from rowbell.status'), '2');
+  });
+  const finding = await diagnose(t, {
+    status(status) {
       assert.equal(webhooks(status).poisoned, 2);
       assert.match(status.failing[0].last_error, /401/);
       assert.equal(status.failing[0].next_try_at, null);
