@@ -41,6 +41,7 @@ struct broker_message {
     int64_t made_s;    // the database's time, for a signature; 0: this machine's is used
 
     enum broker_result result;
+    bool replicas_unknown;      // Redis has refused INFO or WAIT. Only one stored message of a batch says so.
     struct broker_fault *fault; // owned; with BROKER_FAILED and BROKER_REFUSED
     struct buffer texts;        // all strings above, except those of the target
 };

@@ -6,6 +6,7 @@
 #include "common/webhook/hidden.h"
 #include "common/webhook/webhook_header.h"
 #include <assert.h>
+#include <json-c/json.h>
 #include <openssl/crypto.h>
 #include <regex.h>
 #include <stdio.h>
@@ -137,6 +138,7 @@ bool broker_target_init(struct broker_target *target, const struct broker_stored
         !broker_url_parse(values->url, &target->url, ret_error)) {
         return false;
     }
+    target->counts_replicas = !json_object_object_get(values->json, "wait_replicas");
     target->topic = values->topic ? values->topic : format_find(values->format)->topic;
     const char *queue = broker_table[target->url.kind].has_queue_urls ? strchr(target->url.path, '/') : NULL;
     target->topic = queue && queue[1] ? queue + 1 : target->topic;

@@ -39,6 +39,7 @@ struct broker_target {
     struct buffer password, client_key; // opened; empty if there is none
     struct buffer authorities;          // PEM; empty: the system's
     bool of_operator;                   // as stored
+    bool counts_replicas;               // wait_replicas is not set, which differs from 0
 };
 
 // What the database has.

@@ -2,7 +2,8 @@
 broker_drivers = {
   'kafka': [rdkafka, files('kafka/kafka_driver.c', 'kafka/kafka_fence.c', 'kafka/kafka_producer.c')],
   'nats': [nats, files('nats/nats_driver.c')],
-  'redis': [hiredis, files('redis/redis_driver.c', 'redis/redis_link.c', 'redis/redis_nodes.c')],
+  'redis': [hiredis, files('redis/redis_driver.c', 'redis/redis_link.c', 'redis/redis_nodes.c',
+                           'redis/redis_replicas.c')],
   'rabbitmq': [rabbitmq, files('rabbitmq/rabbitmq_driver.c', 'rabbitmq/rabbitmq_link.c')],
   'sqs': [ssl, files('sqs/aws_credentials.c', 'sqs/aws_hosts.c', 'sqs/aws_link.c', 'sqs/aws_signature.c',
                      'sqs/sqs_answer.c', 'sqs/sqs_driver.c', 'sqs/sqs_request.c')],

@@ -126,6 +126,9 @@ static void batch_answer(const struct batch *batch, const struct broker_fault *f
         outcome.unsent = result == BROKER_OPEN;
         outcome.class = why ? why->class : CLASS_DELIVERED;
         outcome.code = why ? why->code : result == BROKER_DROPPED ? CODE_UNROUTED : NULL;
+        if (result == BROKER_STORED && send->message.replicas_unknown) {
+            outcome.code = CODE_REPLICAS_UNKNOWN;
+        }
         outcome.error = why ? why->text : NULL;
         outcome.of_destination = why && why->of_destination;
         outcome.after_ms =

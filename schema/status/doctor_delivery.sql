@@ -132,6 +132,20 @@ begin atomic
     from backlog b where b.poisoned > 0;
 end;
 
+-- Whether Redis refused INFO or WAIT at a subscription's latest deliveries. Their attempts began up to a batch's
+-- deadline before last_success_at. Index: attempts_time.
+create or replace function rowbell.replicas_are_unknown(subscription int) returns boolean
+language sql stable set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = on
+set jit = off
+return exists (
+  select from rowbell.subscription_state h
+   cross join lateral (select from rowbell.attempts_stored a
+                        where a.started_at between h.last_success_at - interval '15 s'
+                                               and h.last_success_at + interval '1 s'
+                          and a.subscription_id + 0 = subscription   -- + 0 keeps the planner from attempts_event
+                          and a.code = 'replicas_unknown' limit 1) a
+   where h.subscription_id = subscription);
+
 -- Subscriptions whose configuration needs a decision.
 create or replace function rowbell.doctor_subscriptions() returns setof rowbell.finding
 language sql stable set search_path = pg_catalog, pg_temp
@@ -145,6 +159,12 @@ begin atomic
          rowbell.remedy_of(command => array['backfill', 'status', s.name])
     from rowbell.backfills b join rowbell.subscriptions s on s.id = b.subscription_id
    where not b.paused and (b.error is not null or b.due_at < now() - interval '5 minutes')
+  union all
+  select 'replicas are unknown', 'subscription', s.name, 'Redis refuses INFO or WAIT',
+         rowbell.remedy_of(command => array['subscription', 'show', s.name])
+    from rowbell.subscriptions s
+   where case when s.kind = 'broker' and s.settings ->> 'url' ~* '^redis' and not s.settings ? 'wait_replicas'
+              then rowbell.replicas_are_unknown(s.id) end
   union all
   select 'secret has blanks', 'subscription', s.name,
          'a space, line end or byte order mark at its start or end is part of the secret, so a receiver without it rejects each signature',

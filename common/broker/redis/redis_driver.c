@@ -4,7 +4,7 @@
 // counter too, and Redis then drops the transaction of the earlier one. In a cluster, a transaction has one slot, so
 // each stream has its own transaction, and its own counter in its slot.
 //
-// With `wait_replicas`, an entry counts only if a WAIT on the same link succeeds after it. A retry adds it again,
+// If the node has replicas, an entry counts only if a WAIT on the same link succeeds after it. A retry adds it again,
 // because WAIT covers only the writes of its own link.
 #include "common/base/memory.h"
 #include "common/broker/redis/redis_nodes.h"
@@ -257,14 +257,21 @@ static bool publish_at(struct redis *redis, struct redis_node *node, struct brok
     if (node + 1 < redis->nodes.list + redis->nodes.count) { // if it is silent, the next nodes need time too
         part.deadline_ms -= (uint64_t)broker_left_ms(batch) / 2;
     }
-    bool ok = redis_node_prepare(node, &part) &&
-              (broker_left_ms(&part) == 0 ||
-               (add_entries(redis, node->link, &part) && redis_node_await_replicas(node, &part)));
+    bool ok = redis_node_prepare(node, &part), is_added = false;
+    if (ok && broker_left_ms(&part) > 0) {
+        is_added = add_entries(redis, node->link, &part);
+        ok = is_added && redis_node_await_replicas(node, &part);
+    }
     // broker_send looks into a hang-up.
     bool blames_node = !ok && redis->nodes.count > 1 && part.hangups == 0;
+    bool must_report = node->replicas_unknown;
     for (size_t i = 0, count = gather(redis, node, batch, list); i < count; i++) { // add_entries has changed the list
-        if (!ok && list[i]->result == BROKER_STORED && batch->target->values.wait_replicas > 0) {
+        if (!ok && list[i]->result == BROKER_STORED && (is_added || node->awaited > 0)) {
             broker_message_end(list[i], BROKER_OPEN, NULL);
+        }
+        if (must_report && list[i]->result == BROKER_STORED) {
+            list[i]->replicas_unknown = true;
+            must_report = false; // an attempt with a code needs a row of its own
         }
         if (blames_node && list[i]->result == BROKER_OPEN) {
             broker_message_blame_destination(list[i], &part.fault);

@@ -1,6 +1,7 @@
 #include "common/broker/redis/redis_nodes.h"
+#include "common/base/clock.h"
 #include "common/base/memory.h"
-#include <limits.h>
+#include "common/broker/redis/redis_replicas.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -48,33 +49,63 @@ static redisReply *wait_for(const struct redis_node *node, struct broker_batch *
     return redis_link_reply(node->link, batch);
 }
 
-bool redis_node_await_replicas(const struct redis_node *node, struct broker_batch *batch) {
-    unsigned wanted = batch->target->values.wait_replicas;
-    if (wanted == 0) {
+// True if an ACL, a host or a proxy does not offer the command. Other errors pass, such as those of a demoted primary.
+static bool is_not_offered(const redisReply *reply) {
+    return redis_says(reply, "NOPERM") || redis_says(reply, "unsupported") ||
+           (redis_says(reply, "ERR ") && !redis_says(reply, "replica"));
+}
+
+static bool set_awaited(struct redis_node *node, struct broker_batch *batch) {
+    node->awaited = batch->target->values.wait_replicas;
+    if (!batch->target->counts_replicas) {
         return true;
     }
-    redisReply *reply = wait_for(node, batch, wanted, REPLICAS_MS);
-    bool ok = reply && (reply->type == REDIS_REPLY_INTEGER ||
-                        redis_refuses(&batch->fault, "WAIT, which --wait-replicas needs", reply));
-    if (ok && reply->integer < wanted) {
+    QUEUE(node->link, "INFO", "replication");
+    redisReply *info = redis_link_reply(node->link, batch);
+    node->replicas_unknown = is_not_offered(info);
+    bool has_text = info && info->type == REDIS_REPLY_STRING;
+    bool ok = has_text || node->replicas_unknown || (info && redis_refuses(&batch->fault, "INFO", info));
+    node->awaited = has_text ? redis_replicas_awaited(&node->host, info->str, clock_ms()) : 0;
+    freeReplyObject(info);
+    return ok;
+}
+
+static bool await_acknowledgements(struct redis_node *node, struct broker_batch *batch) {
+    if (node->awaited == 0) {
+        return true;
+    }
+    bool counts = batch->target->counts_replicas, ok = true;
+    redisReply *reply = wait_for(node, batch, node->awaited, REPLICAS_MS);
+    if (counts && is_not_offered(reply)) {
+        node->replicas_unknown = true;
+        node->awaited = 0;
+    } else if (!reply || reply->type != REDIS_REPLY_INTEGER) {
+        ok = reply && redis_refuses(&batch->fault, counts ? "WAIT" : "WAIT, which --wait-replicas needs", reply);
+    } else if (reply->integer < node->awaited) {
         ok = broker_fault_set(&batch->fault, CLASS_TIMEOUT,
-                              "Redis at %s:%s: %lld replicas acknowledge its writes, and --wait-replicas asks for %u; "
+                              "Redis at %s:%s: %lld replicas acknowledge its writes, and %s %u; "
                               "is it still the primary, and are its replicas connected?",
-                              node->host.name, node->host.port, reply->integer, wanted);
+                              node->host.name, node->host.port, reply->integer,
+                              counts ? "it lately had" : "--wait-replicas asks for", node->awaited);
         batch->fault.code = CODE_TOO_FEW_REPLICAS;
     }
-    batch->hangups = 0; // Redis has read all messages, so none was too large
     freeReplyObject(reply);
+    return ok;
+}
+
+bool redis_node_await_replicas(struct redis_node *node, struct broker_batch *batch) {
+    bool ok = set_awaited(node, batch) && await_acknowledgements(node, batch);
+    batch->hangups = 0; // Redis has read all messages, so none was too large
     return ok;
 }
 
 // Without the check, each retry would add a copy at a node that lacks replicas. Since Redis 7.2, a WAIT before the
 // first write also counts silent replicas. PUBLISH is a write that stores nothing.
 bool redis_node_prepare(struct redis_node *node, struct broker_batch *batch) {
-    bool ok = node->link || log_in(node, batch);
-    if (ok && !node->is_prepared && batch->target->values.wait_replicas > 0) {
+    bool ok = (node->link || log_in(node, batch)) && (node->is_prepared || set_awaited(node, batch));
+    if (ok && !node->is_prepared && node->awaited > 0) {
         QUEUE(node->link, "PUBLISH", "rowbell:wait", "");
-        ok = redis_link_skip(node->link, batch) && redis_node_await_replicas(node, batch);
+        ok = redis_link_skip(node->link, batch) && await_acknowledgements(node, batch);
     }
     batch->hangups = 0; // no message was sent
     return node->is_prepared = ok;
@@ -222,27 +253,18 @@ static bool has_slots(const struct redis_nodes *nodes, size_t index) {
     return slot < SLOTS;
 }
 
-// Of the primaries. fewest is -1 if one of them does not tell.
-struct replica_counts {
-    long long fewest, most;
-};
-
 // Only waiting for every replica is safe. WAIT counts whichever replicas answer, and during a planned switchover those
-// that were not promoted still follow the former primary.
-static void advise_waiting(struct replica_counts replicas, unsigned awaited, struct buffer *text) {
-    const char *separator = text->length > 0 ? "; " : "";
-    if (replicas.most > awaited) {
-        buffer_format(text, "%sRedis has replicas, so a failover can lose delivered entries: ", separator);
-        if (replicas.fewest >= 0 && replicas.fewest < replicas.most) {
-            buffer_format(text, "give each primary the same number of replicas, and then ");
-        }
-        buffer_format(text, "set --wait-replicas %lld. Deliveries then wait while a replica is down", replicas.most);
-    } else if (replicas.fewest < 0 && awaited == 0) {
-        buffer_format(text,
-                      "%sthis login may use neither INFO nor WAIT; if Redis has replicas, a failover can lose "
-                      "delivered entries: set --wait-replicas to their number",
-                      separator);
+// that were not promoted still follow the former primary. Returns NULL if there is no risk.
+static const char *find_risk(struct redis_node *node, struct broker_batch *batch) {
+    if (!batch->target->counts_replicas) {
+        return count_replicas(node, batch) > node->awaited ? "Redis has more replicas than --wait-replicas, so a "
+                                                             "failover can lose delivered entries: unset that option"
+                                                           : NULL;
     }
+    return redis_node_await_replicas(node, batch) && node->replicas_unknown
+               ? "Redis refuses INFO or WAIT; if it has replicas, a failover can lose delivered entries: "
+                 "give the login +info +wait"
+               : NULL;
 }
 
 bool redis_nodes_inspect(struct redis_nodes *nodes, struct broker_batch *batch, struct buffer *ret_text) {
@@ -252,7 +274,7 @@ bool redis_nodes_inspect(struct redis_nodes *nodes, struct broker_batch *batch, 
                                 "give the login +cluster|slots +cluster|myid on each node");
     }
     int primaries = 0;
-    struct replica_counts replicas = {.fewest = LLONG_MAX};
+    const char *risk = NULL;
     for (size_t i = 0; i < nodes->count; i++) {
         if (!has_slots(nodes, i)) {
             continue;
@@ -263,13 +285,13 @@ bool redis_nodes_inspect(struct redis_nodes *nodes, struct broker_batch *batch, 
             return false;
         }
         primaries++;
-        long long count = count_replicas(&nodes->list[i], batch);
-        replicas.fewest = MIN(replicas.fewest, count);
-        replicas.most = MAX(replicas.most, count);
+        risk = risk ? risk : find_risk(&nodes->list[i], batch);
     }
     if (primaries > 1) {
         buffer_format(ret_text, "all %d primaries of the cluster answer", primaries);
     }
-    advise_waiting(replicas, batch->target->values.wait_replicas, ret_text);
+    if (risk) {
+        buffer_format(ret_text, "%s%s", ret_text->length > 0 ? "; " : "", risk);
+    }
     return true;
 }

@@ -6,6 +6,8 @@ struct redis_node {
     struct broker_host host;
     struct redis_link *link; // owned; NULL until it is needed
     bool is_prepared;
+    unsigned awaited;      // replicas, by the latest count
+    bool replicas_unknown; // it has refused INFO or WAIT, so none is awaited
 };
 
 struct redis_nodes {
@@ -20,10 +22,10 @@ bool redis_nodes_init(struct redis_nodes *nodes, struct broker_batch *batch);
 void redis_nodes_close(struct redis_nodes *nodes);
 bool redis_nodes_are_quiet(const struct redis_nodes *nodes); // as redis_link_is_quiet
 struct redis_node *redis_nodes_find(const struct redis_nodes *nodes, const char *stream);
-// As broker_inspect: tries each primary, and advises wait_replicas if it is below their replicas.
+// As broker_inspect: tries each primary, and says if a failover can lose entries.
 bool redis_nodes_inspect(struct redis_nodes *nodes, struct broker_batch *batch, struct buffer *ret_text);
 
-// Call it before each write. It logs in, and the first time checks that the node has the replicas of wait_replicas.
+// Call it before each write. It logs in, and the first time checks that the node's replicas answer.
 bool redis_node_prepare(struct redis_node *node, struct broker_batch *batch);
-// False unless wait_replicas replicas acknowledge all writes of the node's link in time. Then give the link up.
-bool redis_node_await_replicas(const struct redis_node *node, struct broker_batch *batch);
+// False unless the node's replicas acknowledge all writes of its link in time. Then give the link up.
+bool redis_node_await_replicas(struct redis_node *node, struct broker_batch *batch);

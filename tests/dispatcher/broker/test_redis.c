@@ -1,7 +1,10 @@
 // Redis as it is run: with a replica and a Sentinel, and as a cluster of three nodes.
+#include "common/broker/redis/redis_replicas.h"
 #include "tests/dispatcher/broker/world.h"
 #include "tests/support/support.h"
+#include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define TEST() RUN("subscription", "test", "bus", LOOPBACK)
@@ -54,16 +57,17 @@ static bool advises(void *advice) {
     return strstr(out, advice) != NULL;
 }
 
-START_TEST(the_test_advises_to_wait_for_replicas_and_counts_them) {
+START_TEST(the_test_says_whether_replicas_are_awaited) {
     start_with_replica();
     ADD("--type", "posts.*");
     expect_status(TEST(), 0);
-    expect_text(out, "Redis has replicas, so a failover can lose delivered entries: set --wait-replicas 1");
-    server_redis("ACL SETUSER default -info -role");
-    wait_for(advises, (char[]){"Redis has replicas, so"}, HANG_MS, "the advice");
+    ck_assert_ptr_null(strstr(out, "a failover can lose"));
     server_redis("ACL SETUSER default -wait");
     expect_status(TEST(), 0);
-    expect_text(out, "neither INFO nor WAIT");
+    expect_text(out, "Redis refuses INFO or WAIT");
+    server_redis("ACL SETUSER default -info -role");
+    expect_status(TEST(), 0);
+    expect_text(out, "Redis refuses INFO or WAIT");
 
     long long entries = server_redis("XLEN rowbell.posts")->integer;
     SET("--wait-replicas", "2");
@@ -82,13 +86,11 @@ START_TEST(the_test_advises_to_wait_for_every_replica) {
     start_with_replica();
     add_replica(2);
     ADD("--type", "posts.*");
-    expect_status(TEST(), 0);
-    expect_text(out, "set --wait-replicas 2.");
     SET("--wait-replicas", "1");
     expect_status(TEST(), 0);
-    expect_text(out, "a failover can lose delivered entries: set --wait-replicas 2.");
+    expect_text(out, "a failover can lose delivered entries: unset that option");
     server_redis("ACL SETUSER default -info");
-    wait_for(advises, (char[]){"set --wait-replicas 2."}, HANG_MS, "the advice");
+    wait_for(advises, (char[]){"unset that option"}, HANG_MS, "the advice");
     SET("--wait-replicas", "2");
     expect_status(TEST(), 0);
     ck_assert_ptr_null(strstr(out, "--wait-replicas"));
@@ -101,14 +103,15 @@ static bool is_promoted(void *arg) {
     return answers(&(struct question){peers[1]->redis, "INFO replication", "role:master"});
 }
 
-// Without and with a fence. The ACL lets the test decide when the former primary stops taking writes.
+// With the default options, a fence, and a fixed number. The ACL lets the test decide when the former primary stops
+// taking writes.
 START_TEST(a_sentinel_switchover_loses_no_entry_and_piles_up_no_copies) {
     char configuration[100];
     struct redis_peer *replica = start_with_replica();
     server_redis("ACL SETUSER default -slaveof");
     snprintf(configuration, sizeof configuration, "sentinel monitor main 127.0.0.1 %d 1", server.port);
     struct redis_peer *sentinel = server_add_peer("--sentinel", configuration);
-    ADD("--type", "posts.*", "--wait-replicas", "1", _i ? "--fence" : NULL);
+    ADD("--type", "posts.*", _i == 0 ? NULL : _i == 1 ? "--fence" : "--wait-replicas=1");
     start_fleet();
     sql_run(conn, "insert into posts values ('p1')");
     wait_delivered();
@@ -125,6 +128,75 @@ START_TEST(a_sentinel_switchover_loses_no_entry_and_piles_up_no_copies) {
     tcp_proxy_spread(server.proxy, &replica->port, 1);
     wait_delivered(); // it reads the former primary, which has acknowledged as a replica
     expect_complete_and_ordered();
+}
+
+START_TEST(a_silent_replica_holds_deliveries_up_for_a_while) {
+    struct redis_peer *replica = start_with_replica();
+    ADD("--type", "posts.*");
+    start_fleet();
+    sql_run(conn, "insert into posts values ('p1')");
+    wait_delivered();
+    pid_t pid = atoi(strstr(peer_redis(replica, "INFO server")->str, "process_id:") + strlen("process_id:"));
+    kill(pid, SIGSTOP);
+    sql_run(conn, "insert into posts values ('p2')");
+    sql_wait(conn, HANG_MS, "select count(*) > 0 from rowbell.attempts where code = 'too_few_replicas'");
+    expect_status(RUN("subscription", "add", "redis", "hasty", server.url, "--type=posts.delete", "--wait-replicas=0"),
+                  0);
+    expect_status(RUN("subscription", "test", "hasty", LOOPBACK), 0);
+    sql_wait(conn, 3 * REDIS_REPLICA_GRACE_MS, "select count(*) = 0 from rowbell.job_states");
+    expect_sql("select max(started_at) - min(started_at) > '25 s' from rowbell.attempts", "t");
+    kill(pid, SIGCONT);
+}
+
+START_TEST(a_replica_that_has_left_counts_for_a_while) {
+#define REPLICA(state, lag) "slave0:ip=127.0.0.1,port=1,state=" state ",offset=7,lag=" #lag "\r\n"
+    static const struct {
+        uint64_t at_s;
+        const char *replicas;
+        unsigned awaited;
+    } steps[] = {
+        {1, REPLICA("wait_bgsave", 0), 0},
+        {2, REPLICA("online", 0) REPLICA("online", 29), 2},
+        {3, REPLICA("online", 0) REPLICA("online", 30), 1},
+        {4, REPLICA("online", 0) REPLICA("online", 1), 2},
+        {100, "", 2},
+        {110, REPLICA("online", 0) REPLICA("online", 0), 2},
+        {120, REPLICA("online", 0), 2},
+        {149, REPLICA("online", 0) REPLICA("send_bulk", 0), 2},
+        {150, REPLICA("online", 0), 1},
+        {151, "", 1},
+        {181, "", 0},
+    };
+    const struct broker_host primary = {"127.0.0.1", "1"}, other = {"127.0.0.1", "2"};
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        char info[300];
+        snprintf(info, sizeof info, "role:master\r\n%s", steps[i].replicas);
+        ck_assert_uint_eq(redis_replicas_awaited(&primary, info, steps[i].at_s * 1000), steps[i].awaited);
+        ck_assert_uint_eq(redis_replicas_awaited(&other, "", steps[i].at_s * 1000), 0);
+    }
+}
+
+#define UNKNOWN "select count(*) from rowbell.doctor() where problem = 'replicas are unknown'"
+
+START_TEST(doctor_reports_a_login_that_cannot_wait) {
+    start_with_replica();
+    server_redis(_i ? "ACL SETUSER default -wait" : "ACL SETUSER default -info");
+    ADD("--type", "posts.*");
+    start_fleet();
+    sql_run(conn, "insert into posts values ('p1')");
+    wait_delivered();
+    expect_sql(UNKNOWN, "1");
+
+    server_redis("ACL SETUSER default +info +wait");
+    sql_run(conn, "update rowbell.attempts_stored set started_at = started_at - interval '1 day';"
+                  "update rowbell.subscription_state set last_success_at = last_success_at - interval '1 day'");
+    expect_sql(UNKNOWN, "1");
+    SET("--wait-replicas", "0");
+    expect_sql(UNKNOWN, "0");
+    SET("--unset", "wait-replicas");
+    sql_run(conn, "insert into posts values ('p2')");
+    wait_delivered();
+    expect_sql(UNKNOWN, "0");
 }
 
 // ---- a cluster
@@ -206,8 +278,12 @@ START_TEST(each_stream_reaches_its_node_of_a_cluster_or_says_why_not) {
 
 void redis_tests(Suite *suite) {
     TCase *tcase = broker_case(suite, "redis", true);
-    tcase_add_test(tcase, the_test_advises_to_wait_for_replicas_and_counts_them);
+    tcase_add_test(tcase, the_test_says_whether_replicas_are_awaited);
     add_long_test(tcase, the_test_advises_to_wait_for_every_replica);
     tcase_add_loop_test(tcase, a_sentinel_switchover_loses_no_entry_and_piles_up_no_copies, 0, 2);
+    add_long_loop_test(tcase, a_sentinel_switchover_loses_no_entry_and_piles_up_no_copies, 2, 3);
+    add_long_test(tcase, a_silent_replica_holds_deliveries_up_for_a_while);
+    add_long_loop_test(tcase, doctor_reports_a_login_that_cannot_wait, 0, 2);
+    add_long_test(tcase, a_replica_that_has_left_counts_for_a_while);
     tcase_add_loop_test(tcase, each_stream_reaches_its_node_of_a_cluster_or_says_why_not, 0, 2);
 }
