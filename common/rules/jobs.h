@@ -8,6 +8,8 @@
 #define JOB_LAST_ATTEMPT 32000
 // A job whose claim takes longer than this on its own is set aside, once it has made rounds fail.
 #define JOB_SLOW_MS 3000
+// The default deadline of a webhook's request, and the longest for a customer's endpoint. A drain waits for that long.
+#define JOB_DEADLINE_MS 20000
 // The largest data of one event that can be delivered: 32 MiB.
 #define JOB_DATA_MOST_BYTES 33554432
 // The most jobs in one claim of a broker, and its jobs_each in kinds.def. Twice as many can be in flight.

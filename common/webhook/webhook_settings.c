@@ -148,7 +148,7 @@ bool webhook_settings_init(struct webhook_settings *settings, const char *json, 
     }
     values->allow_http |= allow_http;
     if (values->deadline_ms == 0) {
-        values->deadline_ms = SETTINGS_DEADLINE_MS;
+        values->deadline_ms = JOB_DEADLINE_MS;
     }
     return http_url_check(values->url, values->allow_http, ret_error) && check_own_headers(values, ret_error) &&
            (!values->fixed_headers || read_headers(settings, values->fixed_headers, ret_error)) &&

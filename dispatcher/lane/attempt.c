@@ -304,6 +304,14 @@ static void end_batch(struct lane *lane, struct job *first, struct attempt_outco
     }
 }
 
+void attempt_end_quarantine(struct lane *lane) {
+    struct quarantine *quarantine = &lane->quarantine;
+    if (quarantine->state == QUARANTINE_SENDING && lane_slots_awaited(lane) == 0) {
+        quarantine->state = QUARANTINE_NONE;
+        quarantine->rest_until_ms = lane->now_ms + QUARANTINE_REST * (lane->now_ms - quarantine->began_ms);
+    }
+}
+
 void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
     lane->last_end_ms = lane->now_ms;
     if (outcome->batch_id) {
@@ -328,9 +336,5 @@ void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcom
     } else {
         end_job(lane, job, outcome);
     }
-    struct quarantine *quarantine = &lane->quarantine;
-    if (quarantine->state == QUARANTINE_SENDING) {
-        quarantine->state = QUARANTINE_NONE;
-        quarantine->rest_until_ms = lane->now_ms + QUARANTINE_REST * (lane->now_ms - quarantine->began_ms);
-    }
+    attempt_end_quarantine(lane);
 }

@@ -25,7 +25,7 @@ void ownership_survey(struct lane *lane) {
 // True if the next owner could not keep the order or the limits of the job's subscription from what the store shows.
 static bool pins_shard(const struct lane *lane, const struct job *job) {
     const struct queue *queue = job->queue ? job->queue : queue_find(&lane->queues, job->claim.subscription_id);
-    if (!queue || job->stage == JOB_TESTING) {
+    if (!queue || job->stage == JOB_TESTING || lane_runs_long(lane, job)) {
         return false;
     }
     bool alone = !lane->options.sink->shares_subscriptions || queue->in_flight > SHARED_MOST;
@@ -309,7 +309,7 @@ void ownership_not_counted(struct lane *lane, const struct store_answer *answer)
         if (queue->foreign_leases > 0 || queue_is_in(queue, lane->shards.in[SHARD_COUNTING])) {
             queue->foreign_leases = 0;
             queue_recheck(queue);
-            queue_watch(queue, lane->now_ms + 2 * (uint64_t)lane->options.lease_ms);
+            lane_watch_leases(lane, queue);
             queue_rest(queue, lane->now_ms + queue->version->deadline_ms);
             rate_limit_continue(&queue->rate_limit, lane->now_ms, 0);
         }

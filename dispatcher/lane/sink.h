@@ -94,7 +94,7 @@ struct pull_result {
 typedef void sink_pulled(void *arg, const struct pull_result *result);
 
 struct sink {
-    unsigned deadline_ms; // the longest that one attempt may take; leases must be longer
+    unsigned deadline_ms; // of one attempt, unless its subscription has its own; leases must be longer
     // Many jobs share one request, so the lane does not judge the receiver by them. The sink asks for pauses itself.
     bool backs_off_itself;
     // Above 0: the receiver is a broker, and gets so many jobs with one claim. Each failure counts against its health,

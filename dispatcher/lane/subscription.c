@@ -12,7 +12,7 @@ static bool read_limits(struct subscription_version *version, const char *json, 
         if (settings.max_in_flight > 0) {
             version->max_in_flight = version->concurrency_most = (int)settings.max_in_flight;
         }
-        if (settings.deadline_ms > 0 && settings.deadline_ms < version->deadline_ms) {
+        if (settings.deadline_ms > 0) {
             version->deadline_ms = settings.deadline_ms;
         }
         version->takes_values = settings.include || settings.context || settings.body || settings.bodies;

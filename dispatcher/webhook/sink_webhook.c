@@ -212,8 +212,7 @@ static void webhook_send(void *arg, const struct delivery *delivery, sink_done *
     send->done = done;
     send->done_arg = done_arg;
 
-    struct http_call call = {
-        .url = "", .body = "", .deadline_ms = SETTINGS_DEADLINE_MS, .connect_ms = SETTINGS_DEADLINE_MS};
+    struct http_call call = {.url = "", .body = "", .deadline_ms = JOB_DEADLINE_MS, .connect_ms = JOB_DEADLINE_MS};
     const char *headers[HTTP_CALL_MAX_HEADERS + 1];
     struct oauth_occasion occasion = {is_requested(delivery), database_clock_now_s(webhook->clock)};
     if (settings) { // else prepare failed, and the empty URL is refused
@@ -283,7 +282,7 @@ bool sink_webhook_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink
                                                 .proxy = options->proxy,
                                             });
     *ret_sink = (struct sink){
-        .deadline_ms = SETTINGS_DEADLINE_MS,
+        .deadline_ms = JOB_DEADLINE_MS,
         .shares_subscriptions = true,
         .arg = webhook,
         .prepare = webhook_prepare,

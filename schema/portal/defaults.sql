@@ -65,6 +65,7 @@ begin
     perform rowbell.subscription_patterns_check(array(select jsonb_object_keys(settings -> 'bodies')))
       where settings ? 'bodies';
     perform rowbell.signature_check(called, settings);
+    perform rowbell.refuse(called, rowbell.customer_deadline_problem(settings));
   end if;
   return settings || jsonb_strip_nulls(jsonb_build_object('expire_after_ms', rowbell.link_expiry_ms(expire_after)));
 end $$;

@@ -59,6 +59,7 @@ begin
   blank.settings := (select jsonb_object_agg(key, options -> key) from unnest('{body,bodies}'::text[]) as key
                       where options -> key = last_checked -> key);
   blank := rowbell.subscription_checked(blank.owner, blank, options);
+  perform rowbell.refuse('rowbell', rowbell.customer_deadline_problem(blank.settings));
   -- The check has removed the blanks around the secret, as for one that was pasted. This one is already in use.
   if blank.settings ->> 'signature' <> 'standard' and options ->> 'secret' ^@ 'plain:' then
     blank.secrets := array[options ->> 'secret'];

@@ -190,7 +190,8 @@ begin
     perform rowbell.acts_as_check(called, caller, target.owner, 'the customer will see its deliveries');
     perform rowbell.refuse(called, case when target.kind <> 'webhook' or target.scope is null
                                         then format('%s is not a webhook with a scope', name)
-                                        else rowbell.customer_problem(customer) end);
+                                        else coalesce(rowbell.customer_problem(customer),
+                                                      rowbell.customer_deadline_problem(target.settings)) end);
     delete from rowbell.managed m where m.subscription_id = target.id;   -- or its file would prune it
   end if;
   update rowbell.subscriptions s set customer = customer, description = null where s.id = target.id;

@@ -1,5 +1,12 @@
 -- Adds and changes webhooks. subscription_check.sql explains `was`, `changes` and `wanted`.
 
+-- Returns why a customer's endpoint cannot have these settings, or NULL. Its slow requests would hold the slots that
+-- all customers share.
+create or replace function rowbell.customer_deadline_problem(settings jsonb) returns text
+language sql immutable
+return case when (settings -> 'deadline_ms')::numeric > :JOB_DEADLINE_MS
+            then 'the deadline of a customer''s endpoint is at most ' || (:JOB_DEADLINE_MS / 1000)::text || 's' end;
+
 -- Makes the checks that only a webhook has.
 create or replace function rowbell.webhook_check(
   called text, was rowbell.subscriptions, wanted rowbell.subscriptions, changes jsonb)
@@ -14,6 +21,8 @@ begin
                                         || ' is not a URL for a webhook: ' || rowbell.url_problem(url), 'url')
     where changes ? 'url' or rowbell.url_sealed_form(url) is null;
   perform rowbell.option_refuse(called, rowbell.secret_url_problem(was.settings, wanted.settings, changes), 'url');
+  perform rowbell.option_refuse(called, rowbell.customer_deadline_problem(wanted.settings), 'deadline_ms')
+    where was.customer is not null;
   perform rowbell.signature_check(called, wanted.settings);
   perform rowbell.option_refuse(called, 'ca and client_certificate cannot be used without https',
                                 'ca', 'client_certificate')

@@ -45,7 +45,7 @@ FUZZ_TARGET(webhook) {
     }
     char *const secrets[] = {length > 0 ? secret : copy, copy};
     if (webhook_settings_init(&endpoint, settings, secrets, 2, "id", &none, false, &error)) {
-        require(endpoint.values.deadline_ms >= 100 && endpoint.values.deadline_ms <= SETTINGS_DEADLINE_MS);
+        require(endpoint.values.deadline_ms >= 100 && endpoint.values.deadline_ms <= SETTINGS_DEADLINE_MOST_MS);
         require(endpoint.header_count <= WEBHOOK_HEADERS_MAX);
         for (int status = 0; status < 700; status += 7) {
             status_policy_find(&endpoint.statuses, status);

@@ -1,4 +1,4 @@
--- Extends the leases of jobs that are still in flight.
+-- Extends the leases of jobs that are still in flight. That of a long request may last longer already.
 -- Parameters:
 --   @subscription_ids
 --   @seqs
@@ -7,7 +7,7 @@
 -- Rows: subscription_id, event_seq, lease_token of each that is still the caller's. Locks: jobs rows. Index: jobs_pkey,
 -- TID scan.
 update rowbell.jobs j
-   set lease_until = now() + @lease_ms::bigint * interval '1 millisecond'
+   set lease_until = greatest(j.lease_until, now() + @lease_ms::bigint * interval '1 millisecond')
  where j.ctid = any(array(
          select l.at
            from unnest(@subscription_ids::int[], @seqs::bigint[], @tokens::bigint[])

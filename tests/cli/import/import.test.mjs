@@ -214,6 +214,7 @@ test('lines with one cause are one range, even if the error names the endpoint',
   const lines = [...Array(20).keys()].map(i => `c${i},https://c.example/,posts.*,secret\n`).join('');
   assert.match(importFile(env, TITLES + lines, '--include', 'total').stderr,
     /^f:2-21: no table of subscription ep_\.{3} includes the column total/m);
+  assert.match(importFile(env, TITLES + lines, '--deadline', '21s').stderr, /^f:2-21: the deadline of a customer's endpoint is at most 20s/m);
 });
 
 test('a line without types never gets all events in silence', HANG, async t => {

@@ -181,9 +181,9 @@ START_TEST(field_2_a_lease_shorter_than_the_request_is_refused) {
     const char *out, *err;
     ck_assert_int_eq(program_run("rowbell-dispatcher", WITH("--lease", "24999ms"), &out, &err), 2);
     ck_assert_ptr_nonnull(strstr(err, "--lease: at least 25000ms"));
-    // No subscription can ask for longer requests than the lease is made for, and each claim's lease covers its own.
+    // Each claim's lease covers its own request.
     int subscription = webhook(conn, "w", receiver, ", \"deadline_ms\": 3000, \"retry\": [3600000]");
-    ck_assert_str_eq(sql_error(conn, "select rowbell.set_webhook('w', '{\"deadline_ms\": 20001}')"), "22023");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.set_webhook('w', '{\"deadline_ms\": 120001}')"), "22023");
     receiver_hold(receiver, "");
     queue(conn, subscription, 1);
     sql_run(conn,
@@ -197,6 +197,41 @@ START_TEST(field_2_a_lease_shorter_than_the_request_is_refused) {
 }
 END_TEST
 
+// Holds the first request of a webhook with a deadline of two minutes. Returns the dispatcher.
+static struct daemon *start_long_request(PGconn *conn, struct receiver *receiver) {
+    receiver_hold(receiver, "");
+    queue(conn, webhook(conn, "w", receiver, ", \"deadline_ms\": 120000, \"retry\": []"), 1);
+    struct daemon *daemon = start(webhook_only);
+    receiver_wait(receiver, 1, WAIT_MS);
+    return daemon;
+}
+
+START_TEST(a_slow_answer_within_a_long_deadline_is_a_delivery) {
+    PGconn *conn = fresh();
+    struct receiver *receiver = receiver_start();
+    start_long_request(conn, receiver);
+    sql_wait(conn, 60000, "select lease_until between now() + '60 s' and now() + '93 s' from rowbell.jobs");
+    receiver_release(receiver);
+    sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.attempts where class = 'delivered' and total_ms > 30000");
+    ck_assert_int_eq(receiver_count(receiver), 1);
+}
+END_TEST
+
+START_TEST(a_long_request_holds_up_no_drain) {
+    PGconn *conn = fresh();
+    struct receiver *receiver = receiver_start();
+    struct daemon *daemon = start_long_request(conn, receiver);
+    start(webhook_only);
+    daemon_signal(daemon, SIGTERM);
+    ck_assert_int_eq(daemon_wait_exit(daemon, 60000), 0); // it is 1 after --drain
+    receiver_wait(receiver, 2, WAIT_MS);
+    receiver_release(receiver);
+    sql_wait(conn, WAIT_MS, NO_JOBS);
+    ck_assert_str_eq(sql_text(conn, "select string_agg(class, ' ' order by attempt) from rowbell.attempts"),
+                     "lost delivered");
+}
+END_TEST
+
 void crashes_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "crashes", 60);
     tcase_add_test(tcase, kill_9_in_flight_is_delivered_again);
@@ -206,4 +241,7 @@ void crashes_tests(Suite *suite) {
     add_long_test(tcase, a_killed_owner_holds_a_busy_endpoint_for_seconds_only);
     add_long_test(tcase, field_1_killed_again_and_again_nothing_is_locked_for_longer_than_its_lease);
     add_long_test(tcase, field_2_a_lease_shorter_than_the_request_is_refused);
+    TCase *long_requests = suite_long_case(suite, "long requests", 120);
+    tcase_add_test(long_requests, a_slow_answer_within_a_long_deadline_is_a_delivery);
+    tcase_add_test(long_requests, a_long_request_holds_up_no_drain);
 }

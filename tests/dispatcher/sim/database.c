@@ -210,7 +210,7 @@ static void run_round(const struct job_round *round, struct reply *reply) {
     for (size_t i = 0; i < round->renewal_count; i++) {
         struct row *row = own_row(round->renewals[i]);
         if (row) {
-            row->lease_until_ms = sim_now() + round->lease_ms;
+            row->lease_until_ms = MAX(row->lease_until_ms, sim_now() + round->lease_ms);
             reply->renewed[reply->answer.round.renewed_count++] = round->renewals[i];
         }
     }

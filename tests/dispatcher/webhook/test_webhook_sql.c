@@ -49,7 +49,7 @@ static const struct {
     {"{\"retry\": [-1]}", "retry must be"},
     {"{\"retry\": [\"1\"]}", "retry must be"},
     {"{\"retry\": [1.5]}", "retry must be"},
-    {"{\"deadline_ms\": 20001}", "deadline_ms must be"},
+    {"{\"deadline_ms\": 120001}", "deadline_ms must be"},
     {"{\"deadline_ms\": \"5\"}", "deadline_ms must be"},
     {"{\"max_in_flight\": 65}", "max_in_flight must be"},
     {"{\"rate\": 0}", "rate must be"},

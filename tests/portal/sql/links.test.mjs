@@ -282,3 +282,12 @@ test('a table that loses a column, a grant or its scope leaves the rest of the o
   assert.deepEqual(await columns(), [[[], []], [['total'], ['total']]]);
   assert.equal(await add(), 'invalid');
 });
+
+test("only the application's own webhooks can have a deadline above 20 s", { ...HANG, ...LONG }, async t => {
+  const { app, link, receiver } = await shop(t), tooLong = /the deadline of a customer's endpoint is at most 20s/;
+  await assert.rejects(link('acme', { options: { defaults: { deadline_ms: 20001 } } }), tooLong);
+  const { endpoint } = await (await link('acme', { options: { defaults: { deadline_ms: 20000 } } })).add();
+  await assert.rejects(app('select rowbell.set_webhook($1, $2)', endpoint, { deadline_ms: 20001 }), tooLong);
+  await app("select rowbell.add_webhook('own', $1, '{orders.*}', 'acme', $2)", receiver.url, { allow_http: true, deadline_ms: 120000 });
+  await assert.rejects(app("select rowbell.set_subscription_customer('own', 'acme')"), tooLong);
+});

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { MOST = 64, LEASE_MS = 6000 };
+enum { MOST = 64, LEASE_MS = 6000, DRAIN_MS = 15000 };
 
 static const struct metric metrics[] = {
 #define METRIC(kind, id, name, labels, help) [METRIC_##id] = {METRIC_##kind, name, labels, help},
@@ -49,6 +49,8 @@ struct world {
     struct sent sent[MOST];
     int sent_count;
     unsigned host_wait_ms;
+    const char *settings;     // NULL: four slots
+    uint64_t released;        // shards
     uint64_t pause_ms;        // in the subscription's row
     struct store_item others; // leases of another process; count 0: none
     int looks, cuts;          // at leases, of leases
@@ -93,6 +95,8 @@ static void take_request(void *arg, const struct store_request *request) {
         ck_assert(!is_first || shard_count(request->shards) <= 8); // a large installation is loaded in steps
     } else if (request->operation == STORE_TAKE_SHARDS) {
         world->shards = request->shards;
+    } else if (request->operation == STORE_RELEASE_SHARDS) {
+        world->released |= request->shards;
     } else if (request->operation == STORE_CUT_LEASES) {
         ck_assert_uint_eq(request->item_count, 1);
         ck_assert_int_eq(request->items[0].owner, world->others.owner);
@@ -113,7 +117,7 @@ static uint64_t settle(struct world *world) {
                                             .name = "w",
                                             .kind = "webhook",
                                             .state = "active",
-                                            .settings = "{\"max_in_flight\": 4}",
+                                            .settings = world->settings ? world->settings : "{\"max_in_flight\": 4}",
                                             .secrets = "[]",
                                             .version = "1",
                                             .failing_ms = -1,
@@ -184,6 +188,7 @@ static struct world *open_world_of(int concurrency) {
                                                  .on_outcome = on_outcome,
                                                  .concurrency = concurrency,
                                                  .gather_ms = gather_ms,
+                                                 .drain_ms = DRAIN_MS,
                                                  .lease_ms = LEASE_MS},
                           now_ms);
     gather_ms = 0;
@@ -413,6 +418,69 @@ START_TEST(a_stop_waits_for_what_is_in_flight) {
     answer(world, 0, 0, 0);
     settle(world);
     ck_assert(lane_is_stopped(world->lane));
+    close_world(world);
+}
+END_TEST
+
+// Lets time pass, and answers each round without jobs.
+static void pass(struct world *world, uint64_t ms) {
+    for (uint64_t until_ms = now_ms + ms; now_ms < until_ms;) {
+        uint64_t next_ms = settle(world);
+        if (world->asked[STORE_ROUND]) {
+            answer(world, 0, 0, 0);
+        } else {
+            now_ms = next_ms < until_ms ? next_ms : until_ms;
+        }
+    }
+}
+
+// One request is in flight, and may take much longer than the sink's second.
+static struct world *open_slow_world(const char *settings) {
+    struct world *world = open_world();
+    world->settings = settings;
+    wait_round(world);
+    answer(world, 100, 1, 0);
+    ck_assert_int_eq(world->sent_count, 1);
+    return world;
+}
+
+START_TEST(a_long_request_keeps_neither_its_shard_nor_the_process) { // G7
+    struct world *world = open_slow_world("{\"deadline_ms\": 120000, \"rate\": 0.001}");
+    lane_on_stop(world->lane, now_ms);
+    pass(world, 500);
+    ck_assert(!(world->released & shard_bit(shard_of(1)))); // its rate pins the shard
+    pass(world, 1500);
+    ck_assert(world->released & shard_bit(shard_of(1)));
+    pass(world, DRAIN_MS - 5000 - 2500);
+    ck_assert(!lane_is_stopped(world->lane));
+    pass(world, 2000);
+    ck_assert(lane_is_stopped(world->lane));
+    close_world(world);
+}
+END_TEST
+
+// Lets time pass until a round claims. Returns its slots.
+static int wait_claim(struct world *world) {
+    for (wait_round(world); world->slots == 0; wait_round(world)) {
+        answer(world, 0, 0, 0);
+    }
+    return world->slots;
+}
+
+START_TEST(long_requests_do_not_prolong_a_quarantine) { // G7
+    struct world *world = open_slow_world("{\"deadline_ms\": 120000, \"max_in_flight\": 4}");
+    uint64_t began_ms = now_ms;
+    wait_claim(world);
+    world->claimed_lost = JOB_MOST_LOST;
+    answer(world, 101, 1, 0);
+    ck_assert_int_eq(wait_claim(world), 1); // the suspect
+    ck_assert_uint_ge(now_ms, began_ms + 1000);
+    answer(world, 101, 1, 0);
+    ck_assert_int_eq(world->sent_count, 2);
+    deliver(world, 0, NULL); // this does not end the quarantine
+    ck_assert_int_eq(wait_claim(world), 3);
+    ck_assert_uint_ge(now_ms, began_ms + 2000);
+    ck_assert_uint_lt(now_ms, began_ms + 4000);
     close_world(world);
 }
 END_TEST
@@ -761,6 +829,8 @@ void add_lane_tests(Suite *suite) {
     tcase_add_test(tcase, a_job_whose_request_is_on_its_way_is_not_sent_again);
     tcase_add_test(tcase, what_comes_after_the_stop_is_given_back);
     tcase_add_test(tcase, a_stop_waits_for_what_is_in_flight);
+    tcase_add_test(tcase, a_long_request_keeps_neither_its_shard_nor_the_process);
+    tcase_add_test(tcase, long_requests_do_not_prolong_a_quarantine);
     tcase_add_test(tcase, a_claim_on_a_silent_session_is_given_back);
     tcase_add_test(tcase, a_claim_that_is_answered_late_is_given_back);
     tcase_add_test(tcase, retries_are_spread);

@@ -15,7 +15,7 @@ static const struct {
     {"{\"url\":\"http://example.com\"}", NULL, "http is not allowed"},
     {"{\"url\":\"https://u:p@example.com\"}", NULL, "no user"},
     {"{\"url\":\"https://example.com\",\"allow_http\":\"yes\"}", NULL, "allow_http: must be true or false"},
-    {"{\"url\":\"https://example.com\",\"deadline_ms\":20001}", NULL, "deadline_ms: must be 100 to 20000"},
+    {"{\"url\":\"https://example.com\",\"deadline_ms\":120001}", NULL, "deadline_ms: must be 100 to 120000"},
     {"{\"url\":\"https://example.com\",\"deadline_ms\":99}", NULL, "deadline_ms"},
     {"{\"url\":\"https://example.com\",\"headers\":{\"Host\":\"x\"}}", NULL, "Host is reserved"},
     {"{\"url\":\"https://example.com\",\"headers\":{\"Webhook-Id\":\"x\"}}", NULL, "Webhook-Id is reserved"},
