@@ -68,6 +68,7 @@ const MARK_DEAD_ENTRIES = `set enable_seqscan = off; set enable_bitmapscan = off
 export async function makeHistory(shop, size) {
   await shop.psql('postgres', `create database ${size.name} template ${shop.database} owner app`, 'postgres');
   return shop.inDatabase(size.name, async () => {
+    await shop.sql('postgres', 'update rowbell.environment set home = null'); // a claim would move the numbers of events
     for (const table of TABLES) assert.ok(await shop.value(`select exists (table rowbell.${table})`), `${table} has rows`);
     await shop.psql('postgres', `\\set tables {${TABLES}}
       \\set copies ${size.retained + size.pruned}
