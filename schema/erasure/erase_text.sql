@@ -54,7 +54,7 @@ end $$;
 
 -- Returns all the objects, arrays and scalars in something stored, also those of a string that is JSON itself.
 create or replace function rowbell.stored_parts(stored jsonb) returns setof jsonb
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   part   jsonb;
   nested jsonb;
