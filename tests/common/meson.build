@@ -4,6 +4,7 @@ test_programs += {
   'db_conn-integration': {
     'sources': files('db/main.c', 'db/world.c', 'db/test_batches.c', 'db/test_hosts.c', 'db/test_losses.c', 'db/test_reentrant.c',
       'db/test_sessions.c', 'db/test_starts.c'),
+    'shares': 3,
   },
   'http_client-integration': {
     'sources': files('http/client/main.c', 'http/client/world.c', 'http/client/test_addresses.c', 'http/client/test_answers.c',
