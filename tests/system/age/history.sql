@@ -42,6 +42,9 @@ begin
                            end, ' and '))
     into statement
     from pg_attribute a where a.attrelid = ('rowbell.' || relation)::regclass and a.attnum > 0 and not a.attisdropped;
+  if relation = 'objects_made' then   -- a note of a read has no transaction, and so is there only once
+    statement := statement || ' on conflict do nothing';
+  end if;
   for copy in reverse oldest .. newest loop
     execute statement using copy::bigint;
   end loop;
