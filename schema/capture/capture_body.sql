@@ -360,6 +360,7 @@ begin
   elsif op = 'begin' then
     return rowbell.capture_begin_body(publication);
   end if;
+  publication := rowbell.published_with_flags(publication);
   -- OLD is null in a statement trigger. Returning OLD needs no plan, unlike returning the constant NULL.
   return rowbell.fill($body$
 declare

@@ -19,6 +19,12 @@ create or replace function rowbell.join_root(settings jsonb) returns text
 language sql immutable
 return settings -> 'joined' -> 0 ->> 'name';
 
+-- Returns the columns that the joins read from a node's table.
+create or replace function rowbell.join_reads(settings jsonb, node int) returns text[]
+language sql immutable
+return array(select distinct c from rowbell.join_nodes(settings) n
+              cross join unnest(case node when n.id then n.columns || n.theirs when n.parent then n.ours end) as c);
+
 -- Returns each node's table, and the columns that the joins read from it, in the order of the nodes. Returns no rows
 -- unless the published table is the root.
 create or replace function rowbell.join_sources(publication rowbell.published, settings jsonb)
@@ -27,8 +33,7 @@ language plpgsql stable rows 5 set search_path = pg_catalog, pg_temp set plan_ca
 begin
   return query
   select t.id, case when t.name = publication.name then publication else rowbell.published_named(t.name) end,
-         array(select distinct c from rowbell.join_nodes(settings) n
-                cross join unnest(case t.id when n.id then n.columns || n.theirs when n.parent then n.ours end) as c)
+         rowbell.join_reads(settings, t.id)
     from jsonb_to_recordset(settings -> 'joined') as t (id int, name text)
    where rowbell.join_root(settings) = publication.name
    order by t.id;
@@ -177,19 +182,65 @@ begin
     join pg_attribute a on a.attrelid = root.relation and a.attname = rowbell.column_to_read(root, c.name);
 end $$;
 
+-- Writes the rows that a child had at an earlier commit: the `present` ones that have not changed, and the former ones
+-- that the tree's call returns (objects/former_children.sql). Only a key and links get their types, which are built in.
+create or replace function rowbell.join_former_sql(
+  reading rowbell.reading, sources rowbell.published[], node int, matches text, present text, mark text)
+returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  source constant rowbell.published := sources[node];
+  joined constant jsonb := reading.tree -> 'joined' -> (node - 1);
+  links  constant text[] := array(
+    select unnest(rowbell.columns_to_read(source, case node when n.id then n.theirs when n.parent then n.ours end))
+      from rowbell.join_nodes(reading.tree) n
+    except select unnest(source.key::text[]));
+begin
+  return rowbell.fill($sql${call}, {node}, array[{link}],
+          array(select {key} from {table} as "rowbell$r" where {matches})) as "rowbell$f" cross join lateral (
+        select {mark}::jsonb{no key} where "rowbell$f".is_unknown
+        union all ({present})
+        union all select {value}, {key columns}
+          from (select {key values}{links}, f.value from jsonb_each("rowbell$f".rows) as f)
+            as "rowbell$r" ({names}, "rowbell$cells")
+         where {matches}{limit})$sql$,
+    'call', reading.tree #>> '{former,call}',
+    'node', node::text,
+    'link', rowbell.join_list_sql('"rowbell$p".l{place}::text', rowbell.call_texts(joined, 'ours')),
+    'key', rowbell.capture_key_sql(source.relation, source.key, '"rowbell$r"'),
+    'table', source.relation::text,
+    'matches', matches,
+    'mark', quote_literal(mark),
+    'no key', repeat(', null', cardinality(source.key)),
+    'present', present,
+    'value', rowbell.join_object_sql(reading, sources, node, is_former => true),
+    'key columns', rowbell.row_key_columns_sql(source),
+    'key values', rowbell.key_values_sql(source, 'f.key'),
+    'links', (select string_agg(format(', (f.value ->> %L)::%s', l.name,
+                                       format_type(rowbell.type_base(a.atttypid), -1)), '' order by l.place)
+                from unnest(links) with ordinality as l (name, place)
+                join pg_attribute a on a.attrelid = source.relation and a.attname = l.name),
+    'names', rowbell.join_list_sql('{name}', source.key::text[] || links),
+    'limit', case when joined -> 'many' = 'false' then ' limit 1' end);
+end $$;
+
 -- INTERNAL for dispatcher, operator.
 -- Returns the SQL expression for the object of a node's row, which has the alias "rowbell$r". A child's subquery uses
 -- the same alias and so hides the parent's row. Therefore it first copies the parent's link to "rowbell$p". A table
 -- with a scope gives only its rows of the document's scope, whatever the foreign keys allow. If the tree
 -- `marks_unknown`, a row without a scope is not denied: it leaves a mark, and the root's join that has one is omitted.
-create or replace function rowbell.join_object_sql(reading rowbell.reading, sources rowbell.published[], node int)
+-- is_former: the row is one of join_former_sql.
+create or replace function rowbell.join_object_sql(
+  reading rowbell.reading, sources rowbell.published[], node int, is_former boolean default false)
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
+  columns constant text[] := rowbell.index_columns(reading.tree -> 'joined' -> (node - 1));
   members text[];
   bytes   text;
   child   record;
   source  rowbell.published;
+  matches text;
   rows    text;
   value   text;
   is_ours text;
@@ -197,7 +248,15 @@ declare
   mark    constant text := '{"rowbell$unknown": true}';
 begin
   select m.members, m.bytes into members, bytes
-    from rowbell.row_members(sources[node], rowbell.index_columns(reading.tree -> 'joined' -> (node - 1))) m;
+    from rowbell.row_members(sources[node], columns) m;
+  if is_former then
+    bytes := null;
+    members := array(
+      select case when present = any ((sources[node]).key) then members[c.nth]
+                  else format('%L, "rowbell$r"."rowbell$cells" -> %L', c.name, present) end
+        from unnest(columns) with ordinality as c (name, nth)
+       cross join rowbell.column_to_read(sources[node], c.name) as present);
+  end if;
   if node = 1 and reading.links is not null then
     members := members || ('''rowbell_links'', '
                            || rowbell.json_object_sql((rowbell.row_members(sources[1], reading.links)).members));
@@ -209,7 +268,7 @@ begin
       select format('''rowbell_not_null'', to_jsonb(array[%s])',
                     string_agg(format('case when "rowbell$r".%I is not null then %L end', present, i), ', '))
         from unnest(reading.inputs) as i cross join rowbell.included_column(sources[1], i) as present
-       where reading.computes_by is not null and rowbell.column_is_json(sources[1].relation, present)
+       where rowbell.column_is_json(sources[1].relation, present)
       having count(*) > 0));
     members := members || case when reading.computes_by is null then '''rowbell_inputs'', ' || value else format(
       '''rowbell_computed'', %s(%L, %s, "rowbell$d".scope)', reading.computes_by, reading.computed, value) end;
@@ -223,18 +282,24 @@ begin
     unknown := case when source.scope is not null and reading.tree ? 'marks_unknown'
                     then rowbell.row_scope_sql(source) || ' is null' end;
     value := rowbell.join_object_sql(reading, sources, child.id);
+    matches := rowbell.join_match_sql(rowbell.columns_to_read(source, child.theirs), '"rowbell$p"', child.ours,
+                                      child.type);
     -- `offset 0` keeps the child's subquery a lookup by the link of one parent.
     rows := format(
-      '(select %s) as "rowbell$p" cross join lateral ('
-      'select %s, %s from %s as "rowbell$r" where %s and %s and %s %s) as o (value, %s)',
+      'select %s, %s from %s as "rowbell$r" where %s and %s and %s %s',
+      case when unknown is null then value else format('case when %s then %s else %L end', is_ours, value, mark) end,
+      rowbell.row_key_columns_sql(source), source.relation, matches,
+      rowbell.row_alive_sql(source) || case when reading.tree #> '{former,nodes}' @> to_jsonb(child.id) then format(
+        ' and %s not in (select unnest("rowbell$f".keys))',
+        rowbell.capture_key_sql(source.relation, source.key, '"rowbell$r"')) else '' end,
+      coalesce('(' || is_ours || ' or ' || unknown || ')', is_ours),
+      case when child.many then 'offset 0' else concat('order by ' || unknown || ' ', 'limit 1') end);
+    rows := format(
+      '(select %s) as "rowbell$p" cross join lateral %s as o (value, %s)',
       rowbell.join_links_given_sql(sources[node], child.ours,
                                    case when node = 1 and reading.links_given then reading.links end),
-      case when unknown is null then value else format('case when %s then %s else %L end', is_ours, value, mark) end,
-      rowbell.row_key_columns_sql(source), source.relation,
-      rowbell.join_match_sql(rowbell.columns_to_read(source, child.theirs), '"rowbell$p"', child.ours, child.type),
-      rowbell.row_alive_sql(source),
-      coalesce('(' || is_ours || ' or ' || unknown || ')', is_ours),
-      case when child.many then 'offset 0' else concat('order by ' || unknown || ' ', 'limit 1') end,
+      case when reading.tree #> '{former,nodes}' @> to_jsonb(child.id)
+           then rowbell.join_former_sql(reading, sources, child.id, matches, rows, mark) else '(' || rows || ')' end,
       rowbell.join_list_sql('k{place}', source.key));
     value := case when not child.many then format('(select o.value from %s)', rows) else format(
       '(select coalesce(jsonb_agg(w.value order by %s), ''[]'') '

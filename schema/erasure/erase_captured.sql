@@ -54,8 +54,44 @@ begin
   return stored;
 end $$;
 
+-- Returns those of these changes of children that the unbuilt event of a root may have to undo
+-- (objects/former_children.sql). Where the link is not the root's key, any earlier root counts.
+create or replace function rowbell.children_awaited(seqs bigint[]) returns setof bigint
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  declared rowbell.object_types;
+  root     rowbell.published;
+  unbuilt  jsonb;   -- the first of these events for each key, and under '/' of all
+  child    record;
+begin
+  for declared in select * from rowbell.built_types() o where rowbell.object_rewinds(o) loop
+    root := rowbell.published_named(declared.source ->> 'from');
+    select jsonb_object_agg(coalesce(r.key, '/'), r.seq) into unbuilt
+      from (select e.key, min(e.seq) as seq
+              from (select j.event_seq from rowbell.job_states j where j.subscription_id = declared.subscription_id
+                    union all select a.event_seq from rowbell.events_set_aside a
+                    union all select u.seq from rowbell.events u
+                               where u.fanned_out_at is null and u.poisoned_at is null and u.retry_at is null) o (seq)
+             cross join lateral (select * from rowbell.events x where x.seq = o.seq offset 0) e
+             where e.type_id = any ((select rowbell.table_type_ids(root.name))::int[]) and e.key is not null
+               and rowbell.erased_at(e.seq) is null
+             group by rollup (e.key) having count(*) > 0) r;
+    for child in select n.*, rowbell.published_named(n.name) as source, rowbell.table_type_ids(n.name) as type_ids,
+                        n.parent = 1 and rowbell.link_is_key(root, n.ours) as has_key
+                   from rowbell.join_nodes(declared.settings) n
+                  where unbuilt is not null and declared.settings -> 'children' @> to_jsonb(n.id) loop
+      return query
+        select e.seq from rowbell.events e cross join rowbell.join_event_links(e, child.source, child.theirs) as link
+         where e.seq = any (seqs) and e.type_id = any (child.type_ids)
+           and e.seq > (unbuilt -> case when child.has_key
+                                        then rowbell.link_key(rowbell.link_of_type(link, child.type))
+                                        else '/' end)::bigint;
+    end loop;
+  end loop;
+end $$;
+
 -- Returns those of these events that have values only for builders, with the values that remain without these.
---   is_built  no builder, tracker or index has a job for it, nor may get one, and no fold needs it
+--   is_built  no builder, tracker or index has a job for it, nor may get one, and no fold or root needs it
 create or replace function rowbell.builders_values(seqs bigint[])
 returns table (seq bigint, subject text, reduced rowbell.event_values, is_built boolean)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -75,7 +111,7 @@ begin
         from (select distinct on (c.label) c.* from captured c order by c.label) l
        cross join rowbell.values_wanted(l.type_id, l.has_scope, l.stored) w)
     select c.seq, c.subject, r.reduced,
-           c.fanned_out_at is not null
+           c.fanned_out_at is not null and c.seq not in (select rowbell.children_awaited(seqs))
            and (select s.fanned_out_at is null from rowbell.events s where s.seq = c.fanout_via[1]) is not true
            and not exists (select from unnest(c.fanout) as taker
                             where rowbell.job_exists(taker, c.seq)
@@ -153,7 +189,8 @@ begin
                        when k.has_data then array[t.type] end)
       from (select distinct e.type_id, e.op,
                    array(select n.name from unnest(rowbell.values_names(v.stored), (v.stored).old, (v.stored).new)
-                                            as n (name, old, new) where coalesce(n.old, n.new) is not null) as names,
+                                            as n (name, old, new)
+                          where coalesce(n.old, n.new) is not null and not rowbell.is_own_value(n.name)) as names,
                    case when rowbell.event_kind(e) = 'backfill' then e.data ->> 'table' end as read_table,
                    (v.stored).context is not null as has_context,
                    e.data <> '{}' and rowbell.erased_at(e.seq) is null or (v.stored).context is not null as has_data

@@ -68,6 +68,7 @@ begin
   delete from rowbell.steps;
   delete from rowbell.join_steps;
   delete from rowbell.objects_made;
+  delete from rowbell.child_notes;
   delete from rowbell.rewrites;
   delete from rowbell.schedule_runs;
   delete from rowbell.events_set_aside;

@@ -158,6 +158,11 @@ begin
     changes := rowbell.builder_loop_sql(changes, clauses);
   end if;
   foreach plan in array plans loop
+    if plan.fault is null and rowbell.object_rewinds(plan.declared) then
+      changes := format('rowbell.builder_rewound(%L, %L, %s)', plan, array(
+        select unnest(rowbell.table_type_ids(n.name)) from rowbell.join_nodes((plan.declared).settings) n
+         where (plan.declared).settings -> 'children' @> to_jsonb(n.id)), changes);
+    end if;
     if (plan.declared).settings #> '{computed,tables}' <> '[]' then   -- its tables are locked only while it computes
       changes := format('rowbell.builder_confirmed(%L, rowbell.compute_confirmed(%L, %s))', plans, plan, changes);
     end if;

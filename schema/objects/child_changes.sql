@@ -86,9 +86,10 @@ language sql stable
 return case when (change).of_child then 'child ' || (change).key else concat((change).op, ' ', (change).seq) end;
 
 -- True if a child's change needs no event: its root was read for one after its commit, or another job of its
--- transaction is poisoned for it.
+-- transaction is poisoned for it. That read does not count if a change of the root itself may be in between, because
+-- its event undoes this one. `roots` has the keys of those in the batch.
 create or replace function rowbell.child_is_covered(
-  declared rowbell.object_types, child rowbell.object_change, seqs bigint[])
+  declared rowbell.object_types, child rowbell.object_change, seqs bigint[], roots text[])
 returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -100,7 +101,20 @@ begin
        where o.xact = k.xact and o.subscription_id = declared.subscription_id and o.type_id = declared.type_id
          and o.change = k.prefix || rowbell.object_change_name(child) offset 0) m
      where m.mark >= child.seq and (m.xact = writer or pg_visible_in_snapshot(writer, m.seen))
-       and (k.prefix = '' or m.event_seq <> all (seqs)));
+       and (k.prefix = '' or m.event_seq <> all (seqs))
+       and (m.xact = writer or child.key <> all (roots) and not exists (
+              select from rowbell.jobs_waiting w where w.subscription_id = declared.subscription_id
+                 and w.event_seq > m.event_seq and w.event_seq < child.seq)));
+end $$;
+
+-- Lets the last read of a root's present object stand for no change after this seq, because the root's own event has
+-- undone these.
+create or replace function rowbell.children_uncover(declared rowbell.object_types, key text, seq bigint) returns void
+language plpgsql as $$
+begin
+  update rowbell.objects_made m set mark = least(m.mark, seq)
+   where (m.xact, m.subscription_id, m.type_id, m.change)
+       = ('0', declared.subscription_id, declared.type_id, 'child ' || key) and m.event_seq < seq;
 end $$;
 
 -- Returns a change for each root whose children have changed, which belongs to the last of their jobs. With `streams`,
@@ -113,9 +127,13 @@ declare
   root record;
 begin
   for root in
+      with own (keys) as materialized (
+        select array(select e.key from rowbell.object_causes(plan.declared, (plan.root).id, seqs) e
+                      where e.key is not null))
       select max(c.seq) as seq, c.key, c.is_due
         from (select l.seq, k.key, rowbell.object_follows_children(plan.declared) and not rowbell.child_is_covered(
-                       plan.declared, rowbell.object_change_of(null, l.seq, k.key, of_child => true), seqs) as is_due
+                       plan.declared, rowbell.object_change_of(null, l.seq, k.key, of_child => true), seqs,
+                       (select o.keys from own o)) as is_due
                 from rowbell.job_links(plan, seqs, of_children => true) l
                cross join jsonb_array_elements_text(coalesce(
                  case when l.key is null then searched -> concat(l.node, l.link) end,

@@ -86,7 +86,7 @@ declare
              else rowbell.compute_table_query(t) end), e',\n')
       from jsonb_array_elements(member -> 'tables') as t);
   -- The columns have the types that the table has when the query is planned. A row of NULLs as the base keeps the
-  -- NOT NULL domains of other columns from failing. jsonb_populate_record takes JSON's null for NULL, so a tracker
+  -- NOT NULL domains of other columns from failing. jsonb_populate_record takes JSON's null for NULL, so the input
   -- says which of them are values.
   sides  constant text := (
     select string_agg(format('(select %s from %s as r) as %s', c.list, case

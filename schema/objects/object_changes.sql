@@ -51,6 +51,27 @@ begin
   problem := case when not object ?& names then rowbell.object_table_fault(plan.root, names) end;
 end $$;
 
+-- Returns one side of the inputs of computed members, whose stored values are `cells`. Its member rowbell_not_null names
+-- those that are JSON's null. A null without a flag (capture/json_nulls.sql) is not known, and is left out.
+create or replace function rowbell.inputs_flagged(
+  plan rowbell.object_plan, stored rowbell.event_values, cells jsonb[], inputs jsonb)
+returns jsonb
+language plpgsql stable as $$
+declare
+  nulls constant text[] := array(select n from jsonb_array_elements_text((plan.reading).tree -> 'json_inputs') as n
+                                  where inputs -> n = 'null');
+begin
+  if nulls = '{}' then
+    return inputs || '{"rowbell_not_null": []}';
+  end if;
+  return (
+    select inputs - nulls || coalesce(jsonb_object_agg(f.name, null), '{}')
+           || jsonb_build_object('rowbell_not_null', array_agg(f.name) filter (where flag = 'true'))
+      from rowbell.values_find(stored, nulls) f
+     cross join cast(cells[array_position(stored.columns, rowbell.json_flag(stored.columns[f.place]))] as jsonb) as flag
+     where jsonb_typeof(flag) = 'boolean');
+end $$;
+
 -- True if the root of a create was as the type's `becomes` says already: with another tenant before its transaction, or
 -- just before its undelete. A row with a new key is a new row.
 --   departure  the event of that transaction with which it has left the other tenant
@@ -131,6 +152,12 @@ begin
   change.problem := coalesce(change.problem, given.denied, side.problem);
   if change.op <> 'create' then
     change.old := (rowbell.object_side(plan, stored, given.data -> 'old', reading.inputs)).object;
+  end if;
+  if reading.tree -> 'json_inputs' <> '[]' then
+    stored.old := rowbell.values_old(stored.old, stored.new, stored.unchanged);
+    change.new := rowbell.inputs_flagged(plan, stored, case own_side when 'old' then stored.old else stored.new end,
+                                         change.new);
+    change.old := rowbell.inputs_flagged(plan, stored, stored.old, change.old);
   end if;
   return rowbell.compute_prepared(plan, change);
 end $$;

@@ -17,6 +17,7 @@ return array(select jsonb_array_elements_text((declared).settings -> 'fields')
 --   value      a column's value under this name
 --   link       a column by which a joined row is found. The key will do, and so will any name in include.
 --   root link  the same for a column by which the root refers to a row. Without it, a join follows the present link.
+--   former     the same for a column that is read of a child. Without it, a later change makes the join unknown.
 --   gate       the same for a column that a tracked type reads of a shared row. Without it, each update of that row
 --              makes it read all the row's roots.
 --   watch      an event for each change of a column: a link, or one whose change `becomes` or `condition` looks for
@@ -55,6 +56,11 @@ begin
   end if;
   return query
     select 'link', unnest(n.theirs) from rowbell.join_nodes(declared.settings) n where n.name = publication.name
+    union
+    select unnest('{former,watch}'::text[]), c
+      from rowbell.join_nodes(declared.settings) n cross join unnest(rowbell.join_reads(declared.settings, n.id)) as c
+     where n.name = publication.name and declared.settings -> 'children' @> to_jsonb(n.id)
+       and rowbell.object_rewinds(declared)
     union
     select 'net', null from rowbell.join_nodes(declared.settings) n
      where n.name = publication.name and n.id = (declared.settings -> 'scope_node')::int;

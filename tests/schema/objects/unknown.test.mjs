@@ -1,35 +1,9 @@
 // An object event says only what happened: nothing unknown passes for null or false, and nothing old for new.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { test } from 'node:test';
-import { HANG, project } from '../../cli/apply/project.mjs';
+import { HANG } from '../../cli/apply/project.mjs';
 import { until } from '../../support/world.mjs';
-
-const IDLE = `select not exists (select from rowbell.events where fanned_out_at is null)
-  and not exists (select from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
-                   where s.kind = 'index' and j.state <> 'poisoned') and not exists (select from rowbell.due_roots)`;
-
-// Returns the project with a worker for all types of the file. `got` commits each write, and returns the new jobs.
-async function open(t, tables, file, worker = {}) {
-  const p = await project(t, tables, { roles: false });
-  const apply = types => p.apply(JSON.stringify({ ...file, types, subscriptions: { w: { kind: 'worker', types: ['order.*'], ...worker } } }));
-  await apply(file.types);
-  const start = () => {
-    const children = ['relay', 'dispatcher'].map(name => spawn(`rowbell-${name}`, { env: p.env, stdio: 'ignore' }));
-    const exits = children.map(child => once(child, 'exit'));
-    t.after(() => children.forEach(child => child.kill()) ?? Promise.all(exits));
-  };
-  const got = async (...writes) => {
-    writes.forEach(write => p.sql(write));
-    await until('all is built', () => p.sql(IDLE) === 't');
-    return JSON.parse(p.sql(`select coalesce(jsonb_agg(data || jsonb_build_object('scope', scope) order by data ->> 'version'), '[]')
-      from rowbell.worker_fetch('w', 1000), rowbell.worker_complete(array[token])`));
-  };
-  const poisoned = () => p.sql(`select string_agg(e.subject, ' ' order by e.seq) from rowbell.jobs_waiting w
-    join rowbell.events e on e.seq = w.event_seq where w.state = 'poisoned'`);
-  return { ...p, apply, start, got, poisoned };
-}
+import { IDLE, open } from './orders.mjs';
 
 const PAID = { 'order.paid': { from: 'orders', becomes: { status: ['paid', 'shipped'] }, columns: ['status'] } };
 const set = changes => `update orders set ${changes}`;
@@ -150,6 +124,25 @@ test('a tracked type notices a change between NULL and the JSON value null', HAN
   for (const [value, asked] of [["'null'", true], ['null', false]]) {
     assert.deepEqual((await p.got(`update users set prefs = ${value}`)).map(job => job.object.asked), [asked]);
   }
+});
+
+test('an expression tells the JSON value null from NULL', HANG, async t => {
+  const saved = compute => ({ 'order.saved': { from: 'orders', columns: ['id'], join: ['lines.id'], compute } });
+  const p = await open(t, `create domain notes as json; create table orders (id int primary key, prefs jsonb, notes notes);
+    create table lines (id int primary key, order_id int references orders); create index on lines (order_id)`,
+  { tables: { orders: { include: ['prefs', 'notes'] }, lines: {} }, types: saved({ n: 'new.id' }) });
+  p.sql('insert into orders values (9)'); // before there are flags
+  await p.apply(saved({ set: "concat(old.prefs is not null, new.prefs is not null, new.notes is not null)" }));
+  p.start();
+  assert.deepEqual((await p.got()).map(job => job.omitted), [['set']]);
+  for (const [write, expected] of [
+    ["insert into orders values (1, 'null', null)", ['ftf']], ['insert into lines values (1, 1)', ['ttf']],
+    [set("prefs = null, notes = 'null' where id = 1"), ['tft']], [set("prefs = 'null'"), ['ftf', 'ftt']],
+    [`${set("prefs = '1' where id = 9")}; ${set('prefs = null where id = 9')}`, ['tff']],
+  ]) {
+    assert.deepEqual((await p.got(write)).map(job => job.object.set).sort(), expected, write);
+  }
+  await p.exits(0, 'plan');
 });
 
 test('--since and --until choose the jobs of objects by their timestamp', HANG, async t => {

@@ -1,0 +1,203 @@
+-- Finds the events of a child table by their link, so that a builder can undo the changes that followed a root's commit
+-- (former_children.sql). This reads only Rowbell's tables.
+--
+-- Usually few events follow a root's, and the builder just reads them. In a backlog that would be quadratic. So it then
+-- reads each event once, and writes a *note* for each link that the event has. The application's writers do nothing.
+--
+-- Events do not appear in the order of their seqs. So rowbell.noted_ranges has ranges instead of a cursor, and a gap
+-- is read again until each transaction that could fill it has ended.
+
+-- Returns how the events of a type's child lead to their parents. Only columns whose equal values have equal texts are
+-- part of a link here, so a link can stand for more rows than the join has.
+create or replace function rowbell.child_way(plan rowbell.object_plan, node int) returns rowbell.child_way
+language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
+declare
+  settings constant jsonb := (plan.declared).settings;
+  joined   constant jsonb := settings -> 'joined' -> (node - 1);
+  source   constant rowbell.published := rowbell.published_named(joined ->> 'name');
+  parent   constant rowbell.published := case when joined -> 'parent' = '1' then plan.root else
+    rowbell.published_named(settings -> 'joined' -> ((joined -> 'parent')::int - 1) ->> 'name') end;
+  way      rowbell.child_way;
+begin
+  select coalesce(array_agg(l.place), '{}'), coalesce(array_agg(c.key_place), '{}'),
+         coalesce(array_agg(coalesce(c.included, l.their)), '{}'),
+         coalesce(array_agg(coalesce(c.included, l.their)) filter (where c.key_place is null), '{}')
+    into way.places, way.key_places, way.names, way.included
+    from unnest(rowbell.columns_to_read(parent, rowbell.call_texts(joined, 'ours')),
+                rowbell.columns_to_read(source, rowbell.call_texts(joined, 'theirs')))
+         with ordinality as l (our, their, place)
+   cross join lateral (
+     select array_position(rowbell.columns_to_read(source, source.key::text[]), l.their) as key_place,
+            (select f::text from unnest(source.include) as f where rowbell.included_column(source, f) = l.their
+              limit 1) as included offset 0) c
+   -- A root's change need not have the value of its scope column.
+   where (l.our = any (parent.key::text[]) or l.our <> all (rowbell.published_address(parent)))
+     and (select count(*) from pg_attribute a
+           cross join (values (parent.relation, l.our), (source.relation, l.their)) as s (relation, name)
+           where a.attrelid = s.relation and a.attname = s.name::name
+             and rowbell.type_base(a.atttypid) = any ('{int2,int4,int8,uuid,text,varchar}'::regtype[])
+             and (select k.collisdeterministic from pg_collation k where k.oid = a.attcollation) is not false) = 2;
+  way.id := hashtextextended(row((plan.declared).subscription_id, source.id, way.names, way.key_places)::text, 0) >> 1;
+  way.type_ids := rowbell.table_type_ids(source.name);
+  way.reused_seq := coalesce(source.reused_seq, 0);
+  return way;
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- Returns the ids of the event types of a published table, also those under its former names.
+create or replace function rowbell.table_type_ids(table_name text) returns int[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(select every.id from rowbell.event_types present
+                 join rowbell.event_types every on every.published_id = present.published_id
+                where present.type = table_name || '.update' and present.published_id <> 0);
+end $$;
+
+-- Returns the number that stands for a link or a key in the notes. It has 63 bits, so that a range can hold it.
+create or replace function rowbell.note_hash(value text, seed bigint) returns bigint
+language sql immutable
+return hashtextextended(value collate "C", seed) >> 1;
+
+-- Returns the hash of the link that one side of an event has, or NULL if that side has no parent. An erasure may have
+-- taken the value, but not while an object needs it (erasure/erase_captured.sql).
+create or replace function rowbell.child_link(way rowbell.child_way, key text, names text[], cells jsonb[])
+returns bigint
+language plpgsql immutable as $$
+declare
+  link text[] := '{}'::text[];
+begin
+  for nth in 1 .. cardinality(way.names) loop
+    link := array_append(link, case when way.key_places[nth] is null
+                                    then cells[array_position(names, way.names[nth])] #>> '{}'
+                                    else rowbell.percent_decode(split_part(key, '/', way.key_places[nth])) end);
+  end loop;
+  return case when array_position(link, null) is null then rowbell.note_hash(link::text, way.id) end;
+end $$;
+
+-- Returns the notes of an event. One whose link is not known may concern any parent of its tenant: it has the way's id
+-- as its link, and the tenant as its key. `since` is NULL if the row was not at that link before, and otherwise 0.
+create or replace function rowbell.child_event_notes(way rowbell.child_way, event rowbell.events)
+returns setof rowbell.child_notes
+language sql stable
+begin atomic
+  select (event).seq, n.link,
+         rowbell.note_hash(case when l.is_known then (event).key
+                                else coalesce(rowbell.scope_tenant((event).scope), '*') end, n.link),
+         (event).xact, case when n.link = l.old then 0 end
+    from (select k.is_known,
+                 case when k.is_known and (event).op <> 'create' then rowbell.child_link(
+                   way, (event).key, v.columns, rowbell.values_old(v.old, v.new, v.unchanged)) end as old,
+                 case when not k.is_known then case when rowbell.erased_at((event).seq) is null then (way).id end
+                      when (event).op <> 'delete' then rowbell.child_link(way, (event).key, v.columns, v.new) end as new
+            from (select) as one left join lateral (
+              select * from rowbell.event_values x
+               where x.event_seq = (event).seq and x.subscription_id = 0 offset 0) v on true
+           cross join lateral (select (event).key is not null and (event).seq > (way).reused_seq
+                                      and (way).included <@ coalesce(v.columns, '{}') as is_known) k
+           where (event).type_id = any ((way).type_ids) and (event).op is not null and (event).data is null offset 0) l
+   cross join unnest(array[l.old, case when l.new is distinct from l.old then l.new end]) as n (link)
+   where n.link is not null;
+end;
+
+-- Returns the seqs after this one whose events may still lack their notes.
+create or replace function rowbell.unnoted_seqs(way rowbell.child_way, after_seq bigint) returns int8multirange
+language plpgsql stable as $$
+begin
+  return int8multirange(int8range(after_seq + 1, null))
+         - coalesce((select r.noted from rowbell.noted_ranges r where r.way = (unnoted_seqs.way).id), '{}');
+end $$;
+
+-- Returns the events with these seqs, in their order.
+create or replace function rowbell.events_within(seqs int8multirange) returns setof rowbell.events
+language sql stable
+begin atomic
+  select e.* from unnest(seqs) as part cross join lateral (
+    select * from rowbell.events x where x.seq >= lower(part) and x.seq < coalesce(upper(part), 9223372036854775807)
+     order by x.seq offset 0) e;
+end;
+
+-- Returns the notes that are not written yet, of the events after a seq.
+create or replace function rowbell.unwritten_notes(way rowbell.child_way, after_seq bigint)
+returns setof rowbell.child_notes
+language plpgsql stable rows 10 as $$
+begin
+  return query select n.* from rowbell.events_within(rowbell.unnoted_seqs(way, after_seq)) e
+                cross join rowbell.child_event_notes(way, e) n where e.type_id = any (way.type_ids);
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- Returns how many events a builder reads again and again, before it notes them.
+create or replace function rowbell.most_unnoted() returns int language sql immutable return 300;
+
+-- Writes the notes of the next events after a seq. Returns true if none are left.
+create or replace function rowbell.child_notes_write(way rowbell.child_way, after_seq bigint) returns boolean
+language plpgsql as $$
+declare
+  most    constant int := 5000;
+  known   constant rowbell.noted_ranges := (
+    select r from rowbell.noted_ranges r where r.way = (child_notes_write.way).id for update);
+  unnoted constant int8multirange := rowbell.unnoted_seqs(way, after_seq);
+  read    record;
+begin
+  with looked as materialized (select e as event, e.* from rowbell.events_within(unnoted) e limit most),
+  written as (
+    insert into rowbell.child_notes
+      select n.event_seq, n.link, n.key, n.xact, case when n.since is not null then coalesce(
+               lag(n.event_seq) over (partition by n.key order by n.event_seq),
+               (select max(b.event_seq) from rowbell.child_notes b where b.key = n.key and b.event_seq < n.event_seq),
+               0) end
+        from looked l cross join rowbell.child_event_notes(way, l.event) n where l.type_id = any (way.type_ids)
+      on conflict do nothing)
+  select count(*) < most as is_all, coalesce(range_agg(int8range(l.seq, l.seq + 1)), '{}') as seen,
+         int8multirange(int8range(null, case when count(*) = most then max(l.seq) end)) as examined,
+         -- These seqs were drawn before this transaction began, and so by older ones.
+         int8multirange(int8range(null, coalesce(max(l.seq) filter (where l.occurred_at < now()), 0))) as older,
+         pg_snapshot_xmin(pg_current_snapshot()) >= known.gaps_xact as have_ended,
+         -- After a restore, that transaction may be far in the future.
+         known.gaps_xact <= greatest(pg_snapshot_xmax(pg_current_snapshot()), pg_current_xact_id()) as is_past
+    into read from looked l;
+  read.seen := read.seen + coalesce(known.noted, '{}') * int8multirange(int8range(after_seq + 1, null))
+               + case when read.have_ended then known.gaps * unnoted * read.examined else '{}' end;
+  insert into rowbell.noted_ranges as r
+    values (way.id, read.seen, unnoted * read.older - read.seen, pg_current_xact_id())
+    on conflict on constraint noted_ranges_pkey do update
+      set noted = excluded.noted,
+          gaps = case when read.is_past and not read.have_ended then r.gaps else excluded.gaps end,
+          gaps_xact = case when read.is_past and not read.have_ended then r.gaps_xact else excluded.gaps_xact end;
+  return read.is_all;
+end $$;
+
+-- Writes the notes after a seq, if more than `spared` events lack them. Returns false if the turn ends first. Only
+-- dispatchers write notes: the open transactions of an application's tests must not wait for each other.
+create or replace function rowbell.child_notes_catch_up(way rowbell.child_way, after_seq bigint, spared int)
+returns boolean
+language plpgsql as $$
+begin
+  if rowbell.index_turn_length() is not null
+     and exists (select from rowbell.events_within(rowbell.unnoted_seqs(way, after_seq)) offset spared) then
+    while not rowbell.child_notes_write(way, after_seq) loop
+      if rowbell.index_turn_is_over() then
+        return false;
+      end if;
+    end loop;
+  end if;
+  return true;
+end $$;
+
+-- Remembers the last change of a child among these events, which are about to be pruned. No earlier object can be
+-- sure of its children any more.
+create or replace function rowbell.children_note_pruning(events tid[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  type_ids constant int[] := array(
+    select unnest(rowbell.table_type_ids(n.name))
+      from rowbell.built_types() o cross join rowbell.join_nodes(o.settings) n
+     where events <> '{}' and rowbell.object_rewinds(o) and o.settings -> 'children' @> to_jsonb(n.id));
+begin
+  if type_ids <> '{}' then
+    insert into rowbell.pruning as p (passed_seq, child_seq)
+      select 0, max(e.seq) from rowbell.events e
+       where e.ctid = any (events) and e.type_id = any (type_ids) having count(*) > 0
+      on conflict (only_row) do update set child_seq = greatest(p.child_seq, excluded.child_seq);
+  end if;
+end $$;

@@ -1,0 +1,298 @@
+-- Gives the event of a root the children that its transaction committed. The builder's statement reads the present
+-- rows. If a child has changed since, the join is read again, and each such row is replaced by the old values of its
+-- first later change. A change is later if it has a higher seq and is of another transaction. That is the order of the
+-- commits where writers lock the root.
+--
+-- The changes must be looked for in a snapshot that is no older than that of the rows.
+
+-- Returns the snapshot whose changes a root's event must keep, or NULL. A type has then sent them already, as changes of
+-- children alone. The root's event gets a higher version, so receivers would end without them.
+create or replace function rowbell.children_sent(declared rowbell.object_types, root rowbell.events) returns pg_snapshot
+language plpgsql stable as $$
+begin
+  return (select m.seen from rowbell.objects_made m
+           where (m.xact, m.subscription_id, m.type_id, m.change)
+               = ('0', declared.subscription_id, declared.type_id, 'child ' || root.key)
+             and (m.event_seq > root.seq or not pg_visible_in_snapshot(root.xact, m.seen))
+             and not exists (select from rowbell.objects_made p   -- a poisoned job has kept its version
+                              where p.event_seq = root.seq
+                                and (p.subscription_id = declared.subscription_id and p.change ^@ 'poison ') is true));
+end $$;
+
+-- True if a change is one that the event of a root must not show.
+create or replace function rowbell.note_is_later(note rowbell.child_notes, root rowbell.events, sent pg_snapshot)
+returns boolean
+language sql stable
+return (note).event_seq > (root).seq and (note).xact <> (root).xact
+       and pg_visible_in_snapshot((note).xact, sent) is not true;
+
+-- Returns a child's row before the transaction of an event, which is that row's first in it.
+--   cells  the `columns`, but none of the key; NULL if the row was not at the link
+create or replace function rowbell.child_before(
+  way rowbell.child_way, link bigint, seq bigint, columns text[], out event rowbell.events, out cells jsonb)
+language plpgsql stable as $$
+declare
+  stored rowbell.event_values;
+begin
+  select * into event from rowbell.events e where e.seq = child_before.seq;
+  -- A fold has given the first old values to the last step.
+  event := coalesce((
+    select e from rowbell.events e
+     where e.seq = (select max(s.seq) from rowbell.net_group(event.xact, event.subject, event.scope) s)
+       and not rowbell.event_is_covered(e)
+       and (e.fanned_out_at is not null or not rowbell.net_is_flagged(e.fanout_via))), event);
+  select * into stored from rowbell.event_values v where v.event_seq = event.seq and v.subscription_id = 0;
+  stored.old := rowbell.values_old(stored.old[:], stored.new, stored.unchanged);
+  if event.op <> 'create' and rowbell.child_link(way, event.key, stored.columns, stored.old) = link then
+    select coalesce(jsonb_object_agg(f.name, stored.old[f.place]), '{}') into cells
+      from rowbell.values_find(stored, columns) f where f.source = f.name and stored.old[f.place] is not null;
+  end if;
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- Returns how the rows of a child differ from those at the commit of a root's job, for one parent. It is STABLE, so it
+-- has the snapshot of the query that reads them (documents/join_read.sql).
+--   parent      the parent's values for the link
+--   present     the keys of its present children
+--   keys        of the rows that have changed since
+--   rows        those of them that the parent had then: for each key, the other columns that the joins read
+--   is_unknown  the events do not tell that
+create or replace function rowbell.former_children(
+  plan rowbell.object_plan, seq bigint, node int, parent text[], present text[],
+  ticket text default rowbell.caller_ticket(), out keys text[], out rows jsonb, out is_unknown boolean)
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+#variable_conflict use_variable
+declare
+  most_steps constant int := 100;   -- of a row's first transaction, among which one is the first by its version
+  root       constant rowbell.events := (
+    select e from rowbell.object_causes(plan.declared, (plan.root).id, array[seq]) e);
+  way        constant rowbell.child_way := rowbell.child_way(plan, node);
+  link       constant bigint := rowbell.note_hash(
+    array(select parent[place] from unnest(way.places) as place)::text, way.id);
+  sent       constant pg_snapshot := rowbell.children_sent(plan.declared, root);
+  source     rowbell.published;
+  columns    text[];
+  unwritten  rowbell.child_notes[];
+  tenants    bigint[];
+  first_seq  bigint;
+  former     record;
+  were_keys  text[];
+  were_cells jsonb[];
+  bytes      bigint := 0;
+begin
+  perform rowbell.plans_check(rowbell.caller_of(ticket), array[plan]);
+  source := rowbell.published_to_read(
+    rowbell.published_named((plan.declared).settings -> 'joined' -> (node - 1) ->> 'name'));
+  columns := rowbell.columns_to_read(source, rowbell.join_reads((plan.declared).settings, node));
+  unwritten := array(select n from rowbell.unwritten_notes(way, root.seq) n
+                      where n.link in (link, way.id) and rowbell.note_is_later(n, root, sent));
+  tenants := array[rowbell.note_hash('*', way.id), rowbell.note_hash(rowbell.scope_tenant(root.scope), way.id)];
+  is_unknown := root.seq is null or rowbell.table_denied((plan.reading).owner, source, columns) is not null
+    or exists (select from rowbell.pruning p where p.child_seq > root.seq)
+    or exists (
+      select from (select n.* from rowbell.child_notes n where n.link = way.id and n.event_seq > root.seq
+                      and (n.key = any (tenants) or tenants[2] is null) and rowbell.note_is_later(n, root, sent)
+                   union all
+                   select n.* from unnest(unwritten) n
+                    where n.link = way.id and (n.key = any (tenants) or tenants[2] is null)) b
+       where (select w.suspects && (columns || rowbell.published_address(source)) from rowbell.rewrites w
+               where w.event_seq = b.event_seq) is not false);
+  first_seq := least((select min(n.event_seq) from unnest(unwritten) n where n.link = link), (
+    select n.event_seq from rowbell.child_notes n
+     where n.link = link and n.event_seq > root.seq and rowbell.note_is_later(n, root, sent)
+     order by n.event_seq limit 1));
+  if is_unknown or first_seq is null then
+    return;
+  end if;
+
+  columns := array(select unnest(columns) except select unnest(source.key::text[]));
+  for former in
+      -- A row that came and went later is not looked at, so the work does not grow with the backlog.
+      with candidates (key) as (
+        select n.key from rowbell.child_notes n
+         where n.since is not null and int8range(n.link, n.link, '[]') @> link
+           and int8range(n.since, n.event_seq, '(]') @> first_seq
+        union
+        select rowbell.note_hash(k, link) from unnest(present) as k),
+      later as (
+        select n.*, first_value(n.xact) over (partition by n.key order by n.event_seq) as first_xact
+          from (select w.* from (select c.key from candidates c union select u.key from unnest(unwritten) u) k
+                 cross join lateral (
+                   select * from rowbell.child_notes n
+                    where n.key = k.key and n.event_seq >= first_seq and rowbell.note_is_later(n, root, sent)
+                    order by n.event_seq limit most_steps) w
+                union all
+                select u.* from unnest(unwritten) u) n
+         where n.link = link),
+      firsts as (
+        select distinct on (l.key) l.event_seq from later l where l.xact = l.first_xact
+         order by l.key, (select rowbell.values_version(l.event_seq, v) from rowbell.event_values v
+                           where v.event_seq = l.event_seq and v.subscription_id = 0) collate "C", l.event_seq)
+      select (b.event).key, (b.event).scope, b.cells
+        from firsts f cross join rowbell.child_before(way, link, f.event_seq, columns) b loop
+    keys := array_append(keys, former.key);
+    continue when former.cells is null or rowbell.scope_tenant(former.scope) is not null
+                  and rowbell.scope_tenant(former.scope) is distinct from rowbell.scope_tenant(root.scope);
+    bytes := bytes + pg_column_size(former.cells);
+    is_unknown := not former.cells ?& columns or bytes > rowbell.builder_room()
+      or source.scope is not null and rowbell.scope_tenant(former.scope) is null
+         and rowbell.scope_tenant(root.scope) is not null;
+    exit when is_unknown;
+    were_keys := array_append(were_keys, former.key);
+    were_cells := array_append(were_cells, former.cells);
+  end loop;
+  select jsonb_object_agg(w.key, w.cells) into rows from unnest(were_keys, were_cells) as w (key, cells);
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- False if no child can have changed after a builder's changes. It settles the usual case with one statement.
+--   type_ids    of the children's events
+--   lowest      the first of the changes
+--   is_several  there are more
+create or replace function rowbell.children_may_differ(type_ids int[], lowest bigint, is_several boolean)
+returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+begin
+  return (select count(*) > rowbell.most_unnoted() or (select p.child_seq > lowest from rowbell.pruning p)
+                 or bool_or(e.type_id = any (type_ids) and (is_several or e.xact <> (
+                      select r.xact from rowbell.events r where r.seq = lowest)))
+            from (select x.type_id, x.xact from rowbell.events x where x.seq > lowest
+                   order by x.seq limit rowbell.most_unnoted() + 1) e) is true;
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- Returns the seqs of those changes of roots whose children may have changed since, or NULL if it needs another turn.
+create or replace function rowbell.children_differ(
+  plan rowbell.object_plan, roots rowbell.object_change[], ticket text default rowbell.caller_ticket())
+returns bigint[]
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  declared constant rowbell.object_types := plan.declared;
+  lowest   constant bigint := (roots[1]).seq;
+  root_key constant text[] := (plan.root).key;
+  child    record;
+  way      rowbell.child_way;
+  ways     rowbell.child_way[];
+  differ   bigint[] := '{}'::bigint[];
+begin
+  perform rowbell.plans_check(rowbell.caller_of(ticket), array[plan]);
+  for child in select * from rowbell.join_nodes(declared.settings) n
+                where declared.settings -> 'children' @> to_jsonb(n.id) loop
+    way := rowbell.child_way(plan, child.id);
+    ways := ways || way;
+    if not rowbell.child_notes_catch_up(way, lowest, rowbell.most_unnoted()) then
+      return null;
+    end if;
+    differ := differ || array(
+      with unwritten as materialized (
+        select array_agg(n.link) as links, array_agg(n.event_seq) as seqs, array_agg(n.xact) as xacts,
+               max(n.event_seq) filter (where n.link = way.id) as unknown_seq
+          from rowbell.unwritten_notes(way, lowest) n),
+      doubts as materialized (
+        select greatest(u.unknown_seq, (select p.child_seq from rowbell.pruning p),
+                        (select max(n.event_seq) from rowbell.child_notes n where n.link = way.id)) as seq,
+               (select upper(r.noted) from rowbell.noted_ranges r where r.way = way.id) as noted_seq
+          from unwritten u)
+      select r.seq
+        from unwritten u, doubts d, unnest(roots) c cross join lateral (
+          select e.seq, e.xact, rowbell.note_hash(l.link::text, way.id) as link,
+                 child.parent = 1 and array_position(l.link, null) is null as is_known
+            from rowbell.events e cross join lateral (select array(
+              select coalesce(c.links ->> child.ours[place], rowbell.percent_decode(
+                       split_part(c.key, '/', array_position(root_key, child.ours[place]))))
+                from unnest(way.places) as place) as link offset 0) l
+           where e.seq = c.seq offset 0) r
+       where r.seq < d.seq or not r.is_known and r.seq < d.noted_seq
+          or exists (select from unnest(case when r.is_known then array_positions(u.links, r.link)
+                                             else array(select generate_subscripts(u.links, 1)) end) as nth
+                      where u.seqs[nth] > r.seq and u.xacts[nth] <> r.xact)
+          or (select true from rowbell.child_notes n
+               where n.link = r.link and n.event_seq > r.seq and n.xact <> r.xact order by n.event_seq limit 1));
+  end loop;
+  if differ = '{}' then
+    return differ;
+  end if;
+  foreach way in array ways loop   -- otherwise each read of a join would search all these events
+    if not rowbell.child_notes_catch_up(way, lowest, 0) then
+      return null;
+    end if;
+  end loop;
+  return differ;
+end $$;
+
+-- Reads the children of a root's change again, as they were at its commit. A join that is not known is left out.
+create or replace function rowbell.object_rewound(plan rowbell.object_plan, change rowbell.object_change)
+returns rowbell.object_change
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  settings constant jsonb := (plan.declared).settings;
+  fields   constant text[] := array(
+    select n.field from rowbell.join_nodes(settings) n where n.parent = 1 and n.child and change.object ? n.field);
+  reading  rowbell.reading := rowbell.reading_narrowed(plan.reading, fields);
+  former   record;
+begin
+  if fields = '{}' then
+    return change;
+  end if;
+  reading.inputs := null;
+  reading.links_given := change.links is not null;
+  reading.tree := reading.tree || jsonb_build_object('former', jsonb_build_object(
+    'nodes', settings -> 'children',
+    'call', format('rowbell.former_children(%L, ($3::jsonb ->> ''rowbell_seq'')::bigint', plan)));
+  select * into former from rowbell.documents_read(
+    reading, plan.root, array[change.key], null,
+    coalesce(change.links, '{}') || jsonb_build_object('rowbell_seq', change.seq));
+  change.is_rewound := true;
+  change.problem := case when not former.is_large then former.problem end;
+  change.is_cut := change.is_cut or former.is_large;
+  change.object := change.object - fields || coalesce(
+    case when former.scope is not distinct from change.scope then former.document::jsonb - 'rowbell_links' end, '{}');
+  return change;
+end $$;
+
+-- Does that for each of a type's changes whose children have changed since. When the objects fill the batch or the turn
+-- is over, the next job gets the problem `later`, and is the last. type_ids: those of the children's events.
+create or replace function rowbell.builder_rewound(
+  plan rowbell.object_plan, type_ids int[], changes rowbell.object_change[])
+returns rowbell.object_change[]
+language plpgsql strict as $$
+declare
+  change   rowbell.object_change;
+  roots    rowbell.object_change[];
+  differ   bigint[];
+  nth      int := 0;
+  last_seq bigint;   -- of the last read
+  bytes    bigint := 0;
+begin
+  foreach change in array changes loop
+    if change.plan = plan.place and change.object is not null and change.problem is null and not change.of_child
+       and change.op <> 'delete' then
+      change.object := null;
+      roots := array_append(roots, change);
+    end if;
+  end loop;
+  if roots is null or not rowbell.children_may_differ(type_ids, (roots[1]).seq, cardinality(roots) > 1) then
+    return changes;
+  end if;
+  differ := rowbell.children_differ(plan, roots);
+  if differ is null then
+    return changes || rowbell.object_change_of(plan.place, (roots[1]).seq, problem => 'later');
+  elsif differ = '{}' then
+    return changes;
+  end if;
+  foreach change in array changes loop
+    nth := nth + 1;
+    continue when change.seq <> all (differ) or change.plan <> plan.place or change.object is null
+               or change.problem is not null or change.of_child or change.op = 'delete';
+    if change.seq > last_seq and (bytes > rowbell.builder_room() or rowbell.index_turn_is_over()) then
+      return changes[:nth - 1] || rowbell.object_change_of(change.plan, change.seq, problem => 'later');
+    end if;
+    changes[nth] := rowbell.object_rewound(plan, change);
+    bytes := bytes + pg_column_size(changes[nth]);
+    last_seq := change.seq;
+  end loop;
+  return changes;
+end $$;

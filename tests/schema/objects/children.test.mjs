@@ -1,0 +1,205 @@
+// The event of a root has the children that its transaction committed, however late it is built.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import pg from 'pg';
+import { HANG } from '../../cli/apply/project.mjs';
+import { until } from '../../support/world.mjs';
+import { IDLE, open } from './orders.mjs';
+
+const TABLES = `create table orders (id int primary key, tenant text, status text, total int);
+  create table lines (id int primary key, order_id int references orders on delete cascade, sku text, picked boolean);
+  create index on lines (order_id)`;
+const PAID = { from: 'orders', becomes: { status: 'paid' }, columns: ['total'], join: ['lines.sku'] };
+const shop = (t, lines = {}, type = PAID) => open(t, TABLES, { tables: { orders: { scope: 'tenant' }, lines }, types: { 'order.paid': type } });
+const place = id => `insert into orders values (${id}, 'a', 'paid', 1); insert into lines values (${id}1, ${id}, 'anvil'), (${id}2, ${id}, 'rope')`;
+const skus = job => job.omitted?.includes('lines') ? 'omitted' : job.object.lines.map(line => line.sku).join(' ');
+// More events than a builder reads without notes.
+const BACKLOG = `select rowbell.declare_type('other'); select rowbell.record('other', 'x', '{}') from generate_series(1, 400)`;
+const notes = p => Number(p.sql('select count(*) from rowbell.child_notes'));
+
+test('an order has the lines of its payment', HANG, async t => {
+  const p = await shop(t);
+  p.sql(place(7));
+  p.sql("delete from lines where id = 71; insert into lines values (73, 7, 'piano'); update lines set sku = 'wire' where id = 72");
+  p.start();
+  assert.deepEqual((await p.got()).map(skus), ['anvil rope']);
+});
+
+// Each order gets its own history. All is written while the builder is paused.
+async function assertHistories(p, histories, between) {
+  p.sql("select rowbell.set_subscription_state('objects.orders', 'paused')");
+  p.sql("insert into orders values (99, 'a', 'open', 0)");
+  histories.forEach(([writes], nth) => [place(nth + 1), ...writes].forEach(write => p.sql(write.replaceAll('#', nth + 1))));
+  if (between) p.sql(between);
+  p.sql("select rowbell.set_subscription_state('objects.orders', 'active')");
+  assert.deepEqual((await p.got()).map(skus), histories.map(([, expected]) => expected));
+  assert.equal(p.poisoned(), '');
+  await p.got('delete from orders; delete from lines');
+}
+
+test('each kind of later change is undone', HANG, async t => {
+  const rename = (line, sku) => `update lines set sku = '${sku}' where id = #${line}`;
+  for (const lines of [{}, { include: ['picked'] }, { watch: ['picked'] }]) {
+    const p = await shop(t, lines);
+    // Its statement is captured before the one that fires it.
+    p.sql(`create function again() returns trigger language plpgsql as $$ begin
+        update lines set sku = 'second' where id = new.id; update lines set sku = 'third' where id = new.id; return null; end $$;
+      create trigger again after insert or update on lines for each row when (new.sku = 'first') execute function again()`);
+    p.start();
+    for (const between of [null, BACKLOG]) {
+      await assertHistories(p, [
+        [], [rename(1, 'x'), rename(1, 'y'), 'delete from lines where id = #1'], ['delete from lines where order_id = #'],
+        ["insert into lines values (#3, #, 'x')", rename(3, 'y')], ["insert into lines values (#3, #, 'x')", 'delete from lines where id = #3'],
+        ['update lines set order_id = 99 where id = #1'], ['update lines set order_id = null where id = #2', rename(2, 'x')],
+        ["insert into lines values (#3, 99, 'x')", 'update lines set order_id = # where id = #3'], ['update lines set id = #0 where id = #2'],
+        [`${rename(1, 'x')}; ${rename(1, 'y')}; delete from lines where id = #2; insert into lines values (#2, #, 'z')`],
+        [rename(1, 'first')], ["insert into lines values (#3, #, 'first')", 'delete from lines where id = #3'],
+        [`update lines set order_id = 99 where id = #1; ${rename(1, 'x')}; update lines set order_id = # where id = #1`],
+      ].map(writes => [writes, 'anvil rope']), between);
+    }
+  }
+});
+
+test('a join is omitted if its former rows are not known', HANG, async t => {
+  const p = await shop(t);
+  p.sql('select rowbell.set_stream(false)'); // otherwise the lines have jobs, which keep their events
+  p.start();
+  const long = "(select string_agg(md5(n::text), '') from generate_series(1, 3000) n)";
+  for (const between of [null, BACKLOG]) {
+    await assertHistories(p, [[["begin; set local rowbell.capture = 'collection'; update lines set sku = 'x'; commit"], 'omitted'], [[], 'anvil rope']], between);
+    await assertHistories(p, [[['truncate lines'], 'omitted']], between);
+  }
+  p.sql("select rowbell.set_subscription_state('objects.orders', 'paused')");
+  p.sql(`${place(1)}; update lines set sku = ${long} where id = 11`);
+  p.sql('delete from lines where id = 11');
+  p.sql(place(2));
+  p.sql("select rowbell.set_subscription_state('objects.orders', 'active')");
+  assert.deepEqual((await p.got()).map(skus), ['omitted', 'anvil rope']);
+
+  p.sql("select rowbell.set_subscription_state('objects.orders', 'paused')");
+  p.sql(place(3));
+  p.sql('delete from lines where id = 31');
+  await until('the relay is done', () => p.sql('select count(*) from rowbell.events where fanned_out_at is null') === '0');
+  p.sql('select rowbell.prune_events(0)');
+  p.sql("select rowbell.set_subscription_state('objects.orders', 'active')");
+  assert.deepEqual((await p.got()).map(skus), ['omitted']);
+});
+
+test('without the values of lines, only their inserts can be undone', HANG, async t => {
+  const p = await shop(t);
+  p.sql(`select rowbell.publish_table('lines', '{"include": ["order_id"]}')`);
+  p.start();
+  await assertHistories(p, [[["insert into lines values (#3, #, 'x')"], 'anvil rope'], [["update lines set sku = 'x' where id = #1"], 'omitted']]);
+});
+
+test('the children of children, join tables and single children are as committed, and shared rows as they are', HANG, async t => {
+  const p = await open(t, `create type size as enum ('s', 'l');
+    create table orders (id uuid, day date, tenant text, status text, primary key (id, day));
+    create table products (id int primary key, name text); create table tags (id int primary key, name text);
+    create table lines (id int primary key, order_id uuid, day date, tenant text, product_id int references products, size size, gone boolean,
+                        foreign key (order_id, day) references orders);
+    create table discounts (code text, line_id int references lines on delete cascade, cents numeric, primary key (line_id, code));
+    create table order_tags (order_id uuid, day date, tag_id int references tags, primary key (order_id, day, tag_id),
+                             foreign key (order_id, day) references orders);
+    create table invoices (order_id uuid, day date, due date, primary key (order_id, day), foreign key (order_id, day) references orders);
+    insert into products values (1, 'anvil'), (2, 'rope'); insert into tags values (1, 'gift'), (2, 'rush')`,
+  { tables: { orders: { scope: 'tenant' }, lines: { scope: 'tenant', soft_delete: 'gone' }, products: {}, tags: {}, discounts: {}, order_tags: {}, invoices: {} },
+    types: { 'order.paid': { from: 'orders', becomes: { status: 'paid' }, columns: [],
+      join: ['lines.id', 'lines.size', 'lines.products.name', 'lines.discounts.code', 'lines.discounts.cents', 'tags.name', 'invoices.due'] } } });
+  const order = "'00000000-0000-0000-0000-000000000007', '2027-01-05'";
+  p.sql(`insert into orders values (${order}, 'a', 'paid'); insert into invoices values (${order}, '2027-02-01');
+    insert into lines values (1, ${order}, 'a', 1, 's', false), (2, ${order}, 'a', 2, 'l', false), (3, ${order}, 'b', 1, 's', false),
+                             (4, ${order}, 'a', 1, 's', true), (5, ${order}, 'a', 2, 's', false);
+    insert into discounts values ('a/b', 1, 1.50), ('c', 5, 2); insert into order_tags values (${order}, 1)`);
+  p.sql(`delete from lines where id in (1, 3); update lines set gone = not gone where id in (2, 4); update discounts set cents = 3;
+    update order_tags set tag_id = 2; delete from invoices; update products set name = 'wire' where id = 2`);
+  p.start();
+  assert.deepEqual((await p.got()).map(job => job.object), [{ invoices: { due: '2027-02-01' }, tags: [{ name: 'gift' }], lines: [
+    { id: 1, size: 's', products: { name: 'anvil' }, discounts: [{ code: 'a/b', cents: 1.5 }] },
+    { id: 2, size: 'l', products: { name: 'wire' }, discounts: [] },
+    { id: 5, size: 's', products: { name: 'wire' }, discounts: [{ code: 'c', cents: 2 }] }] }]);
+});
+
+test('a change that commits after its neighbours were noted is undone too', HANG, async t => {
+  const p = await shop(t), session = new pg.Client(p.env.DATABASE_URL), holder = new pg.Client(p.env.DATABASE_URL);
+  await Promise.all([session.connect(), holder.connect()]);
+  p.sql(place(1));
+  p.sql(place(2));
+  await session.query('begin; delete from lines where id = 21');
+  p.sql(BACKLOG);
+  await holder.query("begin; select from rowbell.events where subject = 'orders/2' for update"); // relays pass it by
+  p.start();
+  await until('the first order is built', () => p.sql("select count(*) from rowbell.events where data ->> 'key' = '1'") === '1');
+  assert.ok(notes(p) > 0);
+  await session.query('commit');
+  await Promise.all([session.end(), holder.end()]);
+  assert.deepEqual((await p.got()).map(skus), ['anvil rope', 'anvil rope']);
+});
+
+test('the last event of a type that follows its children has the last lines', HANG, async t => {
+  const p = await shop(t, {}, { from: 'orders', columns: ['total'], join: ['lines.sku'] }), session = new pg.Client(p.env.DATABASE_URL);
+  const state = job => `${job.object.total} ${skus(job)}`;
+  await session.connect();
+  let stop = p.start();
+  await p.got(place(1));
+  // A line is added, and sent, while a writer of the order is open.
+  await session.query('begin; update orders set total = 2');
+  assert.deepEqual((await p.got("insert into lines values (13, 1, 'x')")).map(state), ['1 anvil rope x']);
+  await session.query('commit');
+  assert.deepEqual((await p.got()).map(state), ['2 anvil rope x']);
+
+  // The first event reads all lines. The order's own event takes one back, so the last change needs an event again.
+  for (const [total, held, early] of [[3, "subject = 'orders/1'", 1], [4, "op = 'delete'", 2]]) {
+    await stop();
+    p.sql(`insert into lines values (14, 1, 'y'); commit; update orders set total = ${total}; commit;
+      delete from lines where id = 14; insert into lines values (1${total}0, 1, 'z')`);
+    await session.query(`begin; select from rowbell.events
+      where seq >= (select max(seq) from rowbell.events where ${held}) for update`); // relays pass these by
+    stop = p.start();
+    await until('the first events are built', () => p.sql(`select count(*) >= ${early} from rowbell.jobs j
+      join rowbell.subscriptions s on s.id = j.subscription_id where s.name = 'w'`) === 't');
+    await session.query('commit');
+    assert.deepEqual((await p.got()).map(state), ['x z', 'x y', 'x z'].map(lines => `${total} anvil rope ${lines}`));
+    await p.got("delete from lines where sku = 'z'");
+  }
+  await session.end();
+});
+
+test("an erasure keeps the former lines of another tenant's unbuilt order", HANG, async t => {
+  const p = await shop(t);
+  p.sql('select rowbell.set_stream(false)');
+  p.start();
+  await p.got(place(1).replace("'a'", "'b'").replace('anvil', 'secret'), 'delete from lines where id = 11');
+  p.sql("select rowbell.set_subscription_state('objects.orders', 'paused')");
+  p.sql(place(2));
+  p.sql("delete from lines where id = 21; update lines set sku = 'secret' where id = 12");
+  await until('the relay is done', () => p.sql('select count(*) from rowbell.events where fanned_out_at is null') === '0');
+  p.sh('rowbell event erase --scope b --yes');
+  assert.equal(p.sql("select count(*) from rowbell.event_values v where v::text like '%secret%'"), '0');
+  p.sql("select rowbell.set_subscription_state('objects.orders', 'active')");
+  assert.deepEqual((await p.got()).map(skus), ['anvil rope']);
+});
+
+test('the work for an object does not grow with the backlog', HANG, async t => {
+  const ROWS_READ = `select sum(coalesce(seq_tup_read, 0) + coalesce((select sum(idx_tup_read) from pg_stat_all_indexes i where i.relid = t.relid), 0))
+    from pg_stat_all_tables t where schemaname = 'rowbell' and relname in ('child_notes', 'event_values')`;
+  // Many orders that change once, and one whose lines are replaced each time.
+  for (const order of ['n', '1']) {
+    const work = [];
+    for (const size of [60, 600]) {
+      const p = await shop(t, {}, { from: 'orders', columns: ['total'], join: ['lines.sku'], condition: '$.op == "update"' });
+      p.sql(`insert into orders select n, 'a', 'open', 0 from generate_series(1, ${size}) n`);
+      p.sql(`do $$ begin for n in 1 .. ${size} loop set local synchronous_commit = off;
+        update orders set total = n where id = ${order}; delete from lines where order_id = ${order}; insert into lines values (n, ${order}, n); commit;
+        end loop; update lines set sku = 'x'; end $$`);
+      const stop = p.start();
+      await until('all is built', () => p.sql(IDLE) === 't');
+      await stop();
+      await until('the sessions have reported', () => p.sql('select count(*) from pg_stat_activity where datname = current_database() and usename is not null') === '1');
+      work.push(Number(p.sql(ROWS_READ)));
+      assert.deepEqual((await p.got()).map(job => job.object.total - skus(job)), Array(size).fill(0));
+    }
+    t.diagnostic(`rows read: ${work.join(' and ')}`);
+    assert.ok(work[1] < 20 * work[0], work.join(' and '));
+  }
+});
