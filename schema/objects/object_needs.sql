@@ -20,7 +20,8 @@ return array(select jsonb_array_elements_text((declared).settings -> 'fields')
 --   former     the same for a column that is read of a child. Without it, a later change makes the join unknown.
 --   gate       the same for a column that a tracked type reads of a shared row. Without it, each update of that row
 --              makes it read all the row's roots.
---   watch      an event for each change of a column: a link, or one whose change `becomes` or `condition` looks for
+--   watch      an event for each change of a column: a link, one whose change `becomes` or `condition` looks for, or
+--              one that is read of a child without net, which would not capture its values
 create or replace function rowbell.object_needs(declared rowbell.object_types, publication rowbell.published)
 returns table (need text, name text)
 language plpgsql stable rows 5 set search_path = pg_catalog, pg_temp as $$
@@ -57,7 +58,7 @@ begin
   return query
     select 'link', unnest(n.theirs) from rowbell.join_nodes(declared.settings) n where n.name = publication.name
     union
-    select unnest('{former,watch}'::text[]), c
+    select unnest('{former}' || case when not rowbell.published_is_net(publication) then '{watch}'::text[] end), c
       from rowbell.join_nodes(declared.settings) n cross join unnest(rowbell.join_reads(declared.settings, n.id)) as c
      where n.name = publication.name and declared.settings -> 'children' @> to_jsonb(n.id)
        and rowbell.object_rewinds(declared)

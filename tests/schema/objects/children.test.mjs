@@ -39,7 +39,7 @@ async function assertHistories(p, histories, between) {
 
 test('each kind of later change is undone', HANG, async t => {
   const rename = (line, sku) => `update lines set sku = '${sku}' where id = #${line}`;
-  for (const lines of [{}, { include: ['picked'] }, { watch: ['picked'] }]) {
+  for (const lines of [{}, { include: ['picked'], watch: ['picked'] }, { watch: ['picked'] }]) {
     const p = await shop(t, lines);
     // Its statement is captured before the one that fires it.
     p.sql(`create function again() returns trigger language plpgsql as $$ begin
@@ -165,7 +165,7 @@ test('the last event of a type that follows its children has the last lines', HA
   await session.end();
 });
 
-test("an erasure keeps the former lines of another tenant's unbuilt order", HANG, async t => {
+test('an erasure keeps the former lines that the unbuilt order of another tenant needs', HANG, async t => {
   const p = await shop(t);
   p.sql('select rowbell.set_stream(false)');
   p.start();

@@ -71,3 +71,26 @@ test("spared work: a builder keeps its statement in a dispatcher's own session, 
   await session.end();
   assert.deepEqual(kept, [0, 1]);
 });
+
+test('spared work: most statements stay if there are a few more than a session keeps', async t => {
+  const session = new pg.Client((await world(t, 'select')).url), statements = 270, rounds = 4;
+  await session.connect();
+  await session.query(`create function pg_temp.misses() returns int language plpgsql as $$
+    declare kept text; missed int := 0;
+    begin
+      for nth in 1 .. ${statements} loop
+        kept := 'rowbell_kept_' || md5(nth::text);
+        continue when exists (select from pg_prepared_statements where name = kept);
+        perform rowbell.keep_clear(kept);
+        execute format('prepare %I as select', kept);
+        missed := missed + 1;
+      end loop;
+      return missed;
+    end $$`);
+  let missed;
+  for (let round = 0; round < rounds; round++) [{ missed }] = (await session.query('select pg_temp.misses() as missed')).rows;
+  const { rowCount } = await session.query('select from pg_prepared_statements');
+  await session.end();
+  assert.equal(rowCount, 256);
+  assert.ok(missed < statements / 3, `${missed} were compiled again`);
+});

@@ -18,7 +18,7 @@ const SCHEMA = `
   create index on lines (order_id);
   create table order_ledger (position bigserial, transaction uuid, order_id int, state jsonb);
   select rowbell.publish_table('orders', '{"scope": "tenant", "include": ["status", "total"], "net": true, "context": true}');
-  select rowbell.publish_table('lines', '{"include": ["order_id"], "net": false, "context": true}')`;
+  select rowbell.publish_table('lines', '{"include": ["order_id", "sku"], "net": false, "context": true}')`;
 const SOURCE = { from: 'orders', join: ['lines.sku'] };
 const TYPES = {
     'order.changed': SOURCE,

@@ -1,7 +1,7 @@
 // The accounting of --objects: the committed states of each order against what its tenants received. Pure, like report.mjs.
 //
-// A state is {tenant, status, total, skus}, or null if the order does not exist. An event's own columns must be those that
-// its transaction committed. Its lines are read later, so they may be those of any state since then, of the same tenant.
+// A state is {tenant, status, total, skus}, or null if the order does not exist. An event's columns and lines must be those
+// that its transaction committed. It may omit the lines only if the order has left its tenant since.
 import { isDeepStrictEqual as equal } from 'node:util';
 
 const FAULTS = ['lost', 'foreign', 'never_committed', 'repeated'];
@@ -80,10 +80,9 @@ function eventsOfCommit(before, since) {
 function eventsOfOrder(op, before, after, since) {
     const own = after ?? before;
     const fitsRow = (data) => equal([valuesOf(data.old), valuesOf(data.new)], [valuesOf(before), valuesOf(after)]);
-    const wasReadIn = (state, { object, omitted }) =>
-        (state?.tenant === own.tenant ? hasLinesOf(state, object) : !object.lines && equal(omitted, ['lines']));
-    const fitsObject = (data) =>
-        data.op === op && equal(valuesOf(data.object), valuesOf(own)) && since.some((state) => wasReadIn(state, data));
+    const hasLeft = since.some((state) => state?.tenant !== own.tenant);
+    const fitsObject = ({ op: given, object, omitted }) => given === op && equal(valuesOf(object), valuesOf(own)) &&
+        (object.lines ? after !== null && hasLinesOf(after, object) : hasLeft && equal(omitted, ['lines']));
     const checks = { [`orders.${op}`]: fitsRow, 'order.changed': fitsObject };
     if (after?.status === 'paid' && before?.status !== 'paid') checks['order.paid'] = fitsObject;
     return Object.entries(checks).map(([type, fits]) => ({ type, tenant: own.tenant, isDue: true, fits }));

@@ -38,9 +38,9 @@ function expectFaults(changes, faults, ledger = LEDGER) {
     assert.equal(exitCode(report), faults ? 1 : 0);
 }
 
-test('orders may be read at once, or after later commits', () => {
+test('an order has the lines of its commit, or omits them if it has moved since', () => {
     expectFaults({}, '');
-    expectFaults({ paid: { object: order(PAID, 'anvil', 'rope') } }, '');
+    expectFaults({ paid: { object: order(PAID, 'anvil', 'rope') } }, 'never_committed 1');
     expectFaults({ paid: { object: PAID, omitted: ['lines'] } }, '');
 });
 

@@ -147,6 +147,15 @@ test('soft-deleted rows are followed, and no other subscriber learns of them', a
   assert.deepEqual(await changes('update notes set issue_id = 2, gone = true'), ['1 notes 0', '2 notes 1']);
   assert.deepEqual(await changes('alter table notes rename gone to is_gone; delete from notes'), ['2 notes 0']);
 
+  const newEvents = async write => {
+    const [{ last }] = await sql('select max(seq) as last from rowbell.events');
+    const changed = await changes(write);
+    return [changed, (await sql(`select from rowbell.events where seq > ${last} and subject like 'notes/%'`)).length];
+  };
+  assert.deepEqual(await newEvents('insert into notes select n, 1 + n / 2500, 1, null, true from generate_series(1, 2500) n'),
+    [['1 notes 2499', '2 notes 1'], 3]);
+  assert.deepEqual(await newEvents('delete from notes'), [['1 notes 0', '2 notes 0'], 3]);
+
   await sql(saved({ id: 'new.id' }));
   assert.deepEqual(await sql("select from pg_proc where proname ~ '^capture_[0-9]' and prosrc ~ 'capture_deleted_rows'"), []);
 });
