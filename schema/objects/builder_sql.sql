@@ -159,9 +159,11 @@ begin
   end if;
   foreach plan in array plans loop
     if plan.fault is null and rowbell.object_rewinds(plan.declared) then
-      changes := format('rowbell.builder_rewound(%L, %L, %s)', plan, array(
-        select unnest(rowbell.table_type_ids(n.name)) from rowbell.join_nodes((plan.declared).settings) n
-         where (plan.declared).settings -> 'children' @> to_jsonb(n.id)), changes);
+      -- The reads of `alone` have later snapshots than this statement.
+      changes := format('rowbell.builder_rewound(%L, %s, %s)', plan, case when alone then 'true' else format(
+        '(select * from rowbell.children_may_differ(%L, $1))', array(
+          select unnest(rowbell.table_type_ids(n.name)) from rowbell.join_nodes((plan.declared).settings) n
+           where (plan.declared).settings -> 'children' @> to_jsonb(n.id))) end, changes);
     end if;
     if (plan.declared).settings #> '{computed,tables}' <> '[]' then   -- its tables are locked only while it computes
       changes := format('rowbell.builder_confirmed(%L, rowbell.compute_confirmed(%L, %s))', plans, plan, changes);

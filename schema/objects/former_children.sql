@@ -146,21 +146,19 @@ begin
 end $$;
 
 -- INTERNAL for dispatcher, operator.
--- False if no child can have changed after a builder's changes. It settles the usual case with one statement.
---   type_ids    of the children's events
---   lowest      the first of the changes
---   is_several  there are more
-create or replace function rowbell.children_may_differ(type_ids int[], lowest bigint, is_several boolean)
-returns boolean
-language plpgsql security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
-begin
-  return (select count(*) > rowbell.most_unnoted() or (select p.child_seq > lowest from rowbell.pruning p)
-                 or bool_or(e.type_id = any (type_ids) and (is_several or e.xact <> (
-                      select r.xact from rowbell.events r where r.seq = lowest)))
-            from (select x.type_id, x.xact from rowbell.events x where x.seq > lowest
-                   order by x.seq limit rowbell.most_unnoted() + 1) e) is true;
-end $$;
+-- Returns false if no child can have changed after one of these jobs of a builder. The planner inlines it, so the usual
+-- case needs no further statement. type_ids: those of the children's events.
+create or replace function rowbell.children_may_differ(type_ids int[], seqs bigint[]) returns table (may_differ boolean)
+language sql stable
+begin atomic
+  select (select count(*) > rowbell.most_unnoted() or (select p.child_seq > first.seq from rowbell.pruning p)
+                 or bool_or(e.type_id = any (type_ids))
+                    and bool_or((e.type_id = any (type_ids) or e.seq = any (seqs))
+                                and e.xact <> (select r.xact from rowbell.events r where r.seq = first.seq))
+            from (select x.seq, x.type_id, x.xact from rowbell.events x where x.seq > first.seq
+                   order by x.seq limit rowbell.most_unnoted() + 1) e) is true
+    from (select min(job) from unnest(seqs) as job) as first (seq);
+end;
 
 -- INTERNAL for dispatcher, operator.
 -- Returns the seqs of those changes of roots whose children may have changed since, or NULL if it needs another turn.
@@ -254,9 +252,9 @@ begin
 end $$;
 
 -- Does that for each of a type's changes whose children have changed since. When the objects fill the batch or the turn
--- is over, the next job gets the problem `later`, and is the last. type_ids: those of the children's events.
+-- is over, the next job gets the problem `later`, and is the last.
 create or replace function rowbell.builder_rewound(
-  plan rowbell.object_plan, type_ids int[], changes rowbell.object_change[])
+  plan rowbell.object_plan, may_differ boolean, changes rowbell.object_change[])
 returns rowbell.object_change[]
 language plpgsql strict as $$
 declare
@@ -267,6 +265,9 @@ declare
   last_seq bigint;   -- of the last read
   bytes    bigint := 0;
 begin
+  if not may_differ then
+    return changes;
+  end if;
   foreach change in array changes loop
     if change.plan = plan.place and change.object is not null and change.problem is null and not change.of_child
        and change.op <> 'delete' then
@@ -274,7 +275,7 @@ begin
       roots := array_append(roots, change);
     end if;
   end loop;
-  if roots is null or not rowbell.children_may_differ(type_ids, (roots[1]).seq, cardinality(roots) > 1) then
+  if roots is null then
     return changes;
   end if;
   differ := rowbell.children_differ(plan, roots);

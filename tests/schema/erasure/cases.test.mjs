@@ -10,7 +10,7 @@ import { namesOf, openShop, refused } from './shop.mjs';
 const VALUES = { include: ['email'], keep_answers: true };
 // What no erasure of a scope reaches in this shop while the order exists.
 const LIVE = ['search', 'tracked_copies'];
-const leftOf = (shop, tenant) => Object.entries(shop.dumped(`${tenant}-(?!sku)`)).map(([table]) => table).sort();
+const leftOf = (shop, tenant) => Object.entries(shop.dumped(`${tenant}-(?!note)`)).map(([table]) => table).sort();
 const marksSent = shop => shop.requests.splice(0).flatMap(({ body }) => body.match(/MARK-[\w-]+/g) ?? []);
 const jobsOf = (shop, name) => shop.column(`select j.state || coalesce(' ' || j.last_class, '') from rowbell.job_states j
   join rowbell.subscriptions s on s.id = j.subscription_id where s.name = '${name}' order by j.event_seq`);
@@ -84,7 +84,7 @@ test('no replay, retry or requeue sends an erased event, and its mark is pruned 
   const [mail] = await shop.column(`select seq from rowbell.events where data ->> 'to' = 'MARK-acme-mail-1'`);
   await shop.addWebhook('newcomer', 'orders.*,order.*,mail.sent', null, VALUES);
   const result = shop.erase('--subject', 'orders/1');
-  assert.deepEqual(namesOf(result), { related: ['lines.order_id', 'lines.sku'], copies: ['order.tracked'], documents: ['search'] });
+  assert.deepEqual(namesOf(result), { related: ['lines.note', 'lines.order_id'], copies: ['order.tracked'], documents: ['search'] });
   assert.deepEqual(leftOf(shop, 'acme'), LIVE);
 
   assert.equal(JSON.parse(shop.sh('rowbell job requeue --all --state cancelled --json')).erased, 1);

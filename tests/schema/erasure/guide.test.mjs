@@ -101,17 +101,17 @@ test('docs/operations/erasing.md: a person and a customer are gone, here and at 
   await sql(`${leave}; delete from users where tenant = 'acme'`);
   await shop.settled();
   const counted = shop.erase('--scope', 'acme', '--dry-run');
-  assert.deepEqual(namesOf(counted).unscoped, ['lines.sku', 'rowbell.*'], 'the table includes sku of its own accord');
+  assert.deepEqual(namesOf(counted).unscoped, ['lines.note', 'rowbell.*'], 'the table includes note of its own accord');
   const terminal = typed(erase, 'y');
   assertPrinted(terminal, shown);
   assert.ok(terminal.includes(`${counted.events} events erased, 2 open jobs cancelled`), terminal);
   await sql(remove);
-  shop.eraseText('MARK-acme-sku', '--all-scopes');
+  shop.eraseText('MARK-acme-note', '--all-scopes');
 
   assert.deepEqual(shop.dumped('acme'), {});
   assert.deepEqual(copyOf(shop).match(/MARK-\w+/g).filter(mark => mark !== 'MARK-next'), []);
   assert.deepEqual([await eventsOf('next'), { ...shop.dumped('next'), event_values: [] }], [neighbour, { ...marks, event_values: [] }]);
-  assert.ok(['sku', 'words', 'writer'].every(mark => shop.dumped('next').event_values.includes(`MARK-next-${mark}`)));
+  assert.ok(['note', 'words', 'writer'].every(mark => shop.dumped('next').event_values.includes(`MARK-next-${mark}`)));
   assert.deepEqual((await sql('select * from rowbell.stream_log order by position')).slice(0, stream.length), stream);
   assert.deepEqual(await sql(`select s.name, j.state, j.last_class from rowbell.job_states j
                                 join rowbell.subscriptions s on s.id = j.subscription_id order by j.event_seq, 1`),

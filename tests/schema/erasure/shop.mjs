@@ -10,10 +10,10 @@ import { until, world } from '../../support/world.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
 
 const TABLES = `create table orders (id int primary key, tenant text, email text);
-  create table lines (id int primary key, order_id int references orders on delete cascade, sku text);
+  create table lines (id int primary key, order_id int references orders on delete cascade, note text, sku text default 'anvil');
   create index on lines (order_id);
   select rowbell.publish_table('orders', '{"scope": "tenant", "include": ["email"], "net": true, "context": true}'),
-         rowbell.publish_table('lines', '{"include": ["order_id", "sku"]}'),
+         rowbell.publish_table('lines', '{"include": ["order_id", "note"]}'),
          rowbell.declare_type(t, webhook => true) from unnest('{order.saved,order.tracked,mail.sent}'::text[]) as t;
   select rowbell.set_type_source('order.saved', '{"from": "orders", "columns": ["email"], "join": ["lines.sku"]}'),
          rowbell.set_type_source('order.tracked', '{"from": "orders", "columns": ["email"], "track": true}'),
@@ -106,7 +106,7 @@ export async function openShop(t, { roles = false } = {}) {
       insert into orders values (${id}, '${tenant}', 'MARK-${tenant}-draft');
       update orders set email = 'MARK-${tenant}-email-${id}' where id = ${id};
       select rowbell.record('mail.sent', 'orders/${id}', '{"to": "MARK-${tenant}-mail-${id}"}', '${tenant}');
-      set local rowbell.context = ''; insert into lines values (${id}, ${id}, 'MARK-${tenant}-sku'); commit`),
+      set local rowbell.context = ''; insert into lines values (${id}, ${id}, 'MARK-${tenant}-note'); commit`),
 
     // Returns the result of a command that must succeed.
     erase(...flags) {

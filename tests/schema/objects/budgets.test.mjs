@@ -14,7 +14,7 @@ const TABLES = `create table orders (id int primary key, tenant text, status tex
 const published = options => `select rowbell.publish_table('orders', '${JSON.stringify({ scope: 'tenant', ...options })}')`;
 const typeWith = keys => `
   select rowbell.publish_table('orders', '{"scope": "tenant", "include": ["id", "status", "total"], "net": true}'),
-         rowbell.publish_table('lines', '{"include": ["order_id"]}'), rowbell.declare_type('order.paid', webhook => true);
+         rowbell.publish_table('lines', '{"include": ["order_id", "sku"]}'), rowbell.declare_type('order.paid', webhook => true);
   select rowbell.set_type_source('order.paid', '${JSON.stringify(
     { from: 'orders', columns: ['status', 'total'], join: ['lines.sku'], becomes: { status: 'paid' }, ...keys })}')`;
 

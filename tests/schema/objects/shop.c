@@ -17,7 +17,7 @@ static const char tables[] =
     "alter default privileges in schema public grant select on tables to public;"
     "select rowbell.publish_table('shops', '{\"scope\": \"tenant\", \"include\": [\"id\"], \"net\": true}'),"
     "  rowbell.publish_table('orders', '{\"include\": [\"status\", \"total\", \"shop_id\"], \"net\": true}'),"
-    "  rowbell.publish_table('lines', '{\"include\": [\"order_id\"]}'), rowbell.publish('customers')";
+    "  rowbell.publish_table('lines', '{\"include\": [\"order_id\", \"sku\"]}'), rowbell.publish('customers')";
 
 static const char types[] =
     "create function declare(type text, more jsonb) returns void language sql as $$"

@@ -31,7 +31,7 @@ static const struct {
     const char *transactions[4], *events, *stream;
 } stories[] = {
     {{PAY(1), "update orders set status = 'cancelled', total = 0 where id = 1; delete from lines where id = 1"},
-     "paid a 1 update 5 []; changed a 1 update 5 []; changed a 1 update 0 []",
+     "paid a 1 update 5 [rope]; changed a 1 update 5 [rope]; changed a 1 update 0 []",
      "a 1 update; a 1 update"},
     {{PAY(2), "delete from orders where id = 2"},
      "paid a 2 update 5 omitted; changed a 2 update 5 omitted; changed a 2 delete 5 omitted",
