@@ -158,6 +158,7 @@ bool queue_waits_for_name(struct queue *queue, uint64_t now_ms);
 struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int64_t highest);
 void queue_claim_found(struct queue *queue, int64_t event_seq);
 void queue_claim_left(struct queue *queue, int64_t event_seq);
+void queue_claim_outdated(struct queue *queue);
 void queue_claim_answered(struct queue *queue, const struct scan_cost *cost, uint64_t claimed_ms, uint64_t now_ms);
 void queue_claim_failed(struct queue *queue, uint64_t now_ms);
 void queue_claim_timed_out(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms);

@@ -108,7 +108,7 @@ begin
            then 'the attempt got no answer, so this may not have arrived' end,
     case when target.settings ? 'batch_size'
          then 'the subscription sends batches, so this is one element of the array in a request' end,
-    -- A change takes about a second to reach the dispatchers.
+    -- A change is noted a little before its commit.
     case when target.body_changed_at > attempt.started_at - interval '2 seconds'
          then format('the subscription was changed or upgraded at %s UTC, so the attempt may have sent another body',
                      date_trunc('second', target.body_changed_at at time zone 'UTC')) end,

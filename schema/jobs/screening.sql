@@ -8,7 +8,7 @@
 -- After 50 ms, each subscription stops at its next culprit, so that a tenant with many of them delays no other. After
 -- a second, all stop. The claim learns how far it may go from rowbell.screened_up_to.
 create or replace function rowbell.jobs_screen_claims(
-  subscription_ids int[], slots int[], lowest bigint[], highest bigint[], readers jsonb)
+  subscription_ids int[], slots int[], lowest bigint[], highest bigint[], readers int[])
 returns table (subscription_id int, event_seq bigint, state text, new_state text)
 language plpgsql set search_path = pg_catalog, pg_temp set enable_sort = off as $$
 declare
@@ -40,7 +40,7 @@ begin
         return query select claim.id, job.event_seq, null, null;
         exit;
       end if;
-      verdict := rowbell.job_screen(job, 'running', readers ? claim.id::text);
+      verdict := rowbell.job_screen(job, 'running', claim.id = any (readers));
       if verdict.state is null then
         claim.room := claim.room - 1;
       else

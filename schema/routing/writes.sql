@@ -28,12 +28,3 @@ begin
     select w.subscription_id from rowbell.subscription_writes w
      where w.xact = any (array(select pg_snapshot_xip(since)));
 end $$;
-
--- INTERNAL for dispatcher.
--- Returns the version by which dispatchers know a subscription. Unlike a subquery, it costs a claim nothing until it is
--- called.
-create or replace function rowbell.subscription_version(subscription int) returns bigint
-language plpgsql stable as $$
-begin
-  return (select s.xmin::text::bigint from rowbell.subscriptions s where s.id = subscription);
-end $$;

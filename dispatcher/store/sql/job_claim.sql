@@ -14,6 +14,7 @@
 --   throttled_long                             the first 429 is further back than @throttle_ms
 --   requested                                  this attempt or an earlier one is manual
 -- If attempts is 0, this subscription's jobs from event_seq on did not fit.
+-- If it is -1, the subscription has another version than the caller's, and none of its jobs was taken.
 -- A claim that finds an expired lease records the attempt that held it as lost.
 -- Only the owner of the shard claims, so rows are not locked before they are updated: a lock of its own
 -- costs as much as the update.

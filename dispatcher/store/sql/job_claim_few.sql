@@ -3,4 +3,4 @@
 -- Rows and indexes: as in job_claim_simple. Locks: the rows it returns, FOR UPDATE SKIP LOCKED.
 select * from rowbell.claim_few(@subscription_ids::int[], @slots::int[], @lease_ms::bigint[], @lowest::bigint[],
                                 @highest::bigint[], @versions::bigint[], @token::bigint, @most_bytes::bigint,
-                                @readers::jsonb);
+                                @readers::int[]);

@@ -15,7 +15,7 @@ sized as materialized (
     left join lateral (
       select coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
              + coalesce(pg_column_size(v.key), 0)
-             + case when f.subscription_id = any ((select r.ids from readers r)::int[])
+             + case when f.subscription_id = any (@readers::int[])
                     then ((select z.by_seq from value_sizes z) -> v.seq::text)::int
                     when
 \ir job_claim_reads.sql
@@ -26,13 +26,6 @@ sized as materialized (
              pg_column_size(v.data) as stored,
              case when pg_column_size(v.data) <= :JOB_DATA_MOST_BYTES then v.data end as data
         from rowbell.events v where v.seq = f.event_seq limit 1) e on true
-   where (f.subscription_id = any ((select r.outdated from readers r)::int[])) is not true
-),
--- All jobs of such a subscription wait, so that none overtakes the one with values.
-outdated as (
-  select s.subscription_id from sized s
-   where case when s.has_values then rowbell.subscription_version(s.subscription_id)
-                                    is distinct from (@versions::bigint[])[s.place] end
 ),
 -- Usually everything fits, and nothing is sorted.
 left_over as materialized (
@@ -60,7 +53,6 @@ claimed as (
          lost_alone = j.lost_alone + (j.lease_until is not null and j.lease_token % 2 = 1)::int
     from sized f
    where j.ctid = f.at and f.at <> all(array(select o.at from left_over o))
-     and f.subscription_id <> all (array(select o.subscription_id from outdated o))
      and (j.lease_until is null or j.lease_until < now())
      and (j.xmax = 0 or (select true from rowbell.jobs k where k.ctid = j.ctid for update skip locked))
   returning f.expired, j.subscription_id, j.event_seq, j.attempts, j.uncounted, j.lost, j.lost_alone,
@@ -107,4 +99,9 @@ select b.subscription_id, min(b.event_seq), 0::smallint,
        null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null,
        false, false
   from left_over b
- group by b.subscription_id;
+ group by b.subscription_id
+union all
+select a.id, 0, -1,
+       null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null,
+       false, false
+  from asked a where not a.is_current;

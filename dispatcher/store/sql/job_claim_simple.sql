@@ -11,8 +11,7 @@
 --   @versions          of the caller's copies of the subscriptions
 --   @token             odd if nothing else is in flight
 --   @most_bytes        of the events, as stored
---   @readers           the subscriptions that take row values or the context, as {"id": "version"}
---                      (subscription_changes.sql)
+--   @readers           the subscriptions that take row values or the context
 -- Rows: those of job_claim, up to the column caused_us. Locks and indexes: as in job_claim.
 \ir job_claim_ready.sql
 \ir job_claim_small.sql

@@ -9,4 +9,4 @@
 -- Locks: the culprits, SKIP LOCKED. Index: jobs_pkey, events_pkey.
 select s.subscription_id, s.event_seq, s.state, s.new_state
   from rowbell.jobs_screen_claims(@subscription_ids::int[], @slots::int[], @lowest::bigint[], @highest::bigint[],
-                                  @readers::jsonb) s;
+                                  @readers::int[]) s;

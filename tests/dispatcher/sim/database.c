@@ -1,6 +1,8 @@
 #include "tests/dispatcher/sim/database.h"
 #include "dispatcher/lane/shard.h"
 #include "tests/support/sim.h"
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -215,7 +217,11 @@ static void run_round(const struct job_round *round, struct reply *reply) {
         }
     }
     for (size_t i = 0; i < round->claim_count; i++) {
-        if (round->claims[i].ordered) {
+        int id = round->claims[i].subscription_id;
+        const struct model_subscription *subscription = &database.subscriptions[database_index(id)];
+        if (!subscription->paused && subscription->version != round->claims[i].version) { // job_claim_asked.sql
+            add_claimed(reply, (struct claimed_job){.subscription_id = id, .attempt = CLAIM_OUTDATED});
+        } else if (round->claims[i].ordered) {
             claim_in_order(&round->claims[i], round, reply);
         } else {
             claim_jobs(&round->claims[i], round->token, reply);
@@ -246,10 +252,11 @@ static struct store_item *group_of(struct reply *reply, int id, int64_t owner) {
 }
 
 static void load(const struct model_subscription *subscription, const char *known_version, struct reply *reply) {
-    if (strcmp(known_version, subscription->version) == 0) {
+    if (strtol(known_version, NULL, 10) == subscription->version) {
         return;
     }
     size_t at = reply->answer.change_count++;
+    snprintf(reply->versions[at], VERSION_BYTES, "%d", subscription->version);
     reply->changes[at] = (struct subscription_change){
         .id = subscription->id,
         .name = "model",
@@ -258,7 +265,7 @@ static void load(const struct model_subscription *subscription, const char *know
         .customer = subscription->customer,
         .settings = subscription->settings,
         .secrets = "[]",
-        .version = memcpy(reply->versions[at], subscription->version, sizeof subscription->version),
+        .version = reply->versions[at],
         .failing_ms = -1,
         .idle_ms = subscription->last_end_ms ? (int64_t)(sim_now() - subscription->last_end_ms) : -1};
 }
@@ -363,7 +370,7 @@ void database_execute(struct session *session, const struct store_request *reque
     case STORE_LOAD_CHANGES:
         for (int i = 0; i < SUBSCRIPTIONS; i++) {
             load(&database.subscriptions[i], session->loaded[i], ret_reply);
-            memcpy(session->loaded[i], database.subscriptions[i].version, sizeof session->loaded[i]);
+            snprintf(session->loaded[i], VERSION_BYTES, "%d", database.subscriptions[i].version);
         }
         break;
     default:

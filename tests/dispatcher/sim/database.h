@@ -12,6 +12,8 @@ struct row {
     int attempts, uncounted, lost, lost_alone;
 };
 
+enum { VERSION_BYTES = 12 }; // as text
+
 struct model_subscription {
     int id, max_in_flight;
     int rate;       // a second; 0: no limit
@@ -19,7 +21,7 @@ struct model_subscription {
     bool paused, ordered;
     int64_t customer; // 0: none
     char settings[160];
-    char version[2];
+    int version;
     uint64_t last_end_ms;
     struct row rows[SEQS]; // by seq
     int subjects[SEQS];
@@ -31,7 +33,7 @@ struct session {
     int64_t owner;
     uint64_t shards;
     bool counted;
-    char loaded[SUBSCRIPTIONS][2]; // the version of each subscription when its changes were last read
+    char loaded[SUBSCRIPTIONS][VERSION_BYTES]; // the version of each subscription when its changes were last read
 };
 
 extern struct database {
@@ -48,7 +50,7 @@ struct reply {
     struct store_answer answer;
     struct store_item items[SUBSCRIPTIONS * 5];
     struct subscription_change changes[SUBSCRIPTIONS];
-    char versions[SUBSCRIPTIONS][2];
+    char versions[SUBSCRIPTIONS][VERSION_BYTES];
     struct job_ref ended[SUBSCRIPTIONS * SEQS], renewed[SUBSCRIPTIONS * SEQS];
     struct claimed_job claimed[SUBSCRIPTIONS * SEQS];
 };

@@ -1,6 +1,7 @@
 #include "tests/dispatcher/sim/fleet.h"
 #include "dispatcher/lane/shard.h"
 #include "tests/support/sim.h"
+#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -12,7 +13,7 @@ struct message {
     uint64_t sent_ms;
     struct store_request request;
     struct store_item items[SUBSCRIPTIONS * 4];
-    char versions[SUBSCRIPTIONS][2];
+    char versions[SUBSCRIPTIONS][VERSION_BYTES];
     struct reply reply;
     struct error error;
 };
@@ -142,7 +143,7 @@ static void send_request(void *arg, const struct store_request *request) {
     for (size_t i = 0; i < request->item_count; i++) {
         message->items[i] = request->items[i];
         if (request->items[i].version) {
-            message->versions[i][0] = request->items[i].version[0];
+            snprintf(message->versions[i], VERSION_BYTES, "%s", request->items[i].version);
             message->items[i].version = message->versions[i];
         }
     }

@@ -52,7 +52,7 @@ static void start(void) {
     database = (struct database){.notify = fleet_notify};
     for (int i = 0; i < SUBSCRIPTIONS; i++) {
         database.subscriptions[i] =
-            (struct model_subscription){.id = i + 1, .max_in_flight = SEQS, .settings = "{}", .version = "A"};
+            (struct model_subscription){.id = i + 1, .max_in_flight = SEQS, .settings = "{}", .version = 1};
     }
     process_start(NULL);
     sim_after(CALM_MS, pass, NULL);

@@ -73,7 +73,7 @@ static void start(void) {
     database = (struct database){.notify = fleet_notify};
     for (int i = 0; i < SUBSCRIPTIONS; i++) {
         model[i] = (struct model_subscription){
-            .id = i + 1, .customer = variant->customer, .ordered = variant->ordered, .settings = "{}", .version = "A"};
+            .id = i + 1, .customer = variant->customer, .ordered = variant->ordered, .settings = "{}", .version = 1};
     }
     process_start(NULL);
     world.process = fleet.running[0];

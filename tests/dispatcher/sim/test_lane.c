@@ -191,7 +191,7 @@ static void keep_house(void *unused) {
 static void switch_order_on(void *arg) {
     struct model_subscription *subscription = arg;
     subscription->ordered = true;
-    subscription->version[0]++;
+    subscription->version++;
     keep_house(NULL);
 }
 
@@ -224,7 +224,7 @@ static void toggle_batches(void *arg) {
         snprintf(end, sizeof subscription->settings - (size_t)(end - subscription->settings),
                  ", \"batch_size\": %d, \"batch_bytes\": %d}", subscription->batch_size, BATCH_BYTES);
     }
-    subscription->version[0]++;
+    subscription->version++;
 }
 
 static void make_batched(struct model_subscription *subscription, int index) {
@@ -252,7 +252,7 @@ static void start(int concurrency, int batch, bool batched_webhooks) {
         subscription->id = 64 * i + (int)sim_between(1, 64);
         subscription->max_in_flight = (int)sim_between(1, 4);
         subscription->rate = i == 0 ? 2 : 0;
-        subscription->version[0] = 'A';
+        subscription->version = 1;
         if (batch > 0) {
             make_broker(subscription, i);
         }
@@ -379,7 +379,7 @@ static void make_job_deadly(uint32_t choice) {
 static void toggle_pause(void *arg) {
     struct model_subscription *subscription = arg;
     subscription->paused = !subscription->paused;
-    subscription->version[0]++;
+    subscription->version++;
 }
 
 static void pause_subscription(uint32_t choice) {

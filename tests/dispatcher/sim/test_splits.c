@@ -79,7 +79,7 @@ static void start(void) {
     database = (struct database){.notify = fleet_notify};
     for (int i = 0; i < SUBSCRIPTIONS; i++) {
         struct model_subscription *subscription = &database.subscriptions[i];
-        *subscription = (struct model_subscription){.id = i + 1, .version = "A", .ordered = sim_chance(0.5)};
+        *subscription = (struct model_subscription){.id = i + 1, .version = 1, .ordered = sim_chance(0.5)};
         subscription->max_in_flight = (int)sim_between(1, 4);
         snprintf(subscription->settings, sizeof subscription->settings,
                  "{\"max_in_flight\": %d, \"retry\": [3600000, 3600000], \"batch_size\": %d}",

@@ -51,7 +51,7 @@ static void start(int most_moves) {
     for (int i = 0; i < SUBSCRIPTIONS; i++) {
         struct model_subscription *subscription = &database.subscriptions[i];
         *subscription = (struct model_subscription){
-            .id = 64 * i + (int)sim_between(1, 64), .settings = "{\"max_in_flight\": 2}", .version = "A"};
+            .id = 64 * i + (int)sim_between(1, 64), .settings = "{\"max_in_flight\": 2}", .version = 1};
         for (int seq = 0; seq < SEQS; seq++) {
             subscription->rows[seq].state = ROW_READY;
         }

@@ -115,7 +115,7 @@ static void keep_round(struct bench *bench, const struct job_round_result *resul
     bench->renewed_count = result->renewed_count;
     for (size_t i = 0; i < result->claimed_count; i++) {
         bench->claimed[i] = result->claimed[i];
-        if (bench->no_events) {
+        if (bench->no_events || result->claimed[i].attempt == CLAIM_OUTDATED) {
             continue;
         }
         ck_assert_ptr_nonnull(result->claimed[i].event_id);
@@ -170,8 +170,13 @@ void ask(struct bench *bench, struct store_request request) {
 }
 
 struct job_claim claim_of(struct bench *bench, const char *name, int slots) {
-    return (struct job_claim){
-        .subscription_id = id_of(bench, name), .slots = slots, .lease_ms = 30000, .highest = INT64_MAX};
+    char sql[100];
+    snprintf(sql, sizeof sql, "select xmin from rowbell.subscriptions where name = '%s'", name);
+    return (struct job_claim){.subscription_id = id_of(bench, name),
+                              .slots = slots,
+                              .lease_ms = 30000,
+                              .highest = INT64_MAX,
+                              .version = sql_int(bench->conn, sql)};
 }
 
 void run(struct bench *bench, struct job_round round) {

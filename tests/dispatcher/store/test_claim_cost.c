@@ -70,10 +70,12 @@ static int64_t claim_blocks_once(PGconn *conn, int which, int subscription, cons
     sql_run(conn, sql_job_mode.sql);
     snprintf(sql, sizeof sql, "set local plan_cache_mode = %s", plan_mode);
     sql_run(conn, sql);
+    snprintf(sql, sizeof sql, "select xmin from rowbell.subscriptions where id = %d", subscription);
+    long long version = sql_int(conn, sql);
     snprintf(sql, sizeof sql,
              "explain (analyze, buffers, format json) execute claim('{%d}', '{16}', '{25000}', '{0}', "
-             "'{9223372036854775807}', '{0}', 42, 1048576, '{}', 86400000%s)",
-             subscription, claims[which] == &sql_job_claim_ordered ? ", 42, '{0}'" : "");
+             "'{9223372036854775807}', '{%lld}', 42, 1048576, '{}', 86400000%s)",
+             subscription, version, claims[which] == &sql_job_claim_ordered ? ", 42, '{0}'" : "");
     const char *plan = sql_text(conn, sql);
     sql_run(conn, "rollback; deallocate claim");
     vacuum_fully(conn, "rowbell.jobs"); // the versions that it made

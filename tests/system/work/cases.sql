@@ -18,6 +18,8 @@ create function times(value anycompatible) returns anycompatiblearray language s
 create function tenants(plus bigint) returns int[] return array(select generate_series(plus + 9, plus + 208));
 create function each_tenant(value int) returns int[] return array_fill(value, array[200]);
 create function all_shards() returns int[] return array(select generate_series(0, 63));
+create function versions(subscription int) returns bigint[] stable
+  return array(select xmin::text::bigint from rowbell.subscriptions where id = subscription);
 create function builder() returns int stable return (select subscription_id from rowbell.object_types);
 create function span(floor bigint, highest bigint) returns json
   return json_build_object('highest', highest, 'floors', json_build_object('1', floor));
@@ -58,14 +60,14 @@ create view cases (statement, work, reads, arguments) as values
   ('relay_cost', 1, 1, ''),
 
   ('dispatcher_held_survey', 2, 50 + dead(), ''),
-  ('dispatcher_job_claim', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], '{0}', 4, 1000000, '{}', 1000$$),
-  ('dispatcher_job_claim_few', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], '{0}', 4, 1000000, '{}'$$),
-  ('dispatcher_job_claim_few', 0, 200, $$'{2}', '{20}', '{1000}', '{0}', array[unit(1) + 100], '{0}', 4, 1000000, '{}'$$),
-  ('dispatcher_job_claim_ordered', 40, 1500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], '{0}', 4, 1000000, '{}', 1000, 4, '{0}'$$),
-  ('dispatcher_job_claim_ordered', 40, 3500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], '{0}', 4, 1000000, '{}', 1000, 4, '{200}'$$),
-  ('dispatcher_job_claim_ordered_simple', 40, 500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], '{0}', 4, 1000000, '{}', 2$$),
-  ('dispatcher_job_claim_simple', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], '{0}', 4, 1000000, '{}'$$),
-  ('dispatcher_job_claim_simple', 0, 200, $$'{2}', '{20}', '{1000}', '{0}', array[unit(1) + 100], '{0}', 4, 1000000, '{}'$$),
+  ('dispatcher_job_claim', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], versions(2), 4, 1000000, '{}', 1000$$),
+  ('dispatcher_job_claim_few', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], versions(2), 4, 1000000, '{}'$$),
+  ('dispatcher_job_claim_few', 0, 200, $$'{2}', '{20}', '{1000}', '{0}', array[unit(1) + 100], versions(2), 4, 1000000, '{}'$$),
+  ('dispatcher_job_claim_ordered', 40, 1500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], versions(3), 4, 1000000, '{}', 1000, 4, '{0}'$$),
+  ('dispatcher_job_claim_ordered', 40, 3500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], versions(3), 4, 1000000, '{}', 1000, 4, '{200}'$$),
+  ('dispatcher_job_claim_ordered_simple', 40, 500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], versions(3), 4, 1000000, '{}', 2$$),
+  ('dispatcher_job_claim_simple', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], versions(2), 4, 1000000, '{}'$$),
+  ('dispatcher_job_claim_simple', 0, 200, $$'{2}', '{20}', '{1000}', '{0}', array[unit(1) + 100], versions(2), 4, 1000000, '{}'$$),
   ('dispatcher_job_finish', 80, 200, $$times(2), seqs(2), times(2), times(1), times(1), null, null, null, null, null, null, null, null,
                                        times(0), times('waiting'), times(1), times('timeout'), null, null, null, times(0), null,
                                        null, null, times(0), times(0)$$),

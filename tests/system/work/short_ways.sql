@@ -147,7 +147,7 @@ begin
   update rowbell.events set fanout = '{}' where fanned_out_at = now() and random() < 0.05;
   select format('%L, %L, %L, %L, %L, %L, 4, 100000000, %L', array_agg(s.id), array_agg(pick('2', '9')),
                 array_agg(1000 * s.id), array_agg(0), array_agg(9223372036854775807), array_agg(s.version),
-                coalesce(jsonb_object_agg(s.id, s.version) filter (where s.takes_values), '{}'))
+                coalesce(array_agg(s.id) filter (where s.takes_values), '{}'))
     into arguments
     from (select id, coalesce(rarely('1'), xmin::text) as version,
                  settings ? 'include' or settings -> 'context' = 'true' as takes_values

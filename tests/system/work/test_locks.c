@@ -5,7 +5,7 @@
 
 #define FINISH(id)                                                                                                     \
     "execute finish('{" id "}', '{1}', '{2}', '{1}', '{1}', null, null, null, null, null, null, null, null, '{0}')"
-#define CLAIMS "'{2,3}', '{9,9}', '{999999,999999}', '{0,0}', '{9,9}', '{0,0}', 4, 1000000, '{}', 1000"
+#define CLAIMS "'{2,3}', '{9,9}', '{999999,999999}', '{0,0}', '{9,9}', versions(), 4, 1000000, '{}', 1000"
 #define BOTH "(" CLAIMS ")"
 
 // Subscriptions 2 and 3 each have four jobs of one subject: one whose lease ran out, two ready, and one blocked.
@@ -19,6 +19,8 @@ static PGconn *dispatcher_session(void) {
                   "update rowbell.jobs set lease_until = now(), lease_token = 2 where event_seq = 1;"
                   "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, subject, blocked) "
                   "select generate_series(2, 3), 4, 'held', 's', true");
+    sql_run(conn, "create function versions() returns bigint[] return array("
+                  "select xmin::text::bigint from rowbell.subscriptions where id in (2, 3) order by id)");
     prepare_statement(conn, "finish", sql_job_finish_delivered.sql);
     prepare_statement(conn, "unblock", sql_job_unblock.sql);
     prepare_statement(conn, "claim", sql_job_claim.sql);
