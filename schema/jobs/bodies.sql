@@ -10,11 +10,11 @@ begin
     target.settings ? 'batch_size',
     case when target.settings ? 'include' then target.owner end,
     case when rowbell.follows_types(target) and exists (
-           select from rowbell.types_with_body() t where rowbell.body_applies(t.owner, target.owner))
+           select from rowbell.types_with_body() t where target.owner = any (t.roles))
          then target.owner end,
     case when concat(target.settings -> 'body', target.settings -> 'bodies', (
                 select string_agg(t.body, '') from rowbell.types_with_body() t
-                 where rowbell.body_applies(t.owner, target.owner) and rowbell.follows_types(target)))
+                 where target.owner = any (t.roles) and rowbell.follows_types(target)))
               ~ '[{][{] *endpoint'
          then jsonb_build_array(target.name, rowbell.url_visible(target.settings)) end,
     case when (rowbell.format_of(target.settings)).shows_subscription
@@ -116,7 +116,7 @@ begin
                    date_trunc('second', b.changed_at at time zone 'UTC'))
        from rowbell.event_types t join rowbell.type_bodies b on b.type = t.type
       where t.id = event.type_id and b.changed_at > attempt.started_at - interval '2 seconds'
-        and rowbell.body_applies(t.owner, target.owner)
+        and target.owner = any (b.roles || t.owner)
         and rowbell.follows_types(target) and rowbell.template_own(target.settings, t.type) is null),
     case when rowbell.event_kind(event) in ('row', 'backfill') and data ? 'omitted' and attempt.started_at is not null
          then format('the values of %s are not available now, but may have been sent',

@@ -2,10 +2,10 @@
 
 -- Returns the types with a body that a subscription asks for and has no template for, whoever owns them.
 create or replace function rowbell.type_bodies_wanted(target rowbell.subscriptions)
-returns table (type text, owner name, body text)
+returns table (type text, applies boolean, body text)
 language sql stable
 begin atomic
-  select * from rowbell.types_with_body() t
+  select t.type, (target).owner = any (t.roles), t.body from rowbell.types_with_body() t
    where exists (select from unnest((target).types) as pattern where rowbell.type_matches(pattern, t.type))
      and rowbell.template_own((target).settings, t.type) is null;
 end;
@@ -20,7 +20,7 @@ return case changes -> 'follow_types'
     'format', nullif((was).settings ->> 'format', 'rowbell'), 'body', null, 'bodies', (
       select jsonb_object_agg(b.key, b.value) from jsonb_each((was).settings -> 'bodies') b
        where not exists (select from rowbell.types_with_body() t
-                          where rowbell.body_applies(t.owner, (was).owner) and rowbell.type_matches(b.key, t.type))))
+                          where (was).owner = any (t.roles) and rowbell.type_matches(b.key, t.type))))
   else '{}' end || changes;
 
 -- Raises an error if follow_types would have no effect, or would take away a template and give none in return.
@@ -67,16 +67,17 @@ begin
   for told in
       select gap, left(string_agg(t.type, ', ' order by t.type), 300) as types
         from rowbell.type_bodies_wanted(target) t join rowbell.event_types y on y.type = t.type
-        left join rowbell.template_gaps(t.body, target.settings) as gap on rowbell.body_applies(t.owner, target.owner)
+        left join rowbell.template_gaps(t.body, target.settings) as gap on t.applies
        where y.webhook and rowbell.follows_types(target)
-         and (gap is not null or not rowbell.body_applies(t.owner, target.owner))
+         and (gap is not null or not t.applies)
        group by gap loop
     if told.gap is not null then
       raise warning '%: the body of % has %', called, told.types, told.gap;
     else
-      raise warning '%: the usual body is sent for %, because the owner of the type is neither role % nor a member '
-                    'of it', called, told.types, quote_ident(target.owner)
-        using hint = 'Grant that role to the type''s owner, or choose the usual body with the format rowbell.';
+      raise warning '%: the usual body is sent for %, because the owner of the type was neither role % nor a member '
+                    'of it when the body was set', called, told.types, quote_ident(target.owner)
+        using hint = 'Grant that role to the type''s owner, and apply the file or set the body again. '
+                     'Or choose the usual body with the format rowbell.';
     end if;
   end loop;
 end $$;

@@ -64,6 +64,9 @@ begin
 
   update rowbell.event_types t set owner = new_owner where t.owner = old_owner;
   get diagnostics moved = row_count;
+  -- The webhooks keep the bodies of types, whoever owns these.
+  update rowbell.type_bodies b set roles = b.roles || new_owner
+   where old_owner = any (b.roles) and new_owner <> all (b.roles);
   for subscription_name in select s.name from rowbell.subscriptions s where s.owner = old_owner order by s.id loop
     perform rowbell.subscription_give(caller, subscription_name, new_owner);
     moved := moved + 1;

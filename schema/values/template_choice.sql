@@ -36,11 +36,12 @@ language sql immutable
 return ((target).kind = 'webhook' and (target).settings -> 'format' is null
         and (target).settings -> 'scope_in_body' is distinct from 'true') is true;
 
--- Returns the types that have a body. The planner inlines it.
-create or replace function rowbell.types_with_body() returns table (type text, owner name, body text)
+-- Returns the types that have a body, with the roles whose webhooks send it. The planner inlines it.
+create or replace function rowbell.types_with_body()
+returns table (type text, owner name, body text, roles name[], changed_at timestamptz)
 language sql stable
 begin atomic
-  select b.type, t.owner, b.body from rowbell.type_bodies b
+  select b.type, t.owner, b.body, b.roles || t.owner, b.changed_at from rowbell.type_bodies b
    cross join lateral (select y.owner from rowbell.event_types y where y.type = b.type offset 0) t   -- most have none
    where b.body is not null;
 end;
@@ -57,31 +58,19 @@ begin
                                where s.id = any (subscription_ids) and rowbell.follows_types(s)));
 end $$;
 
--- True if the body of a type applies to a role's webhooks. The type's owner must be that role or a member of it, as a
--- login for deploys is of the application's. It could then give each of them a template anyway. A superuser is a
--- member of every role, which is no sign that their webhooks are its own.
-create or replace function rowbell.body_applies(type_owner name, webhook_owner name) returns boolean
-language plpgsql stable as $$
-begin
-  if type_owner = webhook_owner or not rowbell.acts_as(type_owner, webhook_owner) then
-    return type_owner = webhook_owner;
-  end if;
-  return not (select r.rolsuper from pg_catalog.pg_roles r where r.rolname = type_owner);
-end $$;
-
--- Returns the `body` and the `owner` of a type, or {} if it has no body.
+-- Returns the `body` of a type with its `roles` and `changed_at`, or {} if it has no body.
 create or replace function rowbell.type_body_owned(type_name text) returns jsonb
 language plpgsql stable as $$
 begin
-  return coalesce((select jsonb_build_object('body', t.body, 'owner', t.owner) from rowbell.types_with_body() t
-                    where t.type = type_name), '{}');
+  return coalesce((select jsonb_build_object('body', t.body, 'roles', t.roles, 'changed_at', t.changed_at)
+                     from rowbell.types_with_body() t where t.type = type_name), '{}');
 end $$;
 
 -- Returns that body if it applies to a role's webhooks.
 create or replace function rowbell.body_for_role(of_type jsonb, role name) returns text
 language plpgsql stable as $$
 begin
-  return case when of_type ? 'body' and rowbell.body_applies(of_type ->> 'owner', role) then of_type ->> 'body' end;
+  return case when of_type -> 'roles' ? role::text then of_type ->> 'body' end;
 end $$;
 
 -- Returns the template of a type, or NULL if the type has the usual body. A caller that asks for many subscriptions
