@@ -33,8 +33,9 @@ return array(
   select format('%s %s', e.count, case e.count when 1 then e.one else e.many end)
     from (select count(*) filter (where is_ours and w.follows), count(*) filter (where is_ours and not w.follows),
                  count(*) filter (where not is_ours and w.follows and rowbell.is_operator(caller))
-            from rowbell.type_body_reach(type) w,
-                 rowbell.body_applies(coalesce((stored).owner, caller), w.owner) as is_ours
+            from (select rowbell.body_roles(coalesce((stored).owner, caller))
+                         || rowbell.call_texts(rowbell.type_body_owned(type), 'roles')::name[] offset 0) as o (roles),
+                 rowbell.type_body_reach(type) w, lateral (select w.owner = any (o.roles)) as i (is_ours)
          ) as r (following, keeping, alien)
    cross join lateral (values
       (r.following, (stored).id is not null, 'endpoint gets another body', 'endpoints get another body'),
@@ -101,6 +102,8 @@ declare
   before  constant jsonb := case when stored.id is not null then rowbell.type_declared(stored) end;
   is_ours constant boolean := stored.id is null or rowbell.may_manage(step.caller, stored.owner);
   alien   constant text := 'another role has declared it: choose another name, or apply it as that role';
+  gained  constant name[] := rowbell.body_roles_missing(step.caller, step.name);
+  senders text[];
   after   jsonb;
 begin
   perform rowbell.plan_refuse(alien) where rowbell.has_source(before) and not is_ours;
@@ -137,6 +140,11 @@ begin
     || before, after);
   if before -> 'body' is distinct from after -> 'body' then
     step.effects := step.effects || rowbell.plan_body_effects(step.caller, step.name, stored);
+  elsif gained <> '{}' then
+    senders := array(select distinct format('the webhooks of role %I get its body', w.owner)
+                       from rowbell.type_body_reach(step.name) w where w.follows and w.owner = any (gained));
+    step.effects := step.effects || senders;
+    step.action := case when senders <> '{}' then 'change' else coalesce(step.action, 'none') end;
   end if;
   return step;
 end $$;

@@ -41,11 +41,6 @@ begin
   perform rowbell.refuse('rowbell.apply', format('type %s changes its owner with it: ', (rowbell.object_head(o)).name)
                                           || rowbell.object_denied(heir, o))
      from rowbell.object_types o where o.type_id = any (ids) and (rowbell.object_head(o)).name <> type_name;
-  perform rowbell.refuse('rowbell.apply', format('the webhooks of role %I would lose the body of type %s: %s', former,
-                                                 t.type, rowbell.owner_advice(heir, former)))
-     from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-     join rowbell.subscriptions s on s.id = r.subscription_id
-    where t.id = any (ids) and rowbell.template_of(s, t.type) is distinct from rowbell.template_own(s.settings, t.type);
   update rowbell.event_types t set owner = heir where t.id = any (ids);
   update rowbell.subscriptions s set owner = heir
    where s.id in (select o.subscription_id from rowbell.built_types() o where o.type_id = any (ids));
