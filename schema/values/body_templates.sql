@@ -215,8 +215,9 @@ end $$;
 
 -- Returns the body for an envelope. A value that the envelope lacks is null, or an empty text. A value is never
 -- searched for placeholders. If there is a `problem`, the body must not be delivered. It never quotes a value.
+--   has_gap  true if the envelope lacks a value
 create or replace function rowbell.template_filled(
-  parts rowbell.template_part[], envelope jsonb, out body text, out problem text)
+  parts rowbell.template_part[], envelope jsonb, out body text, out problem text, out has_gap boolean)
 language plpgsql stable as $$
 declare
   most_bytes constant int := 4194304;
@@ -228,8 +229,10 @@ begin
   foreach part in array parts loop
     value := (envelope #> part.path)::text;
     -- Each statement costs time in every claim, so a scalar without a filter passes only this one test.
-    if part.filter is not null or ascii(value) in (ascii('{'), ascii('[')) or octet_length(body) > most_bytes then
+    if part.filter is not null or ascii(value) in (ascii('{'), ascii('[')) or octet_length(body) > most_bytes
+       or value is null and part.path is not null then
       exit when octet_length(body) > most_bytes;
+      has_gap := has_gap or value is null and part.path is not null;
       value := case when ascii(value) in (ascii('{'), ascii('[')) then rowbell.json_compact(value)
                     else envelope #>> part.path end;
       if value is not null and rowbell.template_filter_type(part.filter) = 'integer' then

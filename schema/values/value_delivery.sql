@@ -93,6 +93,7 @@ declare
   extends    boolean;
   envelope   jsonb;
   filled     record;
+  former     record;
 begin
   foreach target in array targets loop
     converts := converts or target.settings ?| '{shapes,numbers}';
@@ -148,6 +149,16 @@ begin
                                    and (job.data ? 'omitted' or job.data ->> 'key' = '')
                               then rowbell.template_omission(parts, job.data) end, filled.problem);
       data := case when denied is null then filled.body end;
+      if filled.has_gap then
+        former := rowbell.former_body(
+          target, of_type, parts, envelope,
+          case when job.of_table then 'row' when row_version is null then 'recorded' else 'object' end, job.event_time);
+        if former.replaces then
+          denied := former.problem;
+          is_body := denied is not null or former.body is not null;
+          data := case when denied is null then coalesce(former.body, job.printed, job.data::text) end;
+        end if;
+      end if;
     elsif is_body then
       data := rowbell.format_body(
         target, (select e from rowbell.events e where e.seq = job.seq), coalesce(job.data, job.printed::jsonb),
