@@ -13,6 +13,7 @@ enum format_fact {
     FACT_SOURCE,
     FACT_TEST, // true for a made-up event; other events lack the member
     FACT_DATA,
+    FACT_SCOPE,
 };
 
 struct format_member {

@@ -22,7 +22,8 @@ static const char *value_of(const struct format_member *member, const struct web
                                  [FACT_TRACEPARENT] = event->traceparent,
                                  [FACT_SOURCE] = event->source ? event->source : "rowbell",
                                  [FACT_TEST] = event->is_sample ? "true" : NULL,
-                                 [FACT_DATA] = event->data};
+                                 [FACT_DATA] = event->data,
+                                 [FACT_SCOPE] = event->scope};
     return facts[member->fact];
 }
 
@@ -54,6 +55,14 @@ static void write_envelope(struct buffer *body, const struct format *format, con
     }
 }
 
+static bool names_scope(const struct format *format) {
+    const struct format_member *member = format->envelope;
+    while (member->name && member->fact != FACT_SCOPE) {
+        member++;
+    }
+    return member->name;
+}
+
 void webhook_body_write(struct buffer *body, const struct settings *settings, const struct webhook_event *event) {
     const struct format *format = format_find(settings->format);
     if ((format->is_bare || event->is_body) && !settings->scope_in_body) {
@@ -65,7 +74,7 @@ void webhook_body_write(struct buffer *body, const struct settings *settings, co
     } else {
         write_envelope(body, format, event);
     }
-    if (settings->scope_in_body && (event->scope || !format->omits_empty)) {
+    if (settings->scope_in_body && (event->is_body || !names_scope(format)) && (event->scope || !format->omits_empty)) {
         buffer_text(body, ",\"scope\":");
         write_string(body, event->scope);
     }

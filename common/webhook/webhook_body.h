@@ -19,7 +19,7 @@ struct webhook_event {
     bool is_collection;         // it is about any rows of its table, as that of a TRUNCATE is
 };
 
-// True if the message has its scope in a header. The receiver of a single tenant need not learn its internal name.
+// True if the message has its scope in a header. The receiver of a single tenant has nothing to route.
 static inline bool webhook_event_has_scope_header(const struct webhook_event *event) {
     return event->scope && !event->subscription_scope;
 }

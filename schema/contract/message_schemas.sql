@@ -37,10 +37,11 @@ create or replace function rowbell.envelope_schema(target rowbell.subscriptions,
 returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  form  constant record := rowbell.format_of(target.settings);
-  mark  constant jsonb := rowbell.test_members();
-  scope constant jsonb := case when target.settings -> 'scope_in_body' = 'true'
-    then '{"scope": {"type": ["string", "null"], "description": "The tenant, or * for all."}}'::jsonb else '{}' end;
+  form   constant record := rowbell.format_of(target.settings);
+  mark   constant jsonb := rowbell.test_members();
+  tenant constant jsonb := '{"type": ["string", "null"], "description": "The tenant, or * for all."}'::jsonb;
+  scope  constant jsonb :=
+    case when target.settings -> 'scope_in_body' = 'true' then jsonb_build_object('scope', tenant) else '{}' end;
 begin
   if target.kind = 'worker' or form.is_bare and scope = '{}' then
     return data;
@@ -62,6 +63,7 @@ begin
              when m.fact = '$time' then '{"type": "string", "format": "date-time"}'
              when m.fact = '$test' then mark -> 'test'
              when m.fact = '$data' then data
+             when m.fact = '$scope' then tenant
              when may_lack and not form.omits_empty then '{"type": ["string", "null"]}'
              when m.fact ^@ '$' then '{"type": "string"}'
              else rowbell.schema_constant(m.fact) end) as s (schema));

@@ -70,12 +70,13 @@ begin
       from jsonb_build_object(
              '$id', rowbell.event_id(event.occurred_at, event.seq), '$type', type_name, '$subject', event.subject,
              '$time', to_char(rowbell.event_time(event) at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
-             '$traceparent', traceparent, '$source', rowbell.source(), '$test', true) as facts,
+             '$traceparent', traceparent, '$source', rowbell.source(), '$test', true, '$scope', tenant) as facts,
            json_each_text(form.envelope) with ordinality as m (name, fact, place),
            coalesce(facts -> m.fact, to_jsonb(m.fact)) as value
      where (m.fact <> '$test' or is_sample) and not (form.omits_empty and value in ('null', '""'));
   end if;
-  body := case when has_scope and (tenant is not null or not form.omits_empty)
+  body := case when has_scope and (is_whole or form.envelope -> 'scope' is null)
+                    and (tenant is not null or not form.omits_empty)
                then format('%s,"scope":%s}', left(body, -1), coalesce(to_json(tenant), 'null')) else body end;
 end $$;
 

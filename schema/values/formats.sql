@@ -10,17 +10,21 @@ begin atomic
   select * from (values
     -- generated from common/rules/formats.def
     ('rowbell', false, false, false, 'application/json', 'application/json', 'rowbell.{table}',
-     '{"id":"$id","type":"$type","timestamp":"$time","subject":"$subject","test":"$test","data":"$data"}'::json),
+     '{"id":"$id","type":"$type","timestamp":"$time","subject":"$subject","test":"$test","data":"$data",
+       "scope":"$scope"}'::json),
     ('cloudevents', true, false, false, 'application/cloudevents+json', 'application/cloudevents-batch+json',
      'rowbell.{table}',
      '{"id":"$id","type":"$type","time":"$time","subject":"$subject","traceparent":"$traceparent","source":"$source",
        "specversion":"1.0","datacontenttype":"application/json","test":"$test","data":"$data"}'::json),
     ('supabase', false, false, false, 'application/json', 'application/json', 'rowbell.{table}',
-     '{"id":"$id","type":"$type","timestamp":"$time","subject":"$subject","test":"$test","data":"$data"}'::json),
+     '{"id":"$id","type":"$type","timestamp":"$time","subject":"$subject","test":"$test","data":"$data",
+       "scope":"$scope"}'::json),
     ('hasura', false, false, true, 'application/json', 'application/json', 'rowbell.{table}',
-     '{"id":"$id","type":"$type","timestamp":"$time","subject":"$subject","test":"$test","data":"$data"}'::json),
+     '{"id":"$id","type":"$type","timestamp":"$time","subject":"$subject","test":"$test","data":"$data",
+       "scope":"$scope"}'::json),
     ('template', false, false, false, 'application/json', 'application/json', 'rowbell.{table}',
-     '{"id":"$id","type":"$type","timestamp":"$time","subject":"$subject","test":"$test","data":"$data"}'::json),
+     '{"id":"$id","type":"$type","timestamp":"$time","subject":"$subject","test":"$test","data":"$data",
+       "scope":"$scope"}'::json),
     ('debezium', false, true, false, 'application/json', 'application/json', 'outbox.event.{aggregate}',
      '{"payload":"$data"}'::json)
     -- end

@@ -118,7 +118,9 @@ test('docs/delivery/webhooks.md: a request names its tenant, in each format', { 
     assert.deepEqual(scopes(name), { acme: 'acme', [encoded]: tenant, '*': '*', none });
     for (const { body, headers } of got(name)) new Webhook(String(secrets[i])).verify(body, headers);
   }
-  assert.deepEqual(scopes('plain'), { acme: undefined, [encoded]: undefined, '*': undefined, none: undefined });
+  assert.deepEqual(scopes('plain'), { acme: 'acme', [encoded]: tenant, '*': '*', none: null });
   assert.equal(got('plain')[0].headers.scope, 'mine');
-  assert.deepEqual(scopes('single'), { none: undefined });
+  assert.deepEqual(Object.keys(scopes('single')), ['none']);
+  assert.deepEqual(got('single').map(it => JSON.parse(it.body).scope).sort(), ['*', 'acme']);
+  assert.deepEqual(got('rowbell').filter(it => it.body.split('"scope"').length !== 2), [], 'the flag adds no second member');
 });

@@ -140,7 +140,7 @@ export async function continueBodies(shop) {
 // A template's result is compared as it is. The formats have ids and times, so they are known by their members.
 function described({ body, event }) {
   const members = Object.keys(event).join();
-  const format = members === 'id,type,timestamp,subject,data' ? 'usual' : event.specversion === '1.0' && 'cloudevents';
+  const format = members === 'id,type,timestamp,subject,data,scope' ? 'usual' : event.specversion === '1.0' && 'cloudevents';
   return format ? `${format} ${event.type} ${event.subject} ${JSON.stringify(event.data)}` : body;
 }
 
@@ -155,8 +155,9 @@ export async function assertBodiesDelivered(shop) {
     const bodyOf = type => gets[type] ?? gets['*'];
     assert.deepEqual({ [name]: requests(name).map(described).sort() },
       { [name]: events.map(([type, subject]) => expected(bodyOf(type), type, subject)).sort() });
-    // A retry has the very bytes that the release sent, unless it follows a body that is new.
-    const changed = shop.known.bodies[name].filter(sent => !requests(name).some(({ body }) => body === sent));
+    // A retry has the very bytes that the release sent, unless it follows a body that is new. The usual body has gained the tenant.
+    const today = sent => (Object.keys(JSON.parse(sent)).join() === 'id,type,timestamp,subject,data' ? `${sent.slice(0, -1)},"scope":"aperture"}` : sent);
+    const changed = shop.known.bodies[name].filter(sent => !requests(name).some(({ body }) => body === today(sent)));
     assert.deepEqual({ [name]: changed.map(body => JSON.parse(body).type) }, { [name]: bodyOf('letter.lost') === 'type' ? ['letter.lost'] : [] });
   }
 

@@ -318,7 +318,7 @@ test('the schemas of Pydantic and Zod keep their meaning in each document, and i
   const program = [`import type { components } from './theirs'; import type { Bodies, Events } from './ours';`];
   for (const [type, { right, wrong, beyondTypes = [] }] of SCHEMAS) {
     for (const data of [...right, ...wrong, ...beyondTypes]) {
-      const body = { id: '019ac2b1-5d1f-7000-8000-00000000000a', type, timestamp: '2030-01-01T00:00:00Z', subject: null, data };
+      const body = { id: '019ac2b1-5d1f-7000-8000-00000000000a', type, timestamp: '2030-01-01T00:00:00Z', subject: null, data, scope: null };
       for (const check of [() => inAsyncapi(type, { headers, body }),
         () => inOpenapi(type, { headers: { ...headers, 'content-type': 'application/json' }, body })]) {
         if (right.includes(data)) check(); else assert.throws(check, /must/, JSON.stringify(body));

@@ -60,7 +60,7 @@ test('each format has its topic, key, headers and value', async t => {
   const type = 'order.paid';
   const read = async topic => (await kafka.read(topic)).map(({ key, headers, value }) => ({ key, headers, value: JSON.parse(value) }));
   const headers = { id, version, source, type, 'content-type': 'application/json' };
-  assert.deepEqual(await read('rowbell.order'), [{ key: 'order/42', headers, value: { id, type, timestamp: time, subject: 'order/42', data } }]);
+  assert.deepEqual(await read('rowbell.order'), [{ key: 'order/42', headers, value: { id, type, timestamp: time, subject: 'order/42', data, scope: null } }]);
   assert.deepEqual(await read('outbox.event.order'), [{ key: '42', headers, value: data }]);
   assert.deepEqual(await read('cloud.order.paid'), [{
     key: 'order/42',

@@ -32,9 +32,10 @@ START_TEST(a_delivery_arrives_byte_for_byte_and_signed) {
     ck_assert_str_eq(result.error, "");
     struct received received = receiver_get(receiver, 0);
     ck_assert_str_eq(received.path, "/hook");
-    ck_assert_str_eq(received.body, "{\"id\":\"019ac2b1-5d1f-7000-8000-00000000002a\",\"type\":\"posts.update\","
-                                    "\"timestamp\":\"2026-11-29T20:39:22.123456Z\",\"subject\":\"posts/p%201\","
-                                    "\"data\":{\"key\": \"p%201\", \"op\": \"update\", \"table\": \"posts\"}}");
+    ck_assert_str_eq(received.body,
+                     "{\"id\":\"019ac2b1-5d1f-7000-8000-00000000002a\",\"type\":\"posts.update\","
+                     "\"timestamp\":\"2026-11-29T20:39:22.123456Z\",\"subject\":\"posts/p%201\","
+                     "\"data\":{\"key\": \"p%201\", \"op\": \"update\", \"table\": \"posts\"},\"scope\":null}");
     ck_assert_str_eq(received_header(&received, "content-type"), "application/json");
     ck_assert_str_eq(received_header(&received, "user-agent"), "rowbell/" ROWBELL_VERSION);
     ck_assert_str_eq(received_header(&received, "webhook-id"), usual.event_id);

@@ -126,7 +126,7 @@ test('templates', async t => {
     assert.equal(created, '{"zone":"eu","event":"order.paid","at":1000000000,"order":{"total":9007199254740993.10,'
       + '"id":"2","tags":["web",null,1.50]},"tenant":"acme"}');
     assert.deepEqual([deleted, invoice], ['["table", "orders.delete"]', '{"number":"A-2","omitted":["number"]}']);
-    assert.match(free, /^{"id":"[-0-9a-f]+","type":"free.form","timestamp":"[^"]+","subject":null,"data":\[1\]}$/);
+    assert.match(free, /^{"id":"[-0-9a-f]+","type":"free.form","timestamp":"[^"]+","subject":null,"data":\[1\],"scope":null}$/);
     const { id, timestamp } = JSON.parse(got('usual')[0]), source = await value('select rowbell.source()');
     assert.deepEqual(JSON.parse(got('envelope')[0]), [id, timestamp, Date.parse(timestamp), 'orders/2', source, false, 'create']);
     assert.deepEqual([got('converted'), got('batched')], [['["9007199254740993.10","5","ann"]'], ['[{"key":"2"}]']]);
