@@ -150,8 +150,8 @@ declare
   side     rowbell.object_change := rowbell.object_change_of(null, null, copy.key);
   declared rowbell.object_types;
 begin
-  side.object := kept.object;
-  side.old := kept.object;
+  side.object := rowbell.object_known(plan.declared, kept.object);
+  side.old := side.object;
   <<choice>>
   foreach declared in array types loop
     foreach side.op in array '{create,update}'::text[] loop

@@ -183,7 +183,8 @@ begin
 end $$;
 
 -- Writes the rows that a child had at an earlier commit: the `present` ones that have not changed, and the former ones
--- that the tree's call returns (objects/former_children.sql). Only a key and links get their types, which are built in.
+-- that the tree's `call` returns, unless its `guard` is false (objects/former_children.sql). Both lack their last
+-- arguments. Only a key and links get their types, which are built in.
 create or replace function rowbell.join_former_sql(
   reading rowbell.reading, sources rowbell.published[], node int, matches text, present text, mark text)
 returns text
@@ -191,22 +192,25 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   source constant rowbell.published := sources[node];
   joined constant jsonb := reading.tree -> 'joined' -> (node - 1);
+  link   constant text := format(
+    'array[%s]', rowbell.join_list_sql('"rowbell$p".l{place}::text', rowbell.call_texts(joined, 'ours')));
   links  constant text[] := array(
     select unnest(rowbell.columns_to_read(source, case node when n.id then n.theirs when n.parent then n.ours end))
       from rowbell.join_nodes(reading.tree) n
     except select unnest(source.key::text[]));
 begin
-  return rowbell.fill($sql${call}, {node}, array[{link}],
-          array(select {key} from {table} as "rowbell$r" where {matches})) as "rowbell$f" cross join lateral (
+  return rowbell.fill($sql$(select c.* from (select) as one left join (
+          select * from {call}, {link}, array(select {key} from {table} as "rowbell$r" where {matches})){guard}
+        ) as c on true offset 0) as "rowbell$f" cross join lateral (
         select {mark}::jsonb{no key} where "rowbell$f".is_unknown
         union all ({present})
         union all select {value}, {key columns}
           from (select {key values}{links}, f.value from jsonb_each("rowbell$f".rows) as f)
             as "rowbell$r" ({names}, "rowbell$cells")
          where {matches}{limit})$sql$,
-    'call', reading.tree #>> '{former,call}',
-    'node', node::text,
-    'link', rowbell.join_list_sql('"rowbell$p".l{place}::text', rowbell.call_texts(joined, 'ours')),
+    'call', reading.tree -> 'former' -> node::text ->> 'call',
+    'link', link,
+    'guard', ' where ' || (reading.tree -> 'former' -> node::text ->> 'guard') || ', ' || link || ')',
     'key', rowbell.capture_key_sql(source.relation, source.key, '"rowbell$r"'),
     'table', source.relation::text,
     'matches', matches,
@@ -228,7 +232,7 @@ end $$;
 -- Returns the SQL expression for the object of a node's row, which has the alias "rowbell$r". A child's subquery uses
 -- the same alias and so hides the parent's row. Therefore it first copies the parent's link to "rowbell$p". A table
 -- with a scope gives only its rows of the document's scope, whatever the foreign keys allow. If the tree
--- `marks_unknown`, a row without a scope is not denied: it leaves a mark, and the root's join that has one is omitted.
+-- `marks_unknown`, a row without a scope is not denied: it leaves a mark, for which rowbell.object_known omits the join.
 -- is_former: the row is one of join_former_sql.
 create or replace function rowbell.join_object_sql(
   reading rowbell.reading, sources rowbell.published[], node int, is_former boolean default false)
@@ -289,7 +293,7 @@ begin
       'select %s, %s from %s as "rowbell$r" where %s and %s and %s %s',
       case when unknown is null then value else format('case when %s then %s else %L end', is_ours, value, mark) end,
       rowbell.row_key_columns_sql(source), source.relation, matches,
-      rowbell.row_alive_sql(source) || case when reading.tree #> '{former,nodes}' @> to_jsonb(child.id) then format(
+      rowbell.row_alive_sql(source) || case when reading.tree -> 'former' ? child.id::text then format(
         ' and %s not in (select unnest("rowbell$f".keys))',
         rowbell.capture_key_sql(source.relation, source.key, '"rowbell$r"')) else '' end,
       coalesce('(' || is_ours || ' or ' || unknown || ')', is_ours),
@@ -298,7 +302,7 @@ begin
       '(select %s) as "rowbell$p" cross join lateral %s as o (value, %s)',
       rowbell.join_links_given_sql(sources[node], child.ours,
                                    case when node = 1 and reading.links_given then reading.links end),
-      case when reading.tree #> '{former,nodes}' @> to_jsonb(child.id)
+      case when reading.tree -> 'former' ? child.id::text
            then rowbell.join_former_sql(reading, sources, child.id, matches, rows, mark) else '(' || rows || ')' end,
       rowbell.join_list_sql('k{place}', source.key));
     value := case when not child.many then format('(select o.value from %s)', rows) else format(
@@ -306,16 +310,16 @@ begin
       'from (select o.*, sum(octet_length(o.value::text)) over (rows unbounded preceding) as bytes from %s) as w '
       'where rowbell.join_fits(w.bytes) and w.value is not null)',
       rowbell.join_list_sql('w.k{place}', source.key), rows) end;
+    if is_former and child.child is null and child.type is null then   -- the row that it referred to may be gone
+      value := format('coalesce(%s, case when num_nulls(%s) = 0 then %L::jsonb end)', value, rowbell.join_list_sql(
+        '"rowbell$r".{name}', rowbell.columns_to_read(sources[node], child.ours)), mark);
+    end if;
     if reading.tree -> 'joined' -> (node - 1) -> 'through' = 'true' then
       return value;
     end if;
     members := members || format('%L, %s', child.field, value);
   end loop;
   value := rowbell.json_object_sql(members);
-  if node = 1 and strpos(value, mark) > 0 then
-    value := format('(select coalesce(jsonb_object_agg(m.key, m.value), ''{}'') from jsonb_each(%s) as m '
-                    'where m.key ^@ ''rowbell_'' or not m.value @? %L)', value, '$.**."rowbell$unknown"');
-  end if;
   return case when bytes is null then value
               else format('case when rowbell.join_fits(%s) then %s end', bytes, value) end;
 end $$;

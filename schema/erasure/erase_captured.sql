@@ -59,34 +59,35 @@ end $$;
 create or replace function rowbell.children_awaited(seqs bigint[]) returns setof bigint
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  declared rowbell.object_types;
-  root     rowbell.published;
-  unbuilt  jsonb;   -- the first of these events for each key, and under '/' of all
-  child    record;
+  plan    rowbell.object_plan;
+  child   record;
+  way     rowbell.child_way;
+  unbuilt jsonb;   -- the first of these events for each link
 begin
-  for declared in select * from rowbell.built_types() o where rowbell.object_rewinds(o) loop
-    root := rowbell.published_named(declared.source ->> 'from');
-    select jsonb_object_agg(coalesce(r.key, '/'), r.seq) into unbuilt
-      from (select e.key, min(e.seq) as seq
-              from (select j.event_seq from rowbell.job_states j where j.subscription_id = declared.subscription_id
+  for child in select o as declared, n.* from rowbell.built_types() o cross join rowbell.join_nodes(o.settings) n
+                where rowbell.object_rewinds(o) and o.settings -> 'children' @> to_jsonb(n.id) loop
+    plan.declared := child.declared;
+    plan.root := rowbell.published_named((child.declared).source ->> 'from');
+    way := rowbell.child_way(plan, child.id);
+    continue when not exists (select from rowbell.events e where e.seq = any (seqs) and e.type_id = any (way.type_ids));
+    select jsonb_object_agg(r.link, r.seq) into unbuilt
+      from (select coalesce(case when child.parent = 1 then rowbell.link_hash(way.id, array(
+                     select rowbell.percent_decode(
+                              split_part(e.key, '/', array_position((plan.root).key::text[], child.ours[place])))
+                       from unnest(way.places) as place))::text end, 'any') as link, min(e.seq) as seq
+              from (select j.event_seq from rowbell.job_states j
+                     where j.subscription_id = (child.declared).subscription_id
                     union all select a.event_seq from rowbell.events_set_aside a
                     union all select u.seq from rowbell.events u
                                where u.fanned_out_at is null and u.poisoned_at is null and u.retry_at is null) o (seq)
              cross join lateral (select * from rowbell.events x where x.seq = o.seq offset 0) e
-             where e.type_id = any ((select rowbell.table_type_ids(root.name))::int[]) and e.key is not null
+             where e.type_id = any ((select rowbell.table_type_ids((plan.root).name))::int[]) and e.key is not null
                and rowbell.erased_at(e.seq) is null
-             group by rollup (e.key) having count(*) > 0) r;
-    for child in select n.*, rowbell.published_named(n.name) as source, rowbell.table_type_ids(n.name) as type_ids,
-                        n.parent = 1 and rowbell.link_is_key(root, n.ours) as has_key
-                   from rowbell.join_nodes(declared.settings) n
-                  where unbuilt is not null and declared.settings -> 'children' @> to_jsonb(n.id) loop
-      return query
-        select e.seq from rowbell.events e cross join rowbell.join_event_links(e, child.source, child.theirs) as link
-         where e.seq = any (seqs) and e.type_id = any (child.type_ids)
-           and e.seq > (unbuilt -> case when child.has_key
-                                        then rowbell.link_key(rowbell.link_of_type(link, child.type))
-                                        else '/' end)::bigint;
-    end loop;
+             group by 1) r;
+    return query
+      select e.seq from rowbell.events e cross join rowbell.child_event_notes(way, e) n
+       where unbuilt is not null and e.seq = any (seqs)
+         and e.seq > least((unbuilt -> n.link::text)::bigint, (unbuilt -> 'any')::bigint);
   end loop;
 end $$;
 

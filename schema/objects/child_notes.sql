@@ -7,8 +7,8 @@
 -- Events do not appear in the order of their seqs. So rowbell.noted_ranges has ranges instead of a cursor, and a gap
 -- is read again until each transaction that could fill it has ended.
 
--- Returns how the events of a type's child lead to their parents. Only columns whose equal values have equal texts are
--- part of a link here, so a link can stand for more rows than the join has.
+-- Returns how the events of a type's child lead to their parents. Only columns that link_hash can compare are part of
+-- a link here, so a link can stand for more rows than the join has.
 create or replace function rowbell.child_way(plan rowbell.object_plan, node int) returns rowbell.child_way
 language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 declare
@@ -35,7 +35,8 @@ begin
      and (select count(*) from pg_attribute a
            cross join (values (parent.relation, l.our), (source.relation, l.their)) as s (relation, name)
            where a.attrelid = s.relation and a.attname = s.name::name
-             and rowbell.type_base(a.atttypid) = any ('{int2,int4,int8,uuid,text,varchar}'::regtype[])
+             and rowbell.type_base(a.atttypid)
+                 = any ('{int2,int4,int8,numeric,uuid,text,varchar,bpchar,bytea,date}'::regtype[])
              and (select k.collisdeterministic from pg_collation k where k.oid = a.attcollation) is not false) = 2;
   way.id := hashtextextended(row((plan.declared).subscription_id, source.id, way.names, way.key_places)::text, 0) >> 1;
   way.type_ids := rowbell.table_type_ids(source.name);
@@ -58,6 +59,17 @@ create or replace function rowbell.note_hash(value text, seed bigint) returns bi
 language sql immutable
 return hashtextextended(value collate "C", seed) >> 1;
 
+-- Returns the hash of a link's texts, or NULL if one is missing. Equal values may end in other blanks or zeros.
+create or replace function rowbell.link_hash(way_id bigint, link text[]) returns bigint
+language plpgsql immutable as $$
+begin
+  for nth in 1 .. cardinality(link) loop
+    link[nth] := case when strpos(link[nth] collate "C", '.') > 0 then rtrim(rtrim(link[nth], ' 0'), '.')
+                      else rtrim(link[nth]) end;
+  end loop;
+  return case when array_position(link, null) is null then rowbell.note_hash(link::text, way_id) end;
+end $$;
+
 -- Returns the hash of the link that one side of an event has, or NULL if that side has no parent. An erasure may have
 -- taken the value, but not while an object needs it (erasure/erase_captured.sql).
 create or replace function rowbell.child_link(way rowbell.child_way, key text, names text[], cells jsonb[])
@@ -71,23 +83,26 @@ begin
                                     then cells[array_position(names, way.names[nth])] #>> '{}'
                                     else rowbell.percent_decode(split_part(key, '/', way.key_places[nth])) end);
   end loop;
-  return case when array_position(link, null) is null then rowbell.note_hash(link::text, way.id) end;
+  return rowbell.link_hash(way.id, link);
 end $$;
 
--- Returns the notes of an event. One whose link is not known may concern any parent of its tenant: it has the way's id
--- as its link, and the tenant as its key. `since` is NULL if the row was not at that link before, and otherwise 0.
+-- Returns the notes of an event. `since` is NULL if the row was not at that link before, and otherwise 0.
+-- An event whose link is not known has the way's id instead. It may concern any parent of the tenant that is its key.
+-- But an erased event concerns only the parent that has its row now, or an erasure would spoil other people's objects.
 create or replace function rowbell.child_event_notes(way rowbell.child_way, event rowbell.events)
 returns setof rowbell.child_notes
 language sql stable
 begin atomic
   select (event).seq, n.link,
          rowbell.note_hash(case when l.is_known then (event).key
+                                when (event).key is not null and rowbell.erased_at((event).seq) is not null
+                                  then chr(31) || (event).key
                                 else coalesce(rowbell.scope_tenant((event).scope), '*') end, n.link),
          (event).xact, case when n.link = l.old then 0 end
     from (select k.is_known,
                  case when k.is_known and (event).op <> 'create' then rowbell.child_link(
                    way, (event).key, v.columns, rowbell.values_old(v.old, v.new, v.unchanged)) end as old,
-                 case when not k.is_known then case when rowbell.erased_at((event).seq) is null then (way).id end
+                 case when not k.is_known then (way).id
                       when (event).op <> 'delete' then rowbell.child_link(way, (event).key, v.columns, v.new) end as new
             from (select) as one left join lateral (
               select * from rowbell.event_values x
@@ -97,6 +112,23 @@ begin atomic
            where (event).type_id = any ((way).type_ids) and (event).op is not null and (event).data is null offset 0) l
    cross join unnest(array[l.old, case when l.new is distinct from l.old then l.new end]) as n (link)
    where n.link is not null;
+end;
+
+-- Returns the written notes of a link after a seq, in their order. Unlike =, `between` keeps the link in the sort
+-- order, which only one index has (docs/internals/decisions/0006-plans.md). Its callers turn enable_sort off.
+create or replace function rowbell.notes_of_link(of_link bigint, after_seq bigint) returns setof rowbell.child_notes
+language sql stable
+begin atomic
+  select * from rowbell.child_notes n where n.link between of_link and of_link and n.event_seq > after_seq
+   order by n.link, n.event_seq offset 0;
+end;
+
+-- The same for a key.
+create or replace function rowbell.notes_of_key(of_key bigint, after_seq bigint) returns setof rowbell.child_notes
+language sql stable
+begin atomic
+  select * from rowbell.child_notes n where n.key between of_key and of_key and n.event_seq > after_seq
+   order by n.key, n.event_seq offset 0;
 end;
 
 -- Returns the seqs after this one whose events may still lack their notes.
@@ -144,8 +176,9 @@ begin
     insert into rowbell.child_notes
       select n.event_seq, n.link, n.key, n.xact, case when n.since is not null then coalesce(
                lag(n.event_seq) over (partition by n.key order by n.event_seq),
-               (select max(b.event_seq) from rowbell.child_notes b where b.key = n.key and b.event_seq < n.event_seq),
-               0) end
+               (select b.event_seq from rowbell.child_notes b
+                 where b.key between n.key and n.key and b.event_seq < n.event_seq
+                 order by b.key desc, b.event_seq desc limit 1), 0) end
         from looked l cross join rowbell.child_event_notes(way, l.event) n where l.type_id = any (way.type_ids)
       on conflict do nothing)
   select count(*) < most as is_all, coalesce(range_agg(int8range(l.seq, l.seq + 1)), '{}') as seen,

@@ -43,101 +43,152 @@ begin
        and (e.fanned_out_at is not null or not rowbell.net_is_flagged(e.fanout_via))), event);
   select * into stored from rowbell.event_values v where v.event_seq = event.seq and v.subscription_id = 0;
   stored.old := rowbell.values_old(stored.old[:], stored.new, stored.unchanged);
-  if event.op <> 'create' and rowbell.child_link(way, event.key, stored.columns, stored.old) = link then
+  if event.op <> 'create' and coalesce(rowbell.child_link(way, event.key, stored.columns, stored.old) = link,
+                                       rowbell.erased_at(event.seq) is not null) then
     select coalesce(jsonb_object_agg(f.name, stored.old[f.place]), '{}') into cells
       from rowbell.values_find(stored, columns) f where f.source = f.name and stored.old[f.place] is not null;
   end if;
 end $$;
 
+-- Returns the first change of each row at a link that a root's event must undo. A row that came and went later is not
+-- looked at, so the work does not grow with the backlog.
+--   present    the keys of the rows that are there now
+--   unwritten  the link's notes that are not written yet
+create or replace function rowbell.first_later_changes(
+  link bigint, root rowbell.events, sent pg_snapshot, present text[], unwritten rowbell.child_notes[])
+returns setof bigint
+language plpgsql stable as $$
+#variable_conflict use_variable
+declare
+  most_steps constant int := 100;   -- of a row's first transaction, among which one is the first by its version
+  note       rowbell.child_notes;
+  first_seq  bigint;
+  passed     int := 0;
+  own_keys   bigint[];
+begin
+  -- Where writers do not lock the root, changes of its transaction can follow the first few later ones.
+  for note in select * from rowbell.notes_of_link(link, root.seq) loop
+    if rowbell.note_is_later(note, root, sent) then
+      first_seq := coalesce(first_seq, note.event_seq);
+      passed := passed + 1;
+      exit when passed = 10;
+    elsif first_seq is not null then
+      own_keys := array_append(own_keys, note.key);
+    end if;
+  end loop;
+  return query
+    with candidates (key) as (
+      select n.key from rowbell.child_notes n
+       where n.since is not null and int8range(n.link, n.link, '[]') @> link
+         and int8range(n.since, n.event_seq, '(]') @> first_seq
+      union
+      select unnest(own_keys)
+      union
+      select rowbell.note_hash(k, link) from unnest(present) as k
+      union
+      select u.key from unnest(unwritten) u),
+    notes as (
+      select n.*, max(n.event_seq) filter (where not rowbell.note_is_later(n, root, sent))
+                    over (partition by n.key) as kept_seq
+        from (select w.* from candidates c cross join lateral (
+                select * from rowbell.notes_of_key(c.key, first_seq - 1) limit most_steps) w
+              union all
+              select u.* from unnest(unwritten) u) n
+       where n.link = link),
+    later as (
+      select n.*, first_value(n.xact) over (partition by n.key order by n.event_seq) as first_xact
+        from notes n where n.event_seq > coalesce(n.kept_seq, 0))
+    select distinct on (l.key) l.event_seq from later l where l.xact = l.first_xact
+     order by l.key, (select rowbell.values_version(l.event_seq, v) from rowbell.event_values v
+                       where v.event_seq = l.event_seq and v.subscription_id = 0) collate "C", l.event_seq;
+end $$;
+
+-- INTERNAL for dispatcher.
+-- False if former_children would find nothing for a parent. It is much cheaper, which counts for the many lines of an
+-- order that have children of their own.
+create or replace function rowbell.child_has_changes(way rowbell.child_way, seq bigint, parent text[]) returns boolean
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
+set plan_cache_mode = force_generic_plan as $$
+declare
+  links constant bigint[] := array[
+    way.id, rowbell.link_hash(way.id, array(select parent[place] from unnest(way.places) as place))];
+begin
+  return exists (select from unnest(links) as link cross join rowbell.notes_of_link(link, seq))
+      or exists (select from rowbell.pruning p where p.child_seq > seq)
+      or rowbell.timeout_is_used(0.5)
+      or exists (select from rowbell.unwritten_notes(way, seq) n where n.link = any (links));
+end $$;
+
 -- INTERNAL for dispatcher, operator.
 -- Returns how the rows of a child differ from those at the commit of a root's job, for one parent. It is STABLE, so it
 -- has the snapshot of the query that reads them (documents/join_read.sql).
+--   scope       the object's
 --   parent      the parent's values for the link
 --   present     the keys of its present children
 --   keys        of the rows that have changed since
 --   rows        those of them that the parent had then: for each key, the other columns that the joins read
---   is_unknown  the events do not tell that
+--   is_unknown  the events do not tell that, or there is no time left to read them
 create or replace function rowbell.former_children(
-  plan rowbell.object_plan, seq bigint, node int, parent text[], present text[],
+  plan rowbell.object_plan, seq bigint, scope text, node int, parent text[], present text[],
   ticket text default rowbell.caller_ticket(), out keys text[], out rows jsonb, out is_unknown boolean)
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
+set plan_cache_mode = force_generic_plan as $$
 #variable_conflict use_variable
 declare
-  most_steps constant int := 100;   -- of a row's first transaction, among which one is the first by its version
-  root       constant rowbell.events := (
-    select e from rowbell.object_causes(plan.declared, (plan.root).id, array[seq]) e);
-  way        constant rowbell.child_way := rowbell.child_way(plan, node);
-  link       constant bigint := rowbell.note_hash(
-    array(select parent[place] from unnest(way.places) as place)::text, way.id);
-  sent       constant pg_snapshot := rowbell.children_sent(plan.declared, root);
+  caller     constant name := rowbell.caller_of(ticket);
+  tenant     constant text := rowbell.scope_tenant(scope);
+  root       rowbell.events;
+  way        rowbell.child_way;
+  link       bigint;
+  sent       pg_snapshot;
   source     rowbell.published;
   columns    text[];
   unwritten  rowbell.child_notes[];
-  tenants    bigint[];
-  first_seq  bigint;
+  doubted    bigint[];   -- the keys of the notes without a link that concern this parent
   former     record;
   were_keys  text[];
   were_cells jsonb[];
   bytes      bigint := 0;
 begin
-  perform rowbell.plans_check(rowbell.caller_of(ticket), array[plan]);
+  is_unknown := rowbell.timeout_is_used(0.5);
+  if is_unknown then
+    return;
+  end if;
+  perform rowbell.plans_check(caller, array[plan]);
+  select * into root from rowbell.object_causes(plan.declared, (plan.root).id, array[seq]);
+  way := rowbell.child_way(plan, node);
+  link := rowbell.link_hash(way.id, array(select parent[place] from unnest(way.places) as place));
+  sent := rowbell.children_sent(plan.declared, root);
   source := rowbell.published_to_read(
     rowbell.published_named((plan.declared).settings -> 'joined' -> (node - 1) ->> 'name'));
   columns := rowbell.columns_to_read(source, rowbell.join_reads((plan.declared).settings, node));
-  unwritten := array(select n from rowbell.unwritten_notes(way, root.seq) n
-                      where n.link in (link, way.id) and rowbell.note_is_later(n, root, sent));
-  tenants := array[rowbell.note_hash('*', way.id), rowbell.note_hash(rowbell.scope_tenant(root.scope), way.id)];
+  unwritten := array(select n from rowbell.unwritten_notes(way, root.seq) n where n.link in (link, way.id));
+  doubted := array(select rowbell.note_hash(k, way.id)
+                     from (values ('*'), (tenant) union all select chr(31) || unnest(present)) as d (k));
   is_unknown := root.seq is null or rowbell.table_denied((plan.reading).owner, source, columns) is not null
     or exists (select from rowbell.pruning p where p.child_seq > root.seq)
     or exists (
-      select from (select n.* from rowbell.child_notes n where n.link = way.id and n.event_seq > root.seq
-                      and (n.key = any (tenants) or tenants[2] is null) and rowbell.note_is_later(n, root, sent)
+      select from (select n from unnest(doubted) as k cross join rowbell.notes_of_key(k, root.seq) n
                    union all
-                   select n.* from unnest(unwritten) n
-                    where n.link = way.id and (n.key = any (tenants) or tenants[2] is null)) b
-       where (select w.suspects && (columns || rowbell.published_address(source)) from rowbell.rewrites w
-               where w.event_seq = b.event_seq) is not false);
-  first_seq := least((select min(n.event_seq) from unnest(unwritten) n where n.link = link), (
-    select n.event_seq from rowbell.child_notes n
-     where n.link = link and n.event_seq > root.seq and rowbell.note_is_later(n, root, sent)
-     order by n.event_seq limit 1));
-  if is_unknown or first_seq is null then
+                   select n from unnest(unwritten) n where n.key = any (doubted)) as b (note)
+       where rowbell.note_is_later(b.note, root, sent)
+         and (select w.suspects && (columns || rowbell.published_address(source)) from rowbell.rewrites w
+               where w.event_seq = (b.note).event_seq) is not false);
+  if is_unknown then
     return;
   end if;
 
   columns := array(select unnest(columns) except select unnest(source.key::text[]));
-  for former in
-      -- A row that came and went later is not looked at, so the work does not grow with the backlog.
-      with candidates (key) as (
-        select n.key from rowbell.child_notes n
-         where n.since is not null and int8range(n.link, n.link, '[]') @> link
-           and int8range(n.since, n.event_seq, '(]') @> first_seq
-        union
-        select rowbell.note_hash(k, link) from unnest(present) as k),
-      later as (
-        select n.*, first_value(n.xact) over (partition by n.key order by n.event_seq) as first_xact
-          from (select w.* from (select c.key from candidates c union select u.key from unnest(unwritten) u) k
-                 cross join lateral (
-                   select * from rowbell.child_notes n
-                    where n.key = k.key and n.event_seq >= first_seq and rowbell.note_is_later(n, root, sent)
-                    order by n.event_seq limit most_steps) w
-                union all
-                select u.* from unnest(unwritten) u) n
-         where n.link = link),
-      firsts as (
-        select distinct on (l.key) l.event_seq from later l where l.xact = l.first_xact
-         order by l.key, (select rowbell.values_version(l.event_seq, v) from rowbell.event_values v
-                           where v.event_seq = l.event_seq and v.subscription_id = 0) collate "C", l.event_seq)
-      select (b.event).key, (b.event).scope, b.cells
-        from firsts f cross join rowbell.child_before(way, link, f.event_seq, columns) b loop
+  for former in select (b.event).key, rowbell.scope_tenant((b.event).scope) as tenant, b.cells
+                  from rowbell.first_later_changes(link, root, sent, present, unwritten) as change
+                 cross join rowbell.child_before(way, link, change, columns) b loop
     keys := array_append(keys, former.key);
-    continue when former.cells is null or rowbell.scope_tenant(former.scope) is not null
-                  and rowbell.scope_tenant(former.scope) is distinct from rowbell.scope_tenant(root.scope);
+    continue when former.cells is null or former.tenant is not null and former.tenant is distinct from tenant;
     bytes := bytes + pg_column_size(former.cells);
     is_unknown := not former.cells ?& columns or bytes > rowbell.builder_room()
-      or source.scope is not null and rowbell.scope_tenant(former.scope) is null
-         and rowbell.scope_tenant(root.scope) is not null;
+                  or source.scope is not null and former.tenant is distinct from tenant;
     exit when is_unknown;
     were_keys := array_append(were_keys, former.key);
     were_cells := array_append(were_cells, former.cells);
@@ -151,38 +202,41 @@ end $$;
 create or replace function rowbell.children_may_differ(type_ids int[], seqs bigint[]) returns table (may_differ boolean)
 language sql stable
 begin atomic
-  select (select count(*) > rowbell.most_unnoted() or (select p.child_seq > first.seq from rowbell.pruning p)
-                 or bool_or(e.type_id = any (type_ids))
-                    and bool_or((e.type_id = any (type_ids) or e.seq = any (seqs))
-                                and e.xact <> (select r.xact from rowbell.events r where r.seq = first.seq))
-            from (select x.seq, x.type_id, x.xact from rowbell.events x where x.seq > first.seq
-                   order by x.seq limit rowbell.most_unnoted() + 1) e) is true
+  select case when pg_sequence_last_value('rowbell.events_seq_seq') > first.seq + rowbell.most_unnoted() then true else (
+           select (select p.child_seq > first.seq from rowbell.pruning p)
+                  or bool_or(e.type_id = any (type_ids))
+                     and bool_or((e.type_id = any (type_ids) or e.seq = any (seqs))
+                                 and e.xact <> (select r.xact from rowbell.events r where r.seq = first.seq))
+             from (select x.seq, x.type_id, x.xact from rowbell.events x where x.seq > first.seq
+                    order by x.seq limit rowbell.most_unnoted()) e) is true end
     from (select min(job) from unnest(seqs) as job) as first (seq);
 end;
 
 -- INTERNAL for dispatcher, operator.
--- Returns the seqs of those changes of roots whose children may have changed since, or NULL if it needs another turn.
+-- Finds those changes of roots whose children may have changed since.
+--   differ  their seqs; NULL if it needs another turn
+--   ways    of the type's children, in the order of its setting `children`
 create or replace function rowbell.children_differ(
-  plan rowbell.object_plan, roots rowbell.object_change[], ticket text default rowbell.caller_ticket())
-returns bigint[]
+  plan rowbell.object_plan, roots rowbell.object_change[], ticket text default rowbell.caller_ticket(),
+  out differ bigint[], out ways rowbell.child_way[])
 language plpgsql security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
+set plan_cache_mode = force_generic_plan as $$
 declare
   declared constant rowbell.object_types := plan.declared;
   lowest   constant bigint := (roots[1]).seq;
   root_key constant text[] := (plan.root).key;
   child    record;
   way      rowbell.child_way;
-  ways     rowbell.child_way[];
-  differ   bigint[] := '{}'::bigint[];
 begin
   perform rowbell.plans_check(rowbell.caller_of(ticket), array[plan]);
   for child in select * from rowbell.join_nodes(declared.settings) n
-                where declared.settings -> 'children' @> to_jsonb(n.id) loop
+                where declared.settings -> 'children' @> to_jsonb(n.id) order by n.id loop
     way := rowbell.child_way(plan, child.id);
     ways := ways || way;
     if not rowbell.child_notes_catch_up(way, lowest, rowbell.most_unnoted()) then
-      return null;
+      differ := null;
+      return;
     end if;
     differ := differ || array(
       with unwritten as materialized (
@@ -191,12 +245,13 @@ begin
           from rowbell.unwritten_notes(way, lowest) n),
       doubts as materialized (
         select greatest(u.unknown_seq, (select p.child_seq from rowbell.pruning p),
-                        (select max(n.event_seq) from rowbell.child_notes n where n.link = way.id)) as seq,
+                        (select n.event_seq from rowbell.child_notes n where n.link between way.id and way.id
+                          order by n.link desc, n.event_seq desc limit 1)) as seq,
                (select upper(r.noted) from rowbell.noted_ranges r where r.way = way.id) as noted_seq
           from unwritten u)
       select r.seq
         from unwritten u, doubts d, unnest(roots) c cross join lateral (
-          select e.seq, e.xact, rowbell.note_hash(l.link::text, way.id) as link,
+          select e.seq, e.xact, rowbell.link_hash(way.id, l.link) as link,
                  child.parent = 1 and array_position(l.link, null) is null as is_known
             from rowbell.events e cross join lateral (select array(
               select coalesce(c.links ->> child.ours[place], rowbell.percent_decode(
@@ -207,28 +262,29 @@ begin
           or exists (select from unnest(case when r.is_known then array_positions(u.links, r.link)
                                              else array(select generate_subscripts(u.links, 1)) end) as nth
                       where u.seqs[nth] > r.seq and u.xacts[nth] <> r.xact)
-          or (select true from rowbell.child_notes n
-               where n.link = r.link and n.event_seq > r.seq and n.xact <> r.xact order by n.event_seq limit 1));
+          or exists (select from rowbell.notes_of_link(r.link, r.seq) n where n.xact <> r.xact));
   end loop;
   if differ = '{}' then
-    return differ;
+    return;
   end if;
   foreach way in array ways loop   -- otherwise each read of a join would search all these events
     if not rowbell.child_notes_catch_up(way, lowest, 0) then
-      return null;
+      differ := null;
+      return;
     end if;
   end loop;
-  return differ;
 end $$;
 
 -- Reads the children of a root's change again, as they were at its commit. A join that is not known is left out.
-create or replace function rowbell.object_rewound(plan rowbell.object_plan, change rowbell.object_change)
+create or replace function rowbell.object_rewound(
+  plan rowbell.object_plan, ways rowbell.child_way[], change rowbell.object_change)
 returns rowbell.object_change
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   settings constant jsonb := (plan.declared).settings;
   fields   constant text[] := array(
     select n.field from rowbell.join_nodes(settings) n where n.parent = 1 and n.child and change.object ? n.field);
+  seq_sql  constant text := '($3::jsonb ->> ''rowbell_seq'')::bigint';
   reading  rowbell.reading := rowbell.reading_narrowed(plan.reading, fields);
   former   record;
 begin
@@ -237,9 +293,12 @@ begin
   end if;
   reading.inputs := null;
   reading.links_given := change.links is not null;
-  reading.tree := reading.tree || jsonb_build_object('former', jsonb_build_object(
-    'nodes', settings -> 'children',
-    'call', format('rowbell.former_children(%L, ($3::jsonb ->> ''rowbell_seq'')::bigint', plan)));
+  reading.tree := reading.tree || jsonb_build_object('former', (
+    select jsonb_object_agg(c.node, jsonb_build_object(
+             'call', format('rowbell.former_children(%L, %s, "rowbell$d".scope, %s', plan, seq_sql, c.node),
+             'guard', case when has_function_privilege('rowbell.child_has_changes'::regproc::oid, 'execute')
+                           then format('rowbell.child_has_changes(%L, %s', ways[c.nth], seq_sql) end))
+      from jsonb_array_elements_text(settings -> 'children') with ordinality as c (node, nth)));
   select * into former from rowbell.documents_read(
     reading, plan.root, array[change.key], null,
     coalesce(change.links, '{}') || jsonb_build_object('rowbell_seq', change.seq));
@@ -260,7 +319,7 @@ language plpgsql strict as $$
 declare
   change   rowbell.object_change;
   roots    rowbell.object_change[];
-  differ   bigint[];
+  children record;
   nth      int := 0;
   last_seq bigint;   -- of the last read
   bytes    bigint := 0;
@@ -278,20 +337,20 @@ begin
   if roots is null then
     return changes;
   end if;
-  differ := rowbell.children_differ(plan, roots);
-  if differ is null then
+  children := rowbell.children_differ(plan, roots);
+  if children.differ is null then
     return changes || rowbell.object_change_of(plan.place, (roots[1]).seq, problem => 'later');
-  elsif differ = '{}' then
+  elsif children.differ = '{}' then
     return changes;
   end if;
   foreach change in array changes loop
     nth := nth + 1;
-    continue when change.seq <> all (differ) or change.plan <> plan.place or change.object is null
+    continue when change.seq <> all (children.differ) or change.plan <> plan.place or change.object is null
                or change.problem is not null or change.of_child or change.op = 'delete';
     if change.seq > last_seq and (bytes > rowbell.builder_room() or rowbell.index_turn_is_over()) then
       return changes[:nth - 1] || rowbell.object_change_of(change.plan, change.seq, problem => 'later');
     end if;
-    changes[nth] := rowbell.object_rewound(plan, change);
+    changes[nth] := rowbell.object_rewound(plan, children.ways, change);
     bytes := bytes + pg_column_size(changes[nth]);
     last_seq := change.seq;
   end loop;

@@ -58,7 +58,8 @@ begin
   end if;
   perform rowbell.refuse('rowbell', change.problem);
   if change.object is not null then
-    change.object := rowbell.object_cut(rowbell.object_zoned(declared, change.object), rowbell.object_most_bytes());
+    change.object := rowbell.object_cut(rowbell.object_zoned(declared, rowbell.object_known(declared, change.object)),
+                                        rowbell.object_most_bytes());
     return query values (change.scope, rowbell.object_sample(declared, jsonb_build_object('key', key, 'op', op)
       || rowbell.object_document(plan.members, change.object, '0000000000000000-0000-0000000000')));
   end if;

@@ -99,6 +99,8 @@ begin
                    || case when present.object is not null then array[present] end;
   end if;
   foreach side in array sides loop
+    side.object := rowbell.object_known(plan.declared, side.object);
+    side.old := rowbell.object_known(plan.declared, side.old);
     judged := side;
     if cause = 'change' and stays then   -- a condition must also see the change of a redefined member
       judged.old := side.old || (select coalesce(jsonb_object_agg(m, copy.object -> m), '{}')

@@ -45,17 +45,17 @@ test('plan shows what is derived, export leaves it out, and it follows the types
   p.write(file({ 'order.paid': PAID }));
   assert.match((await p.exits(5, 'plan')).out, /derived from the types: include \["status", "total"\], net/);
   await converge(p, file({ 'order.paid': PAID }));
-  assert.equal(captured(p), 'lines{order_id}, orders{status,total} net');
+  assert.equal(captured(p), 'lines{order_id,sku}, orders{status,total} net');
   const { tables, types } = JSON.parse((await p.exits(0, 'export', '--json')).out);
   assert.deepEqual([tables, types], [{ 'public.orders': TABLES.orders, 'public.lines': {} }, { 'order.paid': PAID }]);
 
   await converge(p, file({ 'order.paid': { from: 'sales', scope: 'shops.account', columns: ['day'], join: ['tags.name'] } },
     { '*': {}, orders: { name: 'sales' }, order_tags: { name: 'tagged' }, shops: { scope: 'account' } }));
-  assert.equal(captured(p), 'lines, sales{day,shop_id} net, shops{id} net, tagged{order_id}, tags');
+  assert.equal(captured(p), 'lines, sales{day,shop_id} net, shops{id} net, tagged{order_id,tag_id}, tags');
   await converge(p, file({}));
   assert.equal(captured(p), 'lines, orders');
   p.sql(`select rowbell.apply('${file({ 'order.paid': PAID })}')`);
-  assert.equal(captured(p), 'lines{order_id}, orders{status,total} net');
+  assert.equal(captured(p), 'lines{order_id,sku}, orders{status,total} net');
 });
 
 test('watch gets the links of types and the columns of becomes, for as long as they need them', HANG, async t => {
@@ -134,7 +134,7 @@ test('what was derived stays for a type that is not pruned, for waiting changes,
   p.sh('rowbell-relay --once');
   assert.deepEqual(summary(await p.plan('--prune')), ['remove type order.paid']);
   await converge(p, file({}, TABLES, search));
-  assert.equal(captured(p), 'lines{order_id}, orders{status,total} net');
+  assert.equal(captured(p), 'lines{order_id,sku}, orders{status,total} net');
   assert.deepEqual(jobsOf(p, 'select').map(job => job.data.object), [{ total: 5, lines: [] }]);
   await converge(p, file({}, TABLES, search));
   assert.equal(captured(p), 'lines{order_id}, orders');

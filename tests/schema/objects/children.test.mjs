@@ -120,6 +120,33 @@ test('the children of children, join tables and single children are as committed
     { id: 5, size: 's', products: { name: 'wire' }, discounts: [{ code: 'c', cents: 2 }] }] }]);
 });
 
+test('a root with the scope of its parent and a padded key gets its former children, unless their product is gone', HANG, async t => {
+  const p = await open(t, `create table shops (id int primary key, tenant text); insert into shops values (1, 'a');
+    create table products (id int primary key, name text); insert into products values (1, 'anvil'), (2, 'rope');
+    create table orders (id char(8) primary key, shop_id int references shops, status text);
+    create table lines (id int primary key, order_id char(8) references orders, tenant text, sku text, product_id int references products on delete cascade)`,
+  { tables: { shops: { scope: 'tenant' }, orders: {}, lines: { scope: 'tenant' }, products: {} },
+    types: { 'order.paid': { ...PAID, columns: [], scope: 'shops.tenant', join: ['lines.sku', 'lines.products.name'] } } });
+  for (const id of [1, 2]) p.sql(`insert into orders values ('o${id}', 1, 'paid'); insert into lines values (${id}, 'o${id}', 'a', 'first', ${id})`);
+  p.sql("update lines set sku = 'x'; delete from products where id = 2");
+  p.start();
+  assert.deepEqual((await p.got()).map(skus), ['first', 'omitted']);
+  assert.equal(p.sql('select count(distinct link) from rowbell.child_notes'), '2');
+});
+
+test('an order keeps its own lines if a writer that does not lock it comes in between', HANG, async t => {
+  const p = await shop(t), session = new pg.Client(p.env.DATABASE_URL);
+  await session.connect();
+  p.sql(place(1).replace('paid', 'open'));
+  await session.query("begin; update orders set status = 'paid'");
+  p.sql("update lines set sku = 'other' where id = 11");
+  await session.query("update lines set sku = 'mine' where id = 11; insert into lines values (13, 1, 'own'); commit");
+  await session.end();
+  p.sql('delete from lines');
+  p.start();
+  assert.deepEqual((await p.got()).map(skus), ['mine rope own']);
+});
+
 test('a change that commits after its neighbours were noted is undone too', HANG, async t => {
   const p = await shop(t), session = new pg.Client(p.env.DATABASE_URL), holder = new pg.Client(p.env.DATABASE_URL);
   await Promise.all([session.connect(), holder.connect()]);
@@ -178,6 +205,14 @@ test('an erasure keeps the former lines that the unbuilt order of another tenant
   assert.equal(p.sql("select count(*) from rowbell.event_values v where v::text like '%secret%'"), '0');
   p.sql("select rowbell.set_subscription_state('objects.orders', 'active')");
   assert.deepEqual((await p.got()).map(skus), ['anvil rope']);
+
+  // An erased line spoils only its own order.
+  p.sql("select rowbell.set_subscription_state('objects.orders', 'paused')");
+  [place(3), place(4), "update lines set sku = 'x' where id = 41"].forEach(write => p.sql(write));
+  await until('the relay is done', () => p.sql('select count(*) from rowbell.events where fanned_out_at is null') === '0');
+  p.sh('rowbell event erase --subject lines/41 --yes');
+  p.sql("select rowbell.set_subscription_state('objects.orders', 'active')");
+  assert.deepEqual((await p.got()).map(skus), ['anvil rope', 'omitted']);
 });
 
 test('the work for an object does not grow with the backlog', HANG, async t => {

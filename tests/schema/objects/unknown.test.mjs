@@ -115,6 +115,27 @@ test('a join with a row of no tenant is omitted', HANG, async t => {
   assert.deepEqual((await p.got(set('product_id = 2 where id = 1'))).map(job => [job.object.products, job.omitted]), [[{ name: 'own' }, undefined]]);
 });
 
+test('a tracked type omits such a join too, and still tells of its changes', HANG, async t => {
+  const p = await open(t, `create table products (id int primary key, tenant text, name text);
+    insert into products values (1, null, 'shared'), (2, 'a', 'own');
+    create table orders (id int primary key, tenant text); insert into orders values (1, 'a');
+    create table lines (id int primary key, order_id int references orders, product_id int references products, amount int);
+    create index on lines (order_id); create index on lines (product_id); insert into lines values (1, 1, 1, 1)`,
+  { tables: { orders: { scope: 'tenant' }, products: { scope: 'tenant' }, lines: {} },
+    types: { 'order.changed': { from: 'orders', track: true, columns: ['id'], join: ['lines.amount', 'lines.products.name'] } } });
+  p.start();
+  const told = async write => (await p.got(write)).map(({ object, omitted, changed, previous }) => ({ object, omitted, changed, previous }));
+  const lines = [{ amount: 2, products: { name: 'own' } }], without = { object: { id: 1 }, omitted: ['lines'], changed: ['lines'] };
+  assert.deepEqual(await told('update lines set amount = 2'), [{ ...without, previous: {} }]);
+  assert.doesNotMatch(p.sh('rowbell subscription preview --type order.changed --key 1'), /unknown|amount/);
+  p.sh('rowbell backfill start w');
+  let read;
+  await until('the backfill has read it', async () => (read = (await p.got()).find(job => job.op === 'read')));
+  assert.deepEqual(read.omitted, ['lines']);
+  assert.deepEqual(await told('update lines set product_id = 2'), [{ ...without, object: { id: 1, lines }, omitted: undefined, previous: {} }]);
+  assert.deepEqual(await told('update lines set product_id = 1'), [{ ...without, previous: { lines } }]);
+});
+
 test('a tracked type notices a change between NULL and the JSON value null', HANG, async t => {
   const p = await open(t, `create table users (id int primary key, prefs jsonb); insert into users values (1, null);
     create table orders (id int primary key, user_id int references users); create index on orders (user_id); insert into orders values (1, 1)`,

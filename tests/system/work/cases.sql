@@ -21,6 +21,7 @@ create function all_shards() returns int[] return array(select generate_series(0
 create function versions(subscription int) returns bigint[] stable
   return array(select xmin::text::bigint from rowbell.subscriptions where id = subscription);
 create function builder() returns int stable return (select subscription_id from rowbell.object_types);
+create function lines_way() returns rowbell.child_way stable return rowbell.child_way((rowbell.object_plans(builder()))[1], 2);
 create function span(floor bigint, highest bigint) returns json
   return json_build_object('highest', highest, 'floors', json_build_object('1', floor));
 create function above_dead() returns json return span(unit(2), 9223372036854775807);
@@ -127,6 +128,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_index_build_announce', 1, 50, $$'{""}'$$),
   ('dispatcher_index_build_next', 60, 900, 'builder(), 20, 1, null'),
   ('dispatcher_index_build_objects', 60, 800, 'builder(), seqs(4), null'),
+  ('select rowbell.child_notes_write(lines_way(), unit(2))', 1, 6000, ''),
   ('dispatcher_index_outrun', 1, 50, '7, 1'),
   ('dispatcher_index_read', 20, 300, '7, seqs(2), null'),
   ('dispatcher_index_read_keys', 20, 300, $$7, 'posts', seqs(2)$$),

@@ -96,4 +96,6 @@ update rowbell.events e set type_id = t.id, subject = left(t.type, -7) || '/' ||
 insert into rowbell.steps select xact, subject, scope, seq, op, true from rowbell.events where seq between unit(4) and unit(5);
 insert into rowbell.objects_made select '1', builder(), type_id, 'update ' || i, i, i from rowbell.object_types, units(6, 6) i;
 insert into rowbell.jobs select builder(), unnest(seqs(4));
+-- The builder has read the events that follow its jobs, in steps that cases.sql bounds too.
+insert into rowbell.noted_ranges select (lines_way()).id, int8multirange(int8range(unit(4), max(seq) + 1)), '{}', '1' from rowbell.events;
 update rowbell.subscription_state set order_mark = unit(4), order_top = unit(4) where subscription_id = builder();
