@@ -4,39 +4,40 @@
 -- and no event meets a type without them. A rehearsal only names them. Meanwhile the setting rowbell.grantor names the
 -- caller, so that no step warns of a right that it is about to get.
 
--- Returns the entries of a document for which dispatchers read tables, as they are stored now.
+-- Returns the entries of a document for which dispatchers read tables, as they are stored now. `root` is that of
+-- a type.
 create or replace function rowbell.entries_reading(caller name, document jsonb)
-returns table (object text, name text, relations oid[])
+returns table (object text, name text, relations oid[], root oid)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    select 'type', t.type, rowbell.object_tables_read(o)
+    select 'type', t.type, rowbell.object_tables_read(o), (rowbell.published_named(o.source ->> 'from')).relation::oid
       from jsonb_object_keys(document -> 'types') as entry
       join rowbell.event_types t on t.type = entry join rowbell.object_types o on o.type_id = t.id
      where rowbell.may_manage(caller, t.owner)
     union all
-    select 'subscription', s.name, rowbell.subscription_tables_read(s)
+    select 'subscription', s.name, rowbell.subscription_tables_read(s), null
       from jsonb_object_keys(document -> 'subscriptions') as entry join rowbell.subscriptions s on s.name = entry
      where rowbell.may_manage(caller, s.owner);
 end $$;
 
--- Returns the grants that the caller must make for a document, each for the first of the `steps` that needs it.
+-- Returns the grants that the caller must make for a document, each for the first of the `steps` that needs it. A login
+-- that is idle now may take over after the next rotation, so every login of the group counts.
 create or replace function rowbell.plan_grants(caller name, document jsonb, steps rowbell.plan_step[])
 returns table (object text, name text, privilege text, grantee name, relation oid)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    with entries as materialized (select * from rowbell.entries_reading(caller, document) e where e.relations <> '{}'),
-    logins as materialized (select * from rowbell.dispatcher_logins()),
-    lacked as (
-      select e.object, e.name, l.privilege || ' ' || l.target as privilege, l.grantee, l.relation, d.is_guess,
-             count(*) over (partition by e.object, e.name, l.privilege, l.relation) as logins
-        from entries e cross join logins d
-       cross join rowbell.dispatcher_lacks(d.login, e.relations, plan_grants.caller) l)
-    select distinct on (l.privilege, l.grantee) l.object, l.name, l.privilege, l.grantee, l.relation
-      from lacked l left join unnest(steps) with ordinality s on (s.object, s.name) = (l.object, l.name)
-     where l.grantee is not null and (not l.is_guess or l.logins = (select count(*) from logins))
-     order by l.privilege, l.grantee, s.ordinality, l.object desc, l.name;
+    with entries as materialized (
+      select * from rowbell.entries_reading(caller, document) e where e.relations <> '{}' or e.root is not null),
+    logins as materialized (select * from rowbell.dispatcher_group_logins() as login)
+    select distinct on (l.privilege, l.target, l.grantee)
+           e.object, e.name, l.privilege || ' ' || l.target, l.grantee, l.relation
+      from entries e cross join logins d
+     cross join rowbell.dispatcher_lacks(d.login, e.relations, e.root, plan_grants.caller) l
+      left join unnest(steps) with ordinality s on (s.object, s.name) = (e.object, e.name)
+     where l.grantee is not null
+     order by l.privilege, l.target, l.grantee, s.ordinality, e.object desc, e.name;
 end $$;
 
 -- Warns if dispatchers cannot read the tables of an index or a backfill. A type warns of that when it is checked.
@@ -100,7 +101,8 @@ end $$;
 -- INTERNAL for record, publish, subscribe, index, operator.
 -- Makes the grants of some steps. GRANT locks no table, and PostgreSQL fails the second of two transactions that change
 -- a table's row in the catalog. So it takes a lock that keeps DDL out, but neither readers nor writers, and tries again
--- if it meets another GRANT. A caller that may not write to a table can take only a weaker lock.
+-- if it meets another GRANT. A caller that may not write to a table can take only a weaker lock. That must also do
+-- beside a vacuum, which can hold the stronger one for hours. Unlike DDL, a vacuum has no transaction id.
 create or replace function rowbell.apply_grants(steps rowbell.plan_step[]) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -108,6 +110,7 @@ declare
   give_up    constant timestamptz := clock_timestamp() + coalesce(nullif(theirs::interval, '0'), '10 s');
   statements text;
   relations  oid[];
+  vacuumed   oid[];
   mode       text;
 begin
   select string_agg(format('grant %s to %I', g.privilege, g.grantee), '; '), array_agg(distinct g.relation),
@@ -117,8 +120,14 @@ begin
     from unnest(steps) s
    cross join jsonb_to_recordset(s.options -> 'grants') as g (privilege text, grantee name, relation oid);
   while statements is not null loop
+    vacuumed := array(
+      with locks as materialized (select * from pg_locks)
+      select l.relation from locks l join pg_database d on d.oid = l.database and d.datname = current_database()
+       where l.relation = any (relations) and l.mode = 'ShareUpdateExclusiveLock' and l.granted
+         and not exists (select from locks x where x.pid = l.pid and x.locktype = 'transactionid'));
     begin
-      perform rowbell.lock_gently(relations, mode);
+      perform rowbell.lock_gently(vacuumed, 'access share');
+      perform rowbell.lock_gently(array(select unnest(relations) except select unnest(vacuumed)), mode);
       perform set_config('lock_timeout', '10ms', true);
       execute statements;
       perform set_config('lock_timeout', theirs, true);

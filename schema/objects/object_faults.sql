@@ -191,11 +191,14 @@ return array(
       or (declared).source ? 'track' or n -> 'id' = '1' and (declared).settings #> '{computed,tables}' <> '[]'
       or (declared).source ? 'join' and (declared).source -> 'operations' is distinct from '["delete"]');
 
--- Returns the rights that a type lacks, those of its owner and those of the dispatchers, or NULL if it has all.
+-- Returns the rights that a type lacks, those of its owner and those of the dispatchers, or NULL if it has all. The
+-- statement of a builder names the root, so every type needs the root's schema.
 create or replace function rowbell.object_missing_rights(declared rowbell.object_types) returns text
 language sql stable
 return nullif(concat_ws('; ', rowbell.object_owner_denied(declared), rowbell.object_distrust(declared),
-                        rowbell.dispatchers_denied(rowbell.object_tables_read(declared))), '');
+                        rowbell.dispatchers_denied(rowbell.object_tables_read(declared),
+                                                   (rowbell.published_named((declared).source ->> 'from')).relation)),
+              '');
 
 -- Returns the first reason of any kind why a stored type cannot work, or NULL.
 create or replace function rowbell.object_any_fault(declared rowbell.object_types) returns text

@@ -133,3 +133,26 @@ test('a grant stops no writer, and fails no migration', HANG, async t => {
     assert.equal(readable(p), 'lines orders');
   }
 });
+
+test('a grant does not wait for a vacuum', HANG, async t => {
+  const p = await shop(t);
+  await p.apply(JSON.stringify(JOINED));
+  p.sql('revoke select on lines from rowbell_dispatcher');
+  const endVacuum = await transaction(t, p, 'lock table lines in share update exclusive mode');   // as a vacuum does
+  await p.exits(0, 'apply');
+  await endVacuum();
+  assert.equal(readable(p), 'lines orders');
+});
+
+test('every login of the group gets the tables, and the schema of a root that is not read', HANG, async t => {
+  const p = await project(t, SHOP, { roles: false }), logins = ['blue', 'green'].map(name => `${name}_${process.pid}`);
+  psql(p.superuserUrl, logins.map(login => `create role ${login} login`).join('; '));
+  p.sql(`select rowbell.grant_group('rowbell_dispatcher', unnest('{${logins}}'::name[]));
+    select rowbell.heartbeat('rowbell-dispatcher', 1, 'host', 1, '', null, 0, 'schema_version 70')`);
+  await p.apply(JSON.stringify({ tables: { ...JOINED.tables, 'blog.posts': { name: 'posts' } },
+    types: { ...JOINED.types, 'post.saved': { from: 'posts', columns: ['title'] } } }));
+  for (const login of logins) {
+    assert.equal(p.sql(`select has_table_privilege('${login}', 'lines', 'select'), has_schema_privilege('${login}', 'blog', 'usage'),
+      has_table_privilege('${login}', 'blog.posts', 'select')`), 't|t|f');
+  }
+});
