@@ -10,7 +10,7 @@
 -- Locks: advisory lock LOCK_APPLY, and those of publish or of the subscription's function.
 with path as materialized (
   select set_config('search_path', @search_path, true), set_config('lock_timeout', @lock_timeout, true),
-         set_config('rowbell.drops_jobs', @drops_jobs, true))
+         set_config('rowbell.drops_jobs', @drops_jobs, true), set_config('rowbell.applying', 'step', true))
 select pg_catalog.to_json(array(
          select a.action
            from rowbell.apply(@document::pg_catalog.jsonb, @prune::boolean, @adopt::boolean, path_schemas) a))

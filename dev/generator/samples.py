@@ -22,7 +22,7 @@ select rowbell.publish('tags', scope => 'tenant', soft_delete => 'hidden', watch
 select rowbell.publish('users');
 select rowbell.publish('posts');
 select rowbell.publish_table('stock', '{"include": ["amount"], "context": true}');
-select rowbell.publish_table('orders', '{"include": ["total"], "watch": ["status"], "net": true}');
+select rowbell.publish_table('orders', '{"include": ["total"], "watch": ["status", "total"], "net": true}');
 select rowbell.add_index('feed', '{posts.*}',
   options => '{"target": "postgres", "columns": ["likes"], "join": ["users.age"]}');
 create table lines (id int primary key, order_id int references orders, amount int);

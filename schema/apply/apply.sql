@@ -157,12 +157,18 @@ create or replace function rowbell.apply(document jsonb, prune boolean default f
 returns table (action text, object text, name text, changes text[], effects text[])
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  steps rowbell.plan_step[];
-  step  rowbell.plan_step;
+  is_step constant boolean := current_setting('rowbell.applying', true) is not distinct from 'step';
+  steps   rowbell.plan_step[];
+  step    rowbell.plan_step;
+  known   text[];
 begin
   perform pg_advisory_xact_lock(:LOCK_APPLY, 0), set_config('rowbell.grantor', current_user, true);
   steps := array(select s from jsonb_populate_recordset(null::rowbell.plan_step, rowbell.plan_checked(
                    rowbell.plan_steps(document, nullif(prune, false), adopt, schemas))) s);
+  if not is_step and steps <> '{}' then   -- the CLI's plan has checked the whole file
+    known := rowbell.apply_check_mistakes(document, schemas, null);
+    perform set_config('rowbell.applying', 'document', true);
+  end if;
   foreach step in array steps loop
     if step.object = 'subscription' and step.action in ('remove', 'replace') then
       -- The CLI prunes one entry at a time, without `prune`.
@@ -175,6 +181,9 @@ begin
       perform rowbell.apply_note_as(step, document #> array['subscriptions', step.name]);
     end if;
   end loop;
+  if known is not null then
+    perform rowbell.apply_check_mistakes(document, schemas, known), set_config('rowbell.applying', '', true);
+  end if;
   -- Without prune, a document that has no pattern may be only a part of its file, as each step of the CLI is.
   if prune or exists (select from jsonb_object_keys(document -> 'tables') as entry where strpos(entry, '*') > 0) then
     perform rowbell.apply_patterns_as(document, schemas);

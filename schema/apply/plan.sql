@@ -27,10 +27,11 @@ create or replace function rowbell.plan_tables(
 returns setof rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  section constant jsonb := document -> 'tables';
-  types   constant rowbell.object_types[] := rowbell.plan_object_types(document, schemas);
-  chosen  record;
-  step    rowbell.plan_step;
+  section   constant jsonb := document -> 'tables';
+  types     constant rowbell.object_types[] := rowbell.plan_object_types(document, schemas);
+  followers constant rowbell.subscriptions[] := array(select f from rowbell.plan_followers(document, schemas) f);
+  chosen    record;
+  step      rowbell.plan_step;
 begin
   for chosen in
       select c.relation, c.problem, min(c.entry) as entry, max(c.entry) as other,
@@ -45,7 +46,7 @@ begin
       then format('%s and %s give it different options: exclude it from one', chosen.entry, chosen.other)
       else chosen.problem end;
     step.derived := coalesce(section -> chosen.entry -> 'derived', case when step.problem is null then
-      rowbell.plan_derived(chosen.relation, section -> chosen.entry, types, document, prune) end);
+      rowbell.plan_derived(chosen.relation, section -> chosen.entry, types, followers, document, prune) end);
     return next case when step.problem is not null then step
                      else rowbell.plan_one(step, section -> chosen.entry, document, prune, adopt) end;
   end loop;

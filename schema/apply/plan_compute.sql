@@ -56,8 +56,9 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   stored constant rowbell.object_types := rowbell.object_type_named(step.name);
 begin
-  step.options := step.options || jsonb_build_object('examine', rowbell.compute_work(step.caller, stored) - 'create'
-                                                                || jsonb_build_object('is_same', was = stored.source));
+  step.options := step.options || jsonb_build_object(
+    'examine', rowbell.compute_work(step.caller, stored) - 'create' || rowbell.compute_zone_mistakes(was, stored.source)
+               || jsonb_build_object('is_same', was = stored.source));
   step.effects := step.effects || array(
     select format('wider access: compute reads table %I.%I, whose rows no scope filters', t ->> 'schema', t ->> 'name')
       from jsonb_array_elements(stored.settings #> '{computed,tables}') as t where not t ? 'scope');
@@ -105,9 +106,11 @@ begin
              'broken', case when s.step #> '{options,examine,is_same}' = 'true' then f.problem end)) order by s.place)
       from jsonb_array_elements(steps) with ordinality as s (step, place)
       left join lateral (
-        select replace(format('compute %s: ', p.key), 'compute rowbell_where', 'track: where') || e.problem as problem
+        select replace(format('compute %s: ', p.key), 'compute rowbell_where', 'track: where') || fault as problem
           from jsonb_each_text(s.step #> '{options,examine,probes}') p
          cross join rowbell.compute_examine(s.step #>> '{options,examine,schema}', p.value) e
-         where e.problem is not null) f on true
+         cross join coalesce(e.problem, case e.result when 'timestamp'
+                                          then s.step #> '{options,examine,zoneless}' ->> p.key end) as fault
+         where fault is not null) f on true
      where f.problem is not null or s.step #> '{options,examine}' is null or s.step ->> 'problem' is null);
 end $$;

@@ -1,4 +1,5 @@
 -- Derives the options include, net and watch of a document's tables from what its object types need (object_needs.sql).
+-- watch also gets each column that an index, a condition or an object follows.
 --
 -- A table's step has the result as `derived`, and rowbell.managed keeps it, so that exports and types without `columns`
 -- can leave it out. The CLI applies each table as a document of its own, without the types. So it passes the result on,
@@ -37,6 +38,17 @@ exception when data_exception then
   return null;
 end $$;
 
+-- Returns the publications that a document asks for, except those with schema_scope.
+create or replace function rowbell.plan_publications(document jsonb, schemas name[]) returns rowbell.published[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(
+    select distinct on (c.relation) rowbell.plan_written(c.relation, document -> 'tables' -> c.entry)
+      from rowbell.plan_tables_chosen(document -> 'tables', schemas) c
+     where c.problem is null and not document -> 'tables' -> c.entry @> '{"schema_scope": true}'
+     order by c.relation, c.by_name desc);
+end $$;
+
 -- Returns a document's object types in that way. Of a wrong source it takes the right parts, so that no fault is
 -- reported which only follows from another.
 create or replace function rowbell.plan_object_types(document jsonb, schemas name[])
@@ -50,11 +62,7 @@ declare
 begin
   for entry in select e.key as type, rowbell.entry_source(e.value) as source from jsonb_each(document -> 'types') e
                 where document ? 'tables' and e.value -> 'from' is not null loop
-    planned := coalesce(planned, array(
-      select distinct on (c.relation) rowbell.plan_written(c.relation, document -> 'tables' -> c.entry)
-        from rowbell.plan_tables_chosen(document -> 'tables', schemas) c
-       where c.problem is null and not document -> 'tables' -> c.entry @> '{"schema_scope": true}'
-       order by c.relation, c.by_name desc));
+    planned := coalesce(planned, rowbell.plan_publications(document, schemas));
     wanted := rowbell.plan_object_type(entry.type, entry.source, planned);
     types := types || case when wanted.settings is not null then array[wanted] else array(
       select rowbell.plan_object_type(entry.type, p.part, planned) from rowbell.source_parts(entry.source) p) end;
@@ -153,9 +161,73 @@ return case when need <> 'watch' or (written).watch is null then null
             when rowbell.track_watch_fault(written, array[name]) is not null
               then rowbell.column_to_read(written, name) end;
 
--- Returns the options to derive for a table with the entry `given`. `types` is the result of plan_object_types.
+-- Returns the indexes of a document and its subscriptions with a condition, as far as columns_followed reads them. A
+-- wrong entry is left out, which its step reports.
+create or replace function rowbell.plan_followers(document jsonb, schemas name[]) returns setof rowbell.subscriptions
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  planned rowbell.published[];
+  entry   record;
+  wanted  rowbell.subscriptions;
+begin
+  for entry in select e.key as name, e.value as given from jsonb_each(document -> 'subscriptions') e
+                where document @? '$.tables.*.watch' and (e.value ->> 'kind' = 'index' or e.value ? 'condition') loop
+    begin
+      wanted.kind := entry.given ->> 'kind';
+      wanted.types := rowbell.call_texts(entry.given, 'types');
+      wanted.condition := rowbell.condition_check(entry.given ->> 'condition', wanted.types);
+      wanted.settings := jsonb_strip_nulls(jsonb_build_object(
+        'columns', rowbell.call_texts(entry.given, 'columns'),
+        'kept_columns', (select s.settings -> 'kept_columns' from rowbell.subscriptions s
+                          where s.name in (entry.name, entry.given ->> 'renamed_from') limit 1)));
+      if rowbell.call_texts(entry.given, 'join') <> '{}' then
+        planned := coalesce(planned, rowbell.plan_publications(document, schemas));
+        wanted.settings := wanted.settings || jsonb_strip_nulls(jsonb_build_object('joined', (
+          select rowbell.join_tree('add_index', rowbell.published_planned(t.name, planned),
+                                   rowbell.call_texts(entry.given, 'join'), planned)
+            from (select p.name from unnest(planned) p union select p.name from rowbell.published p) t
+           where rowbell.index_covers(wanted.types, t.name) limit 1)));
+      end if;
+      return next wanted;
+    exception when data_exception or syntax_error_or_access_rule_violation or program_limit_exceeded then
+      null;
+    end;
+  end loop;
+end $$;
+
+-- Returns the columns that a table must add to its watch: for the document's types and subscriptions, and for the
+-- stored ones that it leaves alone.
+create or replace function rowbell.plan_unwatched(
+  publication rowbell.published, types rowbell.object_types[], followers rowbell.subscriptions[], document jsonb,
+  prune boolean)
+returns setof name
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  declared rowbell.object_types;
+begin
+  foreach declared in array types loop
+    if not declared.source ? 'columns' and declared.source ->> 'from' = publication.name then
+      declared.settings := declared.settings || jsonb_build_object('fields', coalesce(publication.include, '{}'));
+    end if;
+    return query select rowbell.object_unwatched(declared, publication) where declared.settings is not null;
+  end loop;
+  return query select rowbell.columns_unwatched(f, publication) from unnest(followers) f;
+  return query
+    select w.unwatched from rowbell.watch_shortfalls(publication) w
+     where case w.object
+       when 'type' then rowbell.plan_type_fate(rowbell.object_type_named(w.name), document, prune) = 'keeps'
+       else (document -> 'subscriptions' ? w.name) is not true
+            and not jsonb_path_exists(document, '$.subscriptions.*.renamed_from ? (@ == $name)',
+                                      jsonb_build_object('name', w.name))
+            and not exists (select from rowbell.managed m join rowbell.subscriptions s on s.id = m.subscription_id
+                             where prune and s.name = w.name and m.file = document ->> 'name') end;
+end $$;
+
+-- Returns the options to derive for a table with the entry `given`. `types` is the result of plan_object_types, and
+-- `followers` that of plan_followers.
 create or replace function rowbell.plan_derived(
-  relation oid, given jsonb, types rowbell.object_types[], document jsonb, prune boolean)
+  relation oid, given jsonb, types rowbell.object_types[], followers rowbell.subscriptions[], document jsonb,
+  prune boolean)
 returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -167,12 +239,14 @@ declare
   watch   text[];
   net     boolean;
 begin
-  if cardinality(types) = 0 and before = '{}' then
+  if cardinality(types) = 0 and before = '{}' and not given ? 'watch' then
     return before;
   end if;
   written := rowbell.plan_written(relation, given);
-  if (written.key <> '{}' and written.capture = 'rows' and written.tenant is null) is not true then
+  if (written.key <> '{}' and written.capture = 'rows') is not true then
     return '{}'::jsonb;
+  elsif written.tenant is not null then   -- no type can read it
+    types := '{}'::rowbell.object_types[];
   end if;
   select array_agg(c) filter (where c is not null and n.need <> 'root link'),
          array_agg(c) filter (where c is not null and n.need = 'root link'), bool_or(n.need = 'net'),
@@ -193,6 +267,11 @@ begin
   net := net and given ->> 'net' is null and (was.net or not rowbell.published_has_consumers(was));
   -- An entry that has all that its types must have gets no links, so that a file of 0.5.0 stays as it is.
   links := case when columns is not null or net then links end;
+  if written.watch is not null then
+    select array_agg(distinct c collate "C" order by c collate "C") into watch
+      from (select unnest(watch)
+            union select rowbell.plan_unwatched(written, types, followers, document, prune)::text) as w (c);
+  end if;
   return jsonb_strip_nulls(jsonb_build_object(
     'include', (select array_agg(distinct c collate "C" order by c collate "C") from unnest(columns || links) as c),
     'net', nullif(net, false), 'watch', watch));

@@ -167,7 +167,7 @@ begin
   perform rowbell.subscription_warn_unread(s)
      from rowbell.managed m join rowbell.subscriptions s on s.id = m.subscription_id
     where m.file = manager and rowbell.may_manage(caller, s.owner) and 'subscription ' || s.name <> all (changing);
-  perform rowbell.object_times_warn(o), rowbell.object_misreadings_warn(o), rowbell.object_contradictions_warn(o)
+  perform rowbell.object_contradictions_warn(o)
      from rowbell.object_types o cross join rowbell.object_head(o) r
     where o.file = manager and rowbell.may_manage(caller, r.owner)
       and not exists (select from unnest(steps) s where s.object = 'type' and s.name = r.name)
@@ -198,6 +198,7 @@ declare
   step    rowbell.plan_step;
   reason  text;
   done    int := 0;
+  known   text[];
   is_refused boolean := exists (select from unnest(steps) s where s.problem is not null and s.broken is null);
 begin
   perform rowbell.plan_warn(caller, coalesce(document ->> 'name', 'default'), steps);
@@ -207,12 +208,14 @@ begin
   perform rowbell.plan_tell_frameworks(document, schemas);
   if not exists (select from unnest(steps) s where s.action not in ('keep', 'none')
                                                    or s.problem is not null and s.object = 'type') then
-    return rowbell.plan_with_grants(caller, document, steps);
+    return rowbell.plan_with_mistakes(caller, document, schemas, rowbell.plan_with_grants(caller, document, steps),
+                                      known => null);
   elsif current_setting('transaction_read_only')::boolean then
     reason := 'the transaction is read-only';
   else
     begin
       perform rowbell.rehearsal_begin(steps);
+      known := array(select m.key from rowbell.document_mistakes(caller, document, schemas) m);
       foreach step in array steps loop
         reason := case when clock_timestamp() > give_up then 'there are too many' end;
         exit when reason is not null;
@@ -231,6 +234,11 @@ begin
       end loop;
       if reason is null and not is_refused then
         tried := rowbell.plan_with_grants(caller, document, tried);
+        -- After a step that failed, the others are not as the document has them.
+        if not exists (select from unnest(tried) s where s.denied is not null
+                          or s.problem is not null and s.action <> 'none' and s.broken is null) then
+          tried := rowbell.plan_with_mistakes(caller, document, schemas, tried, known);
+        end if;
       end if;
       raise exception 'the rehearsal is over';
     exception
@@ -261,9 +269,9 @@ declare
   steps  rowbell.plan_step[] :=
     rowbell.plan_with_broken(rowbell.plan_of(caller, document, prune, adopt, schemas), document);
 begin
-  perform set_config('rowbell.grantor', caller, true);
+  perform set_config('rowbell.grantor', caller, true), set_config('rowbell.applying', 'document', true);
   steps := rowbell.plan_rehearsed(caller, document, schemas, steps, kept);
-  perform set_config('rowbell.grantor', '', true);
+  perform set_config('rowbell.grantor', '', true), set_config('rowbell.applying', '', true);
   return to_jsonb(steps);
 end $$;
 

@@ -83,11 +83,8 @@ begin
   for member in select p.key, e.* from jsonb_each_text(work -> 'probes') p
                  cross join rowbell.compute_examine(work ->> 'schema', p.value) e loop
     perform rowbell.refuse('rowbell.set_type_source', replace(
-      format('compute %s: ', member.key), 'compute rowbell_where', 'track: where') || member.problem);
-    if member.result = 'timestamp' and work ->> 'timestamps' is null then
-      raise warning 'rowbell: compute %: it has no time zone: give the type `timestamps: utc` or `timestamps: local`',
-        member.key;
-    end if;
+      format('compute %s: ', member.key), 'compute rowbell_where', 'track: where')
+      || coalesce(member.problem, case member.result when 'timestamp' then work -> 'zoneless' ->> member.key end));
     results := results || jsonb_build_object(member.key, case
       when member.result = 'timestamp' and work ->> 'timestamps' = 'utc' then 'timestamptz' else member.result end);
   end loop;

@@ -229,50 +229,51 @@ begin
   end if;
 end $$;
 
--- Returns what a type's tables can never give it, as rowbell.subscription_flaws does for a worker with its condition.
--- Only a type that follows its children needs each of their changes.
+-- Returns a worker that needs of the root's events what an untracked type needs. It is not stored.
+create or replace function rowbell.object_as_worker(declared rowbell.object_types, root rowbell.published)
+returns rowbell.subscriptions
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  worker rowbell.subscriptions;
+begin
+  worker.kind := 'worker';
+  worker.owner := (rowbell.object_head(declared)).owner;
+  worker.types := array(select root.name || '.' || op from unnest(rowbell.object_operations(declared)) as op);
+  worker.condition := rowbell.object_condition(declared);
+  worker.settings := declared.settings || jsonb_build_object('include', declared.settings -> 'fields', 'columns', array(
+    select coalesce(rowbell.included_column(root, c)::text, c)
+      from jsonb_array_elements_text(declared.settings -> 'fields'
+                                     || coalesce(declared.settings #> '{computed,columns}', '[]')) as c));
+  return worker;
+end $$;
+
+-- Returns the names of the tables of which an untracked type needs each change.
+create or replace function rowbell.object_watched_tables(declared rowbell.object_types) returns setof text
+language sql immutable
+begin atomic
+  select t from rowbell.object_followed_tables(declared) as t
+   where t = (declared).source ->> 'from' or rowbell.object_follows_children(declared);
+end;
+
+-- Returns what a type's tables can never give it, as rowbell.subscription_flaws does for that worker.
 create or replace function rowbell.object_type_flaws(caller name, declared rowbell.object_types)
 returns table (problem text, detail text, hint text)
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
-declare
-  root   constant text := declared.source ->> 'from';
-  worker rowbell.subscriptions;
 begin
   if declared.source ? 'track' then   -- for it, these are faults
     return;
   end if;
-  worker.kind := 'worker';
-  worker.owner := (rowbell.object_head(declared)).owner;
-  worker.types := array(select root || '.' || op from unnest(rowbell.object_operations(declared)) as op);
-  worker.condition := rowbell.object_condition(declared);
-  worker.settings :=
-    rowbell.object_settings_now(declared) || jsonb_build_object('include', declared.settings -> 'fields');
-  return query select * from rowbell.subscription_flaws(worker, array(
-    select rowbell.published_named(t) from rowbell.object_followed_tables(declared) as t
-     where t = root or rowbell.object_follows_children(declared)), caller);
+  return query select * from rowbell.subscription_flaws(
+    rowbell.object_as_worker(declared, rowbell.published_named(declared.source ->> 'from')),
+    array(select rowbell.published_named(t) from rowbell.object_watched_tables(declared) as t), caller);
 end $$;
 
--- Warns the caller of these flaws.
-create or replace function rowbell.object_flaws_warn(caller name, declared rowbell.object_types) returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  flaw record;
-begin
-  for flaw in select * from rowbell.object_type_flaws(caller, declared) loop
-    raise warning 'rowbell: type %: %', (rowbell.object_head(declared)).name, concat_ws('. ', flaw.detail, flaw.hint);
-  end loop;
-end $$;
-
--- Warns of the types that a change of a table's publication has broken, and of the flaws of the caller's types. It
--- leaves out the `followers`, whose sources apply changes next.
+-- Warns of the types that a change of a table's publication has broken. It leaves out the `followers`, whose
+-- sources apply changes next.
 create or replace function rowbell.objects_warn(caller name, table_name text, followers jsonb default '[]')
 returns void
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 begin
   perform rowbell.object_warn(caller, f.type, f.owner, f.fault) from rowbell.object_faults(table_name) f
     where not followers @> jsonb_build_array(jsonb_build_object('type', f.type)) order by f.type;
-  perform rowbell.object_flaws_warn(caller, o)
-     from rowbell.object_types o cross join rowbell.object_head(o) r
-    where table_name in (select rowbell.object_followed_tables(o)) and rowbell.may_manage(caller, r.owner)
-      and not followers @> jsonb_build_array(jsonb_build_object('type', r.name));
 end $$;

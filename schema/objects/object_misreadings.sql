@@ -1,4 +1,4 @@
--- Finds the parts of a source that are valid, but hardly mean what their author meant. They are never refused.
+-- Finds the parts of a source that are valid, but hardly mean what their author meant.
 
 -- Returns how SQL reads an expression that was probably meant as something else, or NULL. YAML removes the quotes of
 -- 'user' and '2024-06-20', and what remains is still SQL.
@@ -9,7 +9,7 @@ declare
   word       text;
 begin
   if expression ~ '^([0-9]+([-/][0-9]+)+|0[0-9]+|[+][0-9]+)$' then
-    return format('SQL reads %s as a number. If you mean the text, write "%L"', expression, expression);
+    return format('SQL reads %1$s as a number. If you mean the text, write "%1$L", and else (%1$s)', expression);
   elsif expression ~* of_session then
     select t.token into word
       from (select k.token, lower(lag(k.token, 1, '') over (order by k.place)) as before
@@ -21,7 +21,7 @@ begin
     word, lower(word)) end;
 end $$;
 
--- Returns a warning for each text of a `becomes` that looks like a list, a comparison or a pattern. A list of one
+-- Returns a sentence for each text of a `becomes` that looks like a list, a comparison or a pattern. A list of one
 -- value says that it is meant so. Where the column tells its values, becomes_faults decides.
 create or replace function rowbell.becomes_misreadings(source jsonb) returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -41,7 +41,7 @@ begin
                  or exists (select from rowbell.column_check_lists(a))));
 end $$;
 
--- Returns these warnings for a type.
+-- Returns these misreadings for a type.
 create or replace function rowbell.object_misreadings(declared rowbell.object_types) returns setof text
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 begin
@@ -53,15 +53,4 @@ begin
      where misreading is not null and not declared.source ? 'of'
     union all
     select rowbell.becomes_misreadings(declared.source);
-end $$;
-
--- Raises them.
-create or replace function rowbell.object_misreadings_warn(declared rowbell.object_types) returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  misreading text;
-begin
-  for misreading in select rowbell.object_misreadings(declared) loop
-    raise warning 'rowbell: type %: %', (rowbell.object_head(declared)).name, misreading;
-  end loop;
 end $$;

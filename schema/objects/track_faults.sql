@@ -25,8 +25,9 @@ begin
       from nodes j where (j.source).relation is not null order by (j.source).name;
 end $$;
 
--- Returns the fault if a table's option watch leaves out some of these columns, or else NULL.
-create or replace function rowbell.track_watch_fault(publication rowbell.published, columns text[]) returns text
+-- Returns an index that follows these columns of a table as a tracked type does. It is not stored.
+create or replace function rowbell.track_reader(publication rowbell.published, columns text[])
+returns rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   reader rowbell.subscriptions;
@@ -34,7 +35,15 @@ begin
   reader.kind := 'index';
   reader.types := array[publication.name || '.*'];
   reader.settings := jsonb_build_object('columns', columns, 'fields', columns);
-  return rowbell.watch_flaw(reader, publication) || ': add that to the table''s option watch';
+  return reader;
+end $$;
+
+-- Returns the fault if a table's option watch leaves out some of these columns, or else NULL.
+create or replace function rowbell.track_watch_fault(publication rowbell.published, columns text[]) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.watch_flaw(rowbell.track_reader(publication, columns), publication)
+         || ': add that to the table''s option watch';
 end $$;
 
 -- Returns why the path of a type's `scope` does not lead to one tenant.

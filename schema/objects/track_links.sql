@@ -114,10 +114,9 @@ return (select case when p.name is null
                                 'and not sent', c.relname, rowbell.track_join_name(member), p.name) end
           from pg_class c cross join rowbell.published_of(c.oid) p where c.oid = track_join_advice.relation);
 
--- Returns a text for each table that a member of a tracked type reads and does not follow. is_joined: the source joins
--- that table under another name.
+-- Returns a text for each table that a member of a tracked type reads and does not follow.
 create or replace function rowbell.track_unfollowed(declared rowbell.object_types)
-returns table (label text, detail text, is_joined boolean)
+returns table (label text, detail text)
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 declare
   tree constant jsonb := declared.settings -> 'joined';
@@ -131,8 +130,7 @@ begin
       select n.id, w.field from written w join rowbell.join_nodes(declared.settings) n on n.parent = w.id),
     joins as (select w.field, (rowbell.published_named(tree -> (w.id - 1) ->> 'name')).relation from written w)
     select rowbell.compute_label(m ->> 'name'),
-           rowbell.compute_label(m ->> 'name') || ': ' || rowbell.track_join_advice(m, r),
-           exists (select from joins j where j.relation = r)
+           rowbell.compute_label(m ->> 'name') || ': ' || rowbell.track_join_advice(m, r)
       from jsonb_array_elements(declared.settings #> '{computed,members}') as m
      cross join jsonb_array_elements(m -> 'tables') as t cross join rowbell.compute_relation(t) as r
      where declared.source ? 'track' and root.relation is not null and r is not null

@@ -62,7 +62,7 @@ declare
   flaws  text[];
   flaw   text;
 begin
-  perform rowbell.subscription_types_check(link.types, 'webhook');
+  perform rowbell.subscription_types_check(link.types, 'webhook'), rowbell.warn_unknown_types(link.types, 'webhook');
   if link.columns <> '{}' then
     select min(w.denial) filter (where w.is_denied_everywhere),
            array_agg(coalesce(w.denial, 'no table on offer includes the column ' || quote_ident(w.name)))

@@ -101,6 +101,8 @@ begin
   perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0) where not rowbell.is_rehearsal();
   types_owner := rowbell.publish_check_name(caller, was, wanted);
   perform rowbell.publish_check_family(was, wanted), rowbell.publish_warn_rare(was, wanted);
+  perform rowbell.publish_check_legacy(earlier, wanted, options)
+    where earlier.id is not null and was.function_oid is null;
   perform rowbell.publish_tell_indexes(wanted);
   clashes := rowbell.publish_known_clashes(was, wanted);
   perform rowbell.publish_share_webhook(wanted);
@@ -125,7 +127,7 @@ begin
 
   -- Rebuild the indexes, and record an event for each change that no trigger has reported.
   perform rowbell.publish_walk(was, wanted);
-  perform rowbell.watch_warn(caller, was, wanted);
+  perform rowbell.watch_check(caller, was, earlier, wanted);
   perform rowbell.scope_clashes_check(caller, wanted, clashes) where clashes is not null;
   perform rowbell.objects_follow_table(was, wanted) where not rowbell.is_rehearsal();
   perform rowbell.objects_warn(caller, was.name, coalesce(options -> 'followers', '[]'));

@@ -65,6 +65,25 @@ return array(select distinct r.subscription_id from rowbell.event_types t join r
                                (publication).name || '.delete')
                 and (r.scope is null or (publication).scope is not null or (publication).tenant is not null));
 
+-- Refuses to let a table that was made again with its rows lose its key or its soft delete, unless the caller says so.
+-- An empty one may come from a reset, whose later migrations bring the column and the option again.
+create or replace function rowbell.publish_check_legacy(
+  earlier rowbell.published, wanted rowbell.published, arguments jsonb)
+returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.refuse('rowbell.publish', format(
+            'table %1$s replaces one whose %2$s was %3$s, which does not suit it. Name another with --%4$s, or do '
+            'without: rowbell table set %1$s --unset %4$s',
+            wanted.relation, o.name, o.former, replace(o.name, '_', '-')))
+     from (values ('soft_delete', earlier.soft_delete::text, wanted.soft_delete is null),
+                  ('key', array_to_string(earlier.key, ','), wanted.key = '{}' and earlier.key <> '{}'))
+          as o (name, former, is_lost)
+    where o.former is not null and o.is_lost and not arguments ? o.name
+      and not rowbell.is_following() and not rowbell.is_applying()
+      and exists (select from rowbell.table_tree(wanted.relation) as t where rowbell.may_have_had_rows(t));
+end $$;
+
 -- Warns of the options that a table made again has not taken over, and of the subscribers that a publication has lost.
 -- Other owners' subscriptions are only counted.
 create or replace function rowbell.publish_tell_losses(
@@ -230,7 +249,9 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   perform rowbell.publish_check_json('rowbell.set_published', changes);
   perform rowbell.lock_gently('{}', 'share row exclusive');
-  if rowbell.published_present_as(relation) -> 'is_captured' is distinct from 'true' then
+  -- A table that replaces another can give up an option of that one (publish_check_legacy).
+  if (rowbell.published_present_as(relation) -> 'is_captured' = 'true' or rowbell.published_present_as(relation)
+      is not null and (changes -> 'soft_delete' = 'null' or changes -> 'key' = 'null')) is not true then
     raise exception 'rowbell.set_published: % is not a published table of %', relation, quote_ident(current_user)
       using errcode = 'undefined_object',
         hint = 'Only its owner may change it. '

@@ -171,8 +171,8 @@ begin
   return query select member, operation;
 end $$;
 
--- Warns of such a condition.
-create or replace function rowbell.condition_warn(s rowbell.subscriptions) returns void
+-- Returns what is wrong with such a condition, and the correction, or NULL.
+create or replace function rowbell.condition_flaw(s rowbell.subscriptions) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   member    text;
@@ -185,17 +185,14 @@ begin
     corrected := rowbell.condition_corrected(s.condition::text, s.types);
     s.condition := corrected::jsonpath;
     if corrected is not null and not exists (select from rowbell.condition_unknowns(s)) then
-      raise warning 'rowbell: the condition of % reads %, which a row change does not have. Did you mean: %',
-        s.name, coalesce(member, '$."data"'), corrected;
-      return;
+      return format('its condition reads %s, which a row change does not have. Did you mean: %s',
+                    coalesce(member, '$."data"'), corrected);
     end if;
   end if;
-  if member is not null then
-    raise warning 'rowbell: the condition of % reads %, but the data of a row change has only table, key and op', s.name, member
-      using hint = 'A table adds old, new and changed with --include. A subscription adds context with --context.';
-  elsif operation is not null then
-    raise warning 'rowbell: in the condition of %, op is create, update or delete, and never %', s.name, operation;
-  end if;
+  return coalesce(
+    'its condition reads ' || member || ', but the data of a row change has only table, key and op. A table adds '
+      || 'old, new and changed with include. A subscription adds context with the option context',
+    'in its condition, op is create, update or delete, and never ' || operation);
 end $$;
 
 -- Keeps invalid conditions from being stored or reactivated, also by direct writes to the table.
@@ -208,12 +205,9 @@ begin
     end if;
     new.condition_aside := false;
   end if;
-  if new.condition is not null and (new.condition::text, new.types) is distinct from (old.condition::text, old.types) then
-    perform rowbell.condition_warn(new);
-  end if;
   return new;
 end $$;
-create or replace trigger condition_of_subscription before insert or update of condition, state, types on rowbell.subscriptions
+create or replace trigger condition_of_subscription before insert or update of condition, state on rowbell.subscriptions
   for each row execute function rowbell.condition_of_subscription();
 
 -- INTERNAL for relay, operator.

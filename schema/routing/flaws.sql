@@ -1,6 +1,6 @@
--- Finds the flaws of a subscription: what it asks for, and its tables can never give. A flaw is warned of and not
--- refused, because a table can still change. rowbell.subscription_flaws is the entry. It changes nothing, and neither
--- the subscription nor its tables need be stored.
+-- Finds the flaws of a subscription: what it asks for, and its tables can never give. rowbell.subscription_flaws is
+-- the entry. It changes nothing, and neither the subscription nor its tables need be stored. mistakes.sql says when a
+-- flaw is refused.
 --
 -- A `detail` does not name the subscription, so that doctor can merge equal ones. Nor does it name a column's type or
 -- labels, because operators see it.
@@ -133,27 +133,39 @@ return case when (attribute).attgenerated <> '' then array(
    where e.adrelid = (attribute).attrelid and e.adnum = (attribute).attnum
      and d.refclassid = 'pg_class'::regclass and d.refobjid = e.adrelid and d.refobjsubid not in (0, e.adnum)) end;
 
--- Returns the flaw if a column that a subscription follows can change without an event, or else NULL.
-create or replace function rowbell.watch_flaw(target rowbell.subscriptions, publication rowbell.published) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+-- Returns the columns that a subscription follows, and that can change without an event.
+create or replace function rowbell.columns_unwatched(target rowbell.subscriptions, publication rowbell.published)
+returns setof name
+language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 declare
   watched int[];
+begin
+  if publication.watch is null or publication.capture <> 'rows' then
+    return;
+  end if;
+  watched := array(select (rowbell.column_meant(publication, c)).attnum
+                     from unnest(publication.watch || publication.key || publication.scope || publication.subscope
+                                 || publication.soft_delete) as c);
+  return query
+    select distinct a.attname
+      from rowbell.columns_followed(target, publication) as c cross join rowbell.column_meant(publication, c) a
+     where a.attnum is not null and (a.attnum = any (watched) or rowbell.column_inputs(a) <@ watched) is not true;
+end $$;
+
+-- Returns the flaw if there are such columns, or else NULL.
+create or replace function rowbell.watch_flaw(target rowbell.subscriptions, publication rowbell.published) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if publication.watch is null or publication.capture <> 'rows' then
     return null;
   elsif publication.watch = '{}' and rowbell.subscribed_ops(target, publication) = '{update}' then
     return format('table %s watches no column, so no update makes an event', publication.name);
   end if;
-  watched := array(select (rowbell.column_meant(publication, c)).attnum
-                     from unnest(publication.watch || publication.key || publication.scope || publication.subscope
-                                 || publication.soft_delete) as c);
   return (select format('table %s does not watch %s, so %s misses an update of only that', publication.name,
-                        string_agg(distinct a.attname, ', ' order by a.attname),
+                        string_agg(c, ', ' order by c),
                         case when target.settings ? 'fields' then 'the type'
                              when target.kind = 'index' then 'the index' else 'the condition' end)
-            from rowbell.columns_followed(target, publication) as c cross join rowbell.column_meant(publication, c) a
-           where a.attnum is not null and (a.attnum = any (watched) or rowbell.column_inputs(a) <@ watched) is not true
-          having count(*) > 0);
+            from rowbell.columns_unwatched(target, publication) as c having count(*) > 0);
 end $$;
 
 -- Finds what an index accepts and then fails on: a table without a key under a wide pattern, a joined virtual column.
@@ -222,60 +234,13 @@ begin
                  from rowbell.values_tables(target) p);
 end $$;
 
--- Warns the caller of the flaws of a stored subscription, unless the change from `was` has no bearing on them.
-create or replace function rowbell.flaws_warn(caller name, was rowbell.subscriptions, wanted rowbell.subscriptions)
-returns void
+-- Returns the flaw if a subscription with a scope has patterns that match only alerts which it never gets, or NULL.
+create or replace function rowbell.alerts_flaw(target rowbell.subscriptions) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  flaw record;
 begin
-  if rowbell.flaws_basis(wanted) is null or rowbell.flaws_basis(wanted) = rowbell.flaws_basis(was) then
-    return;
-  end if;
-  wanted.condition_aside := wanted.condition_aside and wanted.condition::text = was.condition::text;
-  for flaw in select * from rowbell.subscription_flaws(wanted, rowbell.flaws_tables(wanted), caller)
-               order by problem, detail loop
-    raise warning 'rowbell: subscription %: %', wanted.name, concat_ws('. ', flaw.detail, flaw.hint);
-  end loop;
-end $$;
-
--- Warns the caller of the patterns of a subscription with a scope that match only alerts which it never gets.
-create or replace function rowbell.alerts_warn(was rowbell.subscriptions, wanted rowbell.subscriptions) returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  missed text;
-begin
-  if wanted.scope is null or (wanted.types, wanted.scope) = (was.types, was.scope) then
-    return;
-  end if;
-  select string_agg(pattern, ', ' order by pattern) into missed from unnest(wanted.types) as pattern
-   where case when pattern ^@ 'rowbell.' then (
-           select not bool_or(rowbell.watches(wanted, t.type)) from rowbell.event_types t
-            where t.webhook and rowbell.type_matches(pattern, t.type)) end;
-  if missed is not null then
-    raise warning 'rowbell: subscription %: it has a scope, so it never gets %', wanted.name, left(missed, 300)
-      using hint = 'Subscribe to all scopes. With a scope, only a worker gets alerts: rowbell.subscription.*.';
-  end if;
-end $$;
-
--- Warns the caller of the subscriptions that a table's new option watch leaves short. Those of other owners are only
--- counted.
-create or replace function rowbell.watch_warn(caller name, was rowbell.published, wanted rowbell.published) returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  flaw record;
-begin
-  if wanted.watch is null or wanted.watch = was.watch then
-    return;
-  end if;
-  for flaw in
-      select detail, concat_ws(', ', string_agg(s.name, ', ' order by s.name) filter (where own),
-                               nullif(count(*) filter (where not own), 0) || ' of other owners') as names
-        from rowbell.subscriptions s
-       cross join rowbell.watch_flaw(s, wanted) as detail cross join rowbell.may_manage(caller, s.owner) as own
-       where (s.kind = 'index' or s.condition is not null) and detail is not null
-         and (rowbell.scope_of(wanted.tenant::text) <> s.scope) is not true
-       group by detail order by detail loop
-    raise warning 'rowbell.publish: %: %', flaw.detail, flaw.names;
-  end loop;
+  return (select 'it has a scope, so it never gets ' || left(string_agg(pattern, ', ' order by pattern), 300)
+            from unnest(target.types) as pattern
+           where case when target.scope is not null and pattern ^@ 'rowbell.' then (
+                   select not bool_or(rowbell.watches(target, t.type)) from rowbell.event_types t
+                    where t.webhook and rowbell.type_matches(pattern, t.type)) end);
 end $$;

@@ -20,11 +20,25 @@ begin atomic
 end;
 
 -- INTERNAL for operator.
--- Warns about the first five patterns that match no known type, and suggests similar patterns. It is not an error, because the type may
--- be published or declared later. kind is that of the subscription, or NULL for an operator's search; only that suggests private types.
-create or replace function rowbell.warn_unknown_types(patterns text[], kind text) returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+-- True if two patterns differ in one part only, and that is spelt almost alike, as in order.paid and order.payed.
+-- A singular and its plural do not count, because the types order.* are usually made of the table orders.
+create or replace function rowbell.patterns_are_near(one text, other text) returns boolean
+language sql immutable
+return (select count(*) = 1 and min(coalesce(rowbell.text_similarity(p.a, p.b), 0)) > 0.5
+               and not bool_or(p.place = 1 and (p.a || 's' = p.b or p.b || 's' = p.a or p.a || 'es' = p.b
+                                                or regexp_replace(p.a, 'y$', 'ies') = p.b))
+          from unnest(string_to_array(one, '.'), string_to_array(other, '.')) with ordinality as p (a, b, place)
+         where p.a is distinct from p.b);
+
+-- INTERNAL for operator.
+-- Returns the patterns that match no known type, with similar patterns in `detail`. kind is that of the subscription,
+-- or NULL for an operator's search; only that suggests private types.
+--   is_slip  it is a known type in another spelling. Other types may be published or declared later.
+create or replace function rowbell.unknown_types(patterns text[], kind text)
+returns table (detail text, is_slip boolean)
+language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 declare
+  most    constant int := 5;   -- each is compared with all types
   pattern text;
   near    text;
   meant   text;
@@ -34,27 +48,45 @@ begin
        where p <> '*' and not exists (
                select from rowbell.event_types t
                 where rowbell.type_matches(p, t.type)
-                  and case rowbell.kind_events(kind) when 'exported' then t.webhook when 'rows' then t.published_id is not null else true end)
-       limit 5 loop
+                  and case rowbell.kind_events(kind) when 'exported' then t.webhook
+                                                     when 'rows' then t.published_id is not null else true end)
+       limit most loop
     -- SQL's own words, and those of other tools, for what our types call create, update and delete.
-    meant := regexp_replace(regexp_replace(regexp_replace(pattern, '[.:_](insert(ed)?|created?|add(ed)?|new)$', '.create', 'i'),
-               '[.:_](updated?|changed?|edit(ed)?|modif(y|ied))$', '.update', 'i'), '[.:_](deleted?|removed?|destroy(ed)?)$', '.delete', 'i');
-    if meant <> pattern and exists (select from rowbell.event_types t
-                                     where rowbell.type_matches(meant, t.type) and (kind is null or t.webhook)) then
-      raise warning '%', format('no known event type matches %L: did you mean %s?', pattern, meant);
-      continue;
+    meant := regexp_replace(pattern, '[.:_](insert(ed)?|created?|add(ed)?|new)$', '.create', 'i');
+    meant := regexp_replace(meant, '[.:_](updated?|changed?|edit(ed)?|modif(y|ied))$', '.update', 'i');
+    meant := regexp_replace(meant, '[.:_](deleted?|removed?|destroy(ed)?)$', '.delete', 'i');
+    is_slip := meant <> pattern and exists (select from rowbell.event_types t
+                                             where rowbell.type_matches(meant, t.type) and (kind is null or t.webhook));
+    near := meant;
+    if not is_slip then
+      select string_agg(b.candidate, ' or ' order by b.score desc, b.candidate),
+             bool_or(rowbell.patterns_are_near(concat(meant, case when meant !~ '[.]' then '.*' end), b.candidate)
+                     or lower(b.candidate) in (lower(meant), lower(meant) || '.*') and b.candidate <> pattern) is true
+        into near, is_slip
+        from (select c.candidate, rowbell.text_similarity(btrim(meant, '.*'), btrim(c.candidate, '.*')) as score
+                from (select distinct case when starts_with(pattern, '*.') then regexp_replace(t.type, '^.*[.]', '*.')
+                                           when pattern ~ '^[^.]*$|[*]$' then regexp_replace(t.type, '[.][^.]*$', '.*')
+                                           else t.type end as candidate
+                        from rowbell.event_types t where kind is null or t.webhook) as c
+               order by score desc, c.candidate limit 3) as b
+       where b.score >= 0.5;
     end if;
-    select string_agg(b.candidate, ' or ' order by b.score desc, b.candidate) into near
-      from (select c.candidate, rowbell.text_similarity(btrim(meant, '.*'), btrim(c.candidate, '.*')) as score
-              from (select distinct case when starts_with(pattern, '*.') then regexp_replace(t.type, '^.*[.]', '*.')
-                                         when pattern ~ '^[^.]*$|[*]$' then regexp_replace(t.type, '[.][^.]*$', '.*')
-                                         else t.type end as candidate
-                      from rowbell.event_types t where kind is null or t.webhook) as c
-             order by score desc, c.candidate limit 3) as b
-     where b.score >= 0.5;
-    raise warning '%', format('no known event type matches %L: %s', pattern,
-                              coalesce('did you mean ' || near || '?', 'publish its table or declare the type'
-                                       || case rowbell.kind_events(kind) when 'exported' then ', with webhooks allowed' else '' end));
+    detail := format('no known event type matches %L: %s', pattern, coalesce(
+      'did you mean ' || near || '?', 'publish its table or declare the type'
+      || case rowbell.kind_events(kind) when 'exported' then ', with webhooks allowed' else '' end));
+    return next;
+  end loop;
+end $$;
+
+-- INTERNAL for operator.
+-- Warns of these patterns.
+create or replace function rowbell.warn_unknown_types(patterns text[], kind text) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  detail text;
+begin
+  for detail in select u.detail from rowbell.unknown_types(patterns, kind) u loop
+    raise warning '%', detail;
   end loop;
 end $$;
 

@@ -72,6 +72,19 @@ begin
          rowbell.remedy_of(command => '{table, list}')
     from (select distinct k.types from rowbell.portal_links k where has_mix and k.expires_at > now()) l
    cross join rowbell.scope_mix(rowbell.link_scoped_tables(l.types)) as mix where mix is not null;
+  return query   -- the portal has checked those of customers
+  select f.problem, 'subscription', s.name, f.detail,
+         rowbell.remedy_of(command => array['subscription', 'show', s.name])
+    from (select array_agg(k.id) as ids, is_whole
+            from rowbell.subscriptions k left join rowbell.managed m on m.subscription_id = k.id
+           cross join lateral (select m.file is not null and not exists (
+                                 select from rowbell.file_patterns p where p.file = m.file)) as w (is_whole)
+           where k.customer is null and not rowbell.is_internal(k)
+           group by rowbell.flaws_options(k) collate "C", rowbell.condition_outline(k.condition),
+                    k.settings -> 'bodies', is_whole) g
+   cross join rowbell.subscription_slips((select k from rowbell.subscriptions k where k.id = g.ids[1])) f
+   cross join lateral (select k.name from rowbell.subscriptions k where k.id = any (g.ids) offset 0) s
+   where g.is_whole or not f.is_early;
   return query
   select f.problem, 'subscription', s.name, f.detail,
          rowbell.remedy_of(command => array['subscription', 'show', s.name])

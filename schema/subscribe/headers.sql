@@ -34,23 +34,20 @@ begin
   return result;
 end $$;
 
--- Warns the caller of each new header or URL that seems to have a placeholder. As an idempotency key, it would make the
--- receiver drop all events but the first. It never quotes a value, which may be a credential.
-create or replace function rowbell.placeholders_warn(was rowbell.subscriptions, wanted rowbell.subscriptions)
+-- Refuses a new header or URL with a placeholder, which would be sent as it is. As an idempotency key, it would make
+-- the receiver drop all events but the first. The error never quotes a value, which may be a credential.
+create or replace function rowbell.placeholders_check(was rowbell.subscriptions, wanted rowbell.subscriptions)
 returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  place text;
+language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  for place in
-      select 'the header ' || h.key
-        from unnest('{headers,fixed_headers}'::text[]) as option, jsonb_each_text(wanted.settings -> option) h
-       where strpos(h.value, '{{') > 0 and h.value is distinct from was.settings -> option ->> h.key
-      union all
-      select u.title from (values ('url', 'the URL'), ('oauth_token_url', 'the token URL')) as u (key, title)
-       where strpos(wanted.settings ->> u.key, '{{') > 0
-         and wanted.settings -> u.key is distinct from was.settings -> u.key loop
-    raise warning 'rowbell: subscription %: % has {{, which is sent as it is: only a body has placeholders. '
-                  'For the event''s id or type, use --id-header or --type-header', wanted.name, place;
-  end loop;
+  perform rowbell.option_refuse('rowbell', format(
+            'subscription %s: %s has {{, which would be sent as it is: only a body has placeholders. For the event''s '
+            'id or type, use --id-header or --type-header', wanted.name, given.place), given.option)
+     from (select option, 'the header ' || h.key, h.value, was.settings -> option ->> h.key
+             from unnest('{headers,fixed_headers}'::text[]) as option, jsonb_each_text(wanted.settings -> option) h
+           union all
+           select u.key, u.title, wanted.settings ->> u.key, was.settings ->> u.key
+             from (values ('url', 'the URL'), ('oauth_token_url', 'the token URL')) as u (key, title)
+          ) as given (option, place, value, former)
+    where given.value ~ '[{][{] *[a-z_][^{}]*[}][}]' and given.value is distinct from given.former;
 end $$;

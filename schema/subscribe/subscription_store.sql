@@ -14,8 +14,9 @@ end $$;
 
 -- Stores a checked subscription, and queues the work that it needs. Returns its id. For a new one, the caller checks
 -- the owner's limit first: that counts the owner's subscriptions, so an import does it once for many.
+-- is_examined: its mistakes are not refused, because the portal has made its own checks, or it was stored elsewhere.
 create or replace function rowbell.subscription_store(
-  caller name, was rowbell.subscriptions, wanted rowbell.subscriptions)
+  caller name, was rowbell.subscriptions, wanted rowbell.subscriptions, is_examined boolean default false)
 returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -24,6 +25,8 @@ declare
                               and rowbell.flaws_options(wanted) is distinct from rowbell.flaws_options(was);
   scoped  text[] := '{}'::text[];
   tables  int[];
+  may_err constant boolean := not is_examined and rowbell.mistakes_basis(wanted) <> rowbell.mistakes_basis(was);
+  known   text[];
 begin
   if was.id is null then
     insert into rowbell.subscriptions
@@ -40,6 +43,7 @@ begin
     end if;
     insert into rowbell.subscription_state (subscription_id) values (wanted.id);
   else
+    known := array(select m.mistake from rowbell.subscription_mistakes(was.id, caller) m where may_err);
     indexed := array(select p.name from rowbell.index_tables(was.id) p where was.kind = 'index');
     scoped := array(select p.name from unnest(case when may_mix then rowbell.scoped_tables(was) end) p);
     if (wanted.types, wanted.scope) is distinct from (was.types, was.scope) then
@@ -66,9 +70,8 @@ begin
       where wanted.kind = 'worker';
     perform rowbell.broker_follow_topic(wanted) where wanted.kind = 'broker';
   end if;
-  perform rowbell.flaws_warn(caller, was, wanted);
-  perform rowbell.alerts_warn(was, wanted);
-  perform rowbell.placeholders_warn(was, wanted) where wanted.kind in ('webhook', 'broker');
+  perform rowbell.subscription_mistakes_check(caller, wanted, known) where may_err;
+  perform rowbell.placeholders_check(was, wanted) where wanted.kind in ('webhook', 'broker') and not is_examined;
   return wanted.id;
 end $$;
 

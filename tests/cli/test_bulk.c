@@ -122,7 +122,7 @@ END_TEST
 
 START_TEST(bulk_changes_a_thousand_endpoints) {
     set_up_customers();
-    sql_run(conn, "select rowbell.add_webhook('ep_' || n, 'https://a.example/', '{posts.*}', 't' || n)"
+    sql_run(conn, "select rowbell.add_webhook('ep_' || n, 'https://a.example/', '{*}', 't' || n)"
                   " from generate_series(1, 1000) n");
     expect_status(RUN("subscription", "set", "--search", "ep_", "--expire-after", "5d", "--add-header", "x-a: b"), 0);
     ck_assert_str_eq(out, "1000 subscriptions changed\n");

@@ -52,10 +52,12 @@ test('deploy: plan has the errors and warnings of apply, locks no table and leav
   }
   p.write(file('orders: {include: status}, items: {include: order_id}, log: ', JOIN,
     'a: {kind: worker, types: orders.insert}', `b: {kind: worker, types: orders.*, condition: '$.new.staus == "a"'}`));
+  for (const command of ['plan', 'apply']) assert.match((await p.exits(2, command)).error, /a: .*did you mean.*b: .*staus/s);
+  p.write(file('orders: {include: status}, items: {include: order_id}, log: ', JOIN));
   const planned = warnings((await p.exits(5, 'plan')).error);
   await holder.query('rollback');
   assert.equal(p.sql(STATE), before);
-  assert.match(planned.join(), /no primary key.*did you mean.*staus.*create index/);
+  assert.match(planned.join(), /no primary key.*create index/);
   assert.deepEqual(warnings((await p.exits(0, 'apply')).error), planned);
 });
 
@@ -78,10 +80,12 @@ test('deploy: a rehearsal has the rights of its caller, and an operator may revi
   assert.throws(() => p.sql(`set role recorder; select set_config('rowbell.rehearsal', rowbell.caller_ticket(), false),
     rowbell.publish_as('orders', '{}', false)`), /must be owner/);
   p.env.PGOPTIONS = '-c role=reviewer';
-  p.write(`types: {a.b: }\n${file('orders: , items: {include: order_id}', JOIN, 'a: {kind: worker, types: orders.new}')}`);
-  const { out, error } = await p.exits(5, 'plan');
-  assert.match(out, /reviewer cannot apply or fully check this/);
-  assert.match(error, /did you mean orders.create/);
+  const asking = (/** @type {string} */ type) =>
+    `types: {a.b: }\n${file('orders: , items: {include: order_id}', JOIN, `a: {kind: worker, types: ${type}}`)}`;
+  p.write(asking('orders.new'));
+  assert.match((await p.exits(2, 'plan')).error, /did you mean orders.create/);
+  p.write(asking('orders.create'));
+  assert.match((await p.exits(5, 'plan')).out, /reviewer cannot apply or fully check this/);
   assert.equal((await p.exits(2, 'apply')).out, '');
   // No login could apply this one.
   p.write(`types: {a.b: }\n${file('', 'a: {kind: webhook, url: "https://127.0.0.1:1/", types: a.b}')}`);

@@ -1,6 +1,8 @@
 // What apply derives from a file's types, the keys `becomes` and `timestamps`, and the report of all faults.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { asEarlierRelease } from '../../support/earlier.mjs';
+import { psql } from '../../support/world.mjs';
 import { HANG, project, summary } from './project.mjs';
 
 const SHOP = `create type mood as enum ('glad', 'sad'); create domain grade as varchar(2) check (value in ('a', 'b'));
@@ -72,7 +74,8 @@ test('watch gets the links of types and the columns of becomes, for as long as t
   p.sql('insert into orders (id) values (1)');
   assert.deepEqual(jobsOf(p, `update orders set status = 'paid'`).map(job => job.type), ['order.paid']);
 
-  await p.exits(0, 'table', 'set', 'orders', '--watch', 'total,shop_id');
+  assert.match((await p.exits(1, 'table', 'set', 'orders', '--watch', 'total,shop_id')).error, /does not watch status.*type order.paid/);
+  psql(p.superuserUrl, asEarlierRelease(`select rowbell.set_published('orders', '{"watch": ["total", "shop_id"]}')`));
   assert.match((await p.exits(5, 'doctor')).out, /object type misses its change[^]*does not watch status/);
   await converge(p, file({ 'order.paid': { ...paid, operations: ['create'] } }, tables));
   assert.equal(watched(), 'lines{sku,order_id}, orders{total,shop_id}, shops');
@@ -113,7 +116,7 @@ test('a derived column reaches no type and no subscription that does not name it
 test('net is neither derived nor taken away under a subscriber of row events, and false wins', HANG, async t => {
   const p = await shop(t), audit = { audit: { kind: 'worker', types: ['orders.update'] } }, types = { 'order.paid': PAID };
   await p.refuses(file(types, { orders: { net: false }, lines: {} }), /give table public.orders `net: true`/);
-  await converge(p, file({}, TABLES, audit));
+  await converge(p, file({ 'order.paid': {} }, TABLES, audit));
   await p.refuses(file(types, TABLES, audit), /subscriptions of its row events .* give table public.orders `net: true`/);
   assert.equal(captured(p), 'lines, orders');
   await converge(p, file(types, { ...TABLES, orders: { scope: 'tenant', net: true } }, audit));
@@ -247,7 +250,7 @@ subscriptions: {mail: {kind: worker, types: [order.paid]}}`;
   assert.equal(captured(p), '');
 });
 
-test('timestamps: utc gives a zone to the times of the root and of its joins, and apply warns without the key', HANG, async t => {
+test('timestamps: utc gives a zone to the times of the root and of its joins, and apply needs the key', HANG, async t => {
   const p = await shop(t), PLAIN = '2030-05-06T07:00:00.5', ZONED = `${PLAIN}+00:00`;
   p.sql(`create domain moment as timestamp(3);
     alter table orders add due timestamp default '${PLAIN}', add seen timestamptz default '${ZONED}', add note text default '${PLAIN}';
@@ -257,9 +260,7 @@ test('timestamps: utc gives a zone to the times of the root and of its joins, an
   const object = (/** @type {string} */ time) =>
     ({ due: time, seen: ZONED, note: PLAIN, lines: [{ tries: [time, null, 'infinity'] }], labels: [{ made: time }] });
   const sent = (/** @type {string} */ statements) => jobsOf(p, statements).map(job => job.data.object);
-  for (const run of ['new', 'unchanged']) {
-    assert.match((await p.apply(sending(undefined))).error, /sends due, labels.made, lines.tries without a time zone/, run);
-  }
+  await p.refuses(sending(undefined), /sends due, labels.made, lines.tries without a time zone/);
   await p.refuses(sending('Europe/Paris'), /utc or local/);
   assert.doesNotMatch((await p.apply(sending('local'))).error, /zone/);
   assert.deepEqual(sent(`insert into orders values (1); insert into lines values (1, 1); insert into tags values (1);

@@ -72,6 +72,7 @@ test('export: a value that came from a variable is withheld while its reference 
     hook: { ...HOOK, url: '${URL}', scope: '${SCOPE}', types: ['a.*', '${TYPE}'], rate: '${RATE}', ordered: '${NO}',
       secret: '${SECRET}', headers: { a: '${SCOPE}' } },
     bus: { kind: 'kafka', url: '${BUS}', types: '*', properties: { 'client.id': '${SCOPE}' } } } });
+  p.sql(`select rowbell.declare_type(unnest('{a.b,private.b}'::text[]), webhook => true)`);
   await p.apply(original);
   const stored = () =>
     psql(p.superuserUrl, 'select (types, scope, settings, secrets) from rowbell.subscriptions order by id');
@@ -98,7 +99,7 @@ test('export: deep data comes back, and each omission is named', HANG, async t =
   const p = await project(t);
   psql(`${server}/postgres`, 'create role shopper in role rowbell_app; grant shopper to you');
   const nested = (/** @type {number} */ levels) => `(repeat('{"<<":', ${levels}) || 1 || repeat('}', ${levels}))::jsonb`;
-  p.sql(`${applying({ name: 'other', tables: { users: {} }, types: { x: {} }, subscriptions: { theirs: HOOK } })};
+  p.sql(`${applying({ name: 'other', tables: { users: { scope: 'name' } }, types: { x: {} }, subscriptions: { theirs: HOOK } })};
     select rowbell.add_schedule('deep', '@daily', 'x', data => ${nested(96)}),
            rowbell.add_schedule('deeper', '@daily', 'x', data => ${nested(97)}),
            rowbell.add_schedule('scoped', '@daily', 'x', scope => 't'),

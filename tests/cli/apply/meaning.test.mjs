@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import pg from 'pg';
+import { asEarlierRelease } from '../../support/earlier.mjs';
 import { psql } from '../../support/world.mjs';
 import { HANG, project } from './project.mjs';
 
@@ -13,13 +14,18 @@ const file = types => JSON.stringify({
 /** @param {object} keys */
 const saved = keys => file({ 'order.saved': { from: 'orders', columns: [], ...keys } });
 
-test('a misread constant or becomes is applied, with a warning and a finding', HANG, async t => {
+test('a misread constant or becomes is refused, and a stored one gets a warning and a finding', HANG, async t => {
   const p = await project(t, SHOP, { roles: false });
   const named = (/** @type {string} */ text) => [...text.matchAll(/(?:compute|becomes:) "?(\w+)"?(?=: SQL reads| is compared)/g)]
     .map(match => match[1]).sort();
-  const { error } = await p.apply(saved({
+  const keys = {
     compute: { a: 'user', b: '2024-06-20', c: '007', d: 'lower(CURRENT_USER)', text: "'user'", field: 'new.user', sum: '60 - 1', n: '0' },
-    becomes: { status: 'paid, void', user: { not: 'a|b' }, tenant: ['a, b'], stage: 'not started' } }));
+    becomes: { status: 'paid, void', user: { not: 'a|b' }, tenant: ['a, b'], stage: 'not started' } };
+  await p.apply(saved({ columns: ['status', 'stage', 'tenant', 'user'] }));
+  await p.refuses(saved(keys), /compute a: SQL reads user/);
+  psql(p.superuserUrl, asEarlierRelease(`set role you; select rowbell.set_type_source('order.saved', ${
+    pg.escapeLiteral(JSON.stringify({ from: 'orders', columns: [], ...keys }))})`));
+  const { error } = await p.apply(saved(keys));
   const wrong = ['a', 'b', 'c', 'd', 'status', 'user'];
   assert.deepEqual(named(error), wrong);
   assert.deepEqual(named((await p.exits(0, 'plan')).error), wrong);
@@ -41,7 +47,7 @@ test('the schema\'s owner takes over the types of its second login, and loses no
   const compute = { who: 'new.total + 1' };
   const types = (/** @type {string[]} */ columns) => ({
     'order.changed': { from: 'orders', track: true, columns, compute },
-    'order.paid': { of: 'order.changed', becomes: { status: 'paid' } },
+    'order.paid': { of: 'order.changed', condition: '$.changed[*] == "status" && $.new.status == "paid"' },
     'order.saved': { from: 'orders', columns, compute },
     'order.other': { from: 'orders', columns: [], compute } });
   const ending = { 'order.ending': { from: 'orders', columns: [], compute } };

@@ -27,8 +27,9 @@ const rowbell = (...args) => programStart(`${process.env.ROWBELL_TEST_BIN}/cli/r
 
 before(async () => {
     await databaseMake();
-    const options = `jsonb_build_object('allow_http', true, 'condition', '$.nope')`;
+    const options = `jsonb_build_object('allow_http', true)`;
     await psql(`select rowbell.add_webhook('partner', '${receiver.url}/', '{posts.*}', null, ${options}, all_scopes => true);
+                update rowbell.subscriptions set condition = '$.nope' where name = 'partner';
                 select rowbell.declare_type('order.paid', 'x', true);
                 update posts set title = 'new'; insert into posts values ('<img src=x onerror=hacked()>');
                 select rowbell.record('order.paid', 'order/42', '{"amount": 123456789012345678901234567890, "price": 1.10}')`);
@@ -507,7 +508,7 @@ test('the overview is honest: a late subscription is not green, and no peak is b
 });
 
 test('an endpoint names its customer, and leads to the list of that customer', async () => {
-    await psql(`select rowbell.add_webhook('theirs', 'https://a.example/', '{posts.*}', scope => 'quiet');
+    await psql(`select rowbell.add_webhook('theirs', 'https://a.example/', '{order.paid}', scope => 'quiet');
                 select rowbell.set_subscription_customer('theirs', '<b>Acme</b>')`);
     await open('subscriptions/theirs');
     await page.getByRole('link', { name: '<b>Acme</b>' }).click();

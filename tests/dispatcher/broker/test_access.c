@@ -116,7 +116,7 @@ START_TEST(the_egress_rule_covers_the_addresses_that_kafka_advertises) {
 }
 
 START_TEST(adding_a_broker_is_a_right_of_its_own) {
-    static const char add[] = "select rowbell.add_broker('own', 'nats://bus.example', '{posts.*}', 'tenant-1')";
+    static const char add[] = "select rowbell.add_broker('own', 'nats://bus.example', '{*}', 'tenant-1')";
     PGconn *app = PQconnectdb(fixture_login("rowbell_app"));
     char grant[200];
     ck_assert_str_eq(sql_error(app, add), "42501");

@@ -168,7 +168,8 @@ test('a condition as people type it is refused with a corrected form that is acc
 
   // A flaw that the application causes later is its own alarm, and no customer can store one.
   await acme.ok('change_endpoint', at, { condition: '$.changed[*] == "total"' });
-  await admin(`select rowbell.set_published('orders', '{"watch": ["margin"]}')`);
+  await assert.rejects(admin(`select rowbell.set_published('orders', '{"watch": ["margin"]}')`), /does not watch total/);
+  await admin(`update rowbell.published set watch = '{margin}' where name = 'orders'`);   // as an earlier release could
   assert.deepEqual(await admin("select of_customers from rowbell.doctor_rows() where problem = 'column is not watched'"),
     [{ of_customers: false }]);
   assert.match(await told('$.old.total != $.new.total'), /waits for a change that makes no event/);

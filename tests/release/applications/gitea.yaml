@@ -27,7 +27,7 @@ types:
     operations: [create]
   issue.updated: {webhook: true, of: issue.created, operations: [update]}
   issue.deleted: {webhook: true, of: issue.created, operations: [delete]}
-  issue.closed: {webhook: true, of: issue.created, operations: [update], becomes: {is_closed: true}}
+  issue.closed: {webhook: true, of: issue.created, condition: '$.changed[*] == "is_closed" && $.new.is_closed == true'}
   # The other rows of this table are an issue's history, such as "added a label".
   comment.created:
     webhook: true

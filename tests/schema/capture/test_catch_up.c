@@ -59,7 +59,8 @@ START_TEST(a_rewrite_is_named_until_subscribers_are_told) {
 END_TEST
 
 #define WATCHED "select rowbell.set_published('t', '{\"watch\": [\"m\"]}');"
-#define INDEX(options) "select rowbell.add_index('i', '{posts.*}', 'a', '{\"target\": \"postgres\"" options "}');"
+#define INDEX(options)                                                                                                 \
+    AS_EARLIER_RELEASE("select rowbell.add_index('i', '{posts.*}', 'a', '{\"target\": \"postgres\"" options "}')")
 #define RETYPE "alter table t alter hits type bigint"
 
 // The column hits is the last, because some servers give a new version to all columns after one that is retyped.
@@ -171,7 +172,7 @@ START_TEST(watching_more_columns_walks_the_indexes) {
     PGconn *conn = published(false);
     sql_run(conn, "select rowbell.add_index('i', '{posts.*}', 'a', '{\"target\": \"postgres\"}')");
     told(conn);
-    sql_run(conn, "select rowbell.set_published('t', '{\"watch\": [\"v\"]}')");
+    sql_run(conn, AS_EARLIER_RELEASE("select rowbell.set_published('t', '{\"watch\": [\"v\"]}')"));
     ck_assert_str_eq(told(conn), "");
     sql_run(
         conn,

@@ -471,7 +471,7 @@ test('an object type is known to templates, previews, the portal, AsyncAPI and T
   const site = await objectShop(t);
   site.sql(`insert into orders values ${row(1)}; insert into lines values ${row(1)}`);
   const add = (name, scope, path) => ['subscription', 'add', 'webhook', name, 'https://partner.example/', '--type', 'sale.saved',
-    '--scope', scope, '--body', `{"first": "{{data.object.${path}}}"}`];
+    '--scope', scope, '--condition', '$.op != "delete"', '--body', `{"first": "{{data.object.${path}}}"}`];
   const preview = (name, key) => ['subscription', 'preview', name, '--type', 'sale.saved', '--key', key];
   assert.match((await site.exits(2, ...add('acme', 'acme', 'lines[0].notes'))).error, /nearest is data.object.lines\[0\].note\b/);
   for (const scope of ['acme', 'globex']) await site.exits(0, ...add(scope, scope, 'lines[0].note'));

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import pg from 'pg';
+import { REFUSE_NO_MISTAKES } from '../../support/earlier.mjs';
+import { psql } from '../../support/world.mjs';
 import { HANG, project } from '../../cli/apply/project.mjs';
 import { shop } from '../../portal/sql/shop.mjs';
 import { LONG } from '../../support/long.mjs';
@@ -73,6 +75,7 @@ test('a test event has null for what Rowbell cannot know, until the type has an 
 
 test('a made-up example meets each form of becomes, and its former value does not', SLOW, async t => {
   const p = await project(t, TABLES, { roles: false });
+  psql(p.superuserUrl, REFUSE_NO_MISTAKES);   // a tracked type may still have the becomes of an earlier release
   const columns = ['state', 'total', 'paid_at', 'kind', 'rush', 'note', 'tags'];
   const time = '2000-01-01T12:00:00+00:00';
   const usual = { state: 'draft', total: 0, paid_at: time, kind: 'web', rush: false, note: 'example', tags: [] };
@@ -213,6 +216,7 @@ test('a schema alone gives an example that fits it, or none', SLOW, async t => {
 
 test('a type with `of` takes the example of the other, and meets its own becomes', SLOW, async t => {
   const p = await project(t, TABLES, { roles: false });
+  psql(p.superuserUrl, REFUSE_NO_MISTAKES);   // a tracked type may still have the becomes of an earlier release
   const { error } = await p.apply(file({ ...COMPUTED, track: true, schema: SCHEMA, example: EXAMPLE }, {
     'order.void': { of: 'order.paid', becomes: { state: 'void' } },
     'order.priced': { of: 'order.paid', condition: '$.changed[*] == "total"' } }));

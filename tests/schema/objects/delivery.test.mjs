@@ -23,7 +23,7 @@ const WEBHOOKS = {
   batch: { batch_size: 10, keep_answers: true },
   cloud: { format: 'cloudevents' },
   strings: { numbers: 'strings', context: true },
-  template: { body: '{"lines": "{{data.object.lines}}"}' },
+  template: { body: '{"lines": "{{data.object.lines}}"}', condition: '$.op != "delete"' },
   timed: { body: '{"id": "{{id}}", "timestamp": "{{timestamp}}", "data": "{{data}}"}' },
   large: { condition: '$.object.total > 50 && $.object.lines[*].sku == "private"' },
 };

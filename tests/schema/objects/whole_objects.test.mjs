@@ -92,12 +92,13 @@ const CASES = {
     await shop.sql(`insert into orders (id, buyer) values (8, 1), (9, 1); insert into lines (order_id, sku) values (8, 'rope');
       insert into buyers values (1, 'kept', 8); insert into remarks values (8, 'kept')`);
     await shop.settled();
+    await set(shop, { operations: ['create'] });   // another role's template does not block the next source
+    await shop.addWebhook('strict', 'order.paid', 'c', { format: 'template', body: '["{{data.object}}"]' });
     await set(shop, { columns: [], operations: ['delete'], compute: {
       count: 'select count(*) from lines where order_id = new.id', email: 'select email from buyers where id = new.buyer',
       remarks: "select coalesce(jsonb_agg(remark), '[]') from remarks where order_id = new.id" } });
     const [{ data }] = await shop.sql("select data from rowbell.object_preview('order.paid', '8')");
     assert.deepEqual(data.omitted, ['count']);
-    await shop.addWebhook('strict', 'order.paid', 'c', { format: 'template', body: '["{{data.object}}"]' });
     const [{ detail }] = await shop.sql("select detail from rowbell.doctor() where problem = 'template cannot send deletes'");
     assert.match(detail, /the template reads count,/);
     await shop.sql('delete from orders where id in (8, 9)');

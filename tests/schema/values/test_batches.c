@@ -165,7 +165,8 @@ START_TEST(a_pass_judges_each_condition_by_its_own_columns_and_rights) {
     worker("star", "a", "`include`: [`status`, `total`], `condition`: `$.new.status != null && $[*].*.total == 5`");
     worker("filter", "a", STATUS ", `condition`: `exists($.new ? (@.status == \\`paid\\`))`");
     worker("gaps", "a", STATUS ", `condition`: `$.omitted[*] == \\`total\\``");
-    worker("bare", "a", "`condition`: `$.new.status`");
+    worker("bare", "a", "`condition`: `$.new.status == \\`paid\\``");
+    sql_run(admin, "update rowbell.subscriptions set condition = '$.new.status' where name = 'bare'"); // it is refused
     worker("changed", "a", "`condition`: `$.new.status == \\`open\\``");
     sql_run(one, text("select rowbell.set_worker('changed', %s)",
                       json("`condition`: `$.new.total == 5 || $.old.total == 5`")));

@@ -94,7 +94,7 @@ END_TEST
 START_TEST(an_installation_can_forbid_webhooks_by_default) {
     set_up("{}");
     sql_run(admin, "create table posts (id int primary key, tenant text)");
-    ck_assert(strstr(rowbell(0, WITH("publish", "posts")), "any role that may subscribe"));
+    ck_assert(strstr(rowbell(0, WITH("publish", "posts", "--scope", "tenant")), "any role that may subscribe"));
     EXPECT_ERROR(one, "42501", "select rowbell.set_webhook_default(false)");
     sql_run(admin, "select rowbell.set_webhook_default(false); select rowbell.publish('posts')");
     EXPECT(admin, "t", "select webhook from rowbell.published");

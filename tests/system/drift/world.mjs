@@ -1,6 +1,7 @@
 // The database of the stories, in a cluster of its own. The application is no superuser.
 import assert from 'node:assert/strict';
 import pg from 'pg';
+import { REFUSE_NO_MISTAKES } from '../../support/earlier.mjs';
 import { Installation } from '../../release/upgrade/installation.mjs';
 import { TYPES_SQL } from './keys.mjs';
 
@@ -83,7 +84,8 @@ export class World {
       delete from rowbell.jobs; delete from rowbell.events; delete from rowbell.event_values; delete from rowbell.rewrites;
       delete from rowbell.search; delete from rowbell.index_walks;
       delete from rowbell.subscriptions where kind = 'index'; delete from rowbell.event_types where published_id is not null;
-      delete from rowbell.published; select rowbell.follow_ddl(${follow})`);
+      delete from rowbell.published; select rowbell.follow_ddl(${follow});
+      ${REFUSE_NO_MISTAKES}`);   // the index covers unwatched columns and tables without a key on purpose
   }
 
   async dumpAndRestore() {

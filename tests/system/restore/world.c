@@ -104,8 +104,9 @@ PGconn *furnished(void) {
     fixture_database();
     PGconn *conn = fixture_connect();
     sql_run(conn, furniture);
-    sql_run(conn, "select rowbell.add_index('search', '{posts.*,parted.*,named.*}', options => '{\"target\": "
-                  "\"postgres\"}', all_scopes => true)");
+    sql_run(conn, AS_EARLIER_RELEASE(
+                      "select rowbell.add_index('search', '{posts.*,parted.*,named.*}', options => '{\"target\": "
+                      "\"postgres\"}', all_scopes => true)"));
     return conn;
 }
 

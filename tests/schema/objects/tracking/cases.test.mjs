@@ -61,11 +61,11 @@ test('a touch of a shared row reads no table', async t => {
 test('types of one copy choose among its differences', async t => {
   const forum = await openForum(t);
   await forum.sql(saved({ operations: ['create'] }) + declare('comment.gone', { of: 'comment.saved', operations: ['delete'] })
-    + declare('comment.done', { of: 'comment.saved', becomes: { body: 'done' } }));
+    + declare('comment.done', { of: 'comment.saved', condition: '$.new.body == "done" && !($.old.body == "done")' }));
   await forum.sql("insert into comments values (3); update comments set body = 'done' where id = 1; delete from comments where id = 2");
   assert.deepEqual(await types(forum), ['comment.done update 1', 'comment.gone delete 2', 'comment.saved create 3']);
   await forum.late(saved({ operations: ['create'], columns: ['body', 'n', 'hidden'] })
-    + declare('comment.shown', { of: 'comment.saved', becomes: { hidden: false } }), 'update comments set n = 2');
+    + declare('comment.shown', { of: 'comment.saved', condition: '$.new.hidden == false && !($.old.hidden == false)' }), 'update comments set n = 2');
   assert.deepEqual(await types(forum), [], 'a member that the copy lacks is unchanged');
   assert.equal((await forum.sql('table rowbell.trackers')).length, 1);
 });

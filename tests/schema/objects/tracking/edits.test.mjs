@@ -40,7 +40,7 @@ test('a change from before an edit of an expression is sent, wherever it waits',
 test('a condition sees a change from before an edit, and not the edit', HANG, async t => {
   const forum = await openForum(t);
   const keys = (/** @type {string} */ state) => ({ from: 'comments', track: true, columns: [], compute: { state },
-    scope: 'cards(card_id).boards(board_id).tenant', becomes: { state: 'done' } });
+    scope: 'cards(card_id).boards(board_id).tenant', condition: '$.new.state == "done" && !($.old.state == "done")' });
   await forum.sql(`update comments set n = 3 where id = 2;
     ${declare('comment.saved', keys("case new.n when 2 then 'done' else 'open' end"))}`);
   await forum.settled();

@@ -70,7 +70,7 @@ test('an expression reads the columns that it names, or a whole row', async t =>
   }
 });
 
-test('apply derives what the expressions need, and warns of the join of another member', async t => {
+test('apply derives what the expressions need, and refuses the join of another member', async t => {
   const p = await project(t, TABLES);
   const file = `tables: {issues: {scope: tenant}, users: {}, notes: {}}
 types:
@@ -94,8 +94,7 @@ types:
   assert.match((await apply(file)).out, /a link is derived/);
   assert.equal(findings(), '');
 
-  assert.match((await apply(file.replace('new.assignee_id', 'new.assignee_id + 0'))).error, /compute assignee: .* assignee=users.id/);
-  assert.match(findings(), /compute assignee: .* assignee=users.id/);
+  await p.refuses(file.replace('new.assignee_id', 'new.assignee_id + 0'), /compute assignee: .* assignee=users.id/);
   await apply(file.replace('new.assignee_id', 'new.assignee_id + 0').replace('join: [', 'join: [assignee=users(assignee_id).id, '));
   assert.equal(findings(), '');
 });

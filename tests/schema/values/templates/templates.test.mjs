@@ -245,27 +245,28 @@ test('templates', async t => {
       { type: ['string', 'null'], maxLength: 9 });
   });
 
-  await check('headers and URLs stay literal, with a warning on each way in', async () => {
-    const warning = (/** @type {string} */ place) => new RegExp(`${place} has {{.*--id-header or --type-header`);
-    await add('literal', ['free.form'], { headers: { 'User-Agent': 'private/{{id}}' } });
-    await set('literal', { rate: 100 });
-    assert.equal(warnings.length, 1);
-    assert.match(warnings[0], warning('the header User-Agent'));
+  await check('a placeholder in a header or a URL is refused on each way in', async () => {
+    const refusal = (/** @type {string} */ place) => new RegExp(`${place} has {{.*--id-header or --type-header`);
+    await assert.rejects(add('literal', ['free.form'], { headers: { 'User-Agent': 'private/{{id}}' } }), refusal('the header User-Agent'));
+    await add('literal', ['free.form'], { headers: { 'User-Agent': 'private/{{7}}' } });
     await query(`select rowbell.record('free.form', null, '1')`);
     await settled();
-    assert.deepEqual(requests.find(({ name }) => name === 'literal')?.agents, ['private/{{id}}']);
+    assert.deepEqual(requests.find(({ name }) => name === 'literal')?.agents, ['private/{{7}}']);
 
-    const url = `${base}/private/{{id}}`, flags = ['--allow-http', '--type', 'free.form', '--header', 'Key: private{{id}}'];
-    writeFileSync(`${folder}/endpoints.csv`, `customer,url\nacme,${url}\n`);
-    writeFileSync(`${folder}/literal.yaml`, JSON.stringify({ name: 'literal', subscriptions: { applied:
-      { kind: 'webhook', url, secret_url: true, allow_http: true, types: ['free.form'], headers: { Key: 'private{{id}}' } } } }));
-    for (const words of [['subscription', 'add', 'webhook', 'typed', url, '--secret-url', ...flags],
-      ['endpoint', 'import', 'endpoints.csv', '--new-secrets', ...flags], ['plan', '--file', 'literal.yaml'],
-      ['apply', '--file', 'literal.yaml']]) {
-      const { error } = await run('env', `ROWBELL_SECRET_KEY=${Buffer.alloc(32, 7).toString('base64')}`, 'rowbell', ...words);
-      for (const place of ['the header Key', 'the URL']) assert.match(error, warning(place), `${words[0]}: ${error}`);
-      assert.doesNotMatch(error, /private[/{]/);
+    for (const [place, url, key] of [['the URL', `${base}/private/{{id}}`, 'k'], ['the header Key', base, 'private{{id}}']]) {
+      const flags = ['--allow-http', '--type', 'free.form', '--header', `Key: ${key}`];
+      writeFileSync(`${folder}/endpoints.csv`, `customer,url\nacme,${url}\n`);
+      writeFileSync(`${folder}/literal.yaml`, JSON.stringify({ name: 'literal', subscriptions: { applied:
+        { kind: 'webhook', url, secret_url: true, allow_http: true, types: ['free.form'], headers: { Key: key } } } }));
+      for (const words of [['subscription', 'add', 'webhook', 'typed', url, '--secret-url', ...flags],
+        ['endpoint', 'import', 'endpoints.csv', '--new-secrets', ...flags], ['plan', '--file', 'literal.yaml'],
+        ['apply', '--file', 'literal.yaml']]) {
+        const { error } = await run('env', `ROWBELL_SECRET_KEY=${Buffer.alloc(32, 7).toString('base64')}`, 'rowbell', ...words);
+        assert.match(error, refusal(place), `${words[0]}: ${error}`);
+        assert.doesNotMatch(error, /private[/{]/);
+      }
     }
+    assert.equal(await value(`select count(*)::int from rowbell.subscriptions where types = '{free.form}' and name ~ '^(typed|applied|ep_)'`), 0);
   });
 
   await check('mistakes are refused when a template is saved', async () => {
@@ -311,8 +312,9 @@ test('templates', async t => {
     }
     await add('open', ['invoice.sent'], { body: '["{{data.extra.any[3].thing}}","{{data.lines[0].part.part.amount}}"]' });
     warnings.length = 0;
-    await add('right', ['orders.*'], { include, body: '"{{data.new.total}}"', bodies: { 'orders.creat': '1' } });
-    assert.match(warnings.join('\n'), /null for data.new.total in orders.delete\n.*orders.creat/);
+    await add('right', ['orders.*'], { include, body: '"{{data.new.total}}"' });
+    assert.match(warnings.join('\n'), /null for data.new.total in orders.delete/);
+    await assert.rejects(set('right', { bodies: { 'orders.creat': '1' } }), /did you mean orders.create/);
     await assert.rejects(set('right', { include: ['status'] }), /no data.new.total/);
     await assert.rejects(set('right', { types: ['orders.delete'] }), /no data.new.total/);
   });
