@@ -135,7 +135,6 @@ language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   bodies constant jsonb := target.settings -> 'bodies';
   use    record;
-  unsent text;
 begin
   for use in
       with served as (
@@ -159,11 +158,6 @@ begin
     else
       perform rowbell.template_paths_check(called, case use.key when '' then 'body' else 'the body of ' || use.key end,
                                            target, use.template, use.types, use.schemas);
-      select min(rowbell.template_delete_problem(target, type, rowbell.object_type_named(type))) into unsent
-        from unnest(use.types) as type;
-      if unsent is not null then
-        raise warning '%: %', called, unsent;
-      end if;
     end if;
   end loop;
 end $$;
@@ -181,11 +175,6 @@ begin
       format('rowbell.%s_%s', case tg_op when 'INSERT' then 'add' else 'set' end, new.kind), new.owner, new, null)
       where old.customer is null;
     perform rowbell.endpoint_templates_check(new) where old.customer is not null;
-    perform rowbell.warn_unknown_types(array(
-              select key from jsonb_object_keys(new.settings -> 'bodies') as key
-               where key not in ('rowbell.test', 'rowbell.backfill.read', 'rowbell.backfill.done', 'rowbell.backfill.*')
-                 and key <> all (new.types)), new.kind)
-      where new.settings -> 'bodies' is distinct from old.settings -> 'bodies';
   end if;
   return null;
 end $$;

@@ -77,11 +77,15 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   called constant text := 'rowbell.portal_link: defaults';
   offer  constant rowbell.subscriptions := rowbell.offer_webhook(link);
+  unsent text;
 begin
   perform rowbell.refuse(called, format('the format %s carries row values: offer their columns with include',
                                         offer.settings ->> 'format'))
     where rowbell.format_needs_values(offer.settings) and link.columns = '{}';
   perform rowbell.templates_check(called, link.owner, offer, null) where rowbell.has_own_template(offer.settings);
+  for unsent in select rowbell.template_delete_problems(offer) loop   -- a deploy can cause it: see link_check_rights
+    raise warning '%: %', called, unsent;
+  end loop;
   perform rowbell.following_warn('rowbell.portal_link', offer);
 end $$;
 

@@ -196,12 +196,6 @@ begin
       subscription.name, array_to_string(unknown, ', ')
       using errcode = 'invalid_parameter_value', hint = 'Take it out of the subscription''s include and condition.';
   end if;
-  if subscription.condition::text is distinct from was.condition::text
-     and rowbell.values_unknown(subscription) <> '{}'
-     and exists (select from rowbell.values_tables(subscription) p where p.include is not null) then
-    raise warning 'rowbell: no table of % includes the column %, so a condition that needs it poisons its jobs',
-      subscription.name, array_to_string(rowbell.values_unknown(subscription), ', ');
-  end if;
 end $$;
 
 -- ---- coalescing
