@@ -66,24 +66,24 @@ test('export: the default of a credential is not stored, and a migration removes
 
 test('export: a value that came from a variable is withheld while its reference is in doubt', HANG, async t => {
   const p = await project(t);
-  Object.assign(p.env, { URL: 'https://a.example/private', SCOPE: 'private', TYPE: 'private.*', RATE: '7', NO: 'no',
+  Object.assign(p.env, { URL: 'https://a.example/private', SCOPE: 'private', TYPE: '*.b', RATE: '7', NO: 'no',
     SECRET: secret('A'), BUS: 'kafka://private.example:9092' });
   const original = JSON.stringify({ subscriptions: {
     hook: { ...HOOK, url: '${URL}', scope: '${SCOPE}', types: ['a.*', '${TYPE}'], rate: '${RATE}', ordered: '${NO}',
       secret: '${SECRET}', headers: { a: '${SCOPE}' } },
     bus: { kind: 'kafka', url: '${BUS}', types: '*', properties: { 'client.id': '${SCOPE}' } } } });
-  p.sql(`select rowbell.declare_type(unnest('{a.b,private.b}'::text[]), webhook => true)`);
+  p.sql(`select rowbell.declare_type('a.b', webhook => true)`);
   await p.apply(original);
   const stored = () =>
     psql(p.superuserUrl, 'select (types, scope, settings, secrets) from rowbell.subscriptions order by id');
   const before = stored();
   psql(p.superuserUrl, `update rowbell.managed set origin = origin || '{"author": null}'`);   // as an upgrade leaves it
-  assert.doesNotMatch((await p.exits(0, 'export', '--json')).out, /private/);
+  assert.doesNotMatch((await p.exits(0, 'export', '--json')).out, /private|[*][.]b/);
   assert.equal(p.sql('select count(*) from rowbell.plan(rowbell.export())'), '0');
   let exported = '';
   for (const when of ['in doubt', 'after the export was applied']) {
     const { out, error } = await p.exits(0, 'export');
-    assert.doesNotMatch(out, /private|\$/, when);
+    assert.doesNotMatch(out, /private|[*][.]b|\$/, when);
     assert.deepEqual(out.match(/\w+(?=: null)/g)?.sort(), ['a', 'properties', 'rate', 'scope', 'types', 'url', 'url']);
     assert.match(error, /written as null: "bus", "hook"/);
     assert.match((await p.apply(exported = out)).out, /^nothing to change/);
