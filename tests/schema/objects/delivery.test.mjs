@@ -4,7 +4,8 @@ import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import pg from 'pg';
-import { until, world } from '../../support/world.mjs';
+import { REFUSE_NO_MISTAKES } from '../../support/earlier.mjs';
+import { psql, until, world } from '../../support/world.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
 
 const REDIS = String(process.env.ROWBELL_TEST_REDIS), STREAM = `objects-${randomUUID()}`;
@@ -23,7 +24,7 @@ const WEBHOOKS = {
   batch: { batch_size: 10, keep_answers: true },
   cloud: { format: 'cloudevents' },
   strings: { numbers: 'strings', context: true },
-  template: { body: '{"lines": "{{data.object.lines}}"}', condition: '$.op != "delete"' },
+  template: { body: '{"lines": "{{data.object.lines}}"}' },
   timed: { body: '{"id": "{{id}}", "timestamp": "{{timestamp}}", "data": "{{data}}"}' },
   large: { condition: '$.object.total > 50 && $.object.lines[*].sku == "private"' },
 };
@@ -53,6 +54,7 @@ test('object delivery', async t => {
   const drained = () => until('all is delivered', async () => (await query(`select from rowbell.job_states j
     join rowbell.subscriptions s on s.id = j.subscription_id where s.kind <> 'worker'`)).length === 0);
 
+  psql(database.superuserUrl, REFUSE_NO_MISTAKES);   // `template` cannot send a delete, as one of an earlier release
   await addWebhook('all', '*');
   await query(`select rowbell.record('note', 'n', '{"key": "1", "op": "create"}', 'a')`);
   const lookalike = JSON.parse(await arrival('all', 'note'));
