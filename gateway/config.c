@@ -46,6 +46,9 @@ static bool check_auth_jwt(const struct gateway_config *config, struct error *re
     if (config->jwt_second_secret && !config->jwt_secret) {
         return error_set(ret_error, ERROR_USAGE, "--jwt-second-secret needs --jwt-secret");
     }
+    if (config->jwt_audience_claim && config->jwt_audiences.count == 0) {
+        return error_set(ret_error, ERROR_USAGE, "--jwt-audience-claim needs --jwt-audience");
+    }
     return config_check_range("jwt-leeway", config->jwt_leeway_ms, 0, 300000, ret_error) &&
            config_check_range("jwks-refresh", config->jwks_refresh_ms, 1000, 86400000, ret_error);
 }

@@ -109,6 +109,7 @@ static void *start(uv_loop_t *loop, const struct gateway_config *config, struct 
     method->config = config;
     method->rules = (struct jwt_rules){
         .audiences = {(const char *const *)config->jwt_audiences.items, config->jwt_audiences.count},
+        .audience_claim = config->jwt_audience_claim,
         .issuers = {(const char *const *)config->jwt_issuers.items, config->jwt_issuers.count},
         .claim = config->jwt_claim,
         .every_scope = config->allow_all_scopes,

@@ -239,7 +239,7 @@ static const char *check_dates(const struct json_value *claims, const struct jwt
 }
 
 static const char *check_parties(const struct json_value *claims, const struct jwt_rules *rules) {
-    const struct json_value *aud = json_member(claims, "aud");
+    const struct json_value *aud = json_member(claims, rules->audience_claim ? rules->audience_claim : "aud");
     if (rules->audiences.count == 0 && aud) {
         return "the token has an aud, but --jwt-audience is not set";
     }

@@ -18,6 +18,7 @@ struct jwt_names {
 
 struct jwt_rules {
     struct jwt_names audiences; // none: tokens with `aud` are refused (RFC 7519, 4.1.3)
+    const char *audience_claim; // the name of the claim that must have one of them; NULL: `aud`
     struct jwt_names issuers;   // none: any
     unsigned algorithms;        // the only ones that count; 0: each key's usual ones
     const char *claim;          // its name; a JSON Pointer if it starts with / (RFC 6901) such as /app_metadata/tenant

@@ -15,6 +15,7 @@ START_TEST(unsafe_configurations_are_refused) {
         {{"--auth", "jwt", "--jwt-jwks", "https://u:p@x/"}, "--jwt-jwks"},
         {{"--auth", "jwt", "--jwt-secret", SECRET, "--jwt-algorithm", "none"}, "not none"},
         {{"--auth", "jwt", "--jwt-secret", SECRET, "--jwt-algorithm", "HS512"}, "HS512 64"},
+        {{"--auth", "jwt", "--jwt-secret", SECRET, "--jwt-audience-claim", "azp"}, "needs --jwt-audience"},
         {{"--auth", "callout"}, "--callout-url"},
         {{"--auth", "callout", "--callout-url", "ftp://x"}, "--callout-url"},
         {{"--auth", "header"}, "--trusted-peer"},
