@@ -162,6 +162,37 @@ void grant_narrow_filter(const struct grant *grant, struct event_filter **filter
     event_filter_narrow(filter, grant->tables);
 }
 
+static uint64_t entry_digest(const char *kind, const char *scope, const struct subject *subject) {
+    const char *parts[] = {kind, scope, subject ? subject->table : NULL, subject ? subject->key : NULL};
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    struct buffer text = {0};
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0] && parts[i]; i++) {
+        buffer_append(&text, parts[i], strlen(parts[i]) + 1);
+    }
+    SHA256((const unsigned char *)text.bytes, text.length, digest);
+    buffer_free(&text);
+    uint64_t number = 0;
+    for (size_t i = 0; i < sizeof number; i++) {
+        number = number << 8 | digest[i];
+    }
+    return number;
+}
+
+uint64_t grant_access_digest(const struct grant *grant) {
+    uint64_t sum = grant->every_scope ? entry_digest("every scope", NULL, NULL) : 0;
+    for (size_t at = 0; at < grant->scopes_size; at += strlen(grant->scopes + at) + 1) {
+        sum += entry_digest("scope", grant->scopes + at, NULL);
+    }
+    for (const struct grant_rule *rule = grant->rules; rule && rule < grant->rules + grant->rule_count; rule++) {
+        sum += rule->kind == RULE_SUBJECT ? 0 : entry_digest(grant_rule_names[rule->kind], rule->scope, &rule->subject);
+    }
+    sum += grant->tables ? entry_digest("some tables", NULL, NULL) : 0;
+    for (size_t i = 0; grant->tables && i < grant->tables->count; i++) {
+        sum += entry_digest("table", "", &grant->tables->entries[i]);
+    }
+    return sum;
+}
+
 void grant_set_subject(struct grant *grant, const char *kind, const char *text) {
     unsigned char digest[SHA256_DIGEST_LENGTH];
     struct buffer named = {0};

@@ -86,10 +86,11 @@ static bool take_parameter(struct route_request *route, const char *name, const 
     if (is_row || strcmp(name, "table") == 0) {
         return take_filter(&stream->filter, is_row, value, ret_error);
     }
-    if (strcmp(name, "ping") == 0) {
-        stream->ping = strcmp(value, "1") == 0;
-        return stream->ping || strcmp(value, "0") == 0 ||
-               error_set(ret_error, ERROR_USAGE, "query parameter ping takes 0 or 1");
+    bool *flag = strcmp(name, "ping") == 0 ? &stream->ping : strcmp(name, "control") == 0 ? &stream->control : NULL;
+    if (flag) {
+        *flag = strcmp(value, "1") == 0;
+        return *flag || strcmp(value, "0") == 0 ||
+               error_set(ret_error, ERROR_USAGE, "query parameter %s takes 0 or 1", name);
     }
     // Polyfills spell this name in many ways. They add it to a URL that may already have an older position.
     if (parameter_name_same(name, "last_event_id") || parameter_name_same(name, "evs_last_event_id")) {
@@ -136,7 +137,8 @@ static void respond_and_close(const struct route_request *route, const char *obs
         metric_add(METRIC_STREAM_REFUSED, obstacle, NULL, 1);
     }
     if (!is_head(route)) {
-        subscribers_append_refusal(route->routes->sockets.subscribers, text, needs_position(route, obstacle));
+        subscribers_append_refusal(route->routes->sockets.subscribers, text, needs_position(route, obstacle),
+                                   ((const struct events_request *)route)->stream.control);
     }
     uv_tcp_t *tcp = http_exchange_take(route->auth.exchange);
     // A new connection's send buffer is empty. If the write still fails, the client reconnects.

@@ -2,6 +2,7 @@
 #include "common/base/memory.h"
 #include "gateway/stream/resume.h"
 #include <assert.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -95,6 +96,23 @@ static void append_ping(struct buffer *buffer, unsigned behind_seconds) {
 void frame_append_position(struct buffer *buffer, int64_t position, unsigned behind_seconds) {
     append_ping(buffer, behind_seconds);
     frame_append_id(buffer, position);
+}
+
+void frame_append_admission(struct buffer *buffer, int64_t position, uint64_t access, unsigned behind_seconds) {
+    buffer_format(buffer, "event: ping\ndata: {\"access\":\"%016" PRIx64 "\"", access);
+    if (behind_seconds > 0) {
+        buffer_format(buffer, ",\"behind_seconds\":%u", behind_seconds);
+    }
+    buffer_text(buffer, "}\n");
+    if (position > 0) {
+        frame_append_id(buffer, position);
+    } else {
+        buffer_text(buffer, "\n");
+    }
+}
+
+void frame_append_retry_ping(struct buffer *buffer, unsigned long retry_ms) {
+    buffer_format(buffer, "event: ping\ndata: {\"retry_ms\":%lu}\n\n", retry_ms);
 }
 
 void frame_append_heartbeat(struct buffer *buffer, bool as_ping, unsigned behind_seconds) {

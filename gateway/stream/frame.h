@@ -32,6 +32,11 @@ void frame_append_position(struct buffer *buffer, int64_t position, unsigned beh
 void frame_append_id(struct buffer *buffer, int64_t position); // moves it without an event, in the other clients
 void frame_append_reset(struct buffer *buffer, int64_t position, const char *reason);
 
+// The two pings of ?control=1. The first follows the replay, and has no id if position is 0. The second tells a script
+// the `retry:` field, which EventSource hides.
+void frame_append_admission(struct buffer *buffer, int64_t position, uint64_t access, unsigned behind_seconds);
+void frame_append_retry_ping(struct buffer *buffer, unsigned long retry_ms);
+
 // A `ping` event or a comment. It has no id, because it says nothing about the position. Here and above, behind_seconds
 // is 0 unless the stream is behind.
 void frame_append_heartbeat(struct buffer *buffer, bool as_ping, unsigned behind_seconds);

@@ -92,7 +92,7 @@ void subscriber_dismiss(struct subscriber *subscriber, const char *reason) {
     const struct subscriber_shared *shared = subscriber->shared;
     if (subscriber->held_writes == 0 && subscriber->state != SUBSCRIBER_CLOSED) {
         struct buffer text = {0};
-        shared->append_retry(shared->set, &text);
+        shared->append_retry(shared->set, &text, subscriber->control);
         subscriber_send(subscriber, text.bytes, text.length);
         buffer_free(&text);
     }
@@ -219,12 +219,29 @@ void subscriber_offer_visible(struct subscriber *subscriber, const uint64_t *seq
 
 // ---- opening, resuming ----
 
+// Tells a client that the replay is over. If no frame waits, its position moves to the head, so that it can go on from
+// there with a wider filter and needs no replay for that.
+static void subscriber_send_admission(struct subscriber *subscriber) {
+    struct buffer text = {0};
+    int64_t position = 0;
+    if (subscriber->pending == 0) {
+        position = subscriber->position = MAX(subscriber->position, ring_head(subscriber->shared->ring));
+    }
+    subscriber->owes_admission = false;
+    frame_append_admission(&text, position, subscriber->access, subscriber->shared->behind_seconds);
+    subscriber_send(subscriber, text.bytes, text.length);
+    buffer_free(&text);
+}
+
 // The client has every event up to `position`. The ring continues at `sequence`.
 static void subscriber_go_live(struct subscriber *subscriber, int64_t position, uint64_t sequence) {
     subscriber->state = SUBSCRIBER_LIVE;
     subscriber->position = position;
     subscriber->pending = 0;
     subscriber_offer(subscriber, sequence, ring_end(subscriber->shared->ring));
+    if (subscriber->owes_admission && subscriber->state == SUBSCRIBER_LIVE) {
+        subscriber_send_admission(subscriber);
+    }
 }
 
 void subscriber_reset(struct subscriber *subscriber, enum reset_reason reason) {
@@ -303,7 +320,9 @@ void subscriber_start(struct subscriber *subscriber, struct buffer *head, struct
     const struct ring *ring = subscriber->shared->ring;
     unsigned behind_seconds = subscriber->shared->behind_seconds;
     frame_append_opening(head, subscriber->shared->retry_ms);
-    if (ask.kind == RESUME_ASK_FRESH) {
+    if (subscriber->control) {
+        subscriber->owes_admission = true;
+    } else if (ask.kind == RESUME_ASK_FRESH) {
         frame_append_position(head, ring_head(ring), behind_seconds);
     } else if (behind_seconds > 0) {
         frame_append_heartbeat(head, subscriber->ping, behind_seconds);

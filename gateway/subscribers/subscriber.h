@@ -22,10 +22,12 @@ struct subscriber {
     int64_t position;
     uint64_t cursor; // a sequence of the ring
     uint64_t heartbeat_due_ms;
+    uint64_t access; // with `control`: grant_access_digest
     uint32_t pending;
     uint16_t held_writes;
     uint8_t state;
-    bool ping : 1;
+    bool ping : 1, control : 1;
+    bool owes_admission : 1;              // the ping of ?control=1 that follows the replay
     bool by_row : 1;                      // its filter has only rows, so it is in the row index
     uint32_t first_visible, last_visible; // its list of visible frames during a flush, counted from 1
 };
@@ -51,7 +53,7 @@ struct subscriber_shared {
     uint64_t batch_begin, batch_end;
     void *set;
     void (*flush)(void *set); // offers the ring's new frames to every LIVE subscriber
-    void (*append_retry)(void *set, struct buffer *text);
+    void (*append_retry)(void *set, struct buffer *text, bool with_ping);
     void (*on_closed)(void *set, struct subscriber *subscriber);
 };
 

@@ -185,6 +185,8 @@ void subscribers_open(struct subscribers *subscribers, struct subscriber *subscr
         .by_row = by_row,
         .state = SUBSCRIBER_JOINING,
         .ping = request->ping,
+        .control = request->control,
+        .access = request->control ? grant_access_digest(grant) : 0,
         .heartbeat_due_ms = now_ms + subscribers->options.heartbeat_ms,
     };
     if (grant->end_ms > 0 && grant->end_ms < subscribers->grant_scan_due_ms) {
@@ -366,17 +368,22 @@ bool subscribers_have_outage(const struct subscribers *subscribers) {
     return subscribers->outage.on;
 }
 
-static void append_retry(void *set, struct buffer *text) {
+static void append_retry(void *set, struct buffer *text, bool with_ping) {
     struct subscribers *subscribers = set;
     uint64_t retry_ms = subscribers->options.retry_ms;
     if (subscribers->outage.on) {
         retry_ms = outage_next_retry_ms(&subscribers->outage, retry_ms, subscribers->now_ms);
     }
-    frame_append_retry(text, jitter_ms(retry_ms, 0.5, random_next(subscribers->options.random)));
+    retry_ms = jitter_ms(retry_ms, 0.5, random_next(subscribers->options.random));
+    frame_append_retry(text, retry_ms);
+    if (with_ping) {
+        frame_append_retry_ping(text, retry_ms);
+    }
 }
 
-void subscribers_append_refusal(struct subscribers *subscribers, struct buffer *text, bool with_position) {
-    append_retry(subscribers, text);
+void subscribers_append_refusal(struct subscribers *subscribers, struct buffer *text, bool with_position,
+                                bool control) {
+    append_retry(subscribers, text, control);
     if (with_position) {
         frame_append_position(text, ring_head(subscribers->shared.ring), subscribers->shared.behind_seconds);
     }

@@ -21,6 +21,7 @@ struct subscriber_request {
     const struct grant *grant;   // borrows; gives the scopes and the end of the stream
     struct event_filter *filter; // takes; already narrowed to the grant's tables
     bool ping;                   // heartbeats and the opening position are events that a script sees
+    bool control;                // pings tell a script that the replay is over, and when to come back
 };
 
 // Keeps ring and replay.
@@ -44,7 +45,7 @@ void subscribers_set_lag(struct subscribers *subscribers, double seconds);
 void subscribers_set_outage(struct subscribers *subscribers, bool on, uint64_t now_ms);
 bool subscribers_have_outage(const struct subscribers *subscribers);
 // Appends what a client gets in place of a stream: when to come back and, if asked, the position to resume from.
-void subscribers_append_refusal(struct subscribers *subscribers, struct buffer *text, bool with_position);
+void subscribers_append_refusal(struct subscribers *subscribers, struct buffer *text, bool with_position, bool control);
 
 void subscribers_open(struct subscribers *subscribers, struct subscriber *subscriber,
                       const struct subscriber_request *request, uint64_t now_ms);

@@ -238,9 +238,37 @@ START_TEST(a_restart_resumes_from_memory_of_nobody) { // G6, G9
 }
 END_TEST
 
+START_TEST(control_pings_follow_the_replay_and_say_when_to_return) { // _i: the ring has it, the log has it
+    fresh_database();
+    struct gateway gateway = gateway_start(WITH("--ring", _i == 0 ? "16384" : "3", "--drain", "0s"));
+    int64_t start = log_append("posts", "seen", 1);
+    int64_t missed = log_append("posts", "missed", 1);
+    int64_t head = log_append("other", "filtered", 5);
+    wait_gateway(&gateway);
+    char target[100];
+    snprintf(target, sizeof target, "/events?table=posts&control=1&last_event_id=%" PRId64, start);
+    struct sse_client *client = sse_open(gateway.port, target, NULL);
+    check_body(client,
+               "retry: 3000\n: rowbell\n\nevent: change\n"
+               "data: {\"table\":\"posts\",\"key\":\"missed0xxx\",\"op\":\"update\"}\nid: %" PRId64 "\n\n"
+               "event: ping\ndata: {\"access\":\"0000000000000000\"}\nid: %" PRId64 "\n\n",
+               missed, head);
+
+    daemon_signal(gateway.daemon, SIGTERM);
+    wait_for(stream_is_closed, client, SOON_MS, "the end of the stream");
+    const char *retry = strstr(strstr(body_of(client), "access"), "retry: ");
+    ck_assert_ptr_nonnull(retry);
+    long retry_ms = strtol(retry + strlen("retry: "), NULL, 10);
+    char expected[100];
+    snprintf(expected, sizeof expected, "retry: %ld\n\nevent: ping\ndata: {\"retry_ms\":%ld}\n\n", retry_ms, retry_ms);
+    ck_assert_str_eq(retry, expected);
+}
+END_TEST
+
 void resuming_tests(Suite *suite) {
     TCase *resuming = suite_case(suite, "resuming", 60);
     tcase_add_loop_test(resuming, resumes_without_gap_or_duplicate, 0, 2);
+    tcase_add_loop_test(resuming, control_pings_follow_the_replay_and_say_when_to_return, 0, 2);
     tcase_add_test(resuming, the_header_wins_over_the_parameter);
     add_long_test(resuming, polyfills_resume_at_their_newest_id);
     tcase_add_test(resuming, positions_that_cannot_be_resumed);

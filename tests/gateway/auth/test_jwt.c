@@ -370,6 +370,53 @@ START_TEST(each_of_several_audiences_and_issuers_is_accepted) {
 }
 END_TEST
 
+START_TEST(another_claim_can_name_the_audience) {
+    static const struct {
+        const char *claims;
+        int status;
+    } rows[] = {{"[\"acme\"],\"client_id\":\"web\"", 200},
+                {"[\"acme\"],\"client_id\":\"web\",\"aud\":\"api\"", 200},
+                {"[\"acme\"],\"client_id\":\"other\",\"aud\":\"web\"", 401},
+                {"[\"acme\"],\"aud\":\"web\"", 401},
+                {"[\"acme\"]", 401}};
+    struct gateway gateway = jwt_gateway(WITH("--jwt-audience", "web", "--jwt-audience-claim", "client_id"));
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const char *token = token_hs256(rows[i].claims, 600);
+        ck_assert_int_eq(status_of(open_as(&gateway, "/events", "Authorization: Bearer %s\r\n", token)),
+                         rows[i].status);
+    }
+}
+END_TEST
+
+static char *access_of(const struct gateway *gateway, const char *scopes) {
+    struct sse_client *client =
+        open_as(gateway, "/events?control=1", "Authorization: Bearer %s\r\n", token_hs256(scopes, 600));
+    sse_wait(client, "\"}\nid: ", SOON_MS);
+    const char *access = strstr(body_of(client), "\"access\"");
+    return strndup(access, strcspn(access, "}"));
+}
+
+START_TEST(access_changes_with_all_but_the_order_and_single_rows) {
+    static const struct {
+        const char *scopes;
+        bool is_same;
+    } rows[] = {{"[\"b\",\"a\"]", true},
+                {"[\"a\",\"b\",{\"scope\":\"c\",\"subject\":\"posts/1\"}]", true},
+                {"[\"a\"]", false},
+                {"[\"a\",\"b\",\"c\"]", false},
+                {"[\"a\",{\"scope_prefix\":\"b\"}]", false},
+                {"[\"a\",\"b\",{\"scope\":\"c\",\"subject_prefix\":\"posts\"}]", false}};
+    struct gateway gateway = jwt_gateway(NULL);
+    char *first = access_of(&gateway, "[\"a\",\"b\"]");
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        char *access = access_of(&gateway, rows[i].scopes);
+        ck_assert_msg((strcmp(access, first) == 0) == rows[i].is_same, "%s", rows[i].scopes);
+        free(access);
+    }
+    free(first);
+}
+END_TEST
+
 void jwt_tests(Suite *suite) {
     TCase *jwt = suite_case(suite, "jwt", 60);
     tcase_add_test(jwt, a_token_admits_to_its_scopes_wherever_it_is);
@@ -377,6 +424,8 @@ void jwt_tests(Suite *suite) {
     tcase_add_test(jwt, a_client_without_a_valid_token_gets_401);
     add_long_test(jwt, the_largest_token_is_a_ticket_beside_large_cookies);
     add_long_test(jwt, each_of_several_audiences_and_issuers_is_accepted);
+    add_long_test(jwt, another_claim_can_name_the_audience);
+    add_long_test(jwt, access_changes_with_all_but_the_order_and_single_rows);
     tcase_add_test(jwt, no_scopes_no_events);
     tcase_add_test(jwt, events_without_a_scope_go_to_nobody);
     add_long_test(jwt, a_long_scope_is_known_by_its_digest_everywhere);

@@ -109,7 +109,7 @@ static void client_connect(void *arg) {
     }
     struct buffer head = {0};
     if (subscribers_have_outage(gateway->core.subscribers)) {
-        subscribers_append_refusal(gateway->core.subscribers, &head, story->last < 0);
+        subscribers_append_refusal(gateway->core.subscribers, &head, story->last < 0, false);
         story_receive(story, head.bytes, head.length);
         buffer_free(&head);
         sim_after(sim_between(20, 300), client_connect, client);
