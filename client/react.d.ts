@@ -9,7 +9,7 @@ import type { RefetchReason, Rows } from "./rows.js";
 export function useRowbell(
   url: StreamUrl | null | undefined,
   options?: Options,
-): { readonly state: State; readonly error?: RowbellError; readonly behindSeconds: number };
+): { readonly state: State; readonly error?: RowbellError; readonly behindSeconds: number; readonly isLive: boolean };
 
 /**
  * Watches a row while the component is mounted and `subject` is not null. `refetch` can change on every render. If it

@@ -3,7 +3,7 @@
 import { useEffect, useRef, useState } from "react";
 import { connect, refresher } from "./rowbell.js";
 
-const CONNECTING = { state: "connecting", behindSeconds: 0 };
+const CONNECTING = { state: "connecting", behindSeconds: 0, isLive: true };
 
 export function useRowbell(url, options = {}) {
   const [status, setStatus] = useState(CONNECTING);
@@ -22,12 +22,16 @@ export function useRowbell(url, options = {}) {
     if (!url) return;
     const observers = {
       onState(state) {
-        setStatus(({ behindSeconds }) => ({ state, behindSeconds }));
+        setStatus(({ behindSeconds, isLive }) => ({ state, behindSeconds, isLive }));
         latest.current.options.onState?.(state);
       },
       onError(error) {
         setStatus((before) => ({ ...before, state: "unauthorized", error }));
         latest.current.options.onError?.(error);
+      },
+      onLive(isLive) {
+        setStatus((before) => ({ ...before, isLive }));
+        latest.current.options.onLive?.(isLive);
       },
       onBehind(behindSeconds) {
         setStatus((before) => ({ ...before, behindSeconds }));

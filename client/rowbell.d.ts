@@ -16,8 +16,9 @@ export interface Change {
   readonly op: "create" | "update" | "delete";
 }
 
-/** The gateway's reasons, and two of this library: `position_unknown` (the connection ended before it said where it
- *  began) and `tab_missed` (this tab slept while another one received, or has joined it with another `lastEventId`). */
+/** The gateway's reasons, and three of this library: `position_unknown` (the connection ended before it said where it
+ *  began), `tab_missed` (this tab slept while another one received, or has joined it with another `lastEventId`) and
+ *  `access_changed` (the user has other scopes than at the last connection). */
 export type ResetReason =
   | "history_expired"
   | "id_unreadable"
@@ -27,6 +28,7 @@ export type ResetReason =
   | "stream_damaged"
   | "position_unknown"
   | "tab_missed"
+  | "access_changed"
   | (string & {});
 
 export interface Options {
@@ -59,6 +61,11 @@ export interface Options {
    * with 0 when it has caught up. Meanwhile the page may be stale. The changes still arrive, and `state` stays "open".
    */
   onBehind?(seconds: number): void;
+  /**
+   * Called with false when the page may be out of date: there has been no stream for 6 s, access is refused, or the
+   * stream is behind. Called with true when that is over.
+   */
+  onLive?(isLive: boolean): void;
   /** Called for every message, heartbeats included. */
   onPosition?(lastEventId: string): void;
   /** Sends cookies to another origin. Another port is another origin. */
@@ -78,7 +85,7 @@ export interface Options {
   silenceMs?: number;
 }
 
-/** "unauthorized" lasts until a connection opens. Outages are "connecting". */
+/** "open" begins with a connection's first event. "unauthorized" lasts until then. Outages are "connecting". */
 export type State = "connecting" | "open" | "unauthorized";
 
 export interface RowbellError extends Error {
@@ -97,6 +104,8 @@ export interface Connection {
   readonly lastEventId: string;
   /** How far the stream is behind the database, as the gateway has last said. 0 unless that is over 30 s. */
   readonly behindSeconds: number;
+  /** The last argument of `onLive`; true before the first. */
+  readonly isLive: boolean;
   close(): void;
 }
 
@@ -108,7 +117,8 @@ export function connect(url: StreamUrl, options?: Options, host?: typeof globalT
 
 /**
  * Returns a function to call whenever data may have changed. `load` fetches and shows the data, and returns a promise.
- * One load runs at a time. If calls come meanwhile, one more load follows, with the arguments of the last call.
+ * One load runs at a time, and loads begin at least 200 ms apart. If calls come meanwhile, one more load follows, with
+ * the arguments of the last call.
  *
  * If `load` fails, the error goes to `reportError`. The load is repeated at the next call, or after a delay that grows
  * to 30 s. A load is never cancelled, so give its request a timeout.

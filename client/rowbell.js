@@ -1,28 +1,43 @@
 // rowbell.js: follows a Rowbell stream (GET /events, docs/browsers/stream.md) and says which queries to fetch again.
 //
-//  EventSource --> this tab, if it leads --> BroadcastChannel --> the other tabs
-//                          \-> changes wait 250 ms, one call of invalidate() for all of them
+//  EventSource --> the tab that leads --> BroadcastChannel --> the tabs that follow
 //
-// The tab that holds a Web Lock is the leader. It owns the connection and forwards each event to the other tabs, with
-// the positions before and after it. A tab that is not at the earlier position has missed an event and resets. When the
-// leader closes, the next tab gets the lock and resumes from its own position. A frozen tab keeps its lock, so the other
-// tabs query a silent leader and replace it if it does not answer.
+// Each tab has one role, and only become() changes it:
+//
+//           loaded,            its filter                it gets the lock, or takes it
+//           shown again        is listed                 from a silent or refused leader
+//   ASLEEP ----------> JOINING ---------> FOLLOWING ------------------------------------> LEADING
+//     ^                                       ^        refused, or the lock was taken        |
+//     |                                       +----------------------------------------------+
+//     +-- left, cached or frozen, from any role           close() leads from any role to CLOSED
+//
+// A tab that is asleep holds no connection, lock or channel. A tab that does not share goes from JOINING to LEADING.
+//
+// The leader holds a Web Lock and the connection. Each of its messages has the whole state of the stream, and the
+// position before it. Every tab, the leader too, learns of the stream only in receive(). A tab that is not at the earlier
+// position has missed an event and resets. The next leader goes on from the last message.
 //
 // The connection's filter is the union of what the tabs want. Each tab holds a second lock whose name lists that, so any
-// leader finds all living tabs with locks.query(), frozen ones included. If a new tab wants more, the leader reconnects
-// from its position, so the others miss nothing. Each message says what its position covers. A tab ignores the messages
-// that do not cover it, and drops the changes that only other tabs want.
+// leader finds them with locks.query(). Each message says what its position covers. A tab ignores the messages that do
+// not cover it, and drops the changes that only other tabs want.
 //
-// EventSource reconnects only after status 200, and never detects a half-open connection. So this module stores the last
-// position and reopens connections that are closed or silent (the gateway sends pings with ?ping=1).
+// A new page may have new rights. So the leader reconnects for it, and the page accepts neither a position nor a refusal
+// from an attempt that began before it.
+//
+// EventSource gives up after an error status, never detects a half-open connection, and resumes by a header that proxies
+// drop. So this module closes it at its first error, and opens another one with the position in the URL.
+
+const ASLEEP = 0, JOINING = 1, FOLLOWING = 2, LEADING = 3, CLOSED = 4;
 
 const FLOOR_MS = 500; // the minimum delay between two attempts
 const BACKOFF_MS = 1000; // doubles with each attempt
 const BACKOFF_MAX_MS = 30000;
-const RETRY_MAX_MS = 35000; // a gateway without its database may ask for a delay of 30 s
-const ANSWER_MS = 3000; // a leader that does not answer in this time is frozen
+const OUTAGE_BACKOFF_MAX_MS = 4000; // two attempts within 10 s, so that a page finds the one of two gateways that is back
+const NOT_LIVE_MS = 6000; // longer than the usual pause when a credential is renewed
+const ANSWER_MS = 3000; // a leader that does not answer in this time has stopped
+const LOADS_APART_MS = 200;
 const KEYS_MAX = 100; // more changed rows than this invalidate the whole table
-const CLOSED = 2; // EventSource.CLOSED
+const SOURCE_CLOSED = 2; // EventSource.CLOSED
 const FILTER_MAX = 64; // the gateway's limit for tables and subjects
 const FILTER_BYTES_MAX = 2048; // proxies refuse long URLs, and a ticket needs room too
 const EVERYTHING = "*"; // an entry of a filter; the others are "table=posts" and "subject=posts/p1"
@@ -100,11 +115,22 @@ function sharingOf(url, { tables = [], subjects = [], share }, isRows) {
 }
 
 /** @param {typeof globalThis} host @param {number} tries */
-const backoffMs = (host, tries) => FLOOR_MS + host.Math.random() * Math.min(BACKOFF_MAX_MS, BACKOFF_MS * 2 ** tries);
+const backoffMs = (host, tries, mostMs = BACKOFF_MAX_MS) =>
+  FLOOR_MS + host.Math.random() * Math.min(mostMs, BACKOFF_MS * 2 ** tries);
+
+/**
+ * Returns what is left of `ms` since the time `began`. If the clock was set back, nothing is.
+ * @param {typeof globalThis} host @param {number} began @param {number} ms
+ */
+function leftOf(host, began, ms) {
+  const age = host.Date.now() - began;
+  return age < 0 ? 0 : Math.max(ms - age, 0);
+}
 
 /**
  * Runs one load at a time, and one more after it if a call came meanwhile. Parallel loads could answer out of order,
- * and if each call cancelled the load before it, a busy table would let none finish.
+ * and if each call cancelled the load before it, a busy table would let none finish. Loads begin 200 ms apart, so that a
+ * quick API is not asked for each commit.
  * @template {unknown[]} Args
  * @param {(...args: Args) => unknown} load
  * @returns {(...args: Args) => void}
@@ -113,19 +139,23 @@ export function refresher(load, host = globalThis) {
   let wanted; // the arguments of the latest call that no load has begun for
   let loading = false;
   let failures = 0;
-  let retryTimer;
+  let loadedAt = -Infinity; // when the last load began
+  let timer;
 
   const refresh = async (...args) => {
     wanted = args;
     if (loading) return;
-    host.clearTimeout(retryTimer);
+    host.clearTimeout(timer);
+    const waitMs = leftOf(host, loadedAt, LOADS_APART_MS);
+    if (waitMs) return (timer = host.setTimeout(() => refresh(...args), waitMs));
+    loadedAt = host.Date.now();
     wanted = undefined;
     loading = true;
     try {
       await load(...args);
       failures = 0;
     } catch (error) {
-      retryTimer = host.setTimeout(() => refresh(...args), backoffMs(host, failures++));
+      timer = host.setTimeout(() => refresh(...args), backoffMs(host, failures++));
       if (host.reportError) host.reportError(error);
       else console.error(error);
     }
@@ -140,7 +170,7 @@ export function refresher(load, host = globalThis) {
 export function connect(url, options = {}, host = globalThis.location && globalThis, isRows = false) {
   // On a server, do nothing. The state is the browser's first state, so that hydration matches.
   if (!host?.EventSource) {
-    return { ready: Promise.resolve(), state: "connecting", lastEventId: "", behindSeconds: 0, close() {} };
+    return { ready: Promise.resolve(), state: "connecting", lastEventId: "", behindSeconds: 0, isLive: true, close() {} };
   }
 
   // The base is fixed now, because a router may change the page's URL before a reconnect.
@@ -157,35 +187,46 @@ export function connect(url, options = {}, host = globalThis.location && globalT
   const { setTimeout, clearTimeout, Date, Math } = host;
   const locks = host.navigator?.locks;
   const { url: stream, group, merges, wanted: firstWanted } = sharingOf(url, options, isRows);
-  const name = "rowbell 2 " + JSON.stringify([withCredentials, ...group]); // 2 is the version of the messages
-  const channel = share && locks && host.BroadcastChannel ? new host.BroadcastChannel(name) : undefined;
+  const name = "rowbell 3 " + JSON.stringify([withCredentials, ...group]); // 3 is the version of the messages
+  const isShared = share && locks && host.BroadcastChannel;
 
+  // This tab.
+  let role = ASLEEP;
+  let since = 0; // when it began to need a new attempt; 0 once it has heard how that went
+  let wanted = firstWanted; // its filter
+  let listed = wanted; // what `wanted` will be when its lock is held
   let id = options.lastEventId ?? ""; // the last position, "" before the first
-  let told = ""; // the position that the other tabs know
-  let uncovered = false; // a connection ended before its position was known, so events may be missing
-  let wanted = firstWanted; // this tab's filter
-  let covered = new Set(wanted); // the stream brings all changes after `id` that match this filter
-  let requested = []; // what tabs have asked for since the last attempt began
+  let covered = new Set(wanted); // it has had all changes up to `id` that match this filter
+  let access; // the gateway's digest of the rights with which it got them
+  let state = "connecting";
+  let refusal; // in the state "unauthorized": a key of REFUSALS
   let behindSeconds = 0;
   let reportedSeconds = 0; // the last argument of onBehind
-  let state = "connecting";
-  let leading = false;
-  let term = 0; // when the newest known leader began
-  let closed = false;
-  let source;
-  let attempt = 0; // results of earlier attempts are ignored
-  let tries = 0;
-  let attemptedAt;
-  let retryTimer, widenTimer, watchTimer, flushTimer, resetTimer;
-  let heardAt = Date.now();
-  let patienceMs = silenceMs; // how long nothing may be heard
-  let asked = false;
+  let isLive = true;
+  let watchTimer, flushTimer, resetTimer, liveTimer;
+
+  // The other tabs. `latest` is the leader's last message. In it, `term` is when that leader began, and `triedAt` is
+  // when its last attempt began that has had an answer.
+  let latest = { id, covered, state, behindSeconds, term: 0 };
+  let channel;
+  let heardAt = 0;
+  let asked = false; // an answer of the leader is due
   let candidacy; // the AbortController of our request for the lock
   let release; // gives the lock back
   let leave; // gives back the lock that lists `wanted`
+
+  // The connection, while this tab leads.
+  let address = stream; // a URL is that of the newest tab, whose ticket is the newest
+  let filter = covered; // of the last attempt
+  let requested = []; // what tabs have asked for since that attempt began
+  let neededAt = 0; // the greatest `since` that tabs have told
+  let attemptedAt = 0;
+  let attempt = 0; // results of earlier attempts are ignored
+  let tries = 0;
+  let uncovered = false; // a connection ended before its position was known, so events may be missing
+  let source, retryTimer, widenTimer;
   let probe; // the AbortController of the request that diagnoses a failed connection
-  let refusal; // in the state "unauthorized": a key of REFUSALS
-  let hint = ""; // ends the message of that refusal
+
   let becomeReady, failReady;
   const ready = new Promise((...settle) => ([becomeReady, failReady] = settle));
   ready.catch(() => {}); // the application does not have to await it
@@ -216,19 +257,31 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     [EVERYTHING, `table=${table}`, `subject=${table}/${key}`].some((entry) => wanted.includes(entry)) ||
     (!key && wanted.map(tableEntryOf).includes(`table=${table}`));
 
+  const setLive = (now) => {
+    if (now !== isLive) options.onLive?.((isLive = now));
+  };
+
+  // A short pause is no reason to warn a user.
+  const judgeLive = () => {
+    if (role === CLOSED) return;
+    if (state === "connecting") return (liveTimer ??= setTimeout(() => setLive(false), NOT_LIVE_MS));
+    liveTimer = void clearTimeout(liveTimer);
+    setLive(state === "open" && !behindSeconds);
+  };
+
   // The application's callbacks run last, so an exception in one loses no event.
   const handle = (type, data) => {
-    if (closed) return;
+    if (role === CLOSED) return;
     const isChange = type === "change" && (!merges || wants(data));
     if (isChange) {
       if (!pending.size) flushTimer = setTimeout(flush, coalesceMs);
       pending.set(data.table, (pending.get(data.table) ?? new Set()).add(data.key));
     } else if (type === "reset") {
-      // A reset often reaches all clients at once, so their refetches are spread out.
+      // A gateway's reset often reaches all clients at once, so their refetches are spread out.
       resetTimer ??= setTimeout(() => {
         resetTimer = undefined;
         options.invalidateAll?.(data.reason);
-      }, Math.random() * spreadMs);
+      }, data.reason === "tab_missed" ? 0 : Math.random() * spreadMs);
     }
     if (id && becomeReady) {
       becomeReady();
@@ -237,54 +290,95 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     }
     if (isChange) options.onChange?.(data, id);
     if (type === "reset") options.onReset?.(data.reason, id);
-    if (behindSeconds !== reportedSeconds && !closed) {
+    if (behindSeconds !== reportedSeconds && role !== CLOSED) {
       reportedSeconds = behindSeconds;
       options.onBehind?.(behindSeconds);
     }
     options.onPosition?.(id);
   };
 
-  const post = (type, data) => {
-    if (!closed) channel?.postMessage({ type, data, term, state, refusal, hint, behindSeconds, covered, before: told, id });
-    told = id;
-  };
-
-  const setState = (now, reason, cause) => {
+  const setState = (message, cause) => {
     const before = state;
-    if (now === before && reason === refusal) return;
-    state = now;
-    refusal = reason;
-    if (leading) post("state");
-    const text = "rowbell: " + REFUSALS[reason] + (reason === "unauthenticated" ? hint : "");
+    const reason = message.refusal !== refusal && message.refusal;
+    ({ state, refusal } = message);
+    const text = "rowbell: " + REFUSALS[reason] + (reason === "unauthenticated" ? message.hint : "");
     const error = reason && Object.assign(new Error(text, { cause }), { reason });
     if (error) failReady(error);
-    if (now !== before) options.onState?.(now);
+    if (state !== before) options.onState?.(state);
     if (error) options.onError?.(error);
+    judgeLive();
   };
 
-  const heard = () => {
-    heardAt = Date.now();
-    patienceMs = silenceMs;
-    asked = false;
+  const receive = (message, cause) => {
+    latest = message.id ? message : { ...message, id, covered };
+    const isEarly = message.triedAt < since && (message.refusal || !id);
+    const lacking = wanted.filter((entry) => !covers(message.covered, entry));
+    // The leader may not have heard the first time.
+    if ((isEarly || lacking.length) && message.type === "ping" && role !== LEADING) ask();
+    if (isEarly) return;
+    if (message.refusal) {
+      if (since && role !== LEADING) return campaign(true); // this tab's own credential may be valid
+      since = 0;
+    }
+    // The position must hold for all that it held for. A row that rows.js has just added can wait.
+    if (lacking.some((entry) => covers(covered, entry))) return message.state === "open" || setState(message, cause);
+    const type = id || !message.before ? message.type : "state"; // the replay for other tabs does not concern a new one
+    let missed;
+    if (message.id) {
+      if (id && message.before !== id) missed = "tab_missed";
+      // The position may have passed changes that only the new rights show.
+      else if (access && message.access && message.access !== access) missed = "access_changed";
+      ({ id, covered } = message);
+      access = message.access ?? access;
+    }
+    since = 0;
+    behindSeconds = message.behindSeconds;
+    try {
+      if (missed && type !== "reset") handle("reset", { reason: missed });
+      setState(message, cause);
+    } finally {
+      handle(type, message.data);
+    }
+  };
+
+  // Tells all tabs how the stream's state has changed, and which event has changed it.
+  const publish = (changes, type, data, cause) => {
+    if (role !== LEADING) return; // a callback has closed the connection
+    const message = { ...latest, ...changes, before: latest.id, type, data };
+    channel?.postMessage(message);
+    receive(message, cause);
   };
 
   // ---- the connection ----
+
+  const heard = () => {
+    heardAt = Date.now();
+    asked = false;
+  };
 
   const disconnect = () => {
     attempt++;
     probe?.abort();
     clearTimeout(widenTimer);
-    clearTimeout(retryTimer);
-    retryTimer = undefined;
+    retryTimer = void clearTimeout(retryTimer);
     source?.close();
     source = undefined;
   };
 
-  const reopen = () => {
+  const interrupted = () => ({ state: latest.refusal ? "unauthorized" : "connecting" });
+
+  const refused = (reason, hint, cause) =>
+    publish({ state: "unauthorized", refusal: reason, hint, triedAt: attemptedAt }, "state", undefined, cause);
+
+  // After a refusal, the next tab tries, because its credential may be valid.
+  const retry = () => (latest.refusal && channel ? become(FOLLOWING) : open());
+
+  const reopen = (delayMs) => {
+    const isDenied = ["unauthenticated", "forbidden"].includes(latest.refusal);
     disconnect();
-    uncovered ||= !id;
-    retryTimer = setTimeout(open, backoffMs(host, tries++));
-    if (!refusal) setState("connecting");
+    uncovered ||= !latest.id;
+    retryTimer = setTimeout(retry, delayMs ?? backoffMs(host, tries++, isDenied ? BACKOFF_MAX_MS : OUTAGE_BACKOFF_MAX_MS));
+    publish(interrupted());
   };
 
   // EventSource hides the status, so a HEAD request asks for it. Outages are not reported.
@@ -296,125 +390,128 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     let reason = { 401: "unauthenticated", 403: "forbidden" }[response?.status];
     const isForeign = target.origin !== host.location?.origin;
     // If the stream has worked before, a response without CORS headers is more likely a proxy's error page.
-    if (!response && !id && isForeign && (await head("no-cors"))) reason = "cors";
-    hint = isForeign && !withCredentials && !target.searchParams.has("ticket") ? COOKIE_HINT : "";
-    if (reason && !signal.aborted) setState("unauthorized", reason);
+    if (!response && !latest.id && isForeign && (await head("no-cors"))) reason = "cors";
+    const hint = isForeign && !withCredentials && !target.searchParams.has("ticket") ? COOKIE_HINT : "";
+    if (reason && !signal.aborted) refused(reason, hint);
   };
 
-  const tell = (type, data) => {
-    post(type, data);
-    handle(type, data);
-  };
-
-  const listen = (address) => {
-    const target = new URL(address, base);
-    for (const pair of merges ? parametersCovering(covered) : parametersOf(wanted)) target.searchParams.append(...pair);
-    target.searchParams.set("ping", "1");
-    if (id) target.searchParams.set("last_event_id", id);
+  // A filter that has grown may match more since the position than a gateway replays. That reset would hit tabs that have
+  // missed nothing. So the leader then makes a detour: it catches up with the former filter, and widens it from there.
+  const listen = (url, mayDetour, isDetour) => {
+    const target = new URL(url, base);
+    for (const pair of merges ? parametersCovering(filter) : parametersOf(wanted)) target.searchParams.append(...pair);
+    for (const flag of ["ping", "control"]) target.searchParams.set(flag, "1");
+    if (latest.id) target.searchParams.set("last_event_id", latest.id);
     const mine = (source = new host.EventSource(target.href, { withCredentials }));
-    let opened = false;
-    let admitted = false; // opened at least once
+    let retryMs; // set once the gateway has said that it ends this connection
 
-    mine.onopen = () => {
-      if (mine !== source) return;
-      heard();
-      opened = admitted = true;
-      tries = 0;
-      setState("open");
-      post("state");
-    };
     mine.onerror = () => {
       if (mine !== source) return;
+      const isRejected = mine.readyState === SOURCE_CLOSED;
       heard();
-      // The browser may reconnect once, after the gateway's retry delay. Left alone, it would then retry the same URL
-      // forever without a backoff.
-      const rejected = mine.readyState === CLOSED;
-      if (!opened || rejected) {
-        reopen();
-        // A ticket that worked and then expired is normal: the next attempt gets a new one.
-        if (rejected && !admitted && !closed) diagnose(target);
-        return;
-      }
-      opened = false;
-      if (patienceMs < RETRY_MAX_MS) patienceMs = RETRY_MAX_MS;
-      uncovered ||= !id;
-      setState("connecting");
+      reopen(retryMs);
+      if (isRejected && role === LEADING) diagnose(target);
     };
-    for (const type of ["ping", "change", "reset"]) {
-      mine.addEventListener(type, (event) => {
-        if (mine !== source) return;
-        heard();
-        id = event.lastEventId || id; // "" until this EventSource itself has had one
-        const missed = uncovered && id;
-        uncovered &&= !id;
-        const data = JSON.parse(event.data);
-        if (type === "ping") behindSeconds = data.behind_seconds ?? 0;
-        if (missed && type !== "reset") tell("reset", { reason: "position_unknown" });
-        tell(type, data);
-      });
-    }
+    // Only an event shows that the stream works. A proxy without a gateway answers 200 too.
+    const onEvent = ({ type, data: text, lastEventId }) => {
+      if (mine !== source) return;
+      heard();
+      const data = JSON.parse(text);
+      if (data.retry_ms >= 0) return (retryMs = Math.max(data.retry_ms, FLOOR_MS));
+      if (mayDetour && data.reason === "replay_limit") return dial(latest.covered, false, true);
+      mayDetour = false;
+      const changes = { id: lastEventId || latest.id, covered: filter, triedAt: attemptedAt };
+      if (!retryMs) Object.assign(changes, { state: "open", refusal: undefined });
+      if (type === "ping") Object.assign(changes, { behindSeconds: data.behind_seconds ?? 0, access: data.access ?? latest.access });
+      tries = 0;
+      const missed = uncovered && changes.id && type !== "reset";
+      uncovered &&= !changes.id;
+      if (missed) publish(changes, "reset", { reason: "position_unknown" });
+      publish(changes, type, data);
+      if (isDetour && type !== "change" && mine === source) open(false);
+    };
+    for (const type of ["ping", "change", "reset"]) mine.addEventListener(type, onEvent);
   };
 
-  const dial = () => {
-    if (typeof stream === "string") return listen(stream);
+  const dial = (entries, ...detour) => {
+    disconnect();
+    attemptedAt = Math.max(Date.now(), neededAt);
+    filter = entries;
+    if (typeof address === "string") return listen(address, ...detour);
     const mine = attempt;
     Promise.resolve()
-      .then(() => (isRows ? stream(parametersOf(covered).map(([, subject]) => subject)) : stream()))
-      .then((address) => mine === attempt && listen(address))
+      .then(() => (isRows ? address(parametersOf(filter).map(([, subject]) => subject)) : address()))
+      .then((url) => mine === attempt && listen(url, ...detour))
       .catch((cause) => {
         if (mine !== attempt) return;
         reopen();
-        setState("unauthorized", "ticket", cause);
+        refused("ticket", "", cause);
       });
   };
 
-  const open = async () => {
+  const open = async (mayDetour = true) => {
     disconnect();
     heard();
-    attemptedAt = Date.now();
+    attemptedAt = Date.now(); // no other attempt begins while the locks are read
     requested = [];
     const mine = attempt;
     const others = channel && merges ? await wantedByTabs() : [];
     if (mine !== attempt) return;
-    covered = new Set([...wanted, ...others, ...requested]);
-    dial();
-    // The position cannot move between two connections, so it already holds for the new filter.
-    if (merges && id) announce();
+    const entries = new Set([...wanted, ...others, ...requested]);
+    const kept = new Set([...entries].filter((entry) => covers(latest.covered, entry)));
+    dial(entries, mayDetour && latest.id && kept.size && kept.size < entries.size);
+    // No tab may count on an entry that is being dropped. A new entry counts from the first event on.
+    if ([...latest.covered].some((entry) => !kept.has(entry))) publish({ covered: kept });
   };
 
   // ---- the other tabs ----
-
-  const announce = () => {
-    post("state");
-    setTimeout(handle); // not at once, because connect() may not have returned yet
-  };
 
   const wantedByTabs = async () => {
     const { held = [] } = await locks.query().catch(() => ({}));
     return held.flatMap((lock) => (lock.name.startsWith(name + "[") ? JSON.parse(lock.name.slice(name.length)) : []));
   };
 
-  // Reconnects if a tab wants more. What a tab no longer wants stays in the filter until then.
+  // Reconnects if a tab is new or wants more. What a tab no longer wants stays in the filter until then.
   const widen = () => {
     clearTimeout(widenTimer);
-    if (requested.every((entry) => covers(covered, entry))) return;
-    const age = Date.now() - attemptedAt;
-    if (age >= 0 && age < FLOOR_MS) widenTimer = setTimeout(widen, FLOOR_MS - age);
+    if (neededAt <= attemptedAt && requested.every((entry) => covers(filter, entry))) return;
+    const waitMs = leftOf(host, attemptedAt, FLOOR_MS);
+    if (waitMs) widenTimer = setTimeout(widen, waitMs);
     else open();
   };
 
-  const answer = (entries) => {
-    requested = [...new Set([...requested, ...entries])];
-    post("state");
-    widen();
+  const answer = (question) => {
+    requested = [...new Set([...requested, ...question.wanted])];
+    if (question.since > neededAt) {
+      neededAt = question.since;
+      address = question.url || address;
+    }
+    publish();
+    if (role === LEADING) widen();
   };
 
-  const lead = () => {
-    leading = true;
-    term = Date.now() > term ? Date.now() : term + 1;
-    told = id ||= told;
-    post("state"); // some tabs may be waiting for an answer
-    open();
+  // A tab without a position waits longer, because the others would miss events if it took over.
+  const expectAnswer = () => {
+    if (asked) return;
+    asked = true;
+    clearTimeout(watchTimer);
+    watchTimer = setTimeout(watch, id ? ANSWER_MS : 2 * ANSWER_MS);
+  };
+
+  const ask = () => {
+    const question = { type: "ask", wanted, since, url: !id && typeof stream === "string" && stream };
+    if (role === LEADING) answer(question);
+    if (role !== FOLLOWING) return;
+    channel.postMessage(question);
+    expectAnswer();
+  };
+
+  const hear = ({ data: message }) => {
+    if (message.type === "ask") return role === LEADING ? answer(message) : role === FOLLOWING && expectAnswer();
+    // A lower term is from a leader that was replaced and does not know it yet.
+    if (role !== FOLLOWING || message.term < latest.term) return;
+    heard();
+    receive(message);
   };
 
   const campaign = (steal) => {
@@ -422,116 +519,110 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     const mine = (candidacy = new AbortController());
     locks
       .request(name, steal ? { steal } : { signal: mine.signal }, () => {
-        if (closed || mine !== candidacy) return;
-        lead();
-        return new Promise((resolve) => (release = resolve));
+        if (mine !== candidacy) return;
+        const released = new Promise((resolve) => (release = resolve));
+        queueMicrotask(() => mine === candidacy && become(LEADING)); // an application's exception must not free the lock
+        return released;
       })
-      .catch((error) => {
-        if (closed || mine !== candidacy) return;
-        if (error.name !== "AbortError") return lead(); // locks are unavailable: connect without sharing
-        // Another tab took over, because this one was frozen.
-        leading = false;
-        disconnect();
-        heard();
-        campaign();
-        ask();
-      });
-  };
-
-  const hear = ({ data: message }) => {
-    if (message.type === "ask") return leading ? answer(message.wanted) : expectAnswer();
-    if (leading || message.term < term) return; // from a leader that was replaced and does not know it yet
-    heard();
-    ({ term, hint } = message);
-    const lacking = wanted.filter((entry) => !covers(message.covered, entry));
-    if (lacking.length && message.type === "ping") ask(); // the leader may not have heard the first time
-    // The position must hold for all that it held for. A row that rows.js has just added can wait.
-    if (lacking.some((entry) => covers(covered, entry))) {
-      told = message.id; // where to resume if this tab must lead before it has a position
-      return setState(message.state, message.refusal);
-    }
-    behindSeconds = message.behindSeconds;
-    if (message.id) {
-      const missed = id && message.before !== id;
-      ({ id, covered } = message);
-      if (missed && message.type !== "reset") handle("reset", { reason: "tab_missed" });
-    }
-    setState(message.state, message.refusal);
-    handle(message.type, message.data);
-  };
-
-  // A tab without a position waits longer, because the others would miss events if it took over.
-  const expectAnswer = () => {
-    if (asked) return;
-    asked = true;
-    patienceMs = 0;
-    clearTimeout(watchTimer);
-    watchTimer = setTimeout(watch, id ? ANSWER_MS : 2 * ANSWER_MS);
-  };
-
-  const ask = () => {
-    if (closed) return;
-    if (leading) return answer(wanted);
-    channel.postMessage({ type: "ask", wanted });
-    expectAnswer();
-  };
-
-  const enter = () => {
-    channel.onmessage = hear;
-    campaign();
+      // Another tab has taken the lock, or locks are forbidden here.
+      .catch((error) => mine === candidacy && become(error.name === "AbortError" ? FOLLOWING : LEADING));
   };
 
   // Entries count only when their lock is held, and the former lock goes only then. So no leader overlooks one.
-  const join = (entries) => {
+  const list = (entries) => {
+    listed = entries;
+    wanted = wanted.filter((entry) => entries.includes(entry));
+    if (role === ASLEEP || role === CLOSED) return;
     const leaveFormer = leave;
     const left = new Promise((resolve) => (leave = resolve));
     const mine = leave;
     const onListed = () => {
       leaveFormer?.();
-      if (closed || mine !== leave) return left;
+      if (mine !== leave) return left;
       wanted = entries;
-      if (channel && !channel.onmessage) enter();
-      ask();
+      if (role === JOINING) become(channel ? FOLLOWING : LEADING);
+      else ask();
       return left;
     };
-    wanted = wanted.filter((entry) => entries.includes(entry));
     if (channel && merges) locks.request(name + JSON.stringify(entries), { mode: "shared" }, onListed).catch(onListed);
     else onListed();
   };
 
+  // Replaces a connection or a leader that is silent.
   const watch = () => {
+    const waitMs = leftOf(host, heardAt, silenceMs);
     clearTimeout(watchTimer);
-    const age = Date.now() - heardAt;
-    const silent = age < 0 || age >= patienceMs; // below 0: the clock was set back
-    if (silent && leading && !retryTimer) {
-      heard();
-      reopen();
-    } else if (silent && !leading && asked) {
+    watchTimer = setTimeout(watch, waitMs || silenceMs);
+    if (asked) {
       heard();
       campaign(true);
-    } else if (silent && !leading) {
-      return ask();
+    } else if (!waitMs && role === FOLLOWING) {
+      ask();
+    } else if (!waitMs && !retryTimer) {
+      heard();
+      reopen();
     }
-    const leftMs = silent ? silenceMs : Math.min(silenceMs, patienceMs - age);
-    if (!closed) watchTimer = setTimeout(watch, leftMs);
   };
 
-  // After sleep, check for missed events and for a silent leader.
-  const wake = () => {
-    if (host.document.visibilityState !== "visible") return;
-    if (leading) watch();
-    else if (candidacy) ask();
+  const become = (next) => {
+    role = next;
+    disconnect();
+    heard();
+    clearTimeout(watchTimer);
+    if (role !== LEADING) {
+      candidacy = void candidacy?.abort();
+      release?.();
+    }
+    if (role === JOINING) {
+      since = Date.now();
+      if (isShared) (channel = new host.BroadcastChannel(name)).onmessage = hear;
+      judgeLive();
+      list(listed);
+    } else if (role === FOLLOWING) {
+      campaign();
+      ask();
+    } else if (role === LEADING) {
+      address = stream;
+      neededAt = since;
+      latest = { ...latest, ...interrupted(), term: Math.max(Date.now(), latest.term + 1), triedAt: 0 };
+      watch();
+      open();
+      if (channel) publish(); // some tabs may be waiting for an answer
+    } else {
+      leave = void leave?.();
+      channel = void channel?.close();
+      liveTimer = void clearTimeout(liveTimer);
+    }
   };
 
-  const onWake = (change) => {
-    for (const event of ["visibilitychange", "resume"]) host.document?.[change](event, wake);
+  // ---- the page's life cycle ----
+
+  const sleep = () => {
+    if (role === ASLEEP) return;
+    become(ASLEEP);
+    if (state === "open") options.onState?.((state = "connecting"));
+  };
+
+  // A user who comes back does not wait for a backoff, or for a leader that has stopped without an event.
+  const wake = ({ type }) => {
+    if (type === "visibilitychange" && host.document.visibilityState !== "visible") return;
+    if (role === ASLEEP) return become(JOINING);
+    if (type === "pageshow") return; // also follows the first load
+    if (state !== "open") since = Date.now();
+    if (role === LEADING) watch();
+    ask();
+  };
+
+  const observe = (method) => {
+    host[method]?.("pagehide", sleep);
+    host[method]?.("pageshow", wake);
+    host.document?.[method]("freeze", sleep);
+    for (const type of ["resume", "visibilitychange"]) host.document?.[method](type, wake);
   };
 
   if (id) setTimeout(handle); // a given position makes the stream ready
-  onWake("addEventListener");
-  watch();
-  if (channel) join(wanted);
-  else lead();
+  observe("addEventListener");
+  become(JOINING);
 
   return {
     ready,
@@ -544,19 +635,17 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     get behindSeconds() {
       return behindSeconds;
     },
+    get isLive() {
+      return isLive;
+    },
     ...(isRows && {
-      follow: (subjects) => join(entriesOf([], subjects)),
+      follow: (subjects) => list(entriesOf([], subjects)),
       covers: (subject) => id && wanted.includes("subject=" + subject) && covers(covered, "subject=" + subject),
     }),
     close() {
-      closed = true;
-      disconnect();
-      for (const timer of [watchTimer, flushTimer, resetTimer]) clearTimeout(timer);
-      onWake("removeEventListener");
-      candidacy?.abort();
-      release?.();
-      leave?.();
-      channel?.close();
+      become(CLOSED);
+      for (const timer of [flushTimer, resetTimer]) clearTimeout(timer);
+      observe("removeEventListener");
     },
   };
 }

@@ -4,7 +4,7 @@ export type RefetchReason = "subject_added" | "changed" | ResetReason;
 
 export type RowsOptions = Pick<
   Options,
-  "withCredentials" | "coalesceMs" | "spreadMs" | "silenceMs" | "onState" | "onError" | "onBehind"
+  "withCredentials" | "coalesceMs" | "spreadMs" | "silenceMs" | "onState" | "onError" | "onBehind" | "onLive"
 > & {
   /** Tabs of one origin with the same name, such as the user's id, share a connection. Default: false, no sharing. */
   share?: string | false;
@@ -14,7 +14,7 @@ export interface Rows {
   /**
    * Follows a row, such as `posts/${rowKey(id)}`, until the returned function is called. `refetch` is first called with
    * "subject_added", when the stream covers all later changes. Then it is called after changes and resets. Throws if
-   * the subject is invalid.
+   * the subject is invalid. If the page is not live, one more call with "subject_added" comes first.
    *
    * `refetch` runs in a refresher(): if it returns a promise, the next call waits for it. A failed call is repeated.
    */

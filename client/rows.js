@@ -27,8 +27,11 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
 
   const startWatchers = () => {
     for (const watcher of watchers) {
-      if (watcher.started || !connection?.covers(watcher.subject)) continue;
-      watcher.started = true;
+      if (watcher.started || !connection) continue;
+      watcher.started = connection.covers(watcher.subject);
+      // Without a stream, the row is fetched once meanwhile, so that the page is not empty.
+      if (!watcher.started && (watcher.isFetched || connection.isLive)) continue;
+      watcher.isFetched = true;
       notify(watcher, "subject_added", 0);
     }
   };
@@ -45,18 +48,24 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
     for (const watcher of watchers) if (watcher.started) notify(watcher, reason, delayMs);
   };
 
+  const onLive = (isLive) => {
+    startWatchers();
+    options.onLive?.(isLive);
+  };
+
   const disconnect = () => {
-    const wasBehind = connection?.behindSeconds;
+    const { behindSeconds, isLive = true } = connection ?? {};
     connection?.close();
     connection = undefined;
-    if (wasBehind) options.onBehind?.(0);
+    if (behindSeconds) options.onBehind?.(0);
+    if (!isLive) options.onLive?.(true);
   };
 
   const update = () => {
     updateTimer = undefined;
     const subjects = [...new Set([...watchers].map((watcher) => watcher.subject))];
     if (!subjects.length) return disconnect(); // an empty filter would select everything
-    const own = { tables: [], subjects, share: options.share ?? false, onPosition: startWatchers, onChange, onReset };
+    const own = { tables: [], subjects, share: options.share ?? false, onPosition: startWatchers, onChange, onReset, onLive };
     if (connection) connection.follow(subjects);
     else connection = connect(url, { ...options, ...own }, host, true);
     startWatchers();
@@ -73,7 +82,7 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
         throw new TypeError(`rowbell: ${JSON.stringify(subject)} is not table/key; make the key with rowKey()`);
       }
       const refresh = refresher((reason) => watchers.has(watcher) && refetch(reason), host);
-      const watcher = { subject, refresh, started: false, delayMs: Infinity };
+      const watcher = { subject, refresh, started: false, isFetched: false, delayMs: Infinity };
       watchers.add(watcher);
       updateTimer ??= setTimeout(update);
       return () => remove(watcher);

@@ -26,7 +26,20 @@ function invalidatorFor(queryClient) {
     if (idle.size) queryClient.invalidateQueries({ predicate: (query) => idle.has(query) });
   };
 
-  queryClient.getQueryCache().subscribe(({ query }) => {
+  // Data from a server may enter the cache after the change that outdates it, as when a router has prefetched it.
+  const cache = queryClient.getQueryCache();
+  const newest = new WeakMap(cache.findAll().map((query) => [query, query.state.dataUpdatedAt]));
+  const isHydrated = ({ type, action, query }) => {
+    const before = newest.get(query) ?? 0;
+    newest.set(query, query.state.dataUpdatedAt);
+    if (action?.type === "fetch") return !query.options.queryFn && !query.getObserversCount(); // a server's promise
+    // A cancelled fetch sets the state too, but to none that is newer.
+    return (type === "added" || action?.type === "setState") && query.state.dataUpdatedAt > before;
+  };
+
+  cache.subscribe((event) => {
+    const { query } = event;
+    if (isHydrated(event)) outdated.add(query);
     if (isIdle(query)) {
       // In a microtask, because the cache is still finishing the fetch.
       if (outdated.delete(query)) queueMicrotask(() => invalidate([query]));

@@ -42,7 +42,7 @@ test('a fresh connection asks for pings and takes its position from the first', 
     const { said, bell, tab } = follow(w.tab({ sharing: false }), { tables: ['posts', 'a&b'], withCredentials: true });
     assert.equal(bell.lastEventId, '');
     await w.pass(0);
-    assert.equal(tab.source.url.href, 'https://gateway.example/events?table=posts&table=a%26b&ping=1');
+    assert.equal(tab.source.url.href, 'https://gateway.example/events?table=posts&table=a%26b&ping=1&control=1');
     assert.deepEqual(tab.source.init, { withCredentials: true });
     assert.equal(bell.lastEventId, '100');
     assert.equal(bell.state, 'open');
@@ -55,7 +55,7 @@ test('a relative URL is of the page, a malformed one an error at once', async ()
     const w = world();
     follow(w.tab({ sharing: false }), {}, '/events?x=1');
     await w.pass(0);
-    assert.equal(w.sources[0].url.href, 'https://app.example/events?x=1&ping=1');
+    assert.equal(w.sources[0].url.href, 'https://app.example/events?x=1&ping=1&control=1');
     assert.throws(() => connect('http://[', {}, w.tab().host), TypeError);
     await w.pass(SILENCE_MS);
     assert.equal(w.sources.length, 1);
@@ -80,34 +80,45 @@ test('a closed EventSource is opened again with the last id, and nothing is a re
     assert.equal(bell.state, 'open');
 });
 
-test('an error that the browser handles by itself is left to the browser', async () => {
-    const w = world();
-    const { said, tab } = follow(w.tab({ sharing: false }));
-    await w.pass(0);
-    tab.source.fail(0);
-    await w.pass(30_000);
-    tab.source.opened();
-    await w.pass(1000);
-    assert.equal(w.sources.length, 1);
-    assert.deepEqual(said.states, ['open', 'connecting', 'open']);
-    assert.deepEqual(said.resets, []);
-});
-
-test('when the browser fails to reconnect, the client takes over with a fresh URL', async () => {
+test('a connection that ends is not left to the browser: the next has a fresh URL with the position', async () => {
     const w = world();
     let asked = 0;
     const { tab, said } = follow(w.tab({ sharing: false }), {}, () => `/events?n=${++asked}`);
     await w.pass(0);
+    tab.source.change('105');
     tab.source.fail(0);
-    tab.source.opened();
-    tab.source.fail(0);
-    await w.pass(3000);
-    assert.equal(w.sources.length, 1);
-    tab.source.fail(0);
-    await w.pass(1500);
-    assert.deepEqual([w.sources.length, w.sources[0].readyState, tab.source.query.n], [2, 2, '2']);
-    assert.equal(tab.source.query.last_event_id, '100');
+    assert.equal(tab.source.readyState, 2);
+    await w.pass(1000);
+    assert.deepEqual([w.sources.length, tab.source.query.n, tab.source.query.last_event_id], [2, '2', '105']);
+    assert.deepEqual(said.states, ['open', 'connecting', 'open']);
     assert.deepEqual(said.resets, []);
+});
+
+test('a page is not live after 6 s without an event, at a refusal, and while the stream is behind', async () => {
+    const w = world(), calls = [];
+    const tabs = [0, 1].map((number) => follow(w.tab(), { onLive: (isLive) => calls.push(`${number} ${isLive}`) }));
+    const callsAfter = (ms) => w.pass(ms).then(() => calls.splice(0).sort().join());
+    await w.pass(0);
+    w.open[0].send('ping', { retry_ms: 4500 });
+    w.open[0].fail(0);
+    assert.equal(await callsAfter(20_000), '', 'a renewal');
+
+    const { admit } = w;
+    w.admit = (source) => source.fail(0); // a proxy without a gateway answers 200
+    w.open[0].fail(0);
+    assert.equal(await callsAfter(5999), '');
+    assert.equal(await callsAfter(1), '0 false,1 false');
+    assert.equal(await callsAfter(100_000), '');
+    w.admit = admit;
+    assert.equal(await callsAfter(4500), '0 true,1 true');
+
+    w.open[0].send('ping', { behind_seconds: 40 });
+    assert.equal(await callsAfter(0), '0 false,1 false');
+    w.open[0].send('ping');
+    assert.equal(await callsAfter(0), '0 true,1 true');
+    failing(w, 401).open[0].fail(0);
+    assert.equal(await callsAfter(1000), '0 false,1 false');
+    assert.equal(tabs[1].bell.isLive, false);
 });
 
 // Field failure 11.
@@ -128,21 +139,22 @@ test('refused connections never cause more than 2 tries in 500 ms', async () => 
     }
 });
 
-test('the pause between tries is drawn from a range that doubles up to 30 s, and is reset after success', async () => {
-    const w = world();
-    const tab = w.tab({ sharing: false });
-    tab.random = 1;
-    w.accept = () => false;
-    follow(tab);
-    await w.pass(120_000);
-    const pauses = tab.sources.slice(1).map((source, i) => source.at - tab.sources[i].at);
-    assert.deepEqual(pauses.slice(0, 7), [1500, 2500, 4500, 8500, 16_500, 30_500, 30_500]);
-    w.accept = () => true;
-    await w.pass(31_000);
-    tab.source.fail(2);
-    const before = w.now;
-    await w.pass(1500);
-    assert.equal(tab.source.at, before + 1500);
+test('the range of the pause doubles up to 4 s in an outage and 30 s after a refusal, and is reset after success', async () => {
+    for (const [status, longest] of [[502, [4500, 4500, 4500, 4500]], [401, [8500, 16_500, 30_500, 30_500]]]) {
+        const w = failing(world(), status);
+        const tab = w.tab({ sharing: false });
+        tab.random = 1;
+        follow(tab);
+        await w.pass(120_000);
+        const pauses = tab.sources.slice(1).map((source, i) => source.at - tab.sources[i].at);
+        assert.deepEqual(pauses.slice(0, 7), [1500, 2500, 4500, ...longest]);
+        w.accept = () => true;
+        await w.pass(31_000);
+        tab.source.fail(2);
+        const before = w.now;
+        await w.pass(1500);
+        assert.equal(tab.source.at, before + 1500);
+    }
 });
 
 test('a silent connection is opened again; one that pings is not', async () => {
@@ -184,10 +196,11 @@ test("the watch does not cut the gateway's longest retry delay short", async () 
     const w = world();
     const { tab } = follow(w.tab({ sharing: false }), { silenceMs: 2000 });
     await w.pass(0);
+    tab.source.send('ping', { retry_ms: 30_000 });
     tab.source.fail(0);
-    await w.pass(30_000);
-    assert.deepEqual(tab.sources.map((source) => source.readyState), [0]);
-    await w.pass(6001); // the browser's own attempt hangs
+    await w.pass(29_999);
+    assert.equal(tab.sources.length, 1);
+    await w.pass(1);
     assert.equal(tab.sources.length, 2);
 });
 
@@ -219,19 +232,19 @@ test('a reopening without an id is a reset, once the position is known', async (
     assert.deepEqual(said.all, ['position_unknown']);
 });
 
-test("the browser's own reconnect without an id is a reset too, and the gateway's reset is not doubled", async () => {
+test("a connection that ends without an id is a reset too, and the gateway's reset is not doubled", async () => {
     const w = world({ position: null });
     const a = follow(w.tab({ sharing: false }));
     await w.pass(0);
     a.tab.source.fail(0);
-    a.tab.source.opened();
+    await w.pass(1000);
     a.tab.source.send('ping', {}, '7');
     assert.deepEqual(a.said.resets, ['position_unknown']);
 
     const b = follow(w.tab({ sharing: false }));
     await w.pass(0);
     b.tab.source.fail(0);
-    b.tab.source.opened();
+    await w.pass(1000);
     b.tab.source.send('reset', { reason: 'id_unreadable' }, '9');
     assert.deepEqual(b.said.resets, ['id_unreadable']);
 });
@@ -351,7 +364,7 @@ test('a URL from a function is requested again each time; its failure is a faile
     tab.source.fail(2);
     await w.pass(10_000);
     assert.equal(asked, 4);
-    assert.equal(tab.source.url.href, 'https://app.example/events?ticket=4&ping=1&last_event_id=100');
+    assert.equal(tab.source.url.href, 'https://app.example/events?ticket=4&ping=1&control=1&last_event_id=100');
     assert.equal(w.channels.size, 0); // not shared unless told under which name
 });
 
@@ -379,12 +392,12 @@ test('tabs share one connection, and each hears everything', async () => {
         assert.deepEqual([said.ready, bell.state, bell.lastEventId, said.resets.length], [1, 'open', '101', 0]);
     }
     const late = follow(w.tab());
-    await w.pass(0);
+    await w.pass(250); // the leader reconnects for it, 500 ms after its last attempt
     assert.deepEqual([late.said.ready, late.bell.state, late.bell.lastEventId], [1, 'open', '101']);
     tabs[0].tab.source.send('reset', { reason: 'replay_limit' }, '500');
     await w.pass(5000);
     for (const { said } of [...tabs, late]) assert.deepEqual(said.all, ['replay_limit']);
-    assert.equal(w.sources.length, 1);
+    assert.deepEqual([w.sources.length, w.open.length], [2, 1]);
 });
 
 test('tabs of another name, URL or use of cookies have a connection of their own', async () => {
@@ -562,7 +575,6 @@ test('G5 across tabs: for every tab, a change is heard or a reset covers it', as
             else if (what === 8) one.tab.deaf = !one.tab.deaf;
             else if (what === 9) one.tab.source?.readyState === 1 && !one.tab.frozen && one.tab.source.fail(random(2) * 2);
             else await w.pass(random(4) ? random(2000) : random(90_000));
-            for (const source of w.sources) if (source.readyState === 0 && source.onerror && source.cursor !== undefined && !source.tab.frozen) source.opened();
             w.position = String(newest);
             serve();
         }
@@ -572,7 +584,6 @@ test('G5 across tabs: for every tab, a change is heard or a reset covers it', as
         }
         for (let i = 0; i < 8; i++) {
             await w.pass(25_000);
-            for (const source of w.sources) if (source.readyState === 0 && source.cursor !== undefined && !source.tab.frozen) source.opened();
             serve();
             for (const source of w.open) if (!source.tab.frozen) source.send('ping');
         }
@@ -661,7 +672,6 @@ test('an outage or an expired ticket is not an error', async () => {
     const { said, tab } = follow(w.tab(), {}, () => '/events');
     await w.pass(0);
     tab.source.fail(0);
-    tab.source.fail(2);
     await w.pass(10_000);
     assert.deepEqual([said.errors, said.states], [[], ['open', 'connecting', 'open']]);
 });

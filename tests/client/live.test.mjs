@@ -106,6 +106,35 @@ for (const [version, tanstack] of [[4, tanstack4], [5, tanstack5]]) {
     }
     assert.equal(story.requestCount, 2);
   });
+
+  test(`TanStack Query ${version}: data that is hydrated after its change is fetched again, once`, async t => {
+    for (const kind of ['a new query', 'a known query', ...version > 4 ? ['a promise'] : []]) await t.test(kind, async t => {
+      const story = Object.assign(new Story(1), { isStreamUp: true });
+      t.after(story.replaceGlobals());
+      const client = clientOf(tanstack), server = clientOf(tanstack), query = { queryKey, queryFn: () => story.read() };
+      const answer = async () => (story.requests[0]?.answer(), story.world.pass(1000));
+      if (kind === 'a known query') client.setQueryData(queryKey, 0);
+      connectQueryClient(client, '/events', { keysByTable }, story.host);
+      await story.world.pass(1000);
+      server.prefetchQuery(query);
+      if (kind !== 'a promise') await answer();
+      const prefetched = tanstack.dehydrate(server, { shouldDehydrateQuery: () => true });
+      story.write();
+      story.world.open[0].change('2');
+      await story.world.pass(1000);
+
+      tanstack.hydrate(client, prefetched);
+      new tanstack.QueryObserver(client, query).subscribe(() => {});
+      for (let i = 0; i < 4; i++) await answer();
+      assert.deepEqual([client.getQueryData(queryKey), story.requestCount], [2, 2]);
+
+      // An optimistic update cancels a fetch. No other may start.
+      client.refetchQueries();
+      await client.cancelQueries();
+      await story.world.pass(1000);
+      assert.equal(story.requestCount, 3);
+    });
+  });
 }
 
 test('the TanStack adapter accepts an object that has only invalidateQueries', () => {
@@ -114,6 +143,18 @@ test('the TanStack adapter accepts an object that has only invalidateQueries', (
   options.invalidate([['posts'], ['tags']]);
   options.invalidateAll();
   assert.deepEqual(calls, [['posts'], ['tags'], undefined]);
+});
+
+test('a refresher loads at once, then five times a second, and last for the last call', async () => {
+  const world = new World(), start = world.now, loads = [];
+  const refresh = refresher(call => loads.push(`${call} at ${world.now - start}`), world.tab().host);
+  for (let call = 0; call < 15; call++) {
+    refresh(call);
+    await world.pass(30);
+  }
+  await world.pass(1000);
+  refresh('late');
+  assert.deepEqual(loads, ['0 at 0', '6 at 200', '13 at 400', '14 at 600', 'late at 1450']);
 });
 
 test('a refresher reports a failed load, and repeats it after a growing delay or at the next call', async () => {

@@ -2,7 +2,7 @@
 
 short_scripts += [
   'client/client.test.mjs', 'client/eventsource.test.mjs', 'client/live.test.mjs', 'client/rows.test.mjs', 'client/tabs.test.mjs',
-  'client/browser/demo.test.mjs',
+  'client/life_cycle.test.mjs', 'client/browser/demo.test.mjs',
 ]
 
 test_scripts += {

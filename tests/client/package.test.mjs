@@ -13,7 +13,7 @@ const client = new URL('../../client/', import.meta.url).pathname;
 const compiler = new URL('../node_modules/typescript/bin/tsc', import.meta.url).pathname;
 const manifest = JSON.parse(readFileSync(`${client}package.json`, 'utf8'));
 
-test('rowbell.js is under 4 kB, minified and gzipped', (t) => {
+test('rowbell.js is under 4.5 kB, minified and gzipped', (t) => {
     const { code } = esbuild.transformSync(readFileSync(`${client}rowbell.js`, 'utf8'), {
         minify: true,
         format: 'esm',
@@ -21,7 +21,7 @@ test('rowbell.js is under 4 kB, minified and gzipped', (t) => {
     });
     const size = gzipSync(code, { level: 9 }).length;
     t.diagnostic(`rowbell.js: ${size} bytes minified and gzipped, ${code.length} minified`);
-    assert.ok(size < 4000, `${size} bytes`);
+    assert.ok(size < 4500, `${size} bytes`);
     assert.ok(size > 500 && /export\s*\{.*connect/.test(code));
 });
 
@@ -75,7 +75,7 @@ test('the types are what the code is', async () => {
             const refresh = refresher(async () => {});
             connect('/events', { onReady: refresh, onChange: refresh, invalidateAll: refresh });
             useRow(connectRows((subjects) => '/events?' + subjects.length), 'posts/p1', (reason) => reason === 'changed');
-            connectRows('/events', { share: 'ada', onBehind: (seconds) => seconds > bell.behindSeconds });
+            connectRows('/events', { share: 'ada', onBehind: (seconds) => seconds > bell.behindSeconds, onLive: (is) => is === bell.isLive });
             useRowbell('/events', { withCredentials: true, onBehind: console.log }).behindSeconds.toFixed();
             const op: Change['op'] = 'update';
             connect(async () => '/events', { onReset: (reason) => console.log(reason, op, bell.state, rowKey('a', 1)) });

@@ -47,7 +47,7 @@ test('an added row is reset when the stream covers it, and other rows lose nothi
     assert.deepEqual(await callsAfter(399), ['posts/p1 subject_added']);
     tab.source.change('101', 'p1');
     assert.deepEqual(await callsAfter(1), ['posts/p2 subject_added']);
-    assert.equal(tab.source.url.search, '?ticket=2&subject=posts%2Fp1&subject=posts%2Fp2&ping=1&last_event_id=101');
+    assert.equal(tab.source.url.search, '?ticket=2&subject=posts%2Fp1&subject=posts%2Fp2&ping=1&control=1&last_event_id=101');
     assert.deepEqual(await callsAfter(10_000), ['posts/p1 changed']);
     assert.equal(world.open.length, 1);
 });
@@ -71,7 +71,7 @@ test('too many or too long subjects are requested as tables', async () => {
         watch('posts/p1');
         for (let i = 0; i < count; i++) watch(`posts/${String(i).padStart(length, 'x')}`);
         await callsAfter(0);
-        assert.equal(tab.source.url.search, '?table=posts&ping=1');
+        assert.equal(tab.source.url.search, '?table=posts&ping=1&control=1');
         tab.source.change('101', 'p10');
         tab.source.change('102', 'p1');
         assert.deepEqual(await callsAfter(250), ['posts/p1 changed']);
@@ -83,4 +83,15 @@ test('an invalid subject throws', () => {
     for (const subject of [undefined, 'posts', 'posts/', '/p1', 'posts/a b', 'posts/%2f', 'posts/%41', 'posts/%']) {
         assert.throws(() => watch(subject), Error, subject);
     }
+});
+
+test('without a gateway, each row is fetched once, and again when the stream covers it', async () => {
+    const { world, watch, callsAfter } = page();
+    world.accept = () => false;
+    watch('posts/p1');
+    assert.deepEqual(await callsAfter(6000), ['posts/p1 subject_added']);
+    watch('posts/p2');
+    assert.deepEqual(await callsAfter(60_000), ['posts/p2 subject_added']);
+    world.accept = () => true;
+    assert.deepEqual(await callsAfter(5000), ['posts/p1 subject_added', 'posts/p2 subject_added']);
 });

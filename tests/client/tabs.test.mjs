@@ -168,6 +168,7 @@ test('each tab learns that the stream is behind, and that it has caught up', asy
   const [leader] = await followInTurn(world, 'posts/1');
   for (const seconds of [45, 45, 70]) world.open[0].send('ping', { behind_seconds: seconds });
   world.open[0].change('101', '2');
+  world.admit = source => source.send('ping', { behind_seconds: 70 });
   const [late] = await followInTurn(world, 'posts/2');
   const stop = connectRows('/events', { share: 'ada', onBehind: seconds => ofRows.push(seconds) }, world.tab().host).watch('posts/3', () => {});
   await world.pass(1000);

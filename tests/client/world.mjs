@@ -13,6 +13,11 @@ export class World {
     locks = new Map(); // name -> { holder, queue }
     sharedLocks = new Set(); // { tab, name }; the library never asks for one name in both modes
     accept = () => true; // may this connection be opened? else it is refused
+    // What a gateway sends first. A resumed stream keeps its position here, because the test plays the replay.
+    admit = (source) => {
+        if (source.query.last_event_id) source.send('ping');
+        else if (this.position) source.send('ping', {}, this.position);
+    };
     lockDelayMs = () => 0; // how long a query or a shared lock takes
     status; // the answer to HEAD requests; undefined: the server is unreachable
 
@@ -48,11 +53,21 @@ export class World {
     }
 }
 
+const eventTarget = (tab, types) => ({
+    addEventListener(type, run) {
+        assert.ok(types.includes(type), type);
+        tab.listeners.add({ type, run });
+    },
+    removeEventListener(type, run) {
+        assert.ok(tab.listeners.delete([...tab.listeners].find((listener) => listener.type === type && listener.run === run)));
+    },
+});
+
 class Tab {
     frozen = false;
     random = 0.5;
     closers = [];
-    listeners = new Map();
+    listeners = new Set();
 
     constructor(world, { sharing = true, visibilityState = 'visible' } = {}) {
         this.world = world;
@@ -62,17 +77,9 @@ class Tab {
             setTimeout: (run, ms) => world.later(tab, run, ms),
             clearTimeout: (number) => world.timers.delete(number),
             Date: { now: () => world.now },
-            Math: { random: () => tab.random, min: Math.min },
-            document: {
-                visibilityState,
-                addEventListener(type, run) {
-                    tab.listeners.set(type, run);
-                },
-                removeEventListener(type, run) {
-                    assert.equal(tab.listeners.get(type), run);
-                    tab.listeners.delete(type);
-                },
-            },
+            Math: { random: () => tab.random, min: Math.min, max: Math.max },
+            ...eventTarget(tab, ['pagehide', 'pageshow']),
+            document: { visibilityState, ...eventTarget(tab, ['freeze', 'resume', 'visibilitychange']) },
             EventSource: class extends Source {
                 constructor(url, init) {
                     super(tab, url, init);
@@ -106,13 +113,21 @@ class Tab {
         return this.sources.at(-1);
     }
 
-    freeze() {
+    fire(...types) {
+        for (const type of types) {
+            for (const listener of [...this.listeners]) if (listener.type === type) listener.run({ type });
+        }
+    }
+
+    // Without events, the tab's process has stopped. With them, the browser has announced it, and microtasks still run.
+    freeze(...events) {
+        this.fire(...events);
         this.frozen = true;
     }
 
-    thaw() {
+    thaw(...events) {
         this.frozen = false;
-        this.listeners.get('resume')?.();
+        this.fire(...events.length ? events : ['resume']);
     }
 
     // The tab is gone: its connection, its locks, its channels.
@@ -131,7 +146,6 @@ class Tab {
 class Source {
     readyState = 0;
     lastId = '';
-    onopen = null;
     onerror = null;
     listeners = new Map();
 
@@ -163,9 +177,7 @@ class Source {
 
     opened() {
         this.readyState = 1;
-        this.onopen({});
-        const { last_event_id } = this.query;
-        if (!last_event_id && !this.lastId && this.tab.world.position) this.send('ping', {}, this.tab.world.position);
+        this.tab.world.admit(this);
     }
 
     get query() {
@@ -183,7 +195,7 @@ class Source {
         this.send('change', { table, key, op }, id);
     }
 
-    // 0: the browser tries again by itself; 2: it has given up.
+    // 0: the connection has ended, or could not be made; 2: the answer was no stream.
     fail(readyState) {
         this.readyState = readyState;
         this.onerror({});

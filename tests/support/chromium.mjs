@@ -6,10 +6,11 @@ import { chromium } from 'playwright-core';
 // No wait ends sooner: on a slow machine everything takes its time.
 const HANG_MS = 60_000;
 
-export async function chromiumStart() {
+export async function chromiumStart(launchOptions) {
     const executablePath = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'].find(existsSync);
     assert.ok(executablePath, 'no Chromium: apt-get install chromium');
     const browser = await chromium.launch({
+        ...launchOptions,
         executablePath,
         timeout: HANG_MS,
         args: [

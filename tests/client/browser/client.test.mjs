@@ -90,7 +90,7 @@ test('two tabs have one connection; when its tab closes, the other goes on witho
     const context = await browser.newContext();
     const first = await tabOpen(context);
     const second = await tabOpen(context);
-    assert.equal(await metric('rowbell_stream_subscribers'), 1);
+    await until('the connection that the new tab has replaced ends', async () => (await metric('rowbell_stream_subscribers')) === 1);
     const key = await rowInsert();
     await expectNothingLost(first, [key]);
     await expectNothingLost(second, [key]);

@@ -39,7 +39,6 @@ const PAGES = {
   plain(story) {
     story.isStreamUp = true;
     window.EventSource = class extends story.host.EventSource {
-      onopen = () => {};
       constructor(url) {
         super(new URL(url, location.href));
       }

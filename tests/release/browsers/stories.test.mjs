@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
+import { applicationStart, playNavigation } from '../../client/browser/application.mjs';
 import { daemonStart, logMatch, programStart, psql, psqlWait } from '../../support/harness.mjs';
 import { fixtureStart, until } from '../../portal/fixture.mjs';
 import { freePort } from '../../support/port.mjs';
@@ -156,9 +157,9 @@ async function clientStory(browser, name) {
     gateway = daemonStart('gateway', '--listen', address, '--demo', '--retry', '1s');
     [, admin] = await logMatch(gateway, / admin=(\S+)\s/);
   }
-  async function connectionsOpened() {
+  async function connectionCount() {
     const metrics = await (await fetch(`http://${admin}/metrics`)).text();
-    const series = [...metrics.matchAll(/^rowbell_stream_opened_total\S* (\d+)$/gm)];
+    const series = [...metrics.matchAll(/^rowbell_stream_subscribers\S* (\d+)$/gm)];
     return series.reduce((sum, [, count]) => sum + Number(count), 0);
   }
   async function tabOpen() {
@@ -182,7 +183,7 @@ async function clientStory(browser, name) {
   await insert();
   await hearsEachOnce(first);
   await hearsEachOnce(second);
-  assert.equal(await connectionsOpened(), 1);
+  await until('one connection', async () => await connectionCount() === 1);
 
   await first.close();
   await insert();
@@ -198,6 +199,16 @@ async function clientStory(browser, name) {
   await second.close();
 }
 
+async function navigationStory(browser, name) {
+  const application = await applicationStart();
+  await playNavigation(application, async () => {
+    const tab = await browser.tabOpen();
+    await tab.goto(application.origin);
+    return tab;
+  }, name);
+}
+
 test('a customer adds an endpoint in the portal, and repairs a delivery', inEachEngine('portal', portalStory));
 test('an operator adds a webhook in the console, and retries a poisoned job', inEachEngine('console', consoleStory));
 test('tabs share a connection, and outlive a tab and a gateway (G5)', inEachEngine('client', clientStory));
+test('a page that is left gives up its stream and its lead, and catches up when it returns', inEachEngine('left', navigationStory));
