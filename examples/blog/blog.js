@@ -1,5 +1,5 @@
-// The blog's page: a section for each tenant, which fetches its posts through the blog's API and follows the stream to
-// know when to fetch again.
+// The blog's page: a section for each tenant. It loads and saves through the blog's API, and works without the stream.
+// The stream only says when to fetch again.
 import { connect, refresher } from "./rowbell.js";
 
 const HEARD_MOST = 8;
@@ -8,87 +8,161 @@ const tenants = new URLSearchParams(location.search).getAll("tenant");
 
 // dev/up puts the console's token into the fragment, which no server sees. The redirect of /console keeps it.
 if (location.hash.startsWith("#token=")) {
-  sessionStorage.setItem("console", location.hash);
+  localStorage.setItem("console", location.hash);
   history.replaceState(null, "", location.pathname + location.search);
 }
-document.getElementById("console").hash = sessionStorage.getItem("console") ?? "";
+document.getElementById("console").hash = localStorage.getItem("console") ?? "";
+
+const copyOf = (template) => document.getElementById(template).content.firstElementChild.cloneNode(true);
+const textElement = (tag, textContent) => Object.assign(document.createElement(tag), { textContent });
+
+// Returns the API's answer, or throws an error whose message is for the user.
+async function request(path, method = "GET", body) {
+  const options = { method, body: JSON.stringify(body), signal: AbortSignal.timeout(TIMEOUT_MS) };
+  const response = await fetch(path, options).catch((cause) => {
+    throw new Error("The blog does not answer.", { cause });
+  });
+  if (response.ok) return response.json();
+  const problems = { 400: "Write 1 to 200 characters.", 404: "The post has been deleted." };
+  throw Object.assign(new Error(problems[response.status] ?? `The blog answered ${response.status}.`), { status: response.status });
+}
+
+// Returns a function to call whenever the data may have changed. `alert` shows a failure until a later try works.
+const loader = (alert, load) =>
+  refresher(async () => {
+    try {
+      await load();
+      alert.textContent = "";
+    } catch (error) {
+      alert.textContent = `Not loaded. ${error.message} Trying again.`;
+      throw error; // so that the refresher repeats it
+    }
+  });
 
 function section(tenant) {
-  const root = document.getElementById("blog").content.cloneNode(true).firstElementChild;
+  const root = copyOf("blog");
   const part = (selector) => root.querySelector(selector);
-  const api = `/api/${tenant}/posts`;
-  const save = (path, method, title) => fetch(api + path, { method, body: JSON.stringify({ title }) });
+  const api = `/api/${tenant}`;
   root.dataset.tenant = tenant;
   part("h2").textContent = tenant;
   document.getElementById("blogs").append(root);
 
-  let shown = false; // what changes after that is highlighted
+  // ---- saving ----
 
-  // The row's key is the row's path.
-  const row = (post) => {
-    const key = encodeURIComponent(post.id);
-    const item = part(`[data-key="${CSS.escape(key)}"]`) ?? document.createElement("li");
-    if (!item.isConnected) {
-      item.dataset.key = key;
-      const title = document.createElement("input");
-      title.maxLength = 200;
-      title.setAttribute("aria-label", "Title");
-      title.addEventListener("change", () => {
-        title.defaultValue = title.value;
-        save(`/${key}`, "PUT", title.value);
-      });
-      const remove = document.createElement("button");
-      remove.textContent = "Delete";
-      remove.addEventListener("click", () => fetch(`${api}/${key}`, { method: "DELETE" }));
-      item.append(title, remove, document.getElementById("comments").content.cloneNode(true));
-      item.querySelector("form").addEventListener("submit", (event) => {
-        event.preventDefault();
-        fetch(`/api/${tenant}/comments/${key}`, { method: "POST", body: JSON.stringify({ body: event.target.elements.body.value }) });
-        event.target.reset();
-      });
+  // A failure leaves the user's text in its field. Without a stream, only the refresh shows the user's own change.
+  const save = async (button, failure, write) => {
+    const alert = button.form.querySelector(".problem");
+    if (button.ariaDisabled === "true") return;
+    button.ariaDisabled = "true"; // `disabled` would take the focus away
+    alert.textContent = "";
+    try {
+      await write();
+    } catch (error) {
+      alert.textContent = `${failure} ${error.message}`;
     }
-    item.querySelector(".comments").replaceChildren(...post.comments.map((textContent) => Object.assign(document.createElement("p"), { textContent })));
-    const title = item.querySelector("input");
-    const isBeingEdited = document.activeElement === title && title.value !== title.defaultValue;
-    if (title.value !== post.title && !isBeingEdited) {
-      title.value = title.defaultValue = post.title;
-      item.classList.remove("changed");
-      if (shown) requestAnimationFrame(() => item.classList.add("changed"));
-    }
-    return item;
+    button.ariaDisabled = "false";
+    refresh();
   };
 
-  const refresh = refresher(async () => {
-    const response = await fetch(api, { signal: AbortSignal.timeout(TIMEOUT_MS) });
-    if (!response.ok) throw new Error(`GET ${api}: ${response.status}`);
-    const posts = await response.json();
-    const focused = document.activeElement;
-    part(".posts").replaceChildren(...posts.map(row));
-    focused?.focus({ preventScroll: true });
-    shown = true;
+  // Only Enter or the button saves. A `change` event also fires when the user turns to another window.
+  const onSubmit = (form, write) =>
+    form.addEventListener("submit", (event) => {
+      event.preventDefault();
+      save(form.querySelector("button"), "Not saved.", () => write(form.querySelector("input")));
+    });
+
+  const addTo = (path) => async (input) => {
+    const text = input.value;
+    await request(api + path, "POST", { [input.name]: text });
+    if (input.value === text) input.value = "";
+  };
+
+  onSubmit(part(".add"), addTo("/posts"));
+
+  // ---- the list ----
+
+  let shown = false; // what changes after that is highlighted
+  const rows = new Map(); // by the post's id
+
+  const newRow = (id) => {
+    const key = encodeURIComponent(id), item = copyOf("post");
+    const edit = item.querySelector(".edit"), { title, confirm, discard } = edit.elements;
+    const { body } = item.querySelector(".comment").elements;
+    let stored = ""; // the title as the API last gave it
+    let isEdited = false;
+    const setEdited = (now) => (confirm.hidden = !(isEdited = now));
+    item.dataset.key = key;
+
+    title.addEventListener("input", () => setEdited(title.value !== stored));
+    onSubmit(edit, async () => {
+      ({ title: stored } = await request(`${api}/posts/${key}`, "PUT", { title: title.value }));
+      setEdited(title.value !== stored);
+    });
+    onSubmit(item.querySelector(".comment"), addTo(`/comments/${key}`));
+    discard.addEventListener("click", () => save(discard, "Not deleted.", async () => {
+      await request(`${api}/posts/${key}`, "DELETE").catch((error) => {
+        if (error.status !== 404) throw error;
+      });
+      setEdited(false);
+      body.value = "";
+    }));
+
+    return {
+      item,
+      hasDraft: () => isEdited || body.value !== "",
+      show(post) {
+        item.querySelector(".comments").replaceChildren(...post.comments.map((text) => textElement("p", text)));
+        stored = post.title;
+        if (isEdited || title.value === stored) return;
+        title.value = stored;
+        item.classList.remove("changed");
+        if (shown) requestAnimationFrame(() => item.classList.add("changed"));
+      },
+    };
+  };
+
+  // Rows stay where they are, because a field that leaves the document loses the focus.
+  const showPosts = (posts) => {
+    const ids = new Set(posts.map((post) => post.id));
+    for (const [id, { item, hasDraft }] of rows) {
+      item.querySelector(".deleted").hidden = ids.has(id);
+      if (ids.has(id) || hasDraft()) continue;
+      item.remove();
+      rows.delete(id);
+    }
+    let previous;
+    for (const post of posts) {
+      if (!rows.has(post.id)) rows.set(post.id, newRow(post.id));
+      const { item, show } = rows.get(post.id);
+      show(post);
+      if (!item.isConnected) part(".posts").insertBefore(item, previous ? previous.nextSibling : part(".posts").firstChild);
+      previous = item;
+    }
+    part(".posts").dataset.loaded = shown = true;
+  };
+
+  const loadPosts = loader(part(".list-problem"), async () => showPosts(await request(`${api}/posts`)));
+
+  const search = loader(part(".search-problem"), async () => {
+    const words = part(".search").value;
+    const titles = words ? await request(`${api}/search?${encodeURIComponent(words)}`) : [];
+    if (words && titles.length === 0) titles.push("No post has these words.");
+    part(".found").replaceChildren(...titles.map((title) => textElement("li", title)));
   });
+  part(".search").addEventListener("input", search);
+
+  const refresh = () => {
+    loadPosts();
+    search();
+  };
+  refresh(); // the page does not wait for the stream
+
+  // ---- the stream ----
 
   const hear = (text) => {
-    const item = document.createElement("li");
-    item.textContent = text;
-    part(".heard").prepend(item);
+    part(".heard").prepend(textElement("li", text));
     if (part(".heard").children.length > HEARD_MOST) part(".heard").lastElementChild.remove();
   };
-
-  const search = part(".search");
-  search.addEventListener("input", async () => {
-    const words = search.value;
-    const titles = await (await fetch(`/api/${tenant}/search?${encodeURIComponent(words)}`)).json();
-    if (words !== search.value) return;
-    if (words && titles.length === 0) titles.push("No post has these words.");
-    part(".found").replaceChildren(...titles.map((textContent) => Object.assign(document.createElement("li"), { textContent })));
-  });
-
-  part("form").addEventListener("submit", (event) => {
-    event.preventDefault();
-    save("", "POST", event.target.elements.title.value);
-    event.target.reset();
-  });
 
   // Only the tab that connects knows the gateway, so it tells the others through localStorage.
   const gatewayKey = `gateway of ${tenant}`;
@@ -103,38 +177,34 @@ function section(tenant) {
   // The URL is asked for at each connection: the next gateway, since the last one may be gone, and a new ticket.
   let gateway = Math.floor(Math.random() * 2);
   const streamUrl = async () => {
-    const urls = await (await fetch(`/api/${tenant}/stream`)).json();
+    const urls = await request(`${api}/stream`);
     gateway = (gateway + 1) % urls.length;
     const { host } = new URL(urls[gateway], location.href);
     localStorage.setItem(gatewayKey, JSON.stringify({ name: `gateway-${gateway + 1}`, host }));
+    showGateway(); // a tab gets no event for its own write
     return urls[gateway];
   };
 
   // `share` names who is listening, so that tabs of one tenant share a connection and tabs of two never do.
-  const bell = connect(streamUrl, {
+  connect(streamUrl, {
     share: tenant,
     tables: ["posts"],
-    keysByTable: { posts: [["posts"]] },
-    invalidate: refresh,
+    onReady: refresh,
+    onChange: ({ op, table, key }) => {
+      refresh();
+      hear(`${op} ${table}${key && "/"}${key}`);
+    },
     invalidateAll: refresh,
     spreadMs: 1000,
-    onReady: refresh,
-    onChange: ({ op, table, key }) => hear(`${op} ${table}${key && "/"}${key}`),
     onReset: (reason) => hear(`reset: ${reason}`),
+    onLive: (isLive) => (part(".not-live").hidden = isLive),
+    // The blog has no sign-in, so "unauthorized" only means that it gave no ticket.
     onState: (state) => {
-      part(".state").textContent = state === "open" ? "connected" : state;
+      part(".state").textContent = state === "open" ? "connected" : "connecting";
       part(".state").dataset.state = state;
       showGateway();
     },
-    onBehind: (seconds) => {
-      part(".behind").textContent = `This list may be out of date: the stream is ${seconds} s behind.`;
-      part(".behind").hidden = !seconds;
-    },
   });
-  addEventListener("pagehide", () => bell.close());
 }
-
-// The Back button can restore this page from the browser's cache, with its streams closed.
-addEventListener("pageshow", (event) => event.persisted && location.reload());
 
 for (const tenant of tenants.length > 0 ? tenants : ["acme", "globex"]) section(tenant);

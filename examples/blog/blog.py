@@ -40,8 +40,12 @@ TEXT_MAX = 200
 TICKET_SECONDS = int(os.environ.get("BLOG_TICKET_SECONDS", 300))
 PARTNER = Partner(os.environ.get("BLOG_PARTNER_SECRET", ""))
 
-SEARCH = "select coalesce(json_agg(d.document ->> 'title'), '[]') from rowbell.search_documents(:'words', :'tenant') d"
-LIST = """select coalesce(json_agg(p order by p.id), '[]')
+# The index follows a change a little later than a page may ask, so the titles come from the table.
+# The blog's ids need no percent-encoding, so an id is its row's key.
+SEARCH = """select coalesce(json_agg(p.title order by d.rank desc), '[]')
+              from rowbell.search_documents(:'words', :'tenant') d
+              join posts p on p.id = d.key and p.tenant = :'tenant' """
+LIST = """select coalesce(json_agg(p order by p.created_at, p.id), '[]')
             from (select *, array(select body from comments c where c.post_id = posts.id order by c.id) as comments
                     from posts where tenant = :'tenant') p"""
 READ = "select row_to_json(p) from posts p where tenant = :'tenant' and id = :'id'"
@@ -147,7 +151,7 @@ class Handler(BaseHTTPRequestHandler):
             text = json.loads(self.rfile.read(length))[member] if length < 10000 else None
         except (ValueError, KeyError, TypeError):
             return None
-        return text if isinstance(text, str) and 0 < len(text) <= TEXT_MAX else None
+        return text if isinstance(text, str) and text.strip() and len(text) <= TEXT_MAX else None
 
     def answer(self, status, body=b"", kind="application/json"):
         self.send_response(status)

@@ -2,7 +2,13 @@
 const POLL_MS = 500;
 const TIMEOUT_MS = 30000;
 const down = document.getElementById("down");
-down.addEventListener("change", () => fetch("/partner/down", { method: down.checked ? "PUT" : "DELETE" }));
+down.addEventListener("change", async () => {
+  const isDown = down.checked;
+  const options = { method: isDown ? "PUT" : "DELETE", signal: AbortSignal.timeout(TIMEOUT_MS) };
+  const response = await fetch("/partner/down", options).catch(() => {});
+  if (!response?.ok) down.checked = !isDown;
+  document.getElementById("partner-problem").textContent = response?.ok ? "" : "Not changed. The partner does not answer.";
+});
 
 // An update shows each changed member with its former value. A create or delete shows the whole post.
 function details({ object = {}, changed = Object.keys(object), previous = {} }) {

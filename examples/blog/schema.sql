@@ -6,6 +6,7 @@ create table if not exists posts (
   title      text not null,
   updated_at timestamptz not null default now()
 );
+alter table posts add column if not exists created_at timestamptz not null default now();
 create table if not exists comments (
   id      bigint generated always as identity primary key,
   post_id text not null references posts on update cascade on delete cascade,

@@ -11,17 +11,29 @@ function taskItem({ title, done, comments }) {
   return item;
 }
 
+/**
+ * Returns the API's answer. The page shows a failure until the next request works.
+ * @param {string} method
+ * @param {string} path
+ */
+async function request(method, path) {
+  const response = await fetch(path, { method, signal: AbortSignal.timeout(30_000) }).catch(() => undefined);
+  const problem = response?.ok ? '' : `${method} ${path} has failed: ${response?.status ?? 'no answer'}`;
+  document.querySelector('#problem')?.replaceChildren(problem);
+  if (!response?.ok) throw new Error(problem);
+  return response.json();
+}
+
 // The refresher runs one request at a time, and repeats a failed one.
 const refresh = refresher(async () => {
-  const response = await fetch('/tasks', { signal: AbortSignal.timeout(30_000) });
-  if (!response.ok) throw new Error(`GET /tasks: ${response.status}`);
-  const tasks = await response.json();
+  const tasks = await request('GET', '/tasks');
   document.querySelector('ul')?.replaceChildren(...tasks.map(taskItem));
 });
+refresh(); // the page does not wait for the stream
 
 // A link expires, so each click asks for a new one.
 document.querySelector('button')?.addEventListener('click', async () => {
-  const { link } = await (await fetch('/portal', { method: 'POST' })).json();
+  const { link } = await request('POST', '/portal');
   location.assign(link);
 });
 
@@ -31,5 +43,6 @@ connect('http://127.0.0.1:8080/events', {
   onReady: refresh,
   onChange: refresh,
   onReset: refresh,
+  onLive: isLive => document.querySelector('#not-live')?.toggleAttribute('hidden', isLive),
   onState: state => document.querySelector('output')?.replaceChildren(state),
 });

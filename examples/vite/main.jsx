@@ -8,7 +8,7 @@ function Changes({ url }) {
   const show = (line) => setLines((earlier) => [line, ...earlier].slice(0, 50));
 
   // A real application calls a refresher() in these callbacks and in onReady, or uses rowbell/tanstack.
-  const { state, error, behindSeconds } = useRowbell(url, {
+  const { state, error, behindSeconds, isLive } = useRowbell(url, {
     withCredentials: true, // sends cookies also to a gateway on another origin or port
     onChange: ({ op, table, key }) => key.startsWith(prefix) && show(`${op} ${table}/${key}`),
     onReset: (reason) => show(`reset: ${reason}`),
@@ -18,11 +18,13 @@ function Changes({ url }) {
     <>
       <p role="status">{state}</p>
       {error && <p role="alert">{error.message}</p>}
-      {behindSeconds > 0 && <p role="alert">The stream is {behindSeconds} s behind.</p>}
+      {!isLive && !error && (
+        <p role="alert">Not live: {behindSeconds ? `the stream is ${behindSeconds} s behind` : "no gateway answers"}.</p>
+      )}
       <label>
         Key prefix <input value={prefix} onChange={(event) => setPrefix(event.target.value)} />
       </label>
-      <pre role="log">{lines.join("\n")}</pre>
+      <pre role="log" style={{ whiteSpace: "pre-wrap" }}>{lines.join("\n")}</pre>
     </>
   );
 }

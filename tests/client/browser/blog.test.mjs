@@ -44,12 +44,14 @@ after(async () => {
     await everythingStop();
 });
 
-async function open(context, url) {
+// Returns when the page has its posts and, unless `isLive` is false, its streams.
+async function open(context, url, isLive = true) {
     const page = await context.newPage();
     page.problems = [];
     page.on('pageerror', (error) => page.problems.push(String(error)));
     await page.goto(url);
     await page.waitForFunction(() => [...document.querySelectorAll('section')].every((blog) => blog.querySelector('.posts li')));
+    if (isLive) await page.waitForFunction(() => !document.querySelector('.state:not([data-state="open"])'));
     // The page lists only the newest that it heard. Before it was ready, a first try that failed counts as one.
     await page.evaluate(() => {
         window.resets = [];
@@ -64,12 +66,12 @@ async function open(context, url) {
 const resets = (page) => page.evaluate(() => window.resets);
 
 const titles = (page, tenant) =>
-    page.evaluate((wanted) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .posts li > input`)].map((input) => input.value), tenant);
+    page.evaluate((wanted) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .edit input`)].map((input) => input.value), tenant);
 const heard = (page, tenant) =>
     page.evaluate((wanted) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .heard li`)].map((item) => item.textContent), tenant);
 const shows = (page, tenant, title) =>
     page.waitForFunction(
-        ([wanted, text]) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .posts li > input`)].some((input) => input.value === text),
+        ([wanted, text]) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .edit input`)].some((input) => input.value === text),
         [tenant, title],
         { timeout: 60_000 },
     );
@@ -79,10 +81,10 @@ test('empty lists say what will appear, and the link to the console signs in', a
     const page = await open(context, `${origin}/${consoleToken}`);
     const hints = await page.locator('ul:empty, ol:empty').evaluateAll((all) => all.map((it) => getComputedStyle(it, '::before').content));
     assert.ok(hints.length >= 3 && hints.every((hint) => hint.includes('appear')), hints.join());
-    await page.getByRole('link', { name: 'acme', exact: true }).click();
-    await page.locator('#console[href*=token]').click();
-    await page.locator('#subscriptions').waitFor();
-    assert.ok(page.url().startsWith(consoleUrl));
+    const second = await open(context, `${origin}/?tenant=acme`);
+    await second.locator('#console[href*=token]').click();
+    await second.locator('#subscriptions').waitFor();
+    assert.ok(second.url().startsWith(consoleUrl));
     await context.close();
 });
 
@@ -93,17 +95,17 @@ test('an edit in one tab is in the other; each tenant reads its own posts', { ti
     assert.deepEqual([await titles(both, 'acme'), await titles(both, 'globex')], [['A first post'], ['A third post']]);
     assert.equal(await acme.evaluate(() => document.querySelectorAll('section').length), 1);
 
-    const title = acme.locator('[data-key="p1"] > input');
+    const title = acme.locator('[data-key="p1"] .edit input');
     await title.fill('Edited <b>here</b>');
-    await title.press('Tab');
+    await title.press('Enter');
     await shows(both, 'acme', 'Edited <b>here</b>');
     assert.deepEqual(await titles(both, 'globex'), ['A third post']);
     await psql(`update posts set title = 'A fourth post' where id = 'p3'`);
     await shows(both, 'globex', 'A fourth post');
     assert.deepEqual([await heard(both, 'acme'), await heard(both, 'globex')], [['update posts/p1'], ['update posts/p3']]); // G7
 
-    await acme.locator('section > form input').fill('A new one');
-    await acme.locator('section > form button').click();
+    await acme.locator('.add input').fill('A new one');
+    await acme.locator('.add button').click();
     await shows(both, 'acme', 'A new one');
     await psql(`delete from posts where title = 'A new one'`);
     for (const page of [both, acme]) {
@@ -130,6 +132,8 @@ test('the partner gets its webhook after an outage, and the search finds the pos
         await page.locator(`[data-tenant="${tenant}"] .search`).fill('zebra');
         assert.equal(await page.locator(`[data-tenant="${tenant}"] .found li`).innerText(), found);
     }
+    await psql(`delete from posts where id = 'p9'`);
+    await page.locator('[data-tenant="acme"] .found').getByText('No post has these words.').waitFor();
     assert.deepEqual(page.problems, []);
     await context.close();
 });
@@ -155,9 +159,11 @@ test("a comment is an update of its post, and the partner's inbox shows what cha
 
 test('each tab names the gateway in use, and warns while the stream is behind', { timeout: 300_000 }, async () => {
     const context = await browser.newContext();
-    const requested = context.waitForEvent('request', (request) => new URL(request.url()).pathname === '/events');
+    let stream; // the leader reconnects for the second tab
+    context.on('request', (request) => new URL(request.url()).pathname === '/events' && (stream = new URL(request.url())));
     const tabs = [await open(context, `${origin}/?tenant=acme`), await open(context, `${origin}/?tenant=acme`)];
-    const stream = new URL((await requested).url());
+    await psql(`update posts set title = 'Seen by both' where id = 'p1'`);
+    for (const tab of tabs) await shows(tab, 'acme', 'Seen by both');
     const number = (await Promise.all(gateways.map(listenPort))).indexOf(Number(stream.port)) + 1;
     for (const tab of tabs) await tab.getByText(`gateway-${number} at ${stream.host}. Stop it with dev/up --stop gateway-${number}`).waitFor();
 
@@ -168,8 +174,66 @@ test('each tab names the gateway in use, and warns while the stream is behind', 
     relay = daemonStart('relay');
     for (const tab of tabs) {
         await shows(tab, 'acme', 'Late');
-        await tab.locator('.behind').waitFor({ state: 'hidden' });
+        await tab.locator('.not-live').waitFor({ state: 'hidden' });
     }
+    await context.close();
+});
+
+test('without gateways the blog loads, saves, says that it is not live, and fits 320 px', { timeout: 300_000 }, async () => {
+    const context = await browser.newContext({ viewport: { width: 320, height: 640 } });
+    await context.route('**/events?*', (route) => route.abort());
+    const page = await open(context, `${origin}/?tenant=acme`, false);
+    const earlier = await titles(page, 'acme'), added = ['One', 'Two', 'Three', 'Four'];
+    for (const title of added) {
+        await page.locator('.add input').fill(title);
+        await page.locator('.add input').press('Enter');
+        await shows(page, 'acme', title);
+    }
+    assert.deepEqual(await titles(page, 'acme'), [...earlier, ...added]);
+    await page.locator('.not-live').waitFor();
+
+    await psql(`update posts set title = 'Meanwhile' where title = 'Four'`);
+    await context.unroute('**/events?*');
+    await shows(page, 'acme', 'Meanwhile');
+    await page.locator('.not-live').waitFor({ state: 'hidden' });
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 320);
+    await context.close();
+});
+
+test('what a user types is neither saved nor lost by a refresh, a failed save or a delete', { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    await psql(`insert into posts values ('typed', 'Stored', 'acme')`);
+    const page = await open(context, `${origin}/?tenant=acme`);
+    const post = page.locator('[data-key="typed"]'), title = post.getByLabel('Title'), writes = [];
+    page.on('request', (request) => request.method() === 'GET' || writes.push(request.method()));
+    await title.fill('Half a');
+    await psql(`update posts set title = 'Another' where id = 'p1'; insert into posts values ('typed2', 'Later', 'acme')`);
+    for (const shown of ['Another', 'Later']) await shows(page, 'acme', shown);
+    await page.keyboard.type(' title');
+    await title.blur();
+    assert.deepEqual([await title.inputValue(), writes], ['Half a title', []]);
+
+    await page.route('**/api/**', (route) => (route.request().method() === 'GET' ? route.fallback() : route.abort()));
+    for (const form of [page.locator('.add'), post.locator('.comment'), post.locator('.edit')]) {
+        await form.locator('input').fill('Kept');
+        await form.locator('input').press('Enter');
+        await form.getByText('Not saved. The blog does not answer.').waitFor();
+        assert.equal(await form.locator('input').inputValue(), 'Kept');
+    }
+    await post.getByRole('button', { name: 'Delete' }).click();
+    await post.getByText('Not deleted.').waitFor();
+    await page.unroute('**/api/**');
+    await title.fill('');
+    await title.press('Enter');
+    await post.getByText('Not saved. Write 1 to 200 characters.').waitFor();
+
+    await title.fill('Mine');
+    await psql(`delete from posts where id = 'typed'`);
+    await post.locator('.deleted').waitFor();
+    assert.equal(await title.inputValue(), 'Mine');
+    await post.getByRole('button', { name: 'Delete' }).click();
+    await post.waitFor({ state: 'detached' });
+    assert.deepEqual(page.problems, []);
     await context.close();
 });
 

@@ -71,7 +71,8 @@ async function livePage(browser, url) {
     if (table) changes.add(`${op} ${table}/${key}`);
   });
   await session.send('Network.enable');
-  await Promise.all([page.waitForResponse('**/tasks'), page.goto(url)]);
+  await page.goto(url);
+  await page.locator('output', { hasText: 'open' }).waitFor();
   const shows = (...items) =>
     until(`the page shows ${items}`, async () => `${await page.locator('li').allTextContents()}` === `${items}`, 3);
   return { changes, shows };
