@@ -60,7 +60,8 @@ static void check_frame(struct story *story, const char *frame) {
         sim_require(index > story->last, "an event is repeated or out of order");
         const char *hole = find_hole(story, model_log.entries[index].parent);
         sim_require(!hole, "%s", hole);
-    } else if (!strstr(frame, "event: ")) { // a gateway without its database moves the id
+    } else if (!strstr(frame, "event: ") || (strstr(frame, "\"access\"") && story->last >= 0)) {
+        // A gateway without its database moves the id, and so does the ping that follows a replay.
         const char *hole = index < story->last ? "an id moves back" : find_hole(story, index);
         sim_require(!hole, "%s", hole);
         if (index == story->last) {

@@ -116,7 +116,7 @@ static void client_connect(void *arg) {
         return;
     }
     struct grant grant = {.open = !story->scope};
-    struct subscriber_request request = {.head = &head, .grant = &grant};
+    struct subscriber_request request = {.head = &head, .grant = &grant, .control = story->client % 3 == 2};
     if (story->scope) {
         grant_add_scope(&grant, story->scope, false);
         grant.end_ms = sim_now() < LOAD_MS ? sim_now() + sim_between(1, LOAD_MS) : 0;
