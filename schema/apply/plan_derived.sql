@@ -235,7 +235,6 @@ declare
   before  constant jsonb := rowbell.published_derived(was);
   written rowbell.published;
   columns text[];
-  links   text[];
   watch   text[];
   net     boolean;
 begin
@@ -248,10 +247,9 @@ begin
   elsif written.tenant is not null then   -- no type can read it
     types := '{}'::rowbell.object_types[];
   end if;
-  select array_agg(c) filter (where c is not null and n.need <> 'root link'),
-         array_agg(c) filter (where c is not null and n.need = 'root link'), bool_or(n.need = 'net'),
+  select array_agg(c) filter (where c is not null), bool_or(n.need = 'net'),
          array_agg(distinct w collate "C" order by w collate "C") filter (where w is not null)
-    into columns, links, net, watch
+    into columns, net, watch
     from (select o.*, false from unnest(types) r cross join rowbell.object_needs(r, written) o
           union
           select l.*, true from rowbell.plan_lasting_needs(was, document, prune) l where before <> '{}')
@@ -261,18 +259,16 @@ begin
    where not n.only_keeps or before -> 'include' ? c or before -> 'watch' ? w
       or n.need = 'net' and (before ? 'net' or written.net);
   if net and given ->> 'net' is distinct from 'false' and columns is null and written.include is null then
-    columns := coalesce(links, written.key[:1]::text[]);   -- net changes need the values of one column
+    columns := written.key[:1]::text[];   -- net changes need the values of one column
   end if;
   -- If net cannot be derived, the type's step asks for it.
   net := net and given ->> 'net' is null and (was.net or not rowbell.published_has_consumers(was));
-  -- An entry that has all that its types must have gets no links, so that a file of 0.5.0 stays as it is.
-  links := case when columns is not null or net then links end;
   if written.watch is not null then
     select array_agg(distinct c collate "C" order by c collate "C") into watch
       from (select unnest(watch)
             union select rowbell.plan_unwatched(written, types, followers, document, prune)::text) as w (c);
   end if;
   return jsonb_strip_nulls(jsonb_build_object(
-    'include', (select array_agg(distinct c collate "C" order by c collate "C") from unnest(columns || links) as c),
+    'include', (select array_agg(distinct c collate "C" order by c collate "C") from unnest(columns) as c),
     'net', nullif(net, false), 'watch', watch));
 end $$;

@@ -149,6 +149,17 @@ begin
   return step;
 end $$;
 
+-- True if a type joins a column that is gone, and these steps of tables cannot give it another. A read-only plan must
+-- know that without a rehearsal.
+create or replace function rowbell.plan_join_is_lost(stored rowbell.object_types, tables rowbell.plan_step[])
+returns boolean
+language sql stable
+return exists (
+  select from rowbell.join_sources(rowbell.published_named((stored).source ->> 'from'), (stored).settings) j
+    join unnest(tables) t on t.relation = (j.source).relation and t.unique_name = (j.source).name
+   where strpos(concat(t.options -> 'include'), '=') = 0
+     and exists (select from unnest(j.reads) as c where rowbell.included_column(j.source, c) is null));
+
 -- Returns the step of an object type that equals its entry, given the steps of the tables that change. If it reads one
 -- of them, it gets the action `none`, so that it is checked after them. Otherwise it is checked now, and kept if it is
 -- broken. Default columns follow the root's include.
@@ -176,7 +187,8 @@ begin
     step.changes := array['timestamps: utc also for ' || zoneless];
   elsif rowbell.object_tables(stored)
         && array(select unnest(array[(rowbell.published_of(t.relation)).name, t.unique_name])
-                   from unnest(tables) t) then
+                   from unnest(tables) t)
+        and not (current_setting('transaction_read_only')::boolean and rowbell.plan_join_is_lost(stored, tables)) then
     step.action := 'none';
   else
     step.broken := rowbell.object_fault(stored);

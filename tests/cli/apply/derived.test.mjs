@@ -83,10 +83,10 @@ test('watch gets the links of types and the columns of becomes, for as long as t
   assert.equal(watched(), 'lines{sku}, orders, shops');
 });
 
-test('a root gets its links, unless its entry is complete as in 0.5.0', HANG, async t => {
+test('a root gets its links, also if its entry has all else', HANG, async t => {
   const p = await shop(t), types = { 'order.paid': { from: 'orders', columns: ['total'], join: ['shops.account'] } };
   await converge(p, file(types, { orders: { include: ['total'], net: true }, shops: {} }));
-  assert.equal(captured(p), 'orders{total} net, shops');
+  assert.equal(captured(p), 'orders{total,shop_id} net, shops');
   await converge(p, file(types, { orders: { net: true }, shops: {} }));
   assert.equal(captured(p), 'orders{shop_id,total} net, shops');
 });

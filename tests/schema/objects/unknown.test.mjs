@@ -128,7 +128,7 @@ test('a tracked type omits such a join too, and still tells of its changes', HAN
   const lines = [{ amount: 2, products: { name: 'own' } }], without = { object: { id: 1 }, omitted: ['lines'], changed: ['lines'] };
   assert.deepEqual(await told('update lines set amount = 2'), [{ ...without, previous: {} }]);
   assert.doesNotMatch(p.sh('rowbell subscription preview --type order.changed --key 1'), /unknown|amount/);
-  p.sh('rowbell backfill start w');
+  p.sh('rowbell backfill start w --no-wait');
   let read;
   await until('the backfill has read it', async () => (read = (await p.got()).find(job => job.op === 'read')));
   assert.deepEqual(read.omitted, ['lines']);
