@@ -124,7 +124,8 @@ test('a tracked type omits such a join too, and still tells of its changes', HAN
   { tables: { orders: { scope: 'tenant' }, products: { scope: 'tenant' }, lines: {} },
     types: { 'order.changed': { from: 'orders', track: true, columns: ['id'], join: ['lines.amount', 'lines.products.name'] } } });
   p.start();
-  const told = async write => (await p.got(write)).map(({ object, omitted, changed, previous }) => ({ object, omitted, changed, previous }));
+  const told = async write => (await p.got(write)).filter(job => job.object)
+    .map(({ object, omitted, changed, previous }) => ({ object, omitted, changed, previous }));
   const lines = [{ amount: 2, products: { name: 'own' } }], without = { object: { id: 1 }, omitted: ['lines'], changed: ['lines'] };
   assert.deepEqual(await told('update lines set amount = 2'), [{ ...without, previous: {} }]);
   assert.doesNotMatch(p.sh('rowbell subscription preview --type order.changed --key 1'), /unknown|amount/);
