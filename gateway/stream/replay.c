@@ -80,7 +80,7 @@ static void retry_later(struct replay_request *request, const struct error *erro
 static void decide(struct replay_request *request, const struct stream_page *page) {
     static const struct error lagging = {.code = ERROR_TIMEOUT, .text = "the database lacks the end of the stream"};
     struct stream_read *read = &request->read;
-    struct replay_answer answer = {0};
+    struct replay_answer answer = {.log_oldest = page->oldest};
     struct resume_facts facts = {
         .primary = page->primary,
         .holds_head = page->holds_head,
@@ -97,11 +97,12 @@ static void decide(struct replay_request *request, const struct stream_page *pag
         retry_later(request, &lagging);
         return;
     }
-    for (size_t i = 0; answer.decision.kind == RESUME_REPLAY && i < page->count; i++) {
+    for (size_t i = 0; i < page->count; i++) {
         // Isolation (G7) does not depend on the source's filter.
         struct frame *frame = frame_new(&page->entries[i]);
         if (event_filter_holds(read->filter, &frame->address) && scope_rights_see(read->rights, &frame->address)) {
             buffer_append(&answer.frames, frame->bytes, frame->length);
+            answer.newest_found = frame->position;
         }
         frame_free(frame);
     }

@@ -10,6 +10,8 @@ struct replay_request;
 struct replay_answer {
     struct resume_decision decision; // RESUME_REPLAY or RESUME_RESET
     struct buffer frames;            // with RESUME_REPLAY: the events in (after, head], encoded
+    int64_t log_oldest;              // with RESET_HISTORY_EXPIRED
+    int64_t newest_found;            // of the client's events that the search has found, or 0; also with a reset
 };
 // Called exactly once unless cancelled, never from inside replay_start. After an error, the client should reconnect.
 typedef void replay_done(void *arg, const struct replay_answer *answer, const struct error *error);

@@ -1,7 +1,9 @@
 #include "gateway/stream/ring.h"
 #include "common/base/memory.h"
+#include "common/rules/stream.h"
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 struct ring {
     size_t capacity;
@@ -90,6 +92,18 @@ void ring_set_log_oldest(struct ring *ring, int64_t position) {
     ring->log_oldest = position;
 }
 
+int64_t ring_log_oldest(const struct ring *ring) {
+    return ring->log_oldest;
+}
+
+static int64_t milestone_of(int64_t position) {
+    return position - position % STREAM_MILESTONE_US;
+}
+
+int64_t ring_milestone(const struct ring *ring, int64_t position) {
+    return MIN(MAX(milestone_of(position), ring->log_oldest), position);
+}
+
 int64_t ring_retained(const struct ring *ring) {
     return ring->log_oldest > ring->base ? ring->log_oldest : ring->base;
 }
@@ -112,7 +126,8 @@ bool ring_find(const struct ring *ring, int64_t position, uint64_t *ret_sequence
         }
     }
     int64_t before = low == ring->begin ? ring->base : ring_at(ring, low - 1)->position;
-    if (before != position) {
+    bool is_milestone = before < position && low < ring->end && milestone_of(ring_at(ring, low)->position) == position;
+    if (before != position && !is_milestone) {
         return false;
     }
     *ret_sequence = low;

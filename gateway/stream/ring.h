@@ -25,9 +25,13 @@ int64_t ring_head(const struct ring *ring);   // position of the newest entry; t
 uint64_t ring_begin(const struct ring *ring); // sequence of the oldest entry held
 uint64_t ring_end(const struct ring *ring);   // sequence that the next entry will get
 const struct frame *ring_at(const struct ring *ring, uint64_t sequence); // view; begin <= sequence < end
-// True when the ring holds `position` or it is the base: everything after it is here, from *ret_sequence on.
+// True when the ring holds `position`, as an entry, a milestone or the base: everything after it is here, from
+// *ret_sequence on.
 bool ring_find(const struct ring *ring, int64_t position, uint64_t *ret_sequence);
 int64_t ring_base(const struct ring *ring);
 // Notes that the log has pruned the ring's entries before this position. They stay, for the open streams.
 void ring_set_log_oldest(struct ring *ring, int64_t position);
+int64_t ring_log_oldest(const struct ring *ring); // 0: unknown
+// The last milestone (common/rules/stream.h) up to the position of an entry, or the start of the log if that is later.
+int64_t ring_milestone(const struct ring *ring, int64_t position);
 int64_t ring_retained(const struct ring *ring); // the oldest position that both the ring and the log hold

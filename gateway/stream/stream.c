@@ -45,7 +45,7 @@ struct stream {
     int64_t gap_asked;               // the entry that had no predecessor when the read in flight was sent
     uint64_t absent_since_ms;        // since when the log ends before the head, or 0
     uint64_t failing_since_ms;       // since when every read fails, or UINT64_MAX
-    int64_t log_newest;              // with REWINDING
+    int64_t log_oldest, log_newest;  // with REWINDING
     struct frame *stash[STASH_MOST]; // owned, positions rise
     size_t stash_count;
 };
@@ -241,6 +241,7 @@ static void on_position(struct stream *stream, int64_t position) {
         } else {
             ring_start(ring, stream->log_newest);
         }
+        ring_set_log_oldest(ring, stream->log_oldest);
         report_rewind(stream, RESET_STREAM_REWOUND);
     }
     answered(stream, true);
@@ -270,8 +271,10 @@ static void on_head_absent(struct stream *stream, const struct stream_page *page
     if (page->oldest > ring_head(ring)) {
         // The gateway was disconnected for longer than the log's retention.
         ring_start(ring, page->newest);
+        ring_set_log_oldest(ring, page->oldest);
         report_rewind(stream, RESET_HISTORY_EXPIRED);
     } else {
+        stream->log_oldest = page->oldest;
         stream->log_newest = page->newest;
         move_to(stream, REWINDING);
     }
@@ -345,7 +348,7 @@ void stream_tick(struct stream *stream) {
     stream->head_asked = ring_head(ring);
     stream->gap_asked = stream->stash_count > 0 ? stream->stash[0]->position : 0;
     struct stream_read read = {READ_AFTER, .limit = page_size(stream), .after = ring_head(ring),
-                               .since = ring_retained(ring)};
+                               .since = ring_log_oldest(ring)};
     int64_t *positions = NULL;
     if (stream->state == BEGINNING) {
         read = (struct stream_read){READ_BEGIN, .limit = ring_capacity(ring)};

@@ -10,6 +10,9 @@
 // - Every visible event up to `position` was given to the port, or is older than the subscription.
 // - `pending` visible events come after it. The first of them is at or after `cursor`.
 // - `pending` is 0 after each flush, unless the port holds bytes.
+//
+// A position tells when an event was made. So an id is that of an event that the client may see, or else a milestone
+// (G7).
 #include "gateway/subscribers/subscriber.h"
 #include "common/base/log.h"
 #include "gateway/metrics.h"
@@ -37,6 +40,27 @@ static size_t count_visible(const struct subscriber *subscriber, uint64_t begin,
         }
     }
     return count;
+}
+
+// Returns the newest id that the client may be told for the entries before the sequence `end`. If that id is older than
+// the ring, only the log knows whether events for this client lie in between. Otherwise there are none.
+// A client's own filter hides nothing from it. Its id passes what it has filtered out, so a wider filter needs no
+// replay.
+static int64_t newest_id(const struct subscriber *subscriber, uint64_t end) {
+    const struct ring *ring = subscriber->shared->ring;
+    int64_t newest = end > ring_begin(ring) ? ring_at(ring, end - 1)->position : ring_base(ring);
+    if (!subscriber->shared->scoped) {
+        return newest;
+    }
+    int64_t milestone = ring_milestone(ring, newest);
+    const struct event_filter *granted = subscriber->has_granted_tables ? subscriber->filter : NULL;
+    for (; end > ring_begin(ring) && ring_at(ring, end - 1)->position > milestone; end--) {
+        const struct frame *frame = ring_at(ring, end - 1);
+        if (scope_rights_see(subscriber->rights, &frame->address) && event_filter_holds(granted, &frame->address)) {
+            return frame->position;
+        }
+    }
+    return milestone;
 }
 
 // ---- the connection ----
@@ -73,16 +97,17 @@ bool subscriber_send(struct subscriber *subscriber, const char *bytes, size_t le
     return subscriber->state != SUBSCRIBER_CLOSED;
 }
 
-void subscriber_advance_id(struct subscriber *subscriber, int64_t position) {
+void subscriber_advance_id(struct subscriber *subscriber, uint64_t end) {
     if (subscriber->state != SUBSCRIBER_LIVE || subscriber->held_writes > 0) {
         return;
     }
     struct buffer text = {0};
+    subscriber->id = MAX(subscriber->id, newest_id(subscriber, end));
     // Without ?ping=1, a page takes a ping for the sign to fetch its data.
     if (subscriber->ping) {
-        frame_append_position(&text, MAX(position, subscriber->position), subscriber->shared->behind_seconds);
+        frame_append_position(&text, subscriber->id, subscriber->shared->behind_seconds);
     } else {
-        frame_append_id(&text, MAX(position, subscriber->position));
+        frame_append_id(&text, subscriber->id);
     }
     subscriber_send(subscriber, text.bytes, text.length);
     buffer_free(&text);
@@ -125,7 +150,7 @@ static bool subscriber_write_frames(struct subscriber *subscriber, const uint64_
     }
     size_t left = (size_t)written;
     for (unsigned i = 0; i < count; i++) {
-        subscriber->position = ring_at(shared->ring, sequences[i])->position;
+        subscriber->id = subscriber->position = ring_at(shared->ring, sequences[i])->position;
         subscriber->cursor = sequences[i] + 1;
         subscriber->pending--;
         if (left < pieces[i].iov_len) {
@@ -219,13 +244,14 @@ void subscriber_offer_visible(struct subscriber *subscriber, const uint64_t *seq
 
 // ---- opening, resuming ----
 
-// Tells a client that the replay is over. If no frame waits, its position moves to the head, so that it can go on from
-// there with a wider filter and needs no replay for that.
+// Tells a client that the replay is over. If no frame waits, its id moves towards the head.
 static void subscriber_send_admission(struct subscriber *subscriber) {
     struct buffer text = {0};
     int64_t position = 0;
     if (subscriber->pending == 0) {
-        position = subscriber->position = MAX(subscriber->position, ring_head(subscriber->shared->ring));
+        const struct ring *ring = subscriber->shared->ring;
+        subscriber->position = MAX(subscriber->position, ring_head(ring));
+        position = subscriber->id = MAX(subscriber->id, newest_id(subscriber, ring_end(ring)));
     }
     subscriber->owes_admission = false;
     frame_append_admission(&text, position, subscriber->access, subscriber->shared->behind_seconds);
@@ -244,16 +270,37 @@ static void subscriber_go_live(struct subscriber *subscriber, int64_t position, 
     }
 }
 
-void subscriber_reset(struct subscriber *subscriber, enum reset_reason reason) {
+// Goes on from an id that the client has just been given. It gets its changes since then, because an application may
+// read from a replica that has reached no more than that id.
+static void subscriber_begin_at_id(struct subscriber *subscriber) {
     const struct ring *ring = subscriber->shared->ring;
-    struct buffer text = {0};
-    metric_add(METRIC_STREAM_RESETS, reset_reason_name(reason), NULL, 1);
-    frame_append_reset(&text, ring_head(ring), reset_reason_name(reason));
-    subscriber_send(subscriber, text.bytes, text.length);
-    buffer_free(&text);
-    if (subscriber->state != SUBSCRIBER_CLOSED) {
+    if (subscriber->id < ring_base(ring)) {
+        subscriber->position = subscriber->id;
+        subscriber_join(subscriber);
+    } else {
         subscriber_go_live(subscriber, ring_head(ring), ring_end(ring));
     }
+}
+
+// `least` is an id that the client may be told, and `failed` one from which a replay has just failed. Each may be 0.
+static void subscriber_reset_from(struct subscriber *subscriber, enum reset_reason reason, int64_t least,
+                                  int64_t failed) {
+    const struct ring *ring = subscriber->shared->ring;
+    struct buffer text = {0};
+    subscriber->id = MAX(newest_id(subscriber, ring_end(ring)), MIN(least, ring_head(ring)));
+    metric_add(METRIC_STREAM_RESETS, reset_reason_name(reason), NULL, 1);
+    frame_append_reset(&text, subscriber->id, reset_reason_name(reason));
+    bool is_open = subscriber_send(subscriber, text.bytes, text.length);
+    buffer_free(&text);
+    if (is_open && subscriber->id == failed) {
+        subscriber_go_live(subscriber, ring_head(ring), ring_end(ring)); // the same replay would fail again
+    } else if (is_open) {
+        subscriber_begin_at_id(subscriber);
+    }
+}
+
+void subscriber_reset(struct subscriber *subscriber, enum reset_reason reason) {
+    subscriber_reset_from(subscriber, reason, 0, 0);
 }
 
 static void on_replay(void *arg, const struct replay_answer *answer, const struct error *error) {
@@ -267,10 +314,14 @@ static void on_replay(void *arg, const struct replay_answer *answer, const struc
         subscriber_dismiss(subscriber, "replay_failed");
         return;
     }
+    int64_t reached = MAX(subscriber->id, answer->newest_found);
     if (answer->decision.kind == RESUME_RESET) {
-        subscriber_reset(subscriber, answer->decision.reason);
+        enum reset_reason reason = answer->decision.reason;
+        int64_t least = reason == RESET_HISTORY_EXPIRED ? answer->log_oldest : 0; // the ring may not know it yet
+        subscriber_reset_from(subscriber, reason, reason == RESET_REPLAY_LIMIT ? reached : least, subscriber->id);
         return;
     }
+    subscriber->id = reached;
     if (!subscriber_send(subscriber, answer->frames.bytes, answer->frames.length)) {
         return;
     }
@@ -301,7 +352,7 @@ static void subscriber_resume(struct subscriber *subscriber, int64_t position) {
     const struct subscriber_shared *shared = subscriber->shared;
     const struct ring *ring = shared->ring;
     uint64_t sequence;
-    subscriber->position = position;
+    subscriber->id = subscriber->position = position;
     if (position < ring_retained(ring) || !ring_find(ring, position, &sequence)) {
         metric_add(METRIC_STREAM_OPENED, "log", NULL, 1);
         subscriber_join(subscriber);
@@ -320,10 +371,13 @@ void subscriber_start(struct subscriber *subscriber, struct buffer *head, struct
     const struct ring *ring = subscriber->shared->ring;
     unsigned behind_seconds = subscriber->shared->behind_seconds;
     frame_append_opening(head, subscriber->shared->retry_ms);
+    if (ask.kind == RESUME_ASK_FRESH) {
+        subscriber->id = newest_id(subscriber, ring_end(ring));
+    }
     if (subscriber->control) {
         subscriber->owes_admission = true;
     } else if (ask.kind == RESUME_ASK_FRESH) {
-        frame_append_position(head, ring_head(ring), behind_seconds);
+        frame_append_position(head, subscriber->id, behind_seconds);
     } else if (behind_seconds > 0) {
         frame_append_heartbeat(head, subscriber->ping, behind_seconds);
     }
@@ -333,7 +387,7 @@ void subscriber_start(struct subscriber *subscriber, struct buffer *head, struct
     switch (ask.kind) {
     case RESUME_ASK_FRESH:
         metric_add(METRIC_STREAM_OPENED, "fresh", NULL, 1);
-        subscriber_go_live(subscriber, ring_head(ring), ring_end(ring));
+        subscriber_begin_at_id(subscriber);
         break;
     case RESUME_ASK_UNREADABLE:
         metric_add(METRIC_STREAM_OPENED, "ring", NULL, 1);

@@ -20,6 +20,7 @@ struct subscriber {
     struct scope_rights *rights;    // owned; NULL: all events
     struct replay_request *joining;
     int64_t position;
+    int64_t id;      // the last one that the client has; `position` may be that of an event that it must not see
     uint64_t cursor; // a sequence of the ring
     uint64_t heartbeat_due_ms;
     uint64_t access; // with `control`: grant_access_digest
@@ -28,6 +29,7 @@ struct subscriber {
     uint8_t state;
     bool ping : 1, control : 1;
     bool owes_admission : 1;              // the ping of ?control=1 that follows the replay
+    bool has_granted_tables : 1;          // so `filter` is a part of its rights
     bool by_row : 1;                      // its filter has only rows, so it is in the row index
     uint32_t first_visible, last_visible; // its list of visible frames during a flush, counted from 1
 };
@@ -46,6 +48,7 @@ struct subscriber_shared {
     struct subscriber_port port;
     uint64_t retry_ms;
     size_t buffer, max_replay;
+    bool scoped;
     unsigned behind_seconds; // 0 unless the stream is behind
     const struct ring *ring;
     struct replay *replay;
@@ -73,11 +76,11 @@ void subscriber_offer(struct subscriber *subscriber, uint64_t begin, uint64_t en
 void subscriber_offer_visible(struct subscriber *subscriber, const uint64_t *sequences, size_t count);
 // More frames came after the position `offered` than the ring holds. They are read from the log.
 void subscriber_overrun(struct subscriber *subscriber, int64_t offered);
-void subscriber_reset(struct subscriber *subscriber, enum reset_reason reason); // it continues at the head
+void subscriber_reset(struct subscriber *subscriber, enum reset_reason reason);
 // Sends bytes that are not in the ring, after any held bytes. Returns false if that closed the subscriber.
 bool subscriber_send(struct subscriber *subscriber, const char *bytes, size_t length);
-// Moves the id of a client that is up to date, at least to `position`, which every subscriber has been offered.
-void subscriber_advance_id(struct subscriber *subscriber, int64_t position);
+// Moves the id of a client that is up to date towards the sequence `end`, up to which every subscriber was offered.
+void subscriber_advance_id(struct subscriber *subscriber, uint64_t end);
 // Tells the client when to reconnect, if its socket has room, and closes.
 void subscriber_dismiss(struct subscriber *subscriber, const char *reason);
 void subscriber_leave(struct subscriber *subscriber); // it is dismissed once its held bytes are written

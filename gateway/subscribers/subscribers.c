@@ -182,6 +182,7 @@ void subscribers_open(struct subscribers *subscribers, struct subscriber *subscr
         .filter = request->filter,
         .rights = by_row ? row_rights_new(subscribers, grant, subscriber)
                          : scope_rights_new(subscribers->index, grant, subscriber),
+        .has_granted_tables = grant->tables != NULL,
         .by_row = by_row,
         .state = SUBSCRIBER_JOINING,
         .ping = request->ping,
@@ -306,7 +307,7 @@ static void send_away(struct subscribers *subscribers, struct subscriber *subscr
     const struct ring *ring = subscribers->shared.ring;
     uint64_t middle = (ring_begin(ring) + ring_end(ring)) / 2;
     if (subscribers->outage.on && middle < ring_end(ring) && middle < subscribers->flushed) {
-        subscriber_advance_id(subscriber, ring_at(ring, middle)->prev);
+        subscriber_advance_id(subscriber, middle);
     }
     subscriber_dismiss(subscriber, subscribers->outage.on ? "database" : "drain");
 }
@@ -385,7 +386,9 @@ void subscribers_append_refusal(struct subscribers *subscribers, struct buffer *
                                 bool control) {
     append_retry(subscribers, text, control);
     if (with_position) {
-        frame_append_position(text, ring_head(subscribers->shared.ring), subscribers->shared.behind_seconds);
+        const struct ring *ring = subscribers->shared.ring;
+        int64_t position = subscribers->options.scoped ? ring_milestone(ring, ring_head(ring)) : ring_head(ring);
+        frame_append_position(text, position, subscribers->shared.behind_seconds);
     }
 }
 
@@ -403,6 +406,7 @@ struct subscribers *subscribers_new(const struct ring *ring, struct replay *repl
                                                      .retry_ms = options->retry_ms,
                                                      .buffer = options->buffer,
                                                      .max_replay = options->max_replay,
+                                                     .scoped = options->scoped,
                                                      .ring = ring,
                                                      .replay = replay,
                                                      .set = subscribers,

@@ -226,8 +226,8 @@ begin
 end $$;
 
 -- INTERNAL for dispatcher, operator.
--- Deletes at most `most` expired entries of each stream's log, and returns their number. Keeps the newest entry, so the
--- log is never empty (guarantee G5).
+-- Deletes at most `most` expired entries of each stream's log, and returns their number. Keeps the entries from the
+-- newest milestone on (common/rules/stream.h) and one before it, so every client can be told a position (G5, G7).
 create or replace function rowbell.prune_stream_log(older_ms bigint, most int default 5000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
@@ -239,8 +239,12 @@ begin atomic
               cross join lateral (
                 select max(n.position) as position from rowbell.stream_log n where n.stream_id = t.id) newest
               cross join lateral (
+                select max(k.position) as position from rowbell.stream_log k
+                 where k.stream_id = t.id
+                   and k.position <= newest.position - newest.position % :STREAM_MILESTONE_US) kept
+              cross join lateral (
                 select l.ctid as at, l.appended_at from rowbell.stream_log l
-                 where l.stream_id = t.id and l.position < newest.position order by l.position limit most) o
+                 where l.stream_id = t.id and l.position < kept.position order by l.position limit most) o
               where o.appended_at < now() - older_ms * interval '1 millisecond'))
     returning 1)
   select count(*) from gone;

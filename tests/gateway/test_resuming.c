@@ -117,7 +117,7 @@ START_TEST(a_pruned_position_has_expired_on_every_gateway) { // G6
     int64_t pruned = log_append("posts", "pruned", 1);
     int64_t kept = log_append("posts", "kept", 1);
     struct gateway gateways[2] = {gateway_start(NULL)}; // the first has the pruned entry in its ring
-    sql_run(db, "select rowbell.prune_stream_log(-60000)");
+    sql_run(db, "delete from rowbell.stream_log where position < (select max(position) from rowbell.stream_log)");
     gateways[1] = gateway_start(NULL);
     int64_t newest = log_append("posts", "new", 1);
     char header[100];

@@ -1,5 +1,6 @@
 // G7: a client never receives another tenant's events, live or by replay.
 #include "common/base/buffer.h"
+#include "common/rules/stream.h"
 #include "tests/gateway/auth/world.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -189,10 +190,95 @@ START_TEST(nobody_ever_sees_anothers_events) {
 }
 END_TEST
 
+// ---- ids ----
+
+// Appends one entry for each letter, which is its scope, just after a new milestone. Returns the milestone.
+static int64_t append_after_milestone(const char *scopes) {
+    int64_t newest = log_newest(), milestone = (newest / STREAM_MILESTONE_US + 100) * STREAM_MILESTONE_US;
+    char sql[600];
+    snprintf(sql, sizeof sql,
+             "insert into rowbell.stream_log (stream_id, position, prev, event_seq, scope, name, key, op)"
+             " select 1, m + n, case n when 1 then %" PRId64
+             " else m + n - 1 end, n, scope, 'posts', scope || n, 'update'"
+             "   from string_to_table('%s', null) with ordinality s (scope, n), cast(%" PRId64 " as bigint) m",
+             newest, scopes, milestone);
+    sql_run(db, sql);
+    sql_run(db, "select pg_notify('rowbell_stream', (select max(position)::text from rowbell.stream_log))");
+    return milestone;
+}
+
+static bool has_id(struct sse_client *client, int64_t position) {
+    char line[40];
+    snprintf(line, sizeof line, "id: %" PRId64 "\n", position);
+    return has(client, line);
+}
+
+START_TEST(no_client_gets_the_id_of_a_foreign_event) { // _i: the ring reaches the milestone, or only the log does
+    static const struct {
+        const char *target, *id;
+    } openings[] = {{"/events", ""}, {"/events?control=1", ""}, {"/events", "garbage"}, {"/events?control=1", "5"}};
+    enum { OPENINGS = sizeof openings / sizeof openings[0] };
+    fresh_database();
+    struct gateway gateway = gateway_told_all(
+        WITH("--auth", "header", "--trusted-peer", "127.0.0.1", "--ring", _i ? "2" : "100", "--max-replay", "2"));
+    append_after_milestone("xx");
+    int64_t milestone = append_after_milestone("xabbbbbbxxx");
+    sql_run(db, "select rowbell.prune_stream_log(-60000)");
+    ck_assert_int_eq(sql_int(db, "select count(*) from rowbell.stream_log"), 12);
+    wait_gateway(&gateway);
+
+    // Each ends at its own newest change, which a read replica must have reached, or at the milestone if it has none.
+    const int64_t ends[] = {milestone + 2, milestone + 8, milestone};
+    struct sse_client *clients[3][OPENINGS + 1];
+    for (int s = 0; s < 3; s++) {
+        for (int i = 0; i < OPENINGS; i++) {
+            clients[s][i] = open_as(&gateway, openings[i].target, "X-Rowbell-Scopes: %c\r\nLast-Event-ID: %s\r\n",
+                                    'a' + s, openings[i].id);
+            wait_position(clients[s][i], ends[s]);
+        }
+        clients[s][OPENINGS] = open_as(&gateway, "/events?control=1",
+                                       "X-Rowbell-Scopes: %c\r\nLast-Event-ID: %" PRId64 "\r\n", 'a' + s, milestone);
+        sse_wait(clients[s][OPENINGS], "access", SOON_MS);
+    }
+    ck_assert(has(clients[0][OPENINGS], "\"a2\"") && !has(clients[0][OPENINGS], "reset"));
+    ck_assert(has(clients[1][OPENINGS], "replay_limit"));
+    ck_assert(!has(clients[2][OPENINGS], "reset"));
+
+    int64_t last = append("'*'", "posts", "everyone", 1);
+    for (int s = 0; s < 3; s++) {
+        for (int i = 0; i <= OPENINGS; i++) {
+            wait_position(clients[s][i], last);
+            for (int n = 1; n <= 11; n++) {
+                ck_assert_msg("xabbbbbbxxx"[n - 1] == 'a' + s || !has_id(clients[s][i], milestone + n), "%s",
+                              body_of(clients[s][i]));
+            }
+        }
+    }
+}
+END_TEST
+
+START_TEST(a_milestone_that_the_log_does_not_hold_is_a_reset) { // G5
+    fresh_database();
+    int64_t before_start = log_newest() - 1 - (log_newest() - 1) % STREAM_MILESTONE_US;
+    int64_t milestone = append_after_milestone("aa");
+    struct gateway gateway = gateway_told_all(WITH("--auth", "header", "--trusted-peer", "127.0.0.1"));
+    const char *headers = "X-Rowbell-Scopes: a\r\nLast-Event-ID: ";
+    sse_wait(open_as(&gateway, "/events", "%s%" PRId64 "\r\n", headers, before_start), "history_expired", SOON_MS);
+    // As after a failover, which has lost the entries after that milestone, and has jumped.
+    sse_wait(open_as(&gateway, "/events", "%s%" PRId64 "\r\n", headers, milestone - STREAM_MILESTONE_US),
+             "stream_rewound", SOON_MS);
+    sql_run(db, "delete from rowbell.stream_log where key = 'a1' or prev = 0");
+    gateway = gateway_told_all(WITH("--auth", "header", "--trusted-peer", "127.0.0.1"));
+    sse_wait(open_as(&gateway, "/events", "%s%" PRId64 "\r\n", headers, milestone), "history_expired", SOON_MS);
+}
+END_TEST
+
 void isolation_tests(Suite *suite) {
     TCase *replay = suite_case(suite, "replay", 60);
     add_long_test(replay, a_quiet_tenant_is_replayed_its_few);
     add_long_test(replay, replay_looks_at_a_bounded_number_of_rows);
     TCase *isolation = suite_case(suite, "isolation", 60);
+    add_long_loop_test(isolation, no_client_gets_the_id_of_a_foreign_event, 0, 2);
+    add_long_test(isolation, a_milestone_that_the_log_does_not_hold_is_a_reset);
     add_sampled_loop_test(isolation, nobody_ever_sees_anothers_events, 0, 4);
 }

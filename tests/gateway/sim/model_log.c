@@ -1,10 +1,11 @@
 #include "tests/gateway/sim/model_log.h"
+#include "common/rules/stream.h"
 #include "tests/support/sim.h"
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
-enum { EPOCH_MS = 1000000, JUMP_US = 60000000, CLOCK_SKEW_MS = 20000 };
+enum { EPOCH_MS = 1008000, JUMP_US = 60000000, CLOCK_SKEW_MS = 20000 };
 
 struct model_log model_log;
 
@@ -58,6 +59,12 @@ void model_log_fail_over(unsigned lost) {
     sim_trace("the log ends at entry %d", model_log.newest);
 }
 
+bool model_log_follows_milestone(int index, int64_t position) {
+    const struct stream_entry *entry = &model_log.entries[index].entry;
+    return position % STREAM_MILESTONE_US == 0 && entry->prev > 0 && entry->prev < position &&
+           position < entry->position && entry->position < position + STREAM_MILESTONE_US;
+}
+
 static bool is_wanted(const struct stream_read *read, const struct stream_entry *entry) {
     struct event_address event = {entry->scope, entry->name[0] != '\0' ? entry->name : NULL, entry->key};
     return read->kind == READ_AFTER || (entry->position <= read->head && scope_rights_see(read->rights, &event) &&
@@ -72,6 +79,7 @@ struct stream_page model_log_read(const struct stream_read *read, uint64_t lag_m
         if (row->lost || (i > model_log.oldest && row->committed_ms + lag_ms > sim_now())) {
             continue;
         }
+        page.holds |= read->kind == READ_MISSED && model_log_follows_milestone(i, read->after);
         if (page.holds && page.count < read->limit && is_wanted(read, &row->entry)) {
             found = found ? found : sim_alloc(read->limit * sizeof *found);
             found[page.count++] = row->entry;

@@ -24,5 +24,6 @@ void model_log_start(void);
 const struct model_entry *model_log_append(void);
 void model_log_prune(unsigned kept);
 void model_log_fail_over(unsigned lost);
+bool model_log_follows_milestone(int index, int64_t position); // the position is a milestone just before this entry
 // lag_ms: how far the standby that answers is behind; 0 for the primary.
 struct stream_page model_log_read(const struct stream_read *read, uint64_t lag_ms);

@@ -1,8 +1,14 @@
 #include "tests/gateway/sim/story.h"
+#include "common/rules/stream.h"
 #include "tests/gateway/sim/model_log.h"
 #include "tests/support/sim.h"
 #include <stdlib.h>
 #include <string.h>
+
+static bool has_scope(const struct story *story, int index) {
+    const char *scope = model_log.entries[index].entry.scope;
+    return !story->scope || (scope ? scope[0] == '*' || strcmp(scope, story->scope) == 0 : story->sees_unscoped);
+}
 
 // Written independently of the gateway's filters.
 static bool may_see(const struct story *story, int index) {
@@ -11,8 +17,7 @@ static bool may_see(const struct story *story, int index) {
     if (story->table && entry->name[0] != '\0' && (other_row || strcmp(story->table, entry->name) != 0)) {
         return false;
     }
-    return !story->scope ||
-           (entry->scope ? entry->scope[0] == '*' || strcmp(entry->scope, story->scope) == 0 : story->sees_unscoped);
+    return has_scope(story, index);
 }
 
 // Returns what is wrong if the client goes on after entry `index` without a further frame, or NULL.
@@ -30,7 +35,7 @@ static bool has_cause(const struct story *story, const char *frame) {
     if (strstr(frame, "id_unreadable")) {
         return story->sent_garbage;
     }
-    int64_t position = story->behind_head ? story->behind_head : model_log.entries[story->last].entry.position;
+    int64_t position = story->behind_head ? story->behind_head : story->id;
     size_t missed = 0;
     bool lost = false;
     for (int i = 0; i < model_log.count; i++) {
@@ -50,21 +55,28 @@ static void check_frame(struct story *story, const char *frame) {
     }
     int64_t position = strtoll(id + 4, NULL, 10);
     int index = key ? (int)strtol(key + 7, NULL, 10) : model_log.count - 1;
-    while (!key && index > 0 && model_log.entries[index].entry.position != position) {
+    while (!key && index > 0 && model_log.entries[index].entry.position != position &&
+           !model_log_follows_milestone(index, position)) {
         index--;
     }
+    bool is_milestone = model_log_follows_milestone(index, position);
+    index = is_milestone ? model_log.entries[index].parent : index;
     sim_trace("client %d, at entry %d, receives entry %d %s", story->client, story->last, index, strchr(frame, '{'));
-    sim_require(model_log.entries[index].entry.position == position, "an id was never in the log");
+    sim_require(is_milestone || model_log.entries[index].entry.position == position, "an id was never in the log");
+    // The model also prunes the newest milestone, which leaves a gateway only the start of the log.
+    sim_require(position % STREAM_MILESTONE_US == 0 || has_scope(story, index) || index <= model_log.oldest,
+                "the id of a foreign event");
     if (key || strstr(frame, "stream_damaged")) {
         sim_require(may_see(story, index), "an event of a foreign scope or table");
         sim_require(index > story->last, "an event is repeated or out of order");
-        const char *hole = find_hole(story, model_log.entries[index].parent);
+        // With ?control=1, a new client gets its changes since the milestone before its first ping.
+        const char *hole = story->last < 0 ? NULL : find_hole(story, model_log.entries[index].parent);
         sim_require(!hole, "%s", hole);
     } else if (!strstr(frame, "event: ") || (strstr(frame, "\"access\"") && story->last >= 0)) {
         // A gateway without its database moves the id, and so does the ping that follows a replay.
-        const char *hole = index < story->last ? "an id moves back" : find_hole(story, index);
+        const char *hole = position < story->id ? "an id moves back" : find_hole(story, index);
         sim_require(!hole, "%s", hole);
-        if (index == story->last) {
+        if (position == story->id) {
             return;
         }
     } else if (strstr(frame, "event: ping")) {
@@ -72,6 +84,7 @@ static void check_frame(struct story *story, const char *frame) {
     } else {
         sim_require(has_cause(story, frame), "a reset without a cause");
     }
+    story->id = position;
     story->last = index;
     story->behind_head = 0;
     story->sent_garbage = false;

@@ -10,7 +10,8 @@ struct story {
     bool by_row;               // with a table: it asks only for the rows with even keys below STORY_KEYS
     bool sees_unscoped;
     size_t max_replay;
-    int last;              // the entry of its Last-Event-ID, or -1
+    int64_t id;            // its Last-Event-ID
+    int last;              // the entry at that id, or just before it if it is a milestone; or -1
     bool sent_garbage;     // as its Last-Event-ID
     int64_t behind_head;   // the gateway's head, if the client resumed beyond it and has received no id since; else 0
     struct buffer partial; // an incomplete frame

@@ -133,7 +133,7 @@ static void client_connect(void *arg) {
     if (story->sent_garbage) {
         request.ask.kind = RESUME_ASK_UNREADABLE;
     } else if (story->last >= 0) {
-        request.ask = (struct resume_ask){RESUME_ASK_POSITION, model_log.entries[story->last].entry.position};
+        request.ask = (struct resume_ask){RESUME_ASK_POSITION, story->id};
     }
     story->behind_head = request.ask.position > ring_head(gateway->core.ring) ? ring_head(gateway->core.ring) : 0;
     sim_trace("client %d, at entry %d, connects to gateway %td", story->client, story->last, gateway - world.gateways);

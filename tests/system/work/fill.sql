@@ -60,6 +60,8 @@ delete from rowbell.stream_log;
 insert into rowbell.stream_log (stream_id, position, prev, event_seq, scope, name, key, op, appended_at)
   select 1, seq, seq - 1, seq, case when seq between 2 and 31 then 'team' || chr(31) else '' end || seq % 100, 'posts', key, op, occurred_at
     from rowbell.events where seq <= unit(3);
+insert into rowbell.stream_log (stream_id, position, prev, event_seq, name, op)
+  values (1, 1e12, unit(3), unit(3), 'posts', 'update');   -- pruning stops at the newest milestone
 insert into rowbell.search (subscription_id, name, key, document, content, event_seq)
   select 7, 'posts', i, '{}', '', unit(10) from units(1, 1) i;
 insert into rowbell.index_walks (subscription_id, name, phase, mark, mark_xact, after_key)
