@@ -32,13 +32,23 @@ function invalidatorFor(queryClient) {
   const isHydrated = ({ type, action, query }) => {
     const before = newest.get(query) ?? 0;
     newest.set(query, query.state.dataUpdatedAt);
-    if (action?.type === "fetch") return !query.options.queryFn && !query.getObserversCount(); // a server's promise
     // A cancelled fetch sets the state too, but to none that is newer.
     return (type === "added" || action?.type === "setState") && query.state.dataUpdatedAt > before;
   };
 
+  // hydrate() hands a server's promise to fetch(). The cache's events do not tell that from a new request.
+  const noticePromises = (query) => {
+    const { fetch } = query;
+    query.fetch = (options, fetchOptions) => {
+      if (fetchOptions?.initialPromise) outdated.add(query);
+      return fetch.call(query, options, fetchOptions);
+    };
+  };
+  cache.findAll().forEach(noticePromises);
+
   cache.subscribe((event) => {
     const { query } = event;
+    if (event.type === "added") noticePromises(query);
     if (isHydrated(event)) outdated.add(query);
     if (isIdle(query)) {
       // In a microtask, because the cache is still finishing the fetch.

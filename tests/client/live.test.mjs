@@ -12,6 +12,7 @@ import { World } from './world.mjs';
 const SEEDS = process.env.ROWBELL_TEST_LONG ? 40 : 3;
 const keysByTable = { posts: [['posts'], ['posts', 'list']] }; // both match the query
 const queryKey = ['posts', 'list'];
+const PROMISES = ['a promise', 'a promise with a default queryFn', 'a promise for a known query'];
 
 function testLive(name, open) {
   const title = `a live page advances and ends with the newest state: ${name}`;
@@ -108,16 +109,17 @@ for (const [version, tanstack] of [[4, tanstack4], [5, tanstack5]]) {
   });
 
   test(`TanStack Query ${version}: data that is hydrated after its change is fetched again, once`, async t => {
-    for (const kind of ['a new query', 'a known query', ...version > 4 ? ['a promise'] : []]) await t.test(kind, async t => {
+    for (const kind of ['a new query', 'a known query', ...version > 4 ? PROMISES : []]) await t.test(kind, async t => {
       const story = Object.assign(new Story(1), { isStreamUp: true });
       t.after(story.replaceGlobals());
       const client = clientOf(tanstack), server = clientOf(tanstack), query = { queryKey, queryFn: () => story.read() };
       const answer = async () => (story.requests[0]?.answer(), story.world.pass(1000));
-      if (kind === 'a known query') client.setQueryData(queryKey, 0);
+      if (kind.includes('default') || kind.includes('for a')) client.setQueryDefaults(queryKey, { queryFn: query.queryFn });
+      if (kind.endsWith('a known query')) client.setQueryData(queryKey, 0);
       connectQueryClient(client, '/events', { keysByTable }, story.host);
       await story.world.pass(1000);
       server.prefetchQuery(query);
-      if (kind !== 'a promise') await answer();
+      if (!PROMISES.includes(kind)) await answer();
       const prefetched = tanstack.dehydrate(server, { shouldDehydrateQuery: () => true });
       story.write();
       story.world.open[0].change('2');
