@@ -62,7 +62,7 @@ export const rowKey = (...parts) =>
 export function isSubject(subject) {
   const [, table, key] = /^([^/*\s\0]+)\/(.{1,1024})$/.exec(subject) ?? [];
   try {
-    return new TextEncoder().encode(table).length <= 190 && key === rowKey(...key.split("/").map(decodeURIComponent));
+    return new Blob([table]).size <= 190 && key === rowKey(...key.split("/").map(decodeURIComponent));
   } catch {
     return false; // no key, or an invalid escape
   }
@@ -156,8 +156,7 @@ export function refresher(load, host = globalThis) {
       failures = 0;
     } catch (error) {
       timer = host.setTimeout(() => refresh(...args), backoffMs(host, failures++));
-      if (host.reportError) host.reportError(error);
-      else console.error(error);
+      (host.reportError ?? console.error)(error);
     }
     loading = false;
     if (wanted) refresh(...wanted);
@@ -197,7 +196,8 @@ export function connect(url, options = {}, host = globalThis.location && globalT
   let listed = wanted; // what `wanted` will be when its lock is held
   let id = options.lastEventId ?? ""; // the last position, "" before the first
   let covered = new Set(wanted); // it has had all changes up to `id` that match this filter
-  let access; // the gateway's digest of the rights with which it got them
+  let rights; // with which it got them: the data of the ping that follows a replay
+  let coveredBefore; // what `covered` was when the last attempt began
   let state = "connecting";
   let refusal; // in the state "unauthorized": a key of REFUSALS
   let behindSeconds = 0;
@@ -309,7 +309,13 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     judgeLive();
   };
 
+  // A ticket grants other rows whenever a page follows others. That matters only for a row that was followed before.
+  const showsMore = ({ access, rows }) =>
+    access !== rights.access ||
+    rows?.some((row) => !rights.rows?.includes(row) && covers(coveredBefore, "subject=" + row.split(" ")[0]));
+
   const receive = (message, cause) => {
+    if (message.triedAt !== latest.triedAt) coveredBefore = covered;
     latest = message.id ? message : { ...message, id, covered };
     const isEarly = message.triedAt < since && (message.refusal || !id);
     const lacking = wanted.filter((entry) => !covers(message.covered, entry));
@@ -327,9 +333,9 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     if (message.id) {
       if (id && message.before !== id) missed = "tab_missed";
       // The position may have passed changes that only the new rights show.
-      else if (access && message.access && message.access !== access) missed = "access_changed";
+      else if (rights && message.rights && showsMore(message.rights)) missed = "access_changed";
       ({ id, covered } = message);
-      access = message.access ?? access;
+      rights = message.rights ?? rights;
     }
     since = 0;
     behindSeconds = message.behindSeconds;
@@ -422,7 +428,8 @@ export function connect(url, options = {}, host = globalThis.location && globalT
       mayDetour = false;
       const changes = { id: lastEventId || latest.id, covered: filter, triedAt: attemptedAt };
       if (!retryMs) Object.assign(changes, { state: "open", refusal: undefined });
-      if (type === "ping") Object.assign(changes, { behindSeconds: data.behind_seconds ?? 0, access: data.access ?? latest.access });
+      if (type === "ping") changes.behindSeconds = data.behind_seconds ?? 0;
+      if (data.access) changes.rights = data;
       tries = 0;
       const missed = uncovered && changes.id && type !== "reset";
       uncovered &&= !changes.id;

@@ -178,13 +178,17 @@ static uint64_t entry_digest(const char *kind, const char *scope, const struct s
     return number;
 }
 
+uint64_t grant_rule_digest(const struct grant_rule *rule) {
+    return entry_digest(grant_rule_names[rule->kind], rule->scope, &rule->subject);
+}
+
 uint64_t grant_access_digest(const struct grant *grant) {
     uint64_t sum = grant->every_scope ? entry_digest("every scope", NULL, NULL) : 0;
     for (size_t at = 0; at < grant->scopes_size; at += strlen(grant->scopes + at) + 1) {
         sum += entry_digest("scope", grant->scopes + at, NULL);
     }
     for (const struct grant_rule *rule = grant->rules; rule && rule < grant->rules + grant->rule_count; rule++) {
-        sum += rule->kind == RULE_SUBJECT ? 0 : entry_digest(grant_rule_names[rule->kind], rule->scope, &rule->subject);
+        sum += rule->kind == RULE_SUBJECT ? 0 : grant_rule_digest(rule);
     }
     sum += grant->tables ? entry_digest("some tables", NULL, NULL) : 0;
     for (size_t i = 0; grant->tables && i < grant->tables->count; i++) {

@@ -48,8 +48,9 @@ bool grant_has_scope(const struct grant *grant, const char *scope); // a plain s
 // become the filter, so that the stream is indexed by row.
 void grant_narrow_filter(const struct grant *grant, struct event_filter **filter);
 // A digest of what the grant shows, whatever the order of its entries. Grants of single rows are left out, because a
-// page gets others whenever it follows other rows.
+// page gets others whenever it follows other rows. It compares their digests one by one.
 uint64_t grant_access_digest(const struct grant *grant);
+uint64_t grant_rule_digest(const struct grant_rule *rule);
 // kind says whether text is a user's id or a credential, so that the two cannot collide.
 void grant_set_subject(struct grant *grant, const char *kind, const char *text);
 void grant_free(struct grant *grant); // what it holds; the grant is empty afterwards

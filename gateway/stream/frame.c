@@ -98,8 +98,27 @@ void frame_append_position(struct buffer *buffer, int64_t position, unsigned beh
     frame_append_id(buffer, position);
 }
 
-void frame_append_admission(struct buffer *buffer, int64_t position, uint64_t access, unsigned behind_seconds) {
+static void append_granted_rows(struct buffer *buffer, const struct scope_rights *rights) {
+    size_t count = 0;
+    const struct grant_rule *rules = rights ? scope_rights_rules(rights, &count) : NULL;
+    struct buffer row = {0};
+    for (size_t i = 0; i < count; i++) {
+        if (rules[i].kind == RULE_SUBJECT) {
+            const char *before = row.length == 0 ? ",\"rows\":[" : ",";
+            buffer_clear(&row);
+            buffer_format(&row, "%s/%s %016" PRIx64, rules[i].subject.table, rules[i].subject.key,
+                          grant_rule_digest(&rules[i]));
+            append_member(buffer, before, buffer_cstr(&row));
+        }
+    }
+    buffer_text(buffer, row.length > 0 ? "]" : "");
+    buffer_free(&row);
+}
+
+void frame_append_admission(struct buffer *buffer, int64_t position, uint64_t access, const struct scope_rights *rights,
+                            unsigned behind_seconds) {
     buffer_format(buffer, "event: ping\ndata: {\"access\":\"%016" PRIx64 "\"", access);
+    append_granted_rows(buffer, rights);
     if (behind_seconds > 0) {
         buffer_format(buffer, ",\"behind_seconds\":%u", behind_seconds);
     }

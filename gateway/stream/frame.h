@@ -5,6 +5,7 @@
 #pragma once
 #include "common/base/buffer.h"
 #include "common/redis/stream_message.h"
+#include "gateway/auth/scope_index.h"
 #include "gateway/auth/subject.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -34,7 +35,8 @@ void frame_append_reset(struct buffer *buffer, int64_t position, const char *rea
 
 // The two pings of ?control=1. The first follows the replay, and has no id if position is 0. The second tells a script
 // the `retry:` field, which EventSource hides.
-void frame_append_admission(struct buffer *buffer, int64_t position, uint64_t access, unsigned behind_seconds);
+void frame_append_admission(struct buffer *buffer, int64_t position, uint64_t access, const struct scope_rights *rights,
+                            unsigned behind_seconds);
 void frame_append_retry_ping(struct buffer *buffer, unsigned long retry_ms);
 
 // A `ping` event or a comment. It has no id, because it says nothing about the position. Here and above, behind_seconds

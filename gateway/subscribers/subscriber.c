@@ -254,7 +254,7 @@ static void subscriber_send_admission(struct subscriber *subscriber) {
         position = subscriber->id = MAX(subscriber->id, newest_id(subscriber, ring_end(ring)));
     }
     subscriber->owes_admission = false;
-    frame_append_admission(&text, position, subscriber->access, subscriber->shared->behind_seconds);
+    frame_append_admission(&text, position, subscriber->access, subscriber->rights, subscriber->shared->behind_seconds);
     subscriber_send(subscriber, text.bytes, text.length);
     buffer_free(&text);
 }

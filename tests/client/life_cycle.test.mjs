@@ -125,6 +125,25 @@ test('a new tab has its own rights at once, and the old tab gets what only those
   assert.deepEqual([list.resets, row.resets], [['access_changed'], []]);
 });
 
+test('a row that is granted later is fetched again, but the grant of a newly followed row resets nobody', async () => {
+  const site = Object.assign(new Site(), { scopes: ['none'] }), options = { url: CREDENTIALS['a function'](site), asRows: true };
+  const allowed = ['posts/1', 'posts/3'];
+  site.rowsOf = filter => filter.filter(row => allowed.includes(row));
+  const pages = await pagesOpen(site, ['posts/1', 'posts/2'], options);
+  site.endStreams();
+  write(site, 'posts/1'); // its replay comes before the ping that names the grants
+  pages.push(...await pagesOpen(site, ['posts/3'], options));
+  await site.world.pass(2000);
+  assert.deepEqual(pages.flatMap(page => page.resets), []);
+
+  for (const row of ['posts/2', 'posts/1']) write(site, row);
+  allowed.push('posts/2');
+  site.endStreams();
+  await site.world.pass(5000);
+  assertFresh(site, pages);
+  assert.deepEqual(pages[1].resets, ['access_changed']);
+});
+
 test('a new tab for a busy table costs no other tab a reset, or a change that comes meanwhile', async () => {
   const site = new Site();
   const [quiet] = await pagesOpen(site, ['posts/1']);

@@ -13,6 +13,7 @@ export class Site {
   world = new World();
   log = [];
   scopes = ['acme'];
+  rowsOf = () => []; // the single rows, of any scope, that are granted to a request with this filter
   session = 1; // 0: signed out
   gateway = 'up'; // or 'unreachable', 'behind a proxy' that answers 200, or 'without database'
   streams = new Map(); // an EventSource -> its filter, scopes and position
@@ -39,7 +40,7 @@ export class Site {
 
   // What the application's API answers now.
   read(filter) {
-    return this.#visible({ filter, scopes: this.scopes, position: 0 }).map(change => change.id).join();
+    return this.#visible({ filter, scopes: this.scopes, rows: this.rowsOf(filter), position: 0 }).map(change => change.id).join();
   }
 
   write(change) {
@@ -64,8 +65,9 @@ export class Site {
     return [...this.streams].filter(([source]) => source.readyState === 1 && !source.tab.frozen);
   }
 
-  #visible({ filter, scopes, position }) {
-    return this.log.filter(change => change.id > position && scopes.includes(change.scope) && matches(filter, change));
+  #visible({ filter, scopes, rows, position }) {
+    const isGranted = ({ scope, table, key }) => scopes.includes(scope) || rows.includes(`${table}/${key}`);
+    return this.log.filter(change => change.id > position && isGranted(change) && matches(filter, change));
   }
 
   #admit(source) {
@@ -76,10 +78,11 @@ export class Site {
       return source.fail(0);
     }
     const filter = [...searchParams.getAll('table'), ...searchParams.getAll('subject')];
-    const missed = resumed ? this.#visible({ filter, scopes: this.scopes, position: resumed }) : [];
+    const rows = this.rowsOf(filter);
+    const missed = resumed ? this.#visible({ filter, scopes: this.scopes, rows, position: resumed }) : [];
     if (missed.length > REPLAY_MAX) send('reset', { reason: 'replay_limit' }, String(this.head));
     else for (const { id, table, key } of missed) send('change', { table, key, op: 'update' }, String(id));
-    send('ping', { access: this.scopes.join() }, String(this.head));
-    this.streams.set(source, { filter, scopes: this.scopes, position: this.head });
+    send('ping', { access: this.scopes.join(), ...rows.length && { rows: rows.map(row => `${row} 5f0c`) } }, String(this.head));
+    this.streams.set(source, { filter, scopes: this.scopes, rows, position: this.head });
   }
 }

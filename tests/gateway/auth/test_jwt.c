@@ -391,7 +391,7 @@ END_TEST
 static char *access_of(const struct gateway *gateway, const char *scopes) {
     struct sse_client *client =
         open_as(gateway, "/events?control=1", "Authorization: Bearer %s\r\n", token_hs256(scopes, 600));
-    sse_wait(client, "\"}\nid: ", SOON_MS);
+    sse_wait(client, "}\nid: ", SOON_MS);
     const char *access = strstr(body_of(client), "\"access\"");
     return strndup(access, strcspn(access, "}"));
 }
@@ -410,10 +410,26 @@ START_TEST(access_changes_with_all_but_the_order_and_single_rows) {
     char *first = access_of(&gateway, "[\"a\",\"b\"]");
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char *access = access_of(&gateway, rows[i].scopes);
-        ck_assert_msg((strcmp(access, first) == 0) == rows[i].is_same, "%s", rows[i].scopes);
+        ck_assert_msg((strncmp(access, first, strlen(first)) == 0) == rows[i].is_same, "%s", rows[i].scopes);
         free(access);
     }
     free(first);
+}
+END_TEST
+
+START_TEST(the_ping_names_each_granted_row_with_a_digest_of_its_scope) {
+    struct gateway gateway = jwt_gateway(NULL);
+    char *one = access_of(&gateway, "[{\"scope\":\"a\",\"subject\":\"posts/1\"}]");
+    char *two = access_of(&gateway, "[{\"scope\":\"a\",\"subject\":\"posts/2\"},"
+                                    "{\"scope\":\"a\",\"subject\":\"posts/1\"}]");
+    char *moved = access_of(&gateway, "[{\"scope\":\"b\",\"subject\":\"posts/1\"}]");
+    check_has(one, ",\"rows\":[\"posts/1 ");
+    check_has(two, strstr(one, "\"posts/1 "));
+    check_has(two, "[\"posts/2 ");
+    ck_assert_str_ne(one, moved);
+    free(one);
+    free(two);
+    free(moved);
 }
 END_TEST
 
@@ -422,6 +438,7 @@ void jwt_tests(Suite *suite) {
     tcase_add_test(jwt, a_token_admits_to_its_scopes_wherever_it_is);
     tcase_add_test(jwt, a_token_grants_single_rows);
     tcase_add_test(jwt, a_client_without_a_valid_token_gets_401);
+    add_long_test(jwt, the_ping_names_each_granted_row_with_a_digest_of_its_scope);
     add_long_test(jwt, the_largest_token_is_a_ticket_beside_large_cookies);
     add_long_test(jwt, each_of_several_audiences_and_issuers_is_accepted);
     add_long_test(jwt, another_claim_can_name_the_audience);
