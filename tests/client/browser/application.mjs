@@ -1,5 +1,6 @@
 // An application on HTTP/1.1 with a live page for each post, and a story that any engine can play on it.
-// Its route for /events passes no header to the gateway. Its server sees what pages show, so a story need not ask a page
+// Its route for /events passes no header to the gateway, unless `passesPosition` is set.
+// Its server sees what pages show, so a story need not ask a page
 // that a driver has lost track of in the back/forward cache.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -11,14 +12,15 @@ import { until } from '../../system/reconcile/clock.mjs';
 const HANG_MS = 120_000;
 
 // No page ever suspects a silent leader, so only the life cycle can hand the connection over.
-const pageOf = (key, share) => `<!doctype html><script type="module">
-  import { connect, refresher } from '/rowbell.js';
+const pageOf = (key, share, library) => `<!doctype html><script type="module">
+  import { connect, refresher } from '${library}';
   const tell = what => fetch('/tell?' + encodeURIComponent('${key} ' + what), { cache: 'no-store' });
   const refresh = refresher(async () => tell(await (await fetch('/title?${key}', { cache: 'no-store' })).text()));
   addEventListener('pageshow', event => event.persisted && tell('was cached'));
   connect('/events', {
     subjects: ['posts/${key}'], share: ${share}, silenceMs: 3_600_000, spreadMs: 0,
     onReady: refresh, onChange: refresh, invalidateAll: refresh, onError: error => tell(error.reason),
+    onReset: () => tell('was reset'),
   });
 </script>`;
 
@@ -27,7 +29,8 @@ export async function applicationStart() {
   const application = { scopes: ['acme'], told: new Set(), streams: new Set() };
 
   function forward(request, response) {
-    const upstream = http.get({ host: '127.0.0.1', port, path: request.url, method: request.method }, answer => {
+    const id = request.headers['last-event-id'], headers = id && application.passesPosition ? { 'last-event-id': id } : {};
+    const upstream = http.get({ host: '127.0.0.1', port, path: request.url, method: request.method, headers }, answer => {
       response.writeHead(answer.statusCode, answer.headers).flushHeaders();
       answer.on('error', () => response.destroy()).pipe(response);
     });
@@ -41,12 +44,13 @@ export async function applicationStart() {
     const send = (type, body) => response.setHeader('content-type', type).end(body);
     if (pathname === '/events') return forward(request, response);
     if (pathname === '/rowbell.js') return send('text/javascript', readFileSync(new URL('../../../client/rowbell.js', import.meta.url)));
+    if (pathname === '/released.js') return send('text/javascript', application.releasedLibrary);
     if (pathname === '/title') return send('text/plain', (await psql(`select title from posts where id = '${argument}'`)).trim());
     if (pathname === '/access' && !application.scopes) return response.writeHead(401).end();
     if (pathname === '/access') return send('application/json', JSON.stringify({ scopes: application.scopes }));
     if (pathname === '/tell') application.told.add(argument);
     const [, kind, key] = pathname.split('/');
-    send('text/html', key ? pageOf(key, kind === 'shared' && '"ada"') : '<p>No stream');
+    send('text/html', key ? pageOf(key, kind !== 'alone' && '"ada"', kind === 'released' ? '/released.js' : '/rowbell.js') : '<p>No stream');
   });
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   const origin = `http://127.0.0.1:${server.address().port}`;

@@ -1,7 +1,9 @@
 // A live page in Chromium's real life: the back/forward cache, frozen tabs, a new session, new scopes and a proxy that
 // drops Last-Event-ID. tests/release/browsers plays the first in Firefox and WebKit.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { after, before, test } from 'node:test';
+import { isInHistory, LAST } from '../../release/upgrade/releases.mjs';
 import { chromiumStart } from '../../support/chromium.mjs';
 import { daemonStart, databaseMake, everythingStop, psql } from '../../support/harness.mjs';
 import { applicationStart, playNavigation } from './application.mjs';
@@ -45,9 +47,9 @@ async function newUser(t) {
     };
   }
 
-  async function pageOpen(key) {
+  async function pageOpen(key, kind = 'shared') {
     await application.write(key, 'first');
-    const tab = await tabOpen(`${application.origin}/shared/${key}`);
+    const tab = await tabOpen(`${application.origin}/${kind}/${key}`);
     await application.tells(key, 'first');
     return tab;
   }
@@ -80,6 +82,22 @@ test('a change between two connections arrives, although the proxy drops Last-Ev
   await (await newUser(t)).pageOpen('proxied');
   application.endStreams();
   await change('proxied', 'second');
+});
+
+const skip = !isInHistory(LAST) && 'needs the git history';
+test("a page with the last release's library stays live beside a new one, and resumes", { ...OPTIONS, skip }, async t => {
+  application.releasedLibrary = execFileSync('git', ['show', `${LAST.commit}:client/rowbell.js`], { cwd: new URL('.', import.meta.url) });
+  application.passesPosition = true;
+  t.after(() => (application.passesPosition = false));
+  const user = await newUser(t);
+  await user.pageOpen('current');
+  await user.pageOpen('released', 'released');
+  for (const title of ['second', 'third']) {
+    await application.hasStreams(2);
+    application.endStreams();
+    for (const key of ['released', 'current']) await change(key, title);
+  }
+  assert.ok(!application.told.has('released was reset'));
 });
 
 test('a new tab inherits no refusal, and has its own scopes at once', OPTIONS, async t => {
