@@ -81,7 +81,7 @@ export interface Options {
   coalesceMs?: number;
   /** The maximum random delay before `invalidateAll`. Default 5000. */
   spreadMs?: number;
-  /** Reconnect after this much silence. Keep it above two gateway heartbeats. Default 60000. */
+  /** Reconnect after this much silence. A gateway pings at least every 4 s. Default 20000. */
   silenceMs?: number;
 }
 

@@ -34,10 +34,10 @@ const BACKOFF_MS = 1000; // doubles with each attempt
 const BACKOFF_MAX_MS = 30000;
 const OUTAGE_BACKOFF_MAX_MS = 4000; // two attempts within 10 s, so that a page finds the one of two gateways that is back
 const NOT_LIVE_MS = 6000; // longer than the usual pause when a credential is renewed
+const NOT_HEARD_MS = 10000; // that pause, after the 4 s between a gateway's pings
 const ANSWER_MS = 3000; // a leader that does not answer in this time has stopped
 const LOADS_APART_MS = 200;
 const KEYS_MAX = 100; // more changed rows than this invalidate the whole table
-const SOURCE_CLOSED = 2; // EventSource.CLOSED
 const FILTER_MAX = 64; // the gateway's limit for tables and subjects
 const FILTER_BYTES_MAX = 2048; // proxies refuse long URLs, and a ticket needs room too
 const EVERYTHING = "*"; // an entry of a filter; the others are "table=posts" and "subject=posts/p1"
@@ -48,7 +48,7 @@ const REFUSALS = {
   forbidden: "the gateway answered 403 (forbidden)",
   cors: "CORS blocked the response; check the gateway's --cors-origin",
 };
-const COOKIE_HINT = "; cookies reach another origin or port only with the option withCredentials: true";
+const COOKIE_HINT = "; cookies for another origin or port need withCredentials: true";
 
 // A row's key as the stream writes it: each part percent-encoded (RFC 3986), joined by "/".
 export const rowKey = (...parts) =>
@@ -181,7 +181,7 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     share = typeof url === "string" && url,
     coalesceMs = 250,
     spreadMs = 5000,
-    silenceMs = 60000,
+    silenceMs = 20000,
   } = options;
   const { setTimeout, clearTimeout, Date, Math } = host;
   const locks = host.navigator?.locks;
@@ -257,15 +257,16 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     [EVERYTHING, `table=${table}`, `subject=${table}/${key}`].some((entry) => wanted.includes(entry)) ||
     (!key && wanted.map(tableEntryOf).includes(`table=${table}`));
 
-  const setLive = (now) => {
+  const setLive = (now = false) => {
     if (now !== isLive) options.onLive?.((isLive = now));
   };
 
-  // A short pause is no reason to warn a user.
+  // A short pause is no reason to warn a user. A stream that is open but silent is one.
   const judgeLive = () => {
     if (role === CLOSED) return;
-    if (state === "connecting") return (liveTimer ??= setTimeout(() => setLive(false), NOT_LIVE_MS));
-    liveTimer = void clearTimeout(liveTimer);
+    if (state === "connecting") return (liveTimer ??= setTimeout(setLive, NOT_LIVE_MS));
+    clearTimeout(liveTimer);
+    liveTimer = setTimeout(setLive, NOT_HEARD_MS);
     setLive(state === "open" && !behindSeconds);
   };
 
@@ -301,8 +302,7 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     const before = state;
     const reason = message.refusal !== refusal && message.refusal;
     ({ state, refusal } = message);
-    const text = "rowbell: " + REFUSALS[reason] + (reason === "unauthenticated" ? message.hint : "");
-    const error = reason && Object.assign(new Error(text, { cause }), { reason });
+    const error = reason && Object.assign(new Error("rowbell: " + REFUSALS[reason] + message.hint, { cause }), { reason });
     if (error) failReady(error);
     if (state !== before) options.onState?.(state);
     if (error) options.onError?.(error);
@@ -397,7 +397,7 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     const isForeign = target.origin !== host.location?.origin;
     // If the stream has worked before, a response without CORS headers is more likely a proxy's error page.
     if (!response && !latest.id && isForeign && (await head("no-cors"))) reason = "cors";
-    const hint = isForeign && !withCredentials && !target.searchParams.has("ticket") ? COOKIE_HINT : "";
+    const hint = reason === "unauthenticated" && isForeign && !withCredentials && !target.searchParams.has("ticket") ? COOKIE_HINT : "";
     if (reason && !signal.aborted) refused(reason, hint);
   };
 
@@ -413,7 +413,7 @@ export function connect(url, options = {}, host = globalThis.location && globalT
 
     mine.onerror = () => {
       if (mine !== source) return;
-      const isRejected = mine.readyState === SOURCE_CLOSED;
+      const isRejected = mine.readyState === 2; // EventSource.CLOSED
       heard();
       reopen(retryMs);
       if (isRejected && role === LEADING) diagnose(target);

@@ -15,16 +15,17 @@ enum subscriber_state { SUBSCRIBER_JOINING, SUBSCRIBER_LIVE, SUBSCRIBER_LEAVING,
 // The port embeds it in its connection, so that both are one allocation. The fields are private to this folder.
 struct subscriber {
     const struct subscriber_shared *shared;
-    struct subscriber *prev, *next; // ordered by heartbeat_due_ms
+    struct subscriber *prev, *next; // ordered by beat_due_ms
     struct event_filter *filter;    // owned; NULL: no filter
     struct scope_rights *rights;    // owned; NULL: all events
     struct replay_request *joining;
     int64_t position;
     int64_t id;      // the last one that the client has; `position` may be that of an event that it must not see
     uint64_t cursor; // a sequence of the ring
-    uint64_t heartbeat_due_ms;
+    uint64_t beat_due_ms;
     uint64_t access; // with `control`: grant_access_digest
     uint32_t pending;
+    uint32_t beats; // since its last heartbeat
     uint16_t held_writes;
     uint8_t state;
     bool ping : 1, control : 1;

@@ -13,6 +13,10 @@
 
 enum { TICK_MS = 200, GRANT_SCAN_MS = 1000 };
 
+// A script with ?control=1 and ?ping=1 gets a ping at each beat, so that it soon notices a silent connection.
+// client/rowbell.js counts on this interval. A heartbeat of the other clients is a whole number of beats.
+enum { BEAT_MOST_MS = 4000 };
+
 // A frame of the current flush that one subscriber may see.
 struct visible_frame {
     struct subscriber *subscriber; // set only in the first frame of its list
@@ -33,6 +37,8 @@ struct subscribers {
     struct visible_frame *visible;
     uint32_t visible_count, visible_capacity;
     uint64_t matched_sequence; // the frame whose audience is being collected
+    uint64_t beat_ms;
+    uint32_t beats_per_heartbeat;
     uint64_t tick_due_ms, grant_scan_due_ms;
     uint64_t drain_end_ms; // UINT64_MAX: not draining
     struct outage outage;
@@ -188,7 +194,7 @@ void subscribers_open(struct subscribers *subscribers, struct subscriber *subscr
         .ping = request->ping,
         .control = request->control,
         .access = request->control ? grant_access_digest(grant) : 0,
-        .heartbeat_due_ms = now_ms + subscribers->options.heartbeat_ms,
+        .beat_due_ms = now_ms + subscribers->beat_ms,
     };
     if (grant->end_ms > 0 && grant->end_ms < subscribers->grant_scan_due_ms) {
         subscribers->grant_scan_due_ms = grant->end_ms;
@@ -268,11 +274,12 @@ static void send_heartbeats(struct subscribers *subscribers, uint64_t now) {
     struct subscriber *subscriber;
     // The count bounds the loop, because each subscriber moves to the end of the same list.
     for (size_t left = subscribers->count;
-         left > 0 && (subscriber = subscribers->list) && subscriber->heartbeat_due_ms <= now; left--) {
+         left > 0 && (subscriber = subscribers->list) && subscriber->beat_due_ms <= now; left--) {
         DL_DELETE(subscribers->list, subscriber);
-        subscriber->heartbeat_due_ms = now + subscribers->options.heartbeat_ms;
+        subscriber->beat_due_ms = now + subscribers->beat_ms;
+        subscriber->beats = (subscriber->beats + 1) % subscribers->beats_per_heartbeat;
         DL_APPEND(subscribers->list, subscriber);
-        if (subscriber->held_writes == 0) {
+        if (subscriber->held_writes == 0 && (subscriber->beats == 0 || (subscriber->control && subscriber->ping))) {
             send_heartbeat(subscriber);
         }
     }
@@ -413,6 +420,8 @@ struct subscribers *subscribers_new(const struct ring *ring, struct replay *repl
                                                      .flush = on_flush_needed,
                                                      .append_retry = append_retry,
                                                      .on_closed = on_closed};
+    subscribers->beats_per_heartbeat = (uint32_t)MAX(1, howmany(options->heartbeat_ms, BEAT_MOST_MS));
+    subscribers->beat_ms = options->heartbeat_ms / subscribers->beats_per_heartbeat;
     subscribers->index = scope_index_new(options->unscoped);
     subscribers->row_scopes = scope_index_new(options->unscoped || !options->scoped);
     subscribers->grant_scan_due_ms = subscribers->drain_end_ms = UINT64_MAX;

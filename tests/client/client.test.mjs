@@ -6,7 +6,7 @@ import { connect, rowKey } from '../../client/rowbell.js';
 import { connectQueryClient } from '../../client/tanstack.js';
 import { World } from './world.mjs';
 
-const SILENCE_MS = 60_000;
+const SILENCE_MS = 20_000;
 const keysByTable = {
     posts: (key) => (key === '' ? [['posts']] : [['posts', 'list'], ['posts', 'row', key]]),
     authors: [['authors'], ['posts', 'list']],
@@ -94,14 +94,18 @@ test('a connection that ends is not left to the browser: the next has a fresh UR
     assert.deepEqual(said.resets, []);
 });
 
-test('a page is not live after 6 s without an event, at a refusal, and while the stream is behind', async () => {
+test('a page is not live 10 s after its last event, at a refusal, and while the stream is behind', async () => {
     const w = world(), calls = [];
     const tabs = [0, 1].map((number) => follow(w.tab(), { onLive: (isLive) => calls.push(`${number} ${isLive}`) }));
     const callsAfter = (ms) => w.pass(ms).then(() => calls.splice(0).sort().join());
     await w.pass(0);
+    await w.pass(4000);
     w.open[0].send('ping', { retry_ms: 4500 });
     w.open[0].fail(0);
-    assert.equal(await callsAfter(20_000), '', 'a renewal');
+    assert.equal(await callsAfter(4500 + 9999), '', 'a renewal');
+    assert.equal(await callsAfter(1), '0 false,1 false', 'open, but silent');
+    w.open[0].send('ping');
+    assert.equal(await callsAfter(4000), '0 true,1 true');
 
     const { admit } = w;
     w.admit = (source) => source.fail(0); // a proxy without a gateway answers 200
@@ -162,7 +166,7 @@ test('a silent connection is opened again; one that pings is not', async () => {
     const { said, tab } = follow(w.tab({ sharing: false }));
     await w.pass(0);
     for (let i = 0; i < 10; i++) {
-        await w.pass(25_000);
+        await w.pass(4000);
         tab.source.send('ping');
     }
     assert.equal(w.sources.length, 1);
@@ -639,9 +643,10 @@ const failing = (w, status) => Object.assign(w, { accept: () => false, status })
 test('401 and 403 reach every tab once, reject ready, and end when a connection opens', async () => {
     for (const [status, reason] of [[401, 'unauthenticated'], [403, 'forbidden']]) {
         const w = failing(world(), status);
-        const tabs = [follow(w.tab()), follow(w.tab())];
+        const patient = () => follow(w.tab(), { silenceMs: 60_000 }); // this world sends no heartbeats
+        const tabs = [patient(), patient()];
         await w.pass(10_000);
-        tabs.push(follow(w.tab()));
+        tabs.push(patient());
         await w.pass(0);
         w.accept = () => true;
         await w.pass(30_000);

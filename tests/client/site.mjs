@@ -4,7 +4,7 @@ import { World } from './world.mjs';
 
 export const REPLAY_MAX = 20;
 const FIRST_POSITION = 100;
-const HEARTBEAT_MS = 25_000;
+const HEARTBEAT_MS = 4000;
 
 export const matches = (filter, { table, key }) =>
   !filter.length || filter.includes(table) || filter.includes(`${table}/${key}`);

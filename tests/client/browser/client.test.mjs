@@ -37,7 +37,7 @@ async function until(what, check, ms = 60_000) {
     }
 }
 
-// The demo's script, but it gives up a silent connection after seconds instead of a minute.
+// The demo's script, but it gives up a silent connection sooner.
 const impatientDemo = readFileSync(new URL('../../../gateway/demo/demo.js', import.meta.url), 'utf8')
     .replace('onState:', 'silenceMs: 4000, onState:');
 assert.match(impatientDemo, /silenceMs/);

@@ -143,9 +143,51 @@ START_TEST(a_few_clients_leave_at_once_and_never_wait_long) {
 }
 END_TEST
 
+static int writes[3];
+
+static ssize_t count_write(struct subscriber *subscriber, const struct iovec *pieces, unsigned count) {
+    writes[(struct client *)subscriber - clients]++;
+    return (ssize_t)pieces[0].iov_len;
+}
+
+static void ignore_close(struct subscriber *subscriber) {
+}
+
+START_TEST(only_a_script_that_watches_its_connection_is_pinged_between_heartbeats) {
+    struct ring *ring = ring_new(1);
+    metrics_init(gateway_metrics, GATEWAY_METRIC_COUNT);
+    ring_start(ring, 1);
+    struct subscribers *subscribers = subscribers_new(
+        ring, NULL,
+        &(struct subscribers_options){.port = {.write = count_write, .close = ignore_close}, .heartbeat_ms = 24000});
+    for (int i = 0; i < 3; i++) {
+        struct buffer head = {0};
+        struct subscriber_request request = {
+            .head = &head, .grant = &(struct grant){.open = true}, .ping = i != 0, .control = i != 1};
+        subscribers_open(subscribers, &clients[i].subscriber, &request, 0);
+        buffer_free(&head);
+        writes[i] = 0;
+    }
+    for (uint64_t ms = 0; ms <= 48000; ms += 200) {
+        subscribers_tick(subscribers, ms);
+    }
+    ck_assert_int_eq(writes[0], 2);
+    ck_assert_int_eq(writes[1], 2);
+    ck_assert_int_eq(writes[2], 12);
+    for (int i = 0; i < 3; i++) {
+        subscriber_close(&clients[i].subscriber, "client");
+        subscribers_release(&clients[i].subscriber);
+    }
+    subscribers_free(subscribers);
+    ring_free(ring);
+    metrics_free();
+}
+END_TEST
+
 void outage_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "outage", 60);
     add_long_test(tcase, a_failover_causes_no_storm);
     add_long_test(tcase, a_short_outage_leaves_most_streams_open);
+    add_long_test(tcase, only_a_script_that_watches_its_connection_is_pinged_between_heartbeats);
     tcase_add_test(tcase, a_few_clients_leave_at_once_and_never_wait_long);
 }
