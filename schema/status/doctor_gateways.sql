@@ -37,5 +37,18 @@ begin atomic
          string_agg(format('rowbell-gateway %s on %s', g.pid, g.host), ', ' order by g.host, g.pid),
          format('the callout or the JWK Set has failed for %s s, and nobody was admitted', max(g.auth_failing_seconds)),
          rowbell.process_remedy('logs', 'rowbell-gateway')
-    from rowbell.gateway_reports() g where g.auth_failing_seconds > 0 having count(*) > 0;
+    from rowbell.gateway_reports() g where g.auth_failing_seconds > 0 having count(*) > 0
+  union all
+  -- Other causes of a lag are found as `backlog` or `no process`.
+  select 'pages are behind', 'subscription', f.name,
+         format('it %s changes since %s', case f.state when 'active' then 'retries' else 'holds' end,
+                date_trunc('second', f.parked_since)),
+         case f.state
+           when 'active' then rowbell.remedy_of(
+             command => array['job', 'list', '--subscription', f.name, '--state', 'waiting'])
+           else rowbell.remedy_of(command => array['subscription', 'resume', f.name], variant => 'paused') end
+    from rowbell.stream_feeders() f
+   where f.parked_since < now() - :STREAM_BEHIND_SECONDS * interval '1 s'
+     and exists (select from rowbell.streams t where t.state <> 'off')
+     and exists (select from rowbell.stream_gateways());
 end;

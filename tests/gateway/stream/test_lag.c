@@ -1,8 +1,12 @@
 // A stream that is behind says so: what counts as its lag, and what clients are sent.
 #include "tests/gateway/stream/world.h"
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+
+#define FOUND_BEHIND(remedy)                                                                                           \
+    "select exists (select from rowbell.doctor() where problem = 'pages are behind' and remedy ^@ '" remedy "')"
 
 static const char behind_ping[] = "event: ping\ndata: {\"behind_seconds\":";
 
@@ -79,6 +83,9 @@ START_TEST(lag_counts_only_what_is_on_its_way_to_the_stream) {
 
     sql_run(conn, "update rowbell.events set retry_at = null; select rowbell.make_jobs(current_database())");
     ck_assert_msg(lags(conn), "a job of the stream");
+    sql_run(conn, "select rowbell.set_subscription_state('stream', 'paused')");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 0);
+    ck_assert_msg(lags(conn), "a paused stream");
     sql_run(conn, "select rowbell.set_stream(false)");
     post(conn, "b");
     age_events(conn);
@@ -86,7 +93,7 @@ START_TEST(lag_counts_only_what_is_on_its_way_to_the_stream) {
 }
 END_TEST
 
-START_TEST(lag_counts_active_builders_with_joined_tables) {
+START_TEST(lag_counts_builders_with_joined_tables) {
     fixture_database();
     PGconn *conn = fixture_connect();
     sql_run(conn, "create table posts (id text primary key, tenant text);"
@@ -99,8 +106,10 @@ START_TEST(lag_counts_active_builders_with_joined_tables) {
                   "select rowbell.set_type_source('post.saved', '{\"from\": \"posts\", \"columns\": [\"id\"]}')");
     post(conn, "a");
     daemon_start("rowbell-relay", NULL);
-    daemon_start("rowbell-dispatcher", WITH("--lanes", "sse"));
+    struct daemon *dispatcher = daemon_start("rowbell-dispatcher", WITH("--lanes", "sse"));
     sql_wait(conn, SOON_MS, "select exists (select from rowbell.stream_log where key = 'a')");
+    daemon_signal(dispatcher, SIGKILL); // its housekeeper would remove the rows that are made up below
+    daemon_wait_exit(dispatcher, SOON_MS);
     age_events(conn);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 1);
     ck_assert_msg(!lags(conn), "a builder that streams nothing");
@@ -108,8 +117,28 @@ START_TEST(lag_counts_active_builders_with_joined_tables) {
     sql_run(conn, "select rowbell.set_type_source('post.saved',"
                   " '{\"from\": \"posts\", \"columns\": [\"id\"], \"join\": [\"notes.body\"]}')");
     ck_assert(lags(conn));
-    sql_run(conn, "update rowbell.subscriptions set state = 'paused' where settings ? 'objects'");
-    ck_assert_msg(!lags(conn), "a paused builder");
+    sql_run(conn, "update rowbell.subscriptions set state = 'paused' where settings ? 'objects';"
+                  "select rowbell.hold_jobs(subscription_id) from rowbell.object_types");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 0);
+    ck_assert_msg(lags(conn), "a paused builder");
+    gateway_start(NULL);
+    sql_wait(conn, SOON_MS, FOUND_BEHIND("rowbell subscription resume "));
+
+    sql_run(conn, "update rowbell.jobs_waiting set state = 'waiting', run_at = now() + interval '1 hour';"
+                  "update rowbell.subscriptions set state = 'active' where settings ? 'objects'");
+    ck_assert_msg(lags(conn), "a job that waits");
+    sql_wait(conn, SOON_MS, FOUND_BEHIND("rowbell job list "));
+    sql_run(conn, "insert into rowbell.trackers (subscription_id, tick_seq)"
+                  " select subscription_id, event_seq from rowbell.jobs_waiting");
+    ck_assert_msg(!lags(conn), "a tick");
+    sql_run(conn, "update rowbell.jobs_waiting set attempts = 1");
+    ck_assert_msg(lags(conn), "a tick that has failed");
+
+    sql_run(conn, "insert into rowbell.jobs_waiting (subscription_id, event_seq, state)"
+                  " select subscription_id, generate_series(-200, -1), 'cancelled' from rowbell.object_types");
+    ck_assert_msg(lags(conn), "a retry behind many jobs that have ended");
+    sql_run(conn, "update rowbell.jobs_waiting set state = 'cancelled'");
+    ck_assert_msg(!lags(conn), "only jobs that have ended");
 }
 END_TEST
 
@@ -118,5 +147,5 @@ void lag_tests(Suite *suite) {
     tcase_add_test(lag, clients_learn_that_the_stream_is_behind_and_has_caught_up);
     add_long_test(lag, falling_behind_is_a_ping_at_once_or_a_comment_in_each_heartbeat);
     add_long_test(lag, lag_counts_only_what_is_on_its_way_to_the_stream);
-    add_long_test(lag, lag_counts_active_builders_with_joined_tables);
+    add_long_test(lag, lag_counts_builders_with_joined_tables);
 }
