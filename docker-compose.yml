@@ -1,7 +1,9 @@
 # A production setup: any number of each process, and one proxy. Only the proxy is published, on loopback.
-#   docker compose up --build --scale relay=2 --scale dispatcher=3 --scale gateway=2 --scale portal=2
+#   echo ROWBELL_GATEWAYS=2 >>.env; docker compose up --build
 # Only PostgreSQL holds durable data. The service `setup` generates all passwords and keys at the first start
 # and gives each service only its own (packaging/compose.md).
+# Compose creates all containers before `setup` runs. Without nocopy, Docker would give a volume that is still empty to
+# the owner of /secrets in the image, and `setup` could not write to it.
 x-hardened: &hardened
   # The user ID in the postgres and redis images, so that these services can read their secrets.
   user: "999:999"
@@ -90,7 +92,7 @@ services:
     volumes:
       - postgres:/var/lib/postgresql/data
       - postgres-socket:/var/run/postgresql
-      - secrets-postgres:/secrets:ro
+      - secrets-postgres:/secrets:ro,nocopy
     networks: [database]
     depends_on:
       setup:
@@ -113,7 +115,7 @@ services:
     tmpfs: [/var/lib/postgresql/data] # the image would make a volume
     volumes:
       - postgres-socket:/var/run/postgresql
-      - secrets-roles:/secrets:ro
+      - secrets-roles:/secrets:ro,nocopy
     depends_on:
       postgres:
         condition: service_healthy
@@ -126,7 +128,7 @@ services:
     command: ["redis-server", "--save", "", "--appendonly", "no", "--aclfile", "/secrets/users.acl"]
     tmpfs: [/data]
     volumes:
-      - secrets-redis:/secrets:ro
+      - secrets-redis:/secrets:ro,nocopy
     networks: [redis]
     depends_on:
       setup:
@@ -143,7 +145,7 @@ services:
     <<: *once
     command: ["rowbell", "migrate"]
     volumes:
-      - secrets-migrate:/secrets:ro
+      - secrets-migrate:/secrets:ro,nocopy
     networks: [database]
     depends_on:
       roles:
@@ -156,7 +158,7 @@ services:
     environment:
       ROWBELL_ENVIRONMENT: ${ROWBELL_ENVIRONMENT:-}
     volumes:
-      - secrets-apply:/secrets:ro
+      - secrets-apply:/secrets:ro,nocopy
       - ./rowbell.yaml:/etc/rowbell/rowbell.yaml:ro
       # Mount the files that it names beside it, such as ./events:/etc/rowbell/events:ro
     networks: [database]
@@ -167,10 +169,12 @@ services:
   relay:
     <<: *rowbell
     command: ["rowbell-relay"]
+    deploy:
+      replicas: ${ROWBELL_RELAYS:-1}
     environment: &environment
       ROWBELL_ADMIN_LISTEN: 127.0.0.1:9090
     volumes:
-      - secrets-relay:/secrets:ro
+      - secrets-relay:/secrets:ro,nocopy
     networks: [database]
     depends_on: &after-migrate
       migrate:
@@ -181,6 +185,8 @@ services:
   dispatcher:
     <<: *rowbell
     command: ["rowbell-dispatcher"]
+    deploy:
+      replicas: ${ROWBELL_DISPATCHERS:-1}
     environment:
       <<: *environment
       # It has no default, so that this file does not deliver from a copy of production (docs/operations/environments.md).
@@ -192,13 +198,15 @@ services:
       ROWBELL_PROXY_BYPASS: ${ROWBELL_PROXY_BYPASS:-}
       ROWBELL_PROXY_RESOLVES: ${ROWBELL_PROXY_RESOLVES:-}
     volumes:
-      - secrets-dispatcher:/secrets:ro
+      - secrets-dispatcher:/secrets:ro,nocopy
     networks: [database, redis, egress]
     depends_on: *after-migrate
 
   gateway: &gateway
     <<: *rowbell
     command: ["rowbell-gateway"]
+    deploy:
+      replicas: ${ROWBELL_GATEWAYS:-1}
     mem_limit: 2g
     environment:
       <<: *environment
@@ -213,7 +221,7 @@ services:
     sysctls:
       net.core.somaxconn: 4096
     volumes:
-      - secrets-gateway:/secrets:ro
+      - secrets-gateway:/secrets:ro,nocopy
     networks: [front, database, redis]
     depends_on: *after-migrate
 
@@ -221,13 +229,15 @@ services:
   portal:
     <<: *rowbell
     command: ["rowbell-portal"]
+    deploy:
+      replicas: ${ROWBELL_PORTALS:-1}
     environment:
       <<: *environment
       ROWBELL_LISTEN: 0.0.0.0:8090
       # The origins that may frame the page and call the API: https://app.example
       ROWBELL_ALLOW_ORIGIN: ${ROWBELL_ALLOW_ORIGIN:-}
     volumes:
-      - secrets-portal:/secrets:ro
+      - secrets-portal:/secrets:ro,nocopy
     networks: [front, database]
     depends_on:
       migrate:
@@ -261,7 +271,7 @@ services:
     environment:
       ROWBELL_ENVIRONMENT: ${ROWBELL_ENVIRONMENT:-}
     volumes:
-      - secrets-operator:/secrets:ro
+      - secrets-operator:/secrets:ro,nocopy
     networks: [database]
 
   # The web console, on loopback: docker compose up -d console (docs/operations/console.md)
@@ -279,7 +289,7 @@ services:
     ports:
       - "127.0.0.1:${ROWBELL_CONSOLE_PORT:-8070}:8070"
     volumes:
-      - secrets-console:/secrets:ro
+      - secrets-console:/secrets:ro,nocopy
     networks: [database, egress]
     depends_on: *after-migrate
     healthcheck:
@@ -294,7 +304,7 @@ services:
     profiles: [tools]
     command: ["rowbell", "secrets", "rekey"]
     volumes:
-      - secrets-rekey:/secrets:ro
+      - secrets-rekey:/secrets:ro,nocopy
     networks: [database]
 
   # A placeholder for your application: psql with its login. It also gets ROWBELL_JWT_SECRET for signing tokens.
@@ -306,13 +316,15 @@ services:
     command: ["sh", "-c", "exec psql \"$$DATABASE_URL\""]
     tmpfs: [/tmp, /var/lib/postgresql/data]
     volumes:
-      - secrets-app:/secrets:ro
+      - secrets-app:/secrets:ro,nocopy
     networks: [database]
 
   # The anonymous demo, only with `--profile demo`: everybody who reaches port 8081 receives every change.
   demo:
     <<: *gateway
     profiles: [demo]
+    deploy:
+      replicas: 1
     environment:
       <<: *environment
       ROWBELL_LISTEN: 0.0.0.0:8080
@@ -320,7 +332,7 @@ services:
       ROWBELL_ALLOW_ANONYMOUS: "true"
       ROWBELL_DEMO: "true"
     volumes:
-      - secrets-demo:/secrets:ro
+      - secrets-demo:/secrets:ro,nocopy
     networks:
       database: {}
       redis: {}

@@ -21,8 +21,7 @@ declare
   place      text;
 begin
   if supervisor = 'compose' then
-    place := 'Run this in the folder of docker-compose.yml'
-             || case action when 'upgrade' then ', with your usual --scale flags.' else '.' end;
+    place := 'Run this in the folder of docker-compose.yml.';
     shell := case action when 'start' then 'sudo docker compose start ' || service
                          when 'redis' then 'sudo docker compose start redis'
                          when 'upgrade' then 'sudo docker compose up --detach --build'

@@ -12,7 +12,7 @@ import { account, changeOf, lastLine, table } from '../../system/reconcile/repor
 import { Subscriber } from '../../system/reconcile/subscribers.mjs';
 import * as hardened from './hardened.mjs';
 import * as hostile from './hostile.mjs';
-import { Stack, story } from './stack.mjs';
+import { replicasVariable, Stack, story } from './stack.mjs';
 import * as upgrade from './upgrade.mjs';
 import { committed, declared, schema, write } from './writer.mjs';
 
@@ -64,13 +64,19 @@ after(async () => {
 
 step('the fleet starts: two relays, three dispatchers, two gateways, two portals, one proxy', async () => {
     // The endpoint is on this machine, whose address in their network is known when the network is made.
-    await stack.compose('up', '-d', '--no-build', 'setup');
+    await stack.compose('up', '--no-start', '--no-build', 'dispatcher');
     stack.environment.ROWBELL_ALLOW_EGRESS = `${await stack.hostAddress()}/32`;
     stack.environment.ROWBELL_ENVIRONMENT = 'production';
     await stack.compose('up', '-d', '--no-build', ...services.flatMap((name) => ['--scale', `${name}=${SCALE[name]}`]));
     for (const service of services) await stack.ready(service, SCALE[service]);
     await stack.ready('proxy', 1);
     await stack.cli('environment', 'set', 'production');
+});
+
+step('once their numbers are variables, a start without --scale removes no replica', async () => {
+    for (const service of services) stack.environment[replicasVariable(service)] = String(SCALE[service]);
+    await stack.compose('up', '-d', '--no-build');
+    for (const service of services) await stack.ready(service, SCALE[service]);
 });
 
 step('the application makes a table, and a rowbell.yaml publishes it', async () => {
@@ -198,7 +204,7 @@ step('each container of ours drains and is replaced by one of a new image', asyn
     for (const service of services) {
         for (const container of await stack.containers(service)) {
             assert.notEqual(container.Image, image);
-            const end = await stack.replace(service, container, SCALE[service]);
+            const end = await stack.replace(service, container);
             assert.deepEqual(end, { status: 0, oom: false }, `${container.Name}: killed, or failed, instead of drained`);
         }
         assert.deepEqual((await stack.containers(service)).map(({ Image }) => Image), Array(SCALE[service]).fill(image));

@@ -16,8 +16,7 @@ import { Stack, story } from './stack.mjs';
 const HANG_MS = 120_000;
 const LIVE = 'docs/start/live-pages.md';
 const SECRET = `whsec_${randomBytes(32).toString('base64')}`;
-const README_COMMANDS = blocks('README.md', 'sh').join('').split('\n').filter((line) => line.startsWith('docker compose '));
-const [UP, LIST, REQUEUE] = ['--scale', 'event list', 'event requeue'].map((words) => README_COMMANDS.find((line) => line.includes(words)));
+const [REPLICAS, UP, LIST, REQUEUE] = blocks('README.md', 'sh').find((block) => block.includes('docker compose up')).split('\n');
 
 // In place of Rails: the tables of the guide, and its route, for which the cookie `user` signs in a member of project 1.
 const RAILS = String.raw`#!/bin/sh
@@ -91,7 +90,7 @@ step('live pages: the first start has no tables, and the file is applied after t
     await stack.remove(); // what --keep has left
 
     // The endpoint is on this machine, whose address in the dispatchers' network is known when that is made.
-    await stack.compose('up', '--no-start', '--no-build', 'setup');
+    await stack.compose('up', '--no-start', '--no-build', 'dispatcher');
     const host = await stack.hostAddress();
     receiver = await openReceiver(null, ({ headers, body }) => void webhooks.push(new Webhook(SECRET).verify(body, headers)), { host });
     hook = `${receiver.url}/hook`;
@@ -230,7 +229,7 @@ step('no start restores a trust that was taken back', async () => {
 step('a backfill, and the README starts the same replicas', async () => {
     await follow(POSTS, `tables: {posts: {scope: tenant}}\n${webhookFor('posts.*', ', backfill: true')}`);
     assert.equal((await arrives('rowbell.backfill.read', 'posts/1')).key, '1');
-    await stack.sh(UP);
+    await stack.sh(`${REPLICAS}\n${UP}`);
     for (const service of ['relay', 'dispatcher', 'gateway']) await stack.ready(service, 2);
     assert.equal(await isTrusted(), true);
     assert.deepEqual(await stack.cli('job', 'list', '--state', 'poisoned'), []);

@@ -18,6 +18,8 @@ const variables = (text) => Object.fromEntries(text.trim().split('\n').map((line
     return [line.slice(0, at), line.slice(at + 1)];
 }));
 
+export const replicasVariable = (service) => `ROWBELL_${service.toUpperCase()}S`;
+
 export class Stack {
     constructor(project, folder = root) {
         this.project = project;
@@ -59,11 +61,16 @@ export class Stack {
     }
 
     // Resolves when the service has this number of containers, and each is healthy.
-    ready(service, count) {
+    ready(service, count = this.replicas(service)) {
         return until(`${service}: ${count} healthy`, READY_MS, async () => {
             const states = (await this.containers(service)).map(({ State }) => State.Running && State.Health?.Status);
             return states.length === count && states.every((state) => state === 'healthy');
         });
+    }
+
+    // How many containers of a service the variables ask for.
+    replicas(service) {
+        return Number(this.environment[replicasVariable(service)] ?? 1);
     }
 
     // A crash: SIGKILL from outside the container, so that its restart policy applies; `docker kill` would suspend it.
@@ -78,12 +85,12 @@ export class Stack {
 
     // The rolling step: SIGTERM, wait for the drain, and another container from the image that the tag names now. Returns how
     // it ended.
-    async replace(service, container, count) {
+    async replace(service, container) {
         await this.docker('stop', '--time', String(STOP_S), container.Id);
         const [{ State }] = JSON.parse(await this.docker('inspect', container.Id));
         await this.docker('rm', container.Id);
-        await this.compose('up', '-d', '--no-build', '--no-deps', '--no-recreate', '--scale', `${service}=${count}`, service);
-        await this.ready(service, count);
+        await this.compose('up', '-d', '--no-build', '--no-deps', '--no-recreate', service);
+        await this.ready(service);
         return { status: State.ExitCode, oom: State.OOMKilled };
     }
 

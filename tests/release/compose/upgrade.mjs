@@ -17,7 +17,7 @@ async function deliveryArrives(stack, channel) {
 
 async function start(stack) {
     await stack.compose('up', '-d', '--no-build');
-    for (const service of [...SERVICES, 'proxy']) await stack.ready(service, 1);
+    for (const service of [...SERVICES, 'proxy']) await stack.ready(service);
 }
 
 const keyOf = async (stack) => (await stack.secretsOfTool('operator')).ROWBELL_SECRET_KEY;
@@ -61,7 +61,7 @@ export async function secretKeyIsReplaced(stack, channel) {
         await stack.compose('up', '-d', '--no-build', 'setup');
         await until('setup is done', SOON_MS, async () => (await stack.containers('setup'))[0].State.Status === 'exited');
         await stack.compose('restart', 'dispatcher');
-        await stack.ready('dispatcher', 1);
+        await stack.ready('dispatcher');
     };
     await give(`${old},${next}`);
     await deliveryArrives(stack, channel);
@@ -79,7 +79,7 @@ export async function passwordIsReplaced(stack, channel) {
     const before = await stack.secretsOf(relay);
     await stack.compose('run', '--rm', '-T', 'setup', 'rm', '/secrets/setup/relay', '/secrets/setup/redis-dispatcher');
     await stack.compose('up', '-d', '--no-build', '--force-recreate');
-    for (const service of [...SERVICES, 'proxy']) await stack.ready(service, 1);
+    for (const service of [...SERVICES, 'proxy']) await stack.ready(service);
     const [recreated] = await stack.containers('relay');
     assert.notEqual((await stack.secretsOf(recreated)).DATABASE_URL, before.DATABASE_URL);
     await assert.rejects(stack.psqlAs([stack.urlHere(before)], 'select 1'), /authentication failed/);
