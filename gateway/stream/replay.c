@@ -4,7 +4,8 @@
 //     ^                          | the log is down, lags, or has another history
 //     +--------RETRY_MS------ DELAYED
 //
-// After LAG_MS a request goes to the primary. After PATIENCE_MS it ends with an error.
+// A request beyond the head begins as DELAYED. After LAG_MS a request goes to the primary. After PATIENCE_MS it ends
+// with an error.
 #include "gateway/stream/replay.h"
 #include "common/base/memory.h"
 #include "gateway/metrics.h"
@@ -181,6 +182,9 @@ struct replay_request *replay_start(struct replay *replay, int64_t after, int64_
         .arg = arg,
     };
     DL_APPEND(replay->requests[QUEUED], request);
+    if (after > head) {
+        retry_later(request, NULL); // gives the ring time to get there, since the caller asks again until it has
+    }
     send_queued(replay);
     return request;
 }

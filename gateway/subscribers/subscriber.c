@@ -328,11 +328,10 @@ static void on_replay(void *arg, const struct replay_answer *answer, const struc
     uint64_t sequence;
     if (ring_find(ring, subscriber->position, &sequence)) {
         subscriber_go_live(subscriber, subscriber->position, sequence);
-    } else if (subscriber->position > ring_head(ring)) {
-        // The client comes from a gateway that is ahead. Frames up to its position will be skipped.
-        subscriber_go_live(subscriber, subscriber->position, ring_end(ring));
     } else {
-        subscriber_join(subscriber); // the ring overran meanwhile
+        // The ring overran meanwhile, or has not reached the position of a client from a gateway that is ahead. Only
+        // for a position in the ring would this gateway notice that a failover loses it.
+        subscriber_join(subscriber);
     }
 }
 

@@ -27,15 +27,14 @@ static const char *find_hole(const struct story *story, int index) {
             return "an event is skipped without a reset";
         }
     }
-    // A known limit: a gateway that never had the client's position does not notice when a failover loses it.
-    return index == story->last || story->behind_head ? NULL : "a lost position continues without a reset";
+    return index == story->last ? NULL : "a lost position continues without a reset";
 }
 
 static bool has_cause(const struct story *story, const char *frame) {
     if (strstr(frame, "id_unreadable")) {
         return story->sent_garbage;
     }
-    int64_t position = story->behind_head ? story->behind_head : story->id;
+    int64_t position = story->id;
     size_t missed = 0;
     bool lost = false;
     for (int i = 0; i < model_log.count; i++) {
@@ -86,7 +85,6 @@ static void check_frame(struct story *story, const char *frame) {
     }
     story->id = position;
     story->last = index;
-    story->behind_head = 0;
     story->sent_garbage = false;
 }
 

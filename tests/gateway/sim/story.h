@@ -13,7 +13,6 @@ struct story {
     int64_t id;            // its Last-Event-ID
     int last;              // the entry at that id, or just before it if it is a milestone; or -1
     bool sent_garbage;     // as its Last-Event-ID
-    int64_t behind_head;   // the gateway's head, if the client resumed beyond it and has received no id since; else 0
     struct buffer partial; // an incomplete frame
 };
 

@@ -135,7 +135,6 @@ static void client_connect(void *arg) {
     } else if (story->last >= 0) {
         request.ask = (struct resume_ask){RESUME_ASK_POSITION, story->id};
     }
-    story->behind_head = request.ask.position > ring_head(gateway->core.ring) ? ring_head(gateway->core.ring) : 0;
     sim_trace("client %d, at entry %d, connects to gateway %td", story->client, story->last, gateway - world.gateways);
     client->gateway = gateway;
     subscribers_open(gateway->core.subscribers, &client->subscriber, &request, sim_now());
