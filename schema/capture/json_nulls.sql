@@ -1,6 +1,6 @@
--- A captured value does not tell JSON's null from NULL, but the expressions of an untracked type can. So for each column
--- of JSON that they read, capture stores a further value, its *flag*: whether the column is not NULL. No subscription
--- can name a flag.
+-- A captured value does not tell JSON's null from NULL, but the expressions of an untracked type can. So for each
+-- column of JSON that they read, capture stores a further value, its *flag*: whether the column is not NULL. No
+-- subscription can name a flag.
 
 -- Returns the name of the flag for an included name.
 create or replace function rowbell.json_flag(included text) returns text

@@ -232,7 +232,7 @@ end $$;
 -- Returns the SQL expression for the object of a node's row, which has the alias "rowbell$r". A child's subquery uses
 -- the same alias and so hides the parent's row. Therefore it first copies the parent's link to "rowbell$p". A table
 -- with a scope gives only its rows of the document's scope, whatever the foreign keys allow. If the tree
--- `marks_unknown`, a row without a scope is not denied: it leaves a mark, for which rowbell.object_known omits the join.
+-- `marks_unknown`, a row without a scope is not denied: it leaves a mark, for which object_known omits the join.
 -- is_former: the row is one of join_former_sql.
 create or replace function rowbell.join_object_sql(
   reading rowbell.reading, sources rowbell.published[], node int, is_former boolean default false)

@@ -5,8 +5,8 @@
 --
 -- The changes must be looked for in a snapshot that is no older than that of the rows.
 
--- Returns the snapshot whose changes a root's event must keep, or NULL. A type has then sent them already, as changes of
--- children alone. The root's event gets a higher version, so receivers would end without them.
+-- Returns the snapshot whose changes a root's event must keep, or NULL. A type has then sent them already, as changes
+-- of children alone. The root's event gets a higher version, so receivers would end without them.
 create or replace function rowbell.children_sent(declared rowbell.object_types, root rowbell.events) returns pg_snapshot
 language plpgsql stable as $$
 begin
@@ -202,7 +202,8 @@ end $$;
 create or replace function rowbell.children_may_differ(type_ids int[], seqs bigint[]) returns table (may_differ boolean)
 language sql stable
 begin atomic
-  select case when pg_sequence_last_value('rowbell.events_seq_seq') > first.seq + rowbell.most_unnoted() then true else (
+  select case when pg_sequence_last_value('rowbell.events_seq_seq') > first.seq + rowbell.most_unnoted() then true
+         else (
            select (select p.child_seq > first.seq from rowbell.pruning p)
                   or bool_or(e.type_id = any (type_ids))
                      and bool_or((e.type_id = any (type_ids) or e.seq = any (seqs))

@@ -51,8 +51,8 @@ begin
   problem := case when not object ?& names then rowbell.object_table_fault(plan.root, names) end;
 end $$;
 
--- Returns one side of the inputs of computed members, whose stored values are `cells`. Its member rowbell_not_null names
--- those that are JSON's null. A null without a flag (capture/json_nulls.sql) is not known, and is left out.
+-- Returns one side of the inputs of computed members, whose stored values are `cells`. Its member rowbell_not_null
+-- names those that are JSON's null. A null without a flag (capture/json_nulls.sql) is not known, and is left out.
 create or replace function rowbell.inputs_flagged(
   plan rowbell.object_plan, stored rowbell.event_values, cells jsonb[], inputs jsonb)
 returns jsonb
