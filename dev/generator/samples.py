@@ -118,7 +118,8 @@ CALLS = (
     "json_object_sql(array['$$id$$, r.id', '$$likes$$, r.likes'])",
     "join_match_sql('{owner_id,owner_type}', 'parent', '{id}', 'Post')",
     """join_former_sql(jsonb_populate_record(reading, jsonb_build_object('tree', reading.tree
-                       || '{"former": {"2": {"call": "CALL(PLAN", "guard": "GUARD(WAY"}}}')), array[posts, users], 2, 'MATCHES', 'PRESENT', 'MARK')""",
+                       || '{"former": {"2": {"call": "CALL(PLAN", "guard": "GUARD(WAY"}}}')),
+                       array[posts, users], 2, 'MATCHES', 'PRESENT', 'MARK')""",
     "join_links_given_sql(posts, '{id}', '{id}')",
     "join_object_sql(reading, array[posts, users], 1)",
     "join_parents_sql(feed.settings, array[posts, users], 2, '{[7]}', true)",

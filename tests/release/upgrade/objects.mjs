@@ -1,7 +1,7 @@
 // What schema 58 added to events, in use: net changes, object types, and a fair worker with a rate.
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { assertPlansNet, statusOf } from './shop.mjs';
+import { statusOf } from './shop.mjs';
 
 const SECRET = `whsec_${'C'.repeat(42)}A=`;
 
@@ -92,7 +92,10 @@ export async function useObjects(shop) {
 
 // After the upgrade, before the processes start.
 export async function continueObjects(shop) {
-  assertPlansNet(await withFile(shop, 'plan --json', shop.receiver.origins), 'items', 'photos');
+  assert.deepEqual(JSON.parse(await withFile(shop, 'plan --json', shop.receiver.origins)).map(({ name, changes }) => [name, ...changes]), [
+    ['public.items', 'include: ["deal_id"] -> ["deal_id", "sku"]', 'net: false -> true', 'derived from the types: include ["sku"]'],
+    ['public.photos', 'include: ["owner_type", "owner_id"] -> ["owner_type", "owner_id", "path"]', 'net: false -> true',
+      'derived from the types: include ["path"]']]);
   await shop.rowbell('operator', 'job requeue --subscription saved --state waiting');
   for (const write of [winDeal(7), fileClaim(3), `update deals set status = 'lost' where id = 3`]) await shop.sql('app', write);
 }
