@@ -29,9 +29,10 @@ return (note).event_seq > (root).seq and (note).xact <> (root).xact
 -- Returns a child's row before the transaction of an event, which is that row's first in it.
 --   cells  the `columns`, but none of the key; NULL if the row was not at the link
 create or replace function rowbell.child_before(
-  way rowbell.child_way, link bigint, seq bigint, columns text[], out event rowbell.events, out cells jsonb)
+  way rowbell.child_way, link bigint, seq bigint, columns text[], out key text, out tenant text, out cells jsonb)
 language plpgsql stable as $$
 declare
+  event  rowbell.events;
   stored rowbell.event_values;
 begin
   select * into event from rowbell.events e where e.seq = child_before.seq;
@@ -41,6 +42,8 @@ begin
      where e.seq = (select max(s.seq) from rowbell.net_group(event.xact, event.subject, event.scope) s)
        and not rowbell.event_is_covered(e)
        and (e.fanned_out_at is not null or not rowbell.net_is_flagged(e.fanout_via))), event);
+  key := event.key;
+  tenant := rowbell.scope_tenant(event.scope);
   select * into stored from rowbell.event_values v where v.event_seq = event.seq and v.subscription_id = 0;
   stored.old := rowbell.values_old(stored.old[:], stored.new, stored.unchanged);
   if event.op <> 'create' and coalesce(rowbell.child_link(way, event.key, stored.columns, stored.old) = link,
@@ -181,8 +184,7 @@ begin
   end if;
 
   columns := array(select unnest(columns) except select unnest(source.key::text[]));
-  for former in select (b.event).key, rowbell.scope_tenant((b.event).scope) as tenant, b.cells
-                  from rowbell.first_later_changes(link, root, sent, present, unwritten) as change
+  for former in select b.* from rowbell.first_later_changes(link, root, sent, present, unwritten) as change
                  cross join rowbell.child_before(way, link, change, columns) b loop
     keys := array_append(keys, former.key);
     continue when former.cells is null or former.tenant is not null and former.tenant is distinct from tenant;
