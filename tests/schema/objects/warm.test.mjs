@@ -53,6 +53,17 @@ async function runWarm(t, shop, cases) {
   assert.deepEqual(warm.filter(pid => !left.includes(pid)), [], 'no session has ended');
 }
 
+/**
+ * A dispatcher notices a migration of lines within seconds, and an order that is unbuilt just then omits its lines. So
+ * the migration stays unnoticed during the case, and is noticed before the next.
+ * @type {(shop: Shop, run: Case) => Case}
+ */
+const unnoticed = (shop, run) => async key => {
+  const holder = await shop.connect();
+  await holder("begin; select from rowbell.published where name = 'lines' for share");
+  await run(key).finally(() => holder('commit; select rowbell.published_follow()'));
+};
+
 /** @type {<T>(shop: Shop, change: string, undo: string, run: () => Promise<T>) => Promise<T>} */
 async function during(shop, change, undo, run) {
   await shop.sql(change);
@@ -134,11 +145,11 @@ test('warm migrations', async t => {
     `alter table lines alter sku drop default, alter sku type ${type} using sku::${type}, alter sku set default '07'`;
   const swap = 'alter table lines rename sku to x; alter table lines rename wait to sku; alter table lines rename x to wait';
   await runWarm(t, shop, {
-    'a column has another type': builds(shop, retype('int'), retype('text'), { lines: [{ sku: 7 }] }),
+    'a column has another type': unnoticed(shop, builds(shop, retype('int'), retype('text'), { lines: [{ sku: 7 }] })),
     'a column is renamed': builds(shop, 'alter table lines rename sku to code', 'alter table lines rename code to sku'),
-    'two columns swap their names': builds(shop, swap, swap, { lines: [{ sku: 'P1D' }] }),
-    'a column is dropped': refuses(shop, 'alter table lines drop sku', `alter table lines add sku text default '07'`,
-      /^objects.orders: type order.paid: table public.lines has no column sku/),
+    'two columns swap their names': unnoticed(shop, builds(shop, swap, swap, { lines: [{ sku: 'P1D' }] })),
+    'a column is dropped': unnoticed(shop, refuses(shop, 'alter table lines drop sku', `alter table lines add sku text default '07'`,
+      /^objects.orders: type order.paid: table public.lines has no column sku/)),
     'a view takes the name of a table': builds(shop,
       `alter table lines rename to items; create view lines as select id, order_id, 'of the view' as sku from items`,
       'drop view lines; alter table items rename to lines'),
@@ -247,7 +258,7 @@ test('warm partitions', async t => {
       await sql(PUBLISH);
       await gets({ a: [created(await shop.order('101'))] });
     },
-    async 'a partition of lines is added, detached and attached'(key) {
+    'a partition of lines is added, detached and attached': unnoticed(shop, async key => {
       const both = [LINE, { sku: 'far' }];
       for (const [change, lines] of Object.entries({
         [`${partition('lines', 100)} insert into lines values (100, ${key}, 'far')`]: both,
@@ -258,11 +269,11 @@ test('warm partitions', async t => {
         await touch(key);
         await gets({ a: [updated(key, { lines })] });
       }
-    },
+    }),
     'a partition has a new owner': refuses(shop, 'alter table lines_0 owner to stranger', 'alter table lines_0 owner to shop',
       /the owner of table public.lines_0 is not trusted/),
-    'a new partition is of a stranger': refuses(shop, `${partition('lines', 200)} alter table lines_200 owner to stranger`,
-      'alter table lines detach partition lines_200', /the owner of table public.lines_200 is not trusted/),
+    'a new partition is of a stranger': unnoticed(shop, refuses(shop, `${partition('lines', 200)} alter table lines_200 owner to stranger`,
+      'alter table lines detach partition lines_200', /the owner of table public.lines_200 is not trusted/)),
   });
 });
 
