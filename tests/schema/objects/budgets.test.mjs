@@ -47,7 +47,7 @@ const KINDS = {
   'a changed row': { ...ROW, budget: 9, type: 'orders.update' },
   'an object': { budget: 38, schema: typeWith({}) },
   'a computed object': { budget: 66, schema: typeWith({ compute: { n: 'select count(*) from lines where order_id = new.id' } }) },
-  'a tracked object': { budget: 76, schema: typeWith({ track: true }) },
+  'a tracked object': { budget: 76, schema: typeWith({ track: true, becomes: undefined, condition: '$.new.status == "paid" && !($.old.status == "paid")' }) },
 };
 
 // Foreign keys are the application's own, and whether a writer wakes a relay depends on time, as do the polls for timers.
