@@ -217,13 +217,15 @@ begin atomic
          rowbell.remedy_of(command => array['type', 'show', r.name])
     from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_misreadings(o) as detail
   union all
-  select m.problem, 'type', r.name, m.detail, rowbell.remedy_of(command => array['type', 'show', r.name])
+  select 'tracked type misses steps', 'type', r.name, detail, rowbell.remedy_of(command => array['type', 'show', r.name])
+    from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.track_step_mistake(o.source) as detail
+   where detail is not null
+  union all
+  select 'time has no zone', 'type', r.name, detail, rowbell.remedy_of(command => array['type', 'show', r.name])
     from rowbell.object_types o cross join rowbell.object_head(o) r
-   cross join lateral (values
-     ('tracked type misses steps', rowbell.track_step_mistake(o.source)),
-     ('time has no zone', rowbell.zone_mistake(case when not o.source ? 'of' then nullif(concat_ws(
-        ', ', rowbell.object_times_without_zone(o), rowbell.compute_times_without_zone(o)), '') end))
-   ) as m (problem, detail) where m.detail is not null
+   cross join rowbell.zone_mistake(case when not o.source ? 'of' then nullif(concat_ws(
+     ', ', rowbell.object_times_without_zone(o), rowbell.compute_times_without_zone(o)), '') end) as detail
+   where detail is not null
   union all
   select 'example contradicts its type', 'type', r.name, detail,
          rowbell.remedy_of(command => array['type', 'show', r.name])

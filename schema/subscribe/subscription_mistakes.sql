@@ -9,15 +9,13 @@ create or replace function rowbell.subscription_slips(target rowbell.subscriptio
 returns table (problem text, detail text, is_early boolean)
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 begin
-  return query
-    select 'type never arrives',
+  return query select 'type never arrives',
            concat(u.detail, case when u.is_slip then ' If not, declare or publish it first' end), not u.is_slip
       from rowbell.unknown_types(target.types || array(
              select key from jsonb_object_keys(target.settings -> 'bodies') as key
               where key not in ('rowbell.test', 'rowbell.backfill.read', 'rowbell.backfill.done', 'rowbell.backfill.*')
                 and key <> all (target.types)), target.kind) u;
-  return query
-    select 'type never arrives',
+  return query select 'type never arrives',
            flaw || '. Subscribe to all scopes. With a scope, only a worker gets alerts: rowbell.subscription.*', false
       from rowbell.alerts_flaw(target) as flaw where flaw is not null;
   if target.condition is not null and target.condition_aside is not true then
