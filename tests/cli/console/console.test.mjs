@@ -407,7 +407,7 @@ test('a failing endpoint is shown, and its remedy stops when the test fails', as
 });
 
 test('a line break in a scope does not move the webhook to another tenant', async () => {
-    await psql(`select rowbell.set_webhook('partner', jsonb_build_object('scope', 'ten' || chr(10) || 'ant'))`);
+    await psql(`update rowbell.subscriptions set scope = 'ten' || chr(10) || 'ant' where name = 'partner'`);
     await open('subscriptions/partner');
     await button('Change').click();
     assert.equal(await shownCommand(), 'rowbell subscription set partner');
