@@ -281,14 +281,13 @@ END_TEST
 
 START_TEST(operations_watch_subscopes_and_deep_children_are_followed) {
     PGconn *conn = running(BY_COLUMN);
-    sql_run(
-        conn,
-        "create table marks (id int primary key, owner_id int, owner_type text, text text);"
-        "select rowbell.publish_table('marks', '{\"include\": [\"owner_id\", \"owner_type\"]}'),"
-        "  rowbell.set_published('orders', '{\"subscope\": [\"shop_id\"], \"watch\": [\"status\", \"customer_id\"]}'),"
-        "  declare('paid', '{\"operations\": [\"delete\"]}'),"
-        "  declare('changed', '{\"operations\": [\"update\"], \"join\": [\"lines.sku\", \"shops.name\","
-        "    \"lines.marks[owner_id:owner_type=Line].text\", \"marks[owner_id:owner_type=Order].text\"]}')");
+    sql_run(conn, "create table marks (id int primary key, owner_id int, owner_type text, text text);"
+                  "select rowbell.publish_table('marks', '{\"include\": [\"owner_id\", \"owner_type\"]}'),"
+                  "  declare('paid', '{\"operations\": [\"delete\"]}'),"
+                  "  declare('changed', '{\"operations\": [\"update\"], \"join\": [\"lines.sku\", \"shops.name\","
+                  "    \"lines.marks[owner_id:owner_type=Line].text\", \"marks[owner_id:owner_type=Order].text\"]}')");
+    sql_run(conn, AS_EARLIER_RELEASE("select rowbell.set_published('orders', '{\"subscope\": [\"shop_id\"],"
+                                     " \"watch\": [\"status\", \"customer_id\"]}')"));
     shop_commit(WITH("insert into marks values (1, 1, 'Line', 'gift'), (2, 2, 'Order', 'rush'), (3, 3, 'Shop', 'no')",
                      "update orders set total = 6 where id = 4; update lines set sku = 'nail' where id = 4",
                      "delete from orders where id = 5", "insert into orders values (50, 'a', 1, 1, 'paid', 1)"));

@@ -31,8 +31,8 @@ START_TEST(a_customer_reaches_only_its_own_endpoints) {
         "array(select j from rowbell.job_states j), (select max(seq) from rowbell.events))";
     fixture_database();
     PGconn *admin = fixture_admin();
-    sql_run(admin, "grant create on schema public to public; create table posts (id int primary key);"
-                   "select rowbell.publish('posts')");
+    sql_run(admin, "grant create on schema public to public; create table posts (id int primary key, tenant text);"
+                   "select rowbell.publish('posts', scope => 'tenant')");
     app = PQconnectdb(fixture_login("rowbell_app"));
     prepare_statements();
     const char *anns = ask("execute add_endpoint('ann', 'https://127.0.0.2:1/')");
