@@ -164,10 +164,12 @@ START_TEST(a_failover_is_followed_once) { // the first commit wins; a housekeepe
     fixture_database();
     PGconn *conn = fixture_connect(), *other = fixture_connect();
     sql_run(conn, "create table posts (id int primary key); select rowbell.publish('posts');"
-                  "create table keyless (v text); select rowbell.publish('keyless');"
-                  "select rowbell.add_index('in', '{*}', null, '{\"target\": \"postgres\"}'), "
-                  "rowbell.add_index('out', '{*}', null, '{\"target\": \"opensearch\", \"url\": \"https://a\"}'), "
-                  "rowbell.add_index('and', '{*}', null, '{\"target\": \"meilisearch\", \"url\": \"https://a\"}')");
+                  "create table keyless (v text); select rowbell.publish('keyless')");
+    sql_run(conn,
+            AS_EARLIER_RELEASE(
+                "select rowbell.add_index('in', '{*}', null, '{\"target\": \"postgres\"}'), "
+                "rowbell.add_index('out', '{*}', null, '{\"target\": \"opensearch\", \"url\": \"https://a\"}'), "
+                "rowbell.add_index('and', '{*}', null, '{\"target\": \"meilisearch\", \"url\": \"https://a\"}')"));
     int64_t before = sql_int(conn, LAST_SEQ), rebuilds = sql_int(conn, REBUILDS);
     ck_assert_int_eq(sql_int(conn, FOLLOW), 0); // what migrate found is what is here
     ck_assert_int_eq(sql_int(conn, LAST_SEQ), before);

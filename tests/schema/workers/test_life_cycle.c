@@ -85,7 +85,9 @@ START_TEST(life_cycle_is_told_only_to_the_owner) {
                  "select rowbell.add_worker('acme', '{rowbell.subscription.disabled}', 'acme');"
                  "select rowbell.add_worker('picky', '{rowbell.subscription.disabled}', all_scopes => true,"
                  "  options => '{\"condition\": \"$.customer == null || exists($.error)\"}');"
-                 "select rowbell.add_webhook('nosy', 'https://127.0.0.1/', '{rowbell.subscription.*}', 'acme')");
+                 "select rowbell.add_webhook('nosy', 'https://127.0.0.1/', '{paid}', 'acme')");
+    // An earlier release stored such an endpoint.
+    sql_run(admin, "update rowbell.subscriptions set types = '{rowbell.subscription.*}' where name = 'nosy'");
     sql_run(other, "select rowbell.add_worker('their-acme', '{rowbell.subscription.*}', 'acme');"
                    "select rowbell.add_worker('their-all', '{rowbell.subscription.*}', all_scopes => true)");
     sql_run(admin, "select rowbell.add_worker('host', '{rowbell.subscription.disabled}')");

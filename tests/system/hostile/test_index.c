@@ -92,7 +92,7 @@ START_TEST(a_kept_plan_follows_migrations_and_rights) {
                         "from pg_prepared_statements where from_sql); end $$");
     expect_read(dispatcher, "{\"n\": true, \"id\": 1}");
 
-    for (int i = 0; i < 80; i++) {
+    for (int i = 0; i < 270; i++) {
         char sql[200];
         snprintf(sql, sizeof sql,
                  "alter table posts add a%d int default 1; update rowbell.subscriptions "
@@ -101,10 +101,10 @@ START_TEST(a_kept_plan_follows_migrations_and_rights) {
         sql_run(admin, sql);
         PQclear(PQexecPrepared(dispatcher, "dispatcher_read", 0, NULL, NULL, NULL, 0));
     }
-    ck_assert_int_eq(sql_int(dispatcher, KEPT_PLANS), 64);
+    ck_assert_int_eq(sql_int(dispatcher, KEPT_PLANS), 256);
     sql_run(admin, "select rowbell.set_index('i', '{\"columns\": [\"id\"]}');"
                    "select rowbell.set_index('i', '{\"columns\": null}')");
-    ck_assert_int_eq(sql_int(dispatcher, "select count(*) from jsonb_each((" READ_IN_A_TURN ")::jsonb)"), 82);
+    ck_assert_int_eq(sql_int(dispatcher, "select count(*) from jsonb_each((" READ_IN_A_TURN ")::jsonb)"), 272);
 }
 END_TEST
 

@@ -203,7 +203,9 @@ START_TEST(an_operator_cannot_borrow_the_rights_of_an_owner) {
 
 START_TEST(a_relay_learns_only_a_verdict) {
     orders(BOTH);
-    worker("w", "a", "`condition`: `$.new.note`");
+    worker("w", "a", "`condition`: `$.new.note == \\`x\\``");
+    // An earlier release stored a condition that gives no boolean.
+    sql_run(admin, "update rowbell.subscriptions set condition = '$.new.note' where name = 'w'");
     sql_run(admin, WRITE);
     PGconn *relay = open_session(fixture_login("rowbell_relay"));
     EXPECT(
