@@ -85,6 +85,13 @@ begin
       return next;
     elsif not by_name then
       begin
+        problem := case when options ? 'exclude' then rowbell.exclusion_misspelt(
+          rowbell.plan_patterns(entry, schemas), rowbell.call_texts(options, 'exclude'), array_remove(
+            array(select rowbell.plan_table_named(k, schemas)::oid from jsonb_object_keys(section) as k), null)) end;
+        if problem is not null then
+          return next;
+          continue;
+        end if;
         return query select entry, m.relation, false, null from rowbell.plan_matches(entry, options, schemas) m
                       where not m.is_left_out;
       exception when invalid_parameter_value then

@@ -68,12 +68,36 @@ begin atomic
    order by m.nspname, m.relname;
 end;
 
+-- INTERNAL for everybody. Public functions call it with their caller's rights.
+-- Returns the problem of an exclusion that names no table, if the patterns would begin to publish one with nearly that
+-- name. Other exclusions may name tables that only some databases have. `named` are published on purpose.
+create or replace function rowbell.exclusion_misspelt(patterns text[], exclusions text[], named oid[]) returns text
+language sql stable set jit = off
+begin atomic
+  with unmatched as materialized (
+    select e, translate(p.table_regex, e'^$\\', '') as name from unnest(exclusions) as e, rowbell.table_pattern(e) p
+     where strpos(p.table_regex, '.*') = 0 and not exists (
+       select from rowbell.pattern_matches(array[concat(case when p.schema_regex is null then '*.' end, btrim(e))])))
+  select format('the exclusion %s matches no table: did you mean %s? To publish that table, name it by itself',
+                u.e, m.relation)
+    from unmatched u cross join rowbell.pattern_matches(patterns, exclusions) m join pg_class c on c.oid = m.relation
+   where not m.is_left_out and c.oid <> all (named) and abs(length(c.relname) - length(u.name)) <= 1
+     and not exists (select from pg_trigger g where g.tgrelid = c.oid and g.tgname = '~rowbell_truncate')
+     -- The names are equal if each may lose one character. That finds a missing, wrong or swapped one.
+     and array(select lower(overlay(c.relname::text placing '' from i for 1))
+                 from generate_series(1, length(c.relname) + 1) as i)
+         && array(select lower(overlay(u.name placing '' from i for 1)) collate "C"
+                    from generate_series(1, length(u.name) + 1) as i)
+   order by c.oid limit 1;
+end;
+
 -- PUBLIC for everybody.
 -- Returns the tables that patterns choose (see pattern_matches), and warns of the frameworks' tables among the matches.
 create or replace function rowbell.tables_matching(patterns text[], exclusions text[] default '{}')
 returns setof regclass
 language sql stable set jit = off
 begin atomic
+  select rowbell.refuse('rowbell', rowbell.exclusion_misspelt(patterns, exclusions, '{}'));
   select rowbell.tell_framework_tables(array_agg(m.relation::oid) filter (where m.is_left_out),
                                        array_agg(m.relation::oid) filter (where not m.is_left_out))
     from rowbell.pattern_matches(patterns, exclusions) m where m.is_frameworks;

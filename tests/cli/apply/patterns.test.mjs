@@ -121,3 +121,17 @@ test('doctor: its text has one entry for equal findings, and --json a row for ea
   assert.equal(out.match(/captured as it was/g).length, 1);
   assert.ok(out.includes(`${remedies('captured as it was').slice(0, 3).join('')}\n  ... [2 more in --json]\n`), out);
 });
+
+test('patterns: a misspelt exclusion publishes nothing', OPTIONS, async t => {
+  const p = await project(t, 'create table posts (); create table audit_log (); create table "ApiKey" ()');
+  for (const [typed, meant] of [['audit_logs', 'audit_log'], ['audti_log', 'audit_log'], ['pubic.audit_log', 'audit_log'], ['ApiKey', '"ApiKey"']]) {
+    const asked = new RegExp(`exclusion ${typed} matches no table: did you mean (public.)?${meant}\\?`);
+    assert.match((await p.exits(1, 'publish', '*', '--exclude', typed)).error, asked);
+    assert.throws(() => p.sql(`select rowbell.publish_table(t) from rowbell.tables_matching('{*}', '{${typed}}') t`), asked);
+    assert.throws(() => p.sql(`select rowbell.apply('{"tables": {"*": {"exclude": ["${typed}"]}}}')`), asked);
+  }
+  assert.equal(published(p), '');
+  await p.apply('tables: {"*": {exclude: [audit_logs, posts_archive, \'"ApiKey"\']}, audit_log: }');
+  assert.equal(published(p), 'audit_log posts');
+  await p.apply('tables: {"*": {exclude: [audit_logs, \'"ApiKey"\']}}');   // a deploy goes on with what is published
+});
