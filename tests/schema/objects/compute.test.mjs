@@ -124,7 +124,7 @@ const CASES = {
   },
 
   async 'it runs as the owner, writes nothing, and only for who may build events'(shop) {
-    await set(shop, { who: 'pg_catalog.getpgusername()', did: 'public.sly(new.note)' });
+    await set(shop, { who: "public.sly('select current_user -- ' || new.id)", did: 'public.sly(new.note)' });
     await shop.sql(`insert into orders (id, note) values (107, $$select set_config('a.b', 'c', false)$$),
                                                          (108, $$select current_setting('a.b')$$)`);
     await shop.gets({ a: [event(107, 'create', { who: 'typer', did: 'c' }), event(108, 'create', { who: 'typer', did: '' })] });
