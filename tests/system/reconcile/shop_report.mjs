@@ -32,7 +32,7 @@ export function accountOrders(ledger, channels) {
         const event = (data.context ? causes : fitting).findLast((each) => !arrived.has(each));
         const text = `${tenant} got ${type} ${JSON.stringify(data)}`;
         if (causes.length === 0) count('foreign', text);
-        else if (fitting.length === 0) count('never_committed', text);
+        else if (fitting.length === 0) count('never_committed', `${text}${storyOf(data.key, ledger, received)}`);
         else if (!event) count('repeated', text);
         arrived.add(event);
         // One event stands for all changes of only lines whose state, or a later one, it has.
@@ -47,6 +47,10 @@ export function accountOrders(ledger, channels) {
     }
     return { ...report, received: received.length };
 }
+
+// The commits and the events of one order. The database is gone when somebody reads the report.
+const storyOf = (key, ledger, received) => [...ledger, ...received].filter((each) => (each.data ?? each).key === key)
+    .map((each) => `\n    ${JSON.stringify(each)}`).join('');
 
 // Adds the result of accountOrders to that of `account` in report.mjs.
 export function withOrders(report, orders) {
