@@ -85,6 +85,25 @@ create or replace function rowbell.object_change_name(change rowbell.object_chan
 language sql stable
 return case when (change).of_child then 'child ' || (change).key else concat((change).op, ' ', (change).seq) end;
 
+-- Returns the note of the last read of a root for a change of its children.
+create or replace function rowbell.children_last_read(declared rowbell.object_types, key text)
+returns setof rowbell.objects_made
+language sql stable
+begin atomic
+  select * from rowbell.objects_made m
+   where m.xact = '0' and m.subscription_id = (declared).subscription_id and m.type_id = (declared).type_id
+     and m.change = 'child ' || key;
+end;
+
+-- True if a type has sent a later change of a root's children, as when a dispatcher has died with the root's job. The
+-- root's event undoes that change, so the present object must follow it.
+create or replace function rowbell.root_is_overtaken(declared rowbell.object_types, root rowbell.events) returns boolean
+language plpgsql stable as $$
+begin
+  return exists (select from rowbell.children_last_read(declared, root.key) m
+                  where m.event_seq > root.seq and pg_visible_in_snapshot(root.xact, m.seen));
+end $$;
+
 -- True if a child's change needs no event: its root was read for one after its commit, or another job of its
 -- transaction is poisoned for it. That read does not count if a change of the root itself may be in between, because
 -- its event undoes this one. `roots` has the keys of those in the batch.
@@ -103,8 +122,11 @@ begin
      where m.mark >= child.seq and (m.xact = writer or pg_visible_in_snapshot(writer, m.seen))
        and (k.prefix = '' or m.event_seq <> all (seqs))
        and (m.xact = writer or child.key <> all (roots) and not exists (
-              select from rowbell.jobs_waiting w where w.subscription_id = declared.subscription_id
-                 and w.event_seq > m.event_seq and w.event_seq < child.seq)));
+              select from (select w.subscription_id, w.event_seq from rowbell.jobs_waiting w
+                           union all
+                           select j.subscription_id, j.event_seq from rowbell.jobs j where j.event_seq <> all (seqs)) k
+               where k.subscription_id = declared.subscription_id
+                 and k.event_seq > m.event_seq and k.event_seq < child.seq)));
 end $$;
 
 -- Lets the last read of a root's present object stand for no change after this seq, because the root's own event has

@@ -5,18 +5,13 @@
 --
 -- The changes must be looked for in a snapshot that is no older than that of the rows.
 
--- Returns the snapshot whose changes a root's event must keep, or NULL. A type has then sent them already, as changes
--- of children alone. The root's event gets a higher version, so receivers would end without them.
+-- Returns the snapshot whose changes a root's event must keep, or NULL. A type has sent them as changes of children
+-- alone, before the root's transaction committed.
 create or replace function rowbell.children_sent(declared rowbell.object_types, root rowbell.events) returns pg_snapshot
 language plpgsql stable as $$
 begin
-  return (select m.seen from rowbell.objects_made m
-           where (m.xact, m.subscription_id, m.type_id, m.change)
-               = ('0', declared.subscription_id, declared.type_id, 'child ' || root.key)
-             and (m.event_seq > root.seq or not pg_visible_in_snapshot(root.xact, m.seen))
-             and not exists (select from rowbell.objects_made p   -- a poisoned job has kept its version
-                              where p.event_seq = root.seq
-                                and (p.subscription_id = declared.subscription_id and p.change ^@ 'poison ') is true));
+  return (select m.seen from rowbell.children_last_read(declared, root.key) m
+           where not pg_visible_in_snapshot(root.xact, m.seen));
 end $$;
 
 -- True if a change is one that the event of a root must not show.

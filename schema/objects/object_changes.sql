@@ -253,6 +253,12 @@ begin
                         and rowbell.becomes_was_so(plan, cause.event, cause.type, cause.stored, cause.departure);
           change.was_poisoned := cause.notes <> '{}';
           room := room - pg_column_size(change);
+          if rowbell.object_follows_children(plan.declared) and change.op <> 'delete' and change.problem is null
+             and not change.was_poisoned and rowbell.root_is_overtaken(plan.declared, cause.event) then
+            changes := array_append(changes, change);
+            change := rowbell.compute_prepared(
+              plan, rowbell.object_change_of(plan.place, cause.seq, cause.key, of_child => true));
+          end if;
         end if;
         changes := array_append(changes, change);
       end loop;
@@ -265,7 +271,7 @@ begin
     select c from unnest(changes || array(
       select k from unnest(followed) as place
        cross join rowbell.child_changes(plans[place], seqs, streams, looked_up[place] -> 'roots') k)) c
-     order by c.seq, c.op = 'create', c.plan);
+     order by c.seq, c.of_child, c.op = 'create', c.plan);
 end $$;
 
 -- INTERNAL for dispatcher, operator.

@@ -192,6 +192,36 @@ test('the last event of a type that follows its children has the last lines', HA
   await session.end();
 });
 
+test('an order that its later lines have overtaken has its own, and the present ones follow', HANG, async t => {
+  const p = await shop(t, {}, { from: 'orders', columns: ['total'], join: ['lines.sku'] });
+  const OWN = "subscription_id = (select id from rowbell.subscriptions where name = 'objects.orders')";
+  const lease = (subjects, end) => p.sql(`update rowbell.jobs set lease_until = ${end}, lease_token = 2, attempts = 1
+    where ${OWN} and event_seq in (select max(seq) from rowbell.events where subject = any ('{${subjects}}') group by subject)`);
+  let stop = p.start();
+  await p.got(place(1));
+  // A dispatcher has died with some jobs. In the second story, the read for an earlier line has seen the later one.
+  for (const [writes, held, expected] of [
+    [[place(2), "insert into lines values (23, 2, 'x')"], ['orders/2'], ['update 1 anvil rope x', 'create 1 anvil rope', 'update 1 anvil rope x']],
+    [['delete from lines where id = 11', 'update orders set total = 2 where id = 1', "insert into lines values (13, 1, 'x')"],
+      ['lines/13', 'orders/1'], ['update 2 rope x', 'update 2 rope x', 'update 2 rope', 'update 2 rope x']],
+  ]) {
+    await stop();
+    writes.forEach(write => p.sql(write));
+    stop = p.start(['relay']);
+    await until('the relay is done', () => p.sql('select count(*) from rowbell.events where fanned_out_at is null') === '0');
+    await stop();
+    lease(held, "now() + '1 hour'");
+    for (const [nth, subject] of held.entries()) {
+      stop = p.start();
+      await until('only the leased jobs are left', () => p.sql(`select count(*) from rowbell.jobs where ${OWN}`) === `${held.length - nth}`);
+      await stop();
+      lease([subject], 'now()');
+    }
+    stop = p.start();
+    assert.deepEqual((await p.got()).map(job => `${job.op} ${job.object.total} ${skus(job)}`), expected);
+  }
+});
+
 test('an erasure keeps the former lines that the unbuilt order of another tenant needs', HANG, async t => {
   const p = await shop(t);
   p.sql('select rowbell.set_stream(false)');

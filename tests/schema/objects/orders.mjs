@@ -13,8 +13,8 @@ export async function open(t, tables, file, worker = {}) {
   const p = await project(t, tables, { roles: false });
   const apply = types => p.apply(JSON.stringify({ ...file, types, subscriptions: { w: { kind: 'worker', types: ['order.*'], ...worker } } }));
   await apply(file.types);
-  const start = () => {
-    const children = ['relay', 'dispatcher'].map(name => spawn(`rowbell-${name}`, { env: p.env, stdio: 'ignore' }));
+  const start = (names = ['relay', 'dispatcher']) => {
+    const children = names.map(name => spawn(`rowbell-${name}`, { env: p.env, stdio: 'ignore' }));
     const exits = children.map(child => once(child, 'exit'));
     const stop = () => children.forEach(child => child.kill()) ?? Promise.all(exits);
     t.after(stop);

@@ -29,7 +29,8 @@ export function accountOrders(ledger, channels) {
         const causes = (allowed.get(data.key) ?? []).filter((event) => event.type === type &&
             (data.context ? event.transaction === data.context.transaction && event.tenant === tenant : event.mayLackContext));
         const fitting = causes.filter((event) => event.fits(data, tenant));
-        const event = (data.context ? causes : fitting).findLast((each) => !arrived.has(each));
+        const open = (fitting.length > 0 || !data.context ? fitting : causes).filter((each) => !arrived.has(each));
+        const event = open.findLast((each) => !each.restores) ?? open[0];
         const text = `${tenant} got ${type} ${JSON.stringify(data)}`;
         if (causes.length === 0) count('foreign', text);
         else if (fitting.length === 0) count('never_committed', `${text}${storyOf(data.key, ledger, received)}`);
@@ -45,6 +46,13 @@ export function accountOrders(ledger, channels) {
             count('lost', `${type} of order ${key} in transaction ${transaction} for ${tenant}`);
         }
     }
+    for (const [key, { state }] of new Map(ledger.map((entry) => [entry.key, entry]))) {
+        const last = received.filter((each) => each.type === 'order.changed' && each.data.key === key && each.data.version)
+            .toSorted((one, other) => (one.data.version < other.data.version ? -1 : 1)).at(-1);
+        if (state && last && !(equal(valuesOf(last.data.object), valuesOf(state)) && hasLinesOf(state, last.data.object))) {
+            count('lost', `the highest version of order ${key} lacks its last state${storyOf(key, ledger, received)}`);
+        }
+    }
     return { ...report, received: received.length };
 }
 
@@ -58,7 +66,7 @@ export function withOrders(report, orders) {
     return { ...report, ...Object.fromEntries(sums), orders, details: [...report.details, ...orders.details] };
 }
 
-// Returns a Map from each order's key to its events: [{type, transaction, tenant, isDue, mayLackContext, fits(data, tenant)}].
+// Returns a Map from each order's key to its events: [{type, transaction, tenant, isDue, mayLackContext, restores, fits(data, tenant)}].
 function allowedEvents(ledger) {
     const histories = new Map(ledger.map(({ key }) => [key, []]));
     for (const entry of ledger) histories.get(entry.key).push(entry);
@@ -74,10 +82,10 @@ function eventsOfCommit(before, since) {
     const [after] = since;
     if (equal(before, after)) return [];
     if (before?.total === after?.total) return [eventOfLines(since)];
-    if (before?.tenant === after?.tenant) return eventsOfOrder('update', before, after, since);
+    if (before?.tenant === after?.tenant) return [...eventsOfOrder('update', before, after, since), ...restoring(since)];
     return [
         ...(before ? eventsOfOrder('delete', before, null, [null]) : []),
-        ...(after ? eventsOfOrder('create', null, after, since) : []),
+        ...(after ? [...eventsOfOrder('create', null, after, since), ...restoring(since)] : []),
     ];
 }
 
@@ -90,6 +98,15 @@ function eventsOfOrder(op, before, after, since) {
     const checks = { [`orders.${op}`]: fitsRow, 'order.changed': fitsObject };
     if (after?.status === 'paid' && before?.status !== 'paid') checks['order.paid'] = fitsObject;
     return Object.entries(checks).map(([type, fits]) => ({ type, tenant: own.tenant, isDue: true, fits }));
+}
+
+// A later change of only lines can overtake the order's own event. That is then followed by a state since that change.
+function restoring(since) {
+    const first = since.findIndex((state, i) => state && i > 0 && state.total === since[i - 1]?.total && !equal(state, since[i - 1]));
+    if (first < 0) return [];
+    const { tenant } = since[0], later = eventOfLines(since.slice(first));
+    const fits = (data, receiver) => Boolean(data.context) === (receiver === tenant) && later.fits(data, receiver);
+    return [{ ...later, tenant, isDue: false, restores: true, fits }];
 }
 
 // If only lines have changed, the whole order is read later. It goes to its tenant of that time, or to nobody if it is gone.

@@ -73,6 +73,15 @@ test('a second event for a type, order and transaction is repeated', () => {
     expectFaults({ more: { ...RIGHT.extended, transaction: null } }, 'repeated 1');
 });
 
+test('the present lines may follow an order, but not stand for it, and must have the highest version', () => {
+    const present = { ...RIGHT.extended, transaction: 'placed' };
+    expectFaults({ present }, '');
+    expectFaults({ present, created: null }, 'lost 1');
+    expectFaults({ present, more: present }, 'repeated 1');
+    expectFaults({ came: { version: '2' }, created: { version: '1' } }, '');
+    expectFaults({ came: { version: '1' }, created: { version: '2' } }, 'lost 1');
+});
+
 test('changes of lines may share an event only if it has them all', () => {
     const again = { transaction: 'again', key: '7', state: { tenant: 'a', ...PAID, skus: ['rope'] } };
     const ledger = [...LEDGER.slice(0, 2), again, LEDGER[2]];
