@@ -40,7 +40,7 @@ export const KINDS = {
     object: {
         type: 'order.paid',
         file: {
-            tables: { orders: { ...orders, net: true }, lines: { include: ['order_id'] } },
+            tables: { orders: { ...orders, net: true }, lines: { include: ['order_id', 'sku'] } },
             types: {
                 'order.paid': {
                     webhook: true,
