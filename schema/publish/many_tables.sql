@@ -75,19 +75,30 @@ create or replace function rowbell.exclusion_misspelt(patterns text[], exclusion
 language sql stable set jit = off
 begin atomic
   with unmatched as materialized (
-    select e, translate(p.table_regex, e'^$\\', '') as name from unnest(exclusions) as e, rowbell.table_pattern(e) p
+    select e, translate(p.schema_regex, e'^$\\', '') as schema, translate(p.table_regex, e'^$\\', '') as name,
+           p.schema_regex
+      from unnest(exclusions) as e, rowbell.table_pattern(e) p
      where strpos(p.table_regex, '.*') = 0 and not exists (
-       select from rowbell.pattern_matches(array[concat(case when p.schema_regex is null then '*.' end, btrim(e))])))
+       select from pg_class c join pg_namespace n on n.oid = c.relnamespace
+        where c.relname ~ p.table_regex and (n.nspname ~ p.schema_regex) is not false))
   select format('the exclusion %s matches no table: did you mean %s? To publish that table, name it by itself',
                 u.e, m.relation)
-    from unmatched u cross join rowbell.pattern_matches(patterns, exclusions) m join pg_class c on c.oid = m.relation
-   where not m.is_left_out and c.oid <> all (named) and abs(length(c.relname) - length(u.name)) <= 1
+    from unmatched u cross join rowbell.pattern_matches(patterns, exclusions) m
+    join pg_class c on c.oid = m.relation join pg_namespace n on n.oid = c.relnamespace
+   cross join lateral (
+     select lower(case when n.nspname !~ u.schema_regex then u.schema || '.' else '' end || u.name) collate "C",
+            lower(case when n.nspname !~ u.schema_regex then n.nspname || '.' else '' end || c.relname) collate "C"
+     ) as w (typed, meant)
+   where not m.is_left_out and c.oid <> all (named) and abs(length(w.typed) - length(w.meant)) <= 1
      and not exists (select from pg_trigger g where g.tgrelid = c.oid and g.tgname = '~rowbell_truncate')
-     -- The names are equal if each may lose one character. That finds a missing, wrong or swapped one.
-     and array(select lower(overlay(c.relname::text placing '' from i for 1))
-                 from generate_series(1, length(c.relname) + 1) as i)
-         && array(select lower(overlay(u.name placing '' from i for 1)) collate "C"
-                    from generate_series(1, length(u.name) + 1) as i)
+     -- Names that differ in a digit or in their first letter are meant to, as are short ones such as rules and roles.
+     and left(w.typed, 1) = left(w.meant, 1)
+     and regexp_replace(w.typed, '[^0-9]', '', 'g') = regexp_replace(w.meant, '[^0-9]', '', 'g')
+     and exists (
+       select from generate_series(1, length(w.typed) + 1) as i
+        where w.meant = overlay(w.typed placing '' from i for 1) or w.typed = overlay(w.meant placing '' from i for 1)
+           or w.meant = overlay(w.typed placing reverse(substr(w.typed, i, 2)) from i for 2)
+           or length(c.relname) > 6 and w.meant = overlay(w.typed placing substr(w.meant, i, 1) from i for 1))
    order by c.oid limit 1;
 end;
 
@@ -97,7 +108,9 @@ create or replace function rowbell.tables_matching(patterns text[], exclusions t
 returns setof regclass
 language sql stable set jit = off
 begin atomic
-  select rowbell.refuse('rowbell', rowbell.exclusion_misspelt(patterns, exclusions, '{}'));
+  select rowbell.refuse('rowbell', rowbell.exclusion_misspelt(patterns, exclusions, array(
+    select m.relation::oid
+      from rowbell.pattern_matches(array(select p from unnest(patterns) as p where strpos(p, '*') = 0)) m)));
   select rowbell.tell_framework_tables(array_agg(m.relation::oid) filter (where m.is_left_out),
                                        array_agg(m.relation::oid) filter (where not m.is_left_out))
     from rowbell.pattern_matches(patterns, exclusions) m where m.is_frameworks;

@@ -135,3 +135,11 @@ test('patterns: a misspelt exclusion publishes nothing', OPTIONS, async t => {
   assert.equal(published(p), 'audit_log posts');
   await p.apply('tables: {"*": {exclude: [audit_logs, \'"ApiKey"\']}}');   // a deploy goes on with what is published
 });
+
+test('patterns: an exclusion for another database is no typo', OPTIONS, async t => {
+  const p = await project(t, `create schema t2; create table t2.orders (); create table blogs (); create table roles (); create table team ();
+    create table events_2026 (); create table users (); create view usersv as select; create table posts ()`);
+  await p.exits(0, 'publish', 'posts', 'public.p*', '--exclude', 'post');
+  await p.apply('tables: {"*.*": {exclude: [t0.orders, demo.orders, logs, rules, temp, events_2025, usersv]}}');
+  assert.equal(p.sql('select count(*) from rowbell.published'), '7');
+});
