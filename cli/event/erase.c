@@ -35,8 +35,9 @@ static bool query(struct erasure *erasure, const struct db_statement *statement,
                   struct error *ret_error) {
     struct cli *cli = erasure->cli;
     return (!erasure->hold ||
-            (cli_script(cli, "begin isolation level read committed", ret_error) &&
-             cli_call_unlogged(cli, erasure->hold, json_object_to_json_string(erasure->texts), ret_error))) &&
+            (cli_script(cli, "begin isolation level read committed; set local client_encoding = 'UTF8'", ret_error) &&
+             cli_call_unlogged(cli, erasure->hold, json_object_to_json_string(erasure->texts), ret_error) &&
+             cli_script(cli, "set local client_encoding to default", ret_error))) &&
            cli_query(cli, statement, DB_VALUES(db_text(erasure->step, 0, STEP_ERASURE)), ret_result, ret_error) &&
            (!erasure->hold || cli_script(cli, "commit", ret_error));
 }

@@ -10,7 +10,7 @@
 #include <uniwbrk.h>
 #include <uniwidth.h>
 
-enum { LAST_CHARACTER = 0x10ffff, TYPESET_APOSTROPHE = 0x2019 };
+enum { LAST_CHARACTER = 0x10ffff, SOFT_HYPHEN = 0xad, LETTER_APOSTROPHE = 0x2bc, TYPESET_APOSTROPHE = 0x2019 };
 
 // Returns the character that stands for all its cases and widths. The way through the capital joins the Turkish i's.
 static ucs4_t folded(ucs4_t character) {
@@ -22,7 +22,7 @@ static ucs4_t folded(ucs4_t character) {
     if (uc_is_property_white_space(character)) {
         return ' ';
     }
-    return character == TYPESET_APOSTROPHE ? '\'' : uc_tolower(uc_toupper(character));
+    return character == TYPESET_APOSTROPHE || character == LETTER_APOSTROPHE ? '\'' : uc_tolower(uc_toupper(character));
 }
 
 // True for a letter or digit of a script that parts its words. Korean is wide, and joins its particles to a name.
@@ -31,6 +31,11 @@ static bool is_letter(ucs4_t character) {
     return character == '_' || ((kind == WBP_ALETTER || kind == WBP_HL || kind == WBP_NUMERIC) &&
                                 uc_is_general_category_withtable(character, UC_CATEGORY_MASK_L | UC_CATEGORY_MASK_Nd) &&
                                 uc_width(folded(character), "UTF-8") < 2);
+}
+
+// True for a letter of the other scripts, such as Chinese or Thai.
+static bool is_unspaced(ucs4_t character) {
+    return uc_is_general_category(character, UC_CATEGORY_L) && !is_letter(character);
 }
 
 static bool is_mark(ucs4_t character) {
@@ -82,6 +87,12 @@ static void add_folding(json_object *held, const char *lines) {
             append(&to, target);
         }
     }
+    // translate() drops those that have no target. They are not seen, and come along when a text is copied.
+    for (character = 0x80; character <= LAST_CHARACTER; character++) {
+        if (character == SOFT_HYPHEN || uc_is_property_bidi_control(character)) {
+            append(&from, character);
+        }
+    }
     add(held, "fold_from", &from);
     add(held, "fold_to", &to);
     buffer_free(&wanted);
@@ -92,6 +103,7 @@ json_object *erase_alphabet_for(const char *lines) {
     json_object *held = json_object_new_object();
     json_object_object_add(held, "lines", json_object_new_string(lines));
     add_class(held, "letters", is_letter);
+    add_class(held, "unspaced", is_unspaced);
     add_class(held, "marks", is_mark);
     add_folding(held, lines);
     return held;

@@ -116,7 +116,8 @@ static bool read_text(const char *path, size_t most, enum extent extent, struct 
         error_set(ret_error, ERROR_USAGE, "%s: more than %zu bytes%s", path, most,
                   one_line ? " in its first line" : "");
     } else if (strlen(buffer_cstr(ret_text)) < ret_text->length) {
-        error_set(ret_error, ERROR_USAGE, "%s: not a text file (convert a certificate or key in DER to PEM)", path);
+        error_set(ret_error, ERROR_USAGE, "%s: not a text file (save a text as UTF-8, and a certificate or key as PEM)",
+                  path);
     } else {
         return true;
     }

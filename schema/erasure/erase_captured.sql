@@ -135,13 +135,16 @@ begin
 end $$;
 
 -- Drops the values that only builders needed from some events: those without a scope, and those of the tenants that
--- the erasure names or has found. A subject's erasure reads no event if there is no sign of an object type.
+-- the erasure names or has found. It cannot know which tenants an interrupted one had found, so it then takes all.
+-- A subject's erasure reads no event if there is no sign of an object type.
 create or replace function rowbell.erase_builders_values(erasure rowbell.erasure) returns rowbell.erasure
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   most_read constant int := 1000;
   tenants   constant text[] := array_remove(
     erasure.scope || array(select distinct k::jsonb ->> 1 from jsonb_object_keys(erasure.groups) as k), null);
+  takes_all constant boolean := erasure.scope is null and exists (
+    select from rowbell.erasures n where n.scope is null and n.began_at <> erasure.began_at);
   seqs      bigint[];
   captured  record;
   unbuilt   text[];
@@ -151,7 +154,8 @@ begin
     return rowbell.erasure_next_phase(erasure);
   end if;
   select array_agg(l.seq)
-           filter (where rowbell.scope_tenant(l.scope) is null or rowbell.scope_tenant(l.scope) = any (tenants)),
+           filter (where takes_all or rowbell.scope_tenant(l.scope) is null
+                         or rowbell.scope_tenant(l.scope) = any (tenants)),
          case when count(*) = most_read then min(l.seq) end
     into seqs, erasure.before_seq
     from (select e.seq, e.scope from rowbell.events e where e.seq < coalesce(erasure.before_seq, 9223372036854775807)

@@ -24,7 +24,8 @@ begin
               where o.source ->> 'from' = table_name and n.name <> table_name order by 1),
        'The events of other subjects have these objects or values, which may be personal. Erase by text too.'),
       ('members', erasure.keyed,
-       'Events of these types have a text only in the name of a member, so they stay. Erase their subjects.'),
+       'Events of these types have a text only in the name of a member, or inside a longer name or address, so they '
+       'stay. If they are the person''s, erase their subjects.'),
       ('copies',
        array(select distinct t.type
                from rowbell.erasure_builders(erasure) k
@@ -43,10 +44,12 @@ begin
        'These indexes keep the document of a row until its delete is delivered.'),
       ('timers',
        array(select distinct t.type from rowbell.timers t
-              where (erasure.scope is null or t.turn = hashtextextended(erasure.scope, 0) and t.scope = erasure.scope)
+              where (erasure.scope is null or t.turn = hashtextextended(erasure.scope, 0) and t.scope = erasure.scope
+                     or erasure.has_text and t.scope is null)
                 and (erasure.subject is null or t.subject in (erasure.subject, erasure.row_subject))
                 and case when erasure.has_text
-                         then rowbell.has_erased_text(jsonb_build_array(t.key, t.subject, t.data, t.context, t.error))
+                         then rowbell.erased_texts_in(jsonb_build_array(t.key, t.subject, t.data, t.context, t.error),
+                                                      loosely => true) is not null
                          else true end order by 1),
        'Timers or schedules of these types have data, and will record it. Cancel them: see rowbell timer list.'),
       ('subscriptions',

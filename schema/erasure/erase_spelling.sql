@@ -4,7 +4,8 @@
 create or replace function rowbell.escape_decoded(escaped text) returns text
 language plpgsql immutable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
-  entities constant jsonb := '{"amp": "&", "lt": "<", "gt": ">", "quot": "\"", "apos": "''", "nbsp": " "}'::jsonb;
+  entities constant jsonb :=
+    '{"amp": "&", "lt": "<", "gt": ">", "quot": "\"", "apos": "''", "rsquo": "''", "nbsp": " "}'::jsonb;
 begin
   return case when escaped ^@ '%' then convert_from(decode(replace(escaped, '%', ''), 'hex'), 'UTF8')
               when escaped ^@ '\' then concat('"', regexp_replace(escaped, '\\+', '\\', 'g'), '"')::jsonb #>> '{}'
@@ -22,9 +23,9 @@ language plpgsql immutable strict set search_path = pg_catalog, pg_temp set stan
 declare
   most_layers constant int := 3;
   escapes     constant text collate "C" :=
-    '%[0-7][[:xdigit:]]|%[c-dC-D].%[89abAB].|%[eE].(?:%[89abAB].){2}|%[fF].(?:%[89abAB].){3}'
+    '%0[9aAdD]|%[2-7][[:xdigit:]]|%[c-dC-D].%[89abAB].|%[eE].(?:%[89abAB].){2}|%[fF].(?:%[89abAB].){3}'
     '|\\+(?:["/]|u[[:xdigit:]]{4}|u[dD][89abAB]..\\+u[dD][c-fC-F]..)'
-    '|&(?:#[0-9]{1,7}|#[xX][[:xdigit:]]{1,6}|amp|lt|gt|quot|apos|nbsp);';
+    '|&(?:#[0-9]{1,7}|#[xX][[:xdigit:]]{1,6}|amp|lt|gt|quot|apos|rsquo|nbsp);';
   decoded     text collate "C" := string;
 begin
   for layer in 1 .. most_layers loop
@@ -38,6 +39,7 @@ end $$;
 
 -- Returns a string decoded, in one case and one normal form, and with single spaces. Outside ASCII, it folds only the
 -- letters of the held texts. Two foldings change the length: the sharp s, and the Turkish capital I with its dot.
+-- Greek capitals are written without their accent.
 create or replace function rowbell.text_folded(string text) returns text
 language plpgsql stable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
@@ -46,30 +48,80 @@ begin
   if octet_length(folded) > length(folded) then
     folded := translate(lower(normalize(folded, nfd)),
                         current_setting('rowbell.erasing_from'), current_setting('rowbell.erasing_to'));
+    folded := regexp_replace(folded, '([\u03b1-\u03c9])\u0301', '\1', 'g');
     folded := normalize(replace(regexp_replace(folded, '[\u00df\u1e9e]', 'ss', 'g'), U&'i\0307', 'i'), nfc);
   end if;
   return btrim(regexp_replace(lower(folded), '\s\s+|[\t-\r]', ' ', 'g'));
 end $$;
 
--- Returns a regular expression for a folded text as whole words. A mark, such as an accent, belongs to the character
--- before it. An address also goes on behind a joint: ann@x is neither jo.ann@x nor ann@x.org. The apostrophe is one,
--- as in o'neil@x, unless a second one closes it.
-create or replace function rowbell.words_pattern(words text) returns text
+-- Returns a folded text with a space after each letter of a script that needs none between its words.
+create or replace function rowbell.text_parted(words text) returns text
+language plpgsql stable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+begin
+  if octet_length(words) = length(words) then
+    return words;
+  end if;
+  return rtrim(regexp_replace(words collate "C", format(
+    '([%s][%s]*) ?', current_setting('rowbell.erasing_unspaced'), current_setting('rowbell.erasing_marks')),
+    '\1 ', 'g'));
+end $$;
+
+-- Returns the digits of a text that is a long number, as of a phone, or NULL. People part these in many ways.
+create or replace function rowbell.long_number(words text) returns text
+language plpgsql immutable strict set search_path = pg_catalog, pg_temp as $$
+begin
+  return substring(translate(words, ' +()./-', '') collate "C", '^[0-9]{9,}$');
+end $$;
+
+-- Returns a regular expression for a folded text, whatever is before and after it.
+create or replace function rowbell.literal_pattern(words text) returns text
 language plpgsql stable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
-  marks      constant text := current_setting('rowbell.erasing_marks');
-  letters    constant text := current_setting('rowbell.erasing_letters');
-  is_address constant boolean := strpos(words, '@') > 0;
-  literal    constant text :=
-    replace(regexp_replace(words collate "C", '[[:punct:]]', '\\\&', 'g'), ' ', '(?:[ +]|\\[nrt])+');
+  space constant text := '(?:[ +]|\\[nrt])';
+begin
+  if rowbell.long_number(words) is not null then
+    return array_to_string(string_to_array(rowbell.long_number(words), null), '[ +()./-]{0,3}');
+  end if;
+  words := replace(regexp_replace(words collate "C", '[[:punct:]]', '\\\&', 'g'), '\''', '\\?''+');
+  words := regexp_replace(words collate "C", format(
+    '([%1$s][%2$s]*) ?(?=[%1$s])', current_setting('rowbell.erasing_unspaced'),
+    current_setting('rowbell.erasing_marks')), '\1' || chr(10), 'g');
+  return replace(replace(words, ' ', space || '+'), chr(10), space || '*');
+end $$;
+
+-- Returns a regular expression for a folded text as whole words. A mark, such as an accent, belongs to the character
+-- before it. Unless `loosely`, a text also goes on behind a joint, and is no name of a member:
+--   an address  ann@x is neither jo.ann@x nor ann@x.org
+--   a name      Ann Lee is neither Jo-Ann Lee nor Ann Lee-Roth
+--   a number    10115 is not 52.10115
+--   one or two letters of a script without spaces are part of many words, so any letter beside them counts
+-- The apostrophe is a joint, as in o'neil@x, unless a second one closes it.
+create or replace function rowbell.words_pattern(words text, loosely boolean) returns text
+language plpgsql stable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare
+  marks    constant text := current_setting('rowbell.erasing_marks');
+  unspaced constant text := current_setting('rowbell.erasing_unspaced');
+  literal  constant text := rowbell.literal_pattern(words);
+  folded   constant text collate "C" := coalesce(rowbell.long_number(words), words);
+  kind     constant text := case
+    when loosely then null when strpos(folded, '@') > 0 then 'address'
+    when folded ~ format('^(?:[%s][%s]* ?){1,2}$', unspaced, marks) then 'unspaced'
+    when strpos(folded, ' ') > 0 then 'name' else 'word' end;
+  letters  constant text := current_setting('rowbell.erasing_letters') || case kind when 'unspaced' then unspaced
+                                                                                    else '' end;
 begin
   return concat(
-    case when words collate "C" ~ format('^[%s]', letters) then format(
-      case when is_address then '(?:(?:^|[^%1$s%2$s])[%2$s]*[.+''-]|^|[^%1$s%2$s.+''-][%2$s]*|\\[bfnrt])'
-           else '(?:^|[^%1$s%2$s][%2$s]*|\\[bfnrt])' end, letters, marks) end,
+    case when folded ~ format('^[%s]', letters) then format(case kind
+      when 'address' then '(?:(?:^|[^%1$s%2$s])[%2$s]*[.+''-]|^|[^%1$s%2$s.+''-][%2$s]*|\\[bfnrt])'
+      when 'name' then '(?:(?:^|[^%1$s%2$s])[%2$s]*[''-]|^|[^%1$s%2$s''-][%2$s]*|\\[bfnrt])'
+      else '(?:^|[^%1$s%2$s][%2$s]*|\\[bfnrt])' end, letters, marks) end,
+    case when kind = 'word' and folded ~ '^[0-9]' then '(?<![0-9][.])' end,
     literal,
-    case when words collate "C" ~ format('[%s][%s]*$', letters, marks) then format(
-      case when is_address then '(?:$|[^%1$s%2$s.-]|[.-](?:$|[^%1$s]))' else '(?:$|[^%1$s%2$s])' end,
-      letters, marks) end,
-    case when is_address then format('|''%s''', literal) end);
+    case when kind = 'word' and folded ~ '[0-9]$' then '(?![.][0-9])' end,
+    case when not loosely then '(?!" ?:)' end,
+    case when folded ~ format('[%s][%s]*$', letters, marks) then format(case kind
+      when 'address' then '(?:$|[^%1$s%2$s.-]|[.-](?:$|[^%1$s]))'
+      when 'name' then '(?:$|[^%1$s%2$s\u200c-]|[\u200c-](?:$|[^%1$s]))'
+      else '(?:$|[^%1$s%2$s])' end, letters, marks) end,
+    case when kind in ('address', 'name') then format('|''%s''', literal) end);
 end $$;

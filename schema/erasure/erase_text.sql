@@ -6,6 +6,7 @@
 -- (cli/event/erase_alphabet.c):
 --   lines               the texts, one in each line
 --   letters, marks      these classes of characters, as ranges of a regular expression
+--   unspaced            the same for the letters of scripts that do not part their words
 --   fold_from, fold_to  the arguments of translate() that fold the texts' letters outside ASCII
 create or replace function rowbell.erasure_hold(given json) returns int
 language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
@@ -15,13 +16,15 @@ declare
   words text collate "C";
 begin
   perform set_config('rowbell.erasing_letters', given ->> 'letters', true),
+          set_config('rowbell.erasing_unspaced', given ->> 'unspaced', true),
           set_config('rowbell.erasing_marks', given ->> 'marks', true),
           set_config('rowbell.erasing_from', given ->> 'fold_from', true),
           set_config('rowbell.erasing_to', given ->> 'fold_to', true);
   for nth in 1 .. cardinality(lines) loop
     continue when lines[nth] = '';
     words := rowbell.text_folded(lines[nth]);
-    if octet_length(lines[nth]) > 200 or words ~ '^[[:punct:] ]*$' then
+    if octet_length(lines[nth]) > 200
+       or replace(words, '_', '') !~ format('[%s%s]', given ->> 'letters', given ->> 'unspaced') then
       raise exception 'rowbell.erase_events: the text in line % must have a letter or a digit, and at most 200 bytes',
         nth using errcode = 'invalid_parameter_value';
     end if;
@@ -46,10 +49,11 @@ return string_to_array(coalesce(current_setting('rowbell.erasing', true), ''), c
 -- True if these texts tell of one person. A short one, such as Ann, needs another beside it.
 create or replace function rowbell.texts_suffice(texts text[]) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  letters constant text := current_setting('rowbell.erasing_letters') || current_setting('rowbell.erasing_marks');
+  bare    constant text collate "C" := regexp_replace(texts[1] collate "C", '^[[:punct:]]+|[[:punct:]]+$', '', 'g');
 begin
-  return array_remove(texts, texts[1]) <> '{}'
-      or octet_length(texts[1]) > 4 and texts[1] collate "C" !~ format(
-           '^[%s%s]{1,4}$', current_setting('rowbell.erasing_letters'), current_setting('rowbell.erasing_marks'));
+  return array_remove(texts, texts[1]) <> '{}' or octet_length(bare) > 4 and bare !~ format('^[%s]{1,4}$', letters);
 end $$;
 
 -- Returns all the objects, arrays and scalars in something stored, also those of a string that is JSON itself.
@@ -71,17 +75,19 @@ begin
   end loop;
 end $$;
 
--- True if some strings of an object make up a name, as its first and its last name do. Each is used only once.
+-- True if some values of an object make up a name, as its first and its last name do. Each is used only once.
 create or replace function rowbell.object_spells(object jsonb, name text) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  words constant text := replace(name || ' ', ', ', ' ');
+  words constant text := replace(rowbell.text_parted(name) || ' ', ', ', ' ');
+  -- A house has a number, but two numbers alone are no name.
+  kinds constant text[] := case when words ~ '[^0-9 ]' then '{string,number}'::text[] else '{string}' end;
 begin
-  return exists (
+  return strpos(rtrim(words), ' ') > 0 and exists (
     with recursive spelled (rest, unused) as (
       select words, array(select piece from jsonb_each(object) m
-                           cross join concat(rowbell.text_folded(m.value #>> '{}'), ' ') as piece
-                           where jsonb_typeof(m.value) = 'string' and strpos(words, piece) > 0)
+                           cross join concat(rowbell.text_parted(rowbell.text_folded(m.value #>> '{}')), ' ') as piece
+                           where jsonb_typeof(m.value) = any (kinds) and strpos(words, piece) > 0)
       union
       select substr(s.rest, length(piece) + 1), s.unused[:place - 1] || s.unused[place + 1:]
         from spelled s cross join unnest(s.unused) as piece cross join array_position(s.unused, piece) as place
@@ -93,18 +99,18 @@ end $$;
 create or replace function rowbell.values_have_text(stored jsonb, words text) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  pattern constant text := rowbell.words_pattern(words);
+  pattern constant text := rowbell.words_pattern(words, loosely => false);
 begin
   return exists (
     select from rowbell.stored_parts(stored) as part
      where case when jsonb_typeof(part) in ('string', 'number')
                   then rowbell.text_folded(part #>> '{}') collate "C" ~ pattern
-                when jsonb_typeof(part) = 'object' and strpos(words, ' ') > 0
-                  then rowbell.object_spells(part, words) end);
+                when jsonb_typeof(part) = 'object' then rowbell.object_spells(part, words) end);
 end $$;
 
 -- Returns the numbers of the held texts that something stored has, or NULL if they do not suffice to select it.
-create or replace function rowbell.erased_texts_in(stored jsonb) returns int[]
+-- loosely: also counts the names of members, and longer names and addresses (words_pattern).
+create or replace function rowbell.erased_texts_in(stored jsonb, loosely boolean default false) returns int[]
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 declare
   texts   constant text[] := rowbell.erased_texts();
@@ -116,10 +122,15 @@ begin
   <<each_text>>
   for nth in 1 .. cardinality(texts) loop
     -- Most events lack a word even in print, which is much faster to find out.
-    foreach word in array string_to_array(replace(texts[nth], ',', ' '), ' ') loop
-      continue each_text when strpos(printed, word) = 0;
-    end loop;
-    if rowbell.values_have_text(stored, texts[nth]) then
+    if rowbell.long_number(texts[nth]) is null then
+      foreach word in array string_to_array(translate(rowbell.text_parted(texts[nth]), ',''', '  '), ' ') loop
+        continue each_text when strpos(printed, word) = 0;
+      end loop;
+    elsif strpos(translate(printed, ' +()./-', ''), rowbell.long_number(texts[nth])) = 0 then
+      continue;
+    end if;
+    if loosely and printed collate "C" ~ rowbell.words_pattern(texts[nth], loosely)
+       or rowbell.values_have_text(stored, texts[nth]) then
       numbers := numbers || nth;
       present := present || texts[nth];
     end if;

@@ -132,7 +132,10 @@ begin
       concat_ws(' and ', case when texts > 1 then format('text %s of the %s', array_to_string(unfound, ' or '), texts)
                               when erasure.has_text then 'this text' end,
                 'the subject ' || quote_literal(erasure.subject), 'the scope ' || quote_literal(erasure.scope)),
-      case when erasure.has_text then '' else ' with rowbell event list' end;
+      case when not erasure.has_text then ' with rowbell event list'
+           when exists (select from unnest(unfound) as nth
+                         where not rowbell.texts_suffice((rowbell.erased_texts())[nth:nth]))
+             then '. A short text counts only beside another' else '' end;
   end if;
   perform rowbell.erasure_check(erasure);
   return rowbell.erasure_next_phase(erasure);

@@ -40,6 +40,17 @@ const SPELLINGS = [
   ['nancy@x.de', ['C:\\nancy@x.de'], []],
   ['田中太郎', ['こんにちは田中太郎様', '\\u7530\\u4e2d\\u592a\\u90ce'], ['田中次郎']],
   ['김민수', ['김민수님', '김민수'.normalize('NFD')], ['김민숙']],
+  ['Marie Dupont', ['- Marie Dupont -', "b'Marie Dupont'", 'Marie Du\u00adpont'], ['Anne-Marie Dupont', 'Marie Dupont-Roux', "D'Marie Dupont"]],
+  ['علی رضا', ['علی رضا'], ['علی رضا\u200cزاده']],
+  ["Sean O'Brien", ['Sean O&rsquo;Brien', "Sean O''Brien", "Sean O\\'Brien", 'Sean OʼBrien'], ['Sean OBrien']],
+  ['Γιώργος Παππάς', ['ΓΙΩΡΓΟΣ ΠΑΠΠΑΣ', 'ΓΙΏΡΓΟΣ ΠΑΠΠΆΣ'], []],
+  ['王伟', ['王伟', '客户：王伟。', '王 伟'], ['王伟东']],
+  ['นก', ['คุณ นก'], ['แผนกขาย']],
+  ['山田 花子', ['山田花子様', '山田\u3000花子'], ['山田 明子']],
+  ['10115', ['10115 Berlin', '1,10115,2', 'in 10115.'], ['10115.5', '03:04:05.10115+00']],
+  ['\u202a+44 7700 900123\u202c', ['+447700900123', 'tel:+44-7700-900123', '+44 (7700) 900 123'], ['+44 7700 9001234', '1447700900123']],
+  ['07700900456', ["like '%07700900456%'"], []],
+  ['mobile', ['by mobile'], ['HTTP 400: {"mobile": 1}']],
   ['Eve 😀', ['Eve \\ud83d\\ude00', 'Eve 😀!', 'Eve%20%F0%9F%98%80'], ['Steve 😀']],
 ];
 
@@ -49,6 +60,7 @@ for (const locale of ['C', 'C.UTF-8']) {
     psql(superuserUrl, `create database ${name} owner you template template0 encoding 'UTF8' locale '${locale}'`);
     const ours = `${url}_locale`, run = (input, ...words) => execFileSync('rowbell', words, { env: { ...env, DATABASE_URL: ours }, input });
     run('', 'migrate', '--no-roles');
+    if (locale === 'C') env.PGCLIENTENCODING = 'LATIN1';   // the file is UTF-8 all the same
     const all = SPELLINGS.flatMap(([, found, spared]) => [...found, ...spared]), erased = [];
     psql(ours, `select rowbell.declare_type('note.made'); select rowbell.record('note.made', (nth - 1)::text, jsonb_build_object('words', words))
       from jsonb_array_elements(convert_from('\\x${hex(JSON.stringify(all))}', 'UTF8')::jsonb) with ordinality as w (words, nth)`);
@@ -75,18 +87,21 @@ async function erasedOf(shop, lines, all) {
 
 test('the name of a member selects nothing, and the report names the type that has a text there', async t => {
   const shop = await openNotes(t), hers = [{ to: 'ann@x.de' }, { to: ['ann@x.de'], by: { 'ann@x.de': 1 } }, { body: '{"a": {"b": "ann@x.de"}}' }, { n: 4930123 }];
-  const { result, erased } = await erasedOf(shop, 'ann@x.de\n4930123\nstreet', [...hers, { body: '{"street": "Elm Row"}' }, { n: 49301234 }]);
+  const { result, erased } = await erasedOf(shop, 'ann@x.de\n4930123\nstreet', [...hers, { n: 49301234 }]);
   assert.deepEqual([erased, result.texts, namesOf(result).members], [hers, [3, 1, 0], undefined]);
-  const keyed = await erasedOf(shop, 'ann@x.de\nstreet', [{ street: 'Elm Row' }, { by: { 'ann@x.de': 1 } }]);
-  assert.deepEqual([keyed.erased, namesOf(keyed.result).members], [[], ['note.made']]);
+  for (const data of [{ street: 'Elm Row' }, { body: '{"street": "Elm Row"}' }, { by: { 'ann@x.de': 1 } }, { body: '{"ann@x.de": 1}' },
+    { file: 'invoice-Ann Lee.pdf' }, { note: '客户王伟已付款' }]) {
+    const near = await erasedOf(shop, 'ann@x.de\nstreet\nAnn Lee\n王伟', [data]);
+    assert.deepEqual([near.erased, namesOf(near.result).members], [[], ['note.made']]);
+  }
 });
 
 test('a file that begins with the name of a column or a field is refused', async t => {
   const shop = await openNotes(t), flags = ['--yes', '--all-scopes', '--text-file', '-'];
   await shop.sql(`create table unpublished (first_name text);
-    select rowbell.record('note.made', 'a', '{"to": {"homePhone": "MARK-bob"}, "by": "email, first name or home phone"}');
+    select rowbell.record('note.made', 'a', '{"to": {"homePhone": "MARK-bob"}, "body": "{\\"mobile\\": 1}", "by": "email, first name or home phone"}');
     select rowbell.record('note.made', 'b', '{"to": "MARK-ann"}') from generate_series(1, 2100)`);
-  for (const title of ['email', '\nE-Mail', '"Email"', 'First Name', 'home_phone', 'id']) {
+  for (const title of ['email', '\nE-Mail', '"Email"', 'First Name', 'home_phone', 'id', 'mobile', 'Full Name']) {
     refused(shop, flags, 1, /^rowbell: the first line is the name of a column or a field/, `${title}\nMARK-ann\n`);
   }
   assert.deepEqual(shop.eraseText('MARK-ann\nMARK-bob', '--all-scopes', '--dry-run').texts, [2100, 1]);
@@ -99,6 +114,8 @@ test('a name is found in the values of one object, and of one side of a row', as
   const others = [{ first: 'Mary Ann', boss: { last: 'van Dyke' } }, { all: ['Mary Ann', 'van Dyke'] }, { first: 'Mary Ann', last: 'van Dyke Parks' },
     { first: 'Ali', last: 'Khan' }, { id: 12, amount: 345 }];
   assert.deepEqual((await erasedOf(shop, 'Mary Ann van Dyke\nAli Ali\n12 345', [...hers, ...others])).erased, hers);
+  const parted = [{ sei: '山田', mei: '太郎' }, { number: 77, street: 'Larkspur Row' }];
+  assert.deepEqual((await erasedOf(shop, '山田太郎\n77 Larkspur Row', [...parted, { sei: '山田', mei: '次郎' }])).erased, parted);
 
   await shop.sql(`create table people (id int primary key, first text, last text, note text);
     select rowbell.publish_table('people', '{"include": ["first", "last", "note"], "net": false}');
@@ -119,7 +136,7 @@ test('a short text selects only together with another, and the preview counts fo
 
 test('only the same texts, in any spelling, complete an interrupted erasure', async t => {
   const shop = await openShop(t), notes = () => shop.column('select count(*)::int from rowbell.erasures');
-  await shop.sql(`select rowbell.erasure_hold('{"lines": "ann@x.de", "letters": "a-z", "marks": "\u0300", "fold_from": "", "fold_to": ""}');
+  await shop.sql(`select rowbell.erasure_hold('{"lines": "ann@x.de", "letters": "a-z", "unspaced": "王", "marks": "\u0300", "fold_from": "", "fold_to": ""}');
     select rowbell.erase_confirm(rowbell.erasure_new('acme', null, false, has_text => true))`);
   shop.eraseText('bob@x.de', '--scope', 'acme');
   assert.deepEqual(await notes(), [1]);
@@ -129,11 +146,14 @@ test('only the same texts, in any spelling, complete an interrupted erasure', as
 
 test('a timer is reported for its key, its subject and its data', async t => {
   const shop = await openShop(t);
-  await shop.sql(`select rowbell.declare_type(t) from unnest('{by.key,by.subject,by.data,by.name}'::text[]) as t;
+  await shop.sql(`select rowbell.declare_type(t) from unnest('{by.key,by.subject,by.data,by.name,by.none}'::text[]) as t;
     select rowbell.record_at(now() + '1 day', type, subject, data::jsonb, key => key) from (values
       ('by.key', 'a', '{}', 'remind:ann@x.de'), ('by.subject', 'users/ann%40x.de', '{}', null),
-      ('by.data', 'a', '{"first": "Ann", "last": "Quill"}', null), ('by.name', 'a', '{"Ann Quill": 1}', 'jo.ann@x.de')) as t (type, subject, data, key)`);
-  assert.deepEqual(namesOf(shop.eraseText('ann@x.de\nAnn Quill', '--all-scopes', '--dry-run')).timers, ['by.data', 'by.key', 'by.subject']);
+      ('by.data', 'a', '{"first": "Ann", "last": "Quill"}', null), ('by.name', 'a', '{"Ann Quill": 1}', null),
+      ('by.none', 'a', '{}', 'joann@x.de')) as t (type, subject, data, key)`);
+  for (const scopes of [['--all-scopes'], ['--scope', 'acme']]) {
+    assert.deepEqual(namesOf(shop.eraseText('ann@x.de\nAnn Quill', ...scopes, '--dry-run')).timers, ['by.data', 'by.key', 'by.name', 'by.subject']);
+  }
 });
 
 test('an object is searched with the members that were too large to send, and without the names of its sources', async t => {
@@ -155,10 +175,10 @@ test('it needs a scope and a long text, counts by type and tenant, and leaves th
   refused(shop, input, 2, /needs either --scope or --all-scopes/, 'MARK-ann');
   refused(shop, [...input, '--scope', 'acme', '--all-scopes'], 2, /needs either/, 'MARK-ann');
   refused(shop, ['--yes', '--all-scopes'], 2, /--all-scopes needs --text-file/);
-  for (const line of ['-----', 'x'.repeat(201)]) {
+  for (const line of ['-----', '——', '_____', 'x'.repeat(201)]) {
     refused(shop, [...input, '--all-scopes'], 1, /^rowbell: the text in line 3 must have a letter or a digit, and at most 200 bytes/, `MARK-ann\n\n${line}\n`);
   }
-  for (const lines of [' Ann  \n', 'Анна\nАННА', '王']) refused(shop, [...input, '--all-scopes'], 1, /too short to tell one person from another/, lines);
+  for (const lines of [' Ann  \n', 'Анна\nАННА', '王', '(n/a)']) refused(shop, [...input, '--all-scopes'], 1, /too short to tell one person from another/, lines);
   refused(shop, [...input, '--all-scopes'], 1, /give 1 to 20 texts/, ' \n');
   refused(shop, [...input, '--all-scopes'], 2, /more than 8192 bytes/, 'x'.repeat(60000));
   refused(shop, [...input, '--all-scopes'], 2, /^rowbell: --text-file: save it as UTF-8\n$/, Buffer.from('Jörg Müller', 'latin1'));

@@ -10,7 +10,7 @@ const TABLES = `create table orders (id int primary key, tenant text, status tex
   create table lines (id int primary key, order_id int references orders on delete cascade, sku text, picked boolean);
   create index on lines (order_id)`;
 const PAID = { from: 'orders', becomes: { status: 'paid' }, columns: ['total'], join: ['lines.sku'] };
-const shop = (t, lines = {}, type = PAID) => open(t, TABLES, { tables: { orders: { scope: 'tenant' }, lines }, types: { 'order.paid': type } });
+const shop = (t, lines = {}, type = PAID, tables = TABLES) => open(t, tables, { tables: { orders: { scope: 'tenant' }, lines }, types: { 'order.paid': type } });
 const place = id => `insert into orders values (${id}, 'a', 'paid', 1); insert into lines values (${id}1, ${id}, 'anvil'), (${id}2, ${id}, 'rope')`;
 const skus = job => job.omitted?.includes('lines') ? 'omitted' : job.object.lines.map(line => line.sku).join(' ');
 // More events than a builder reads without notes.
@@ -243,6 +243,18 @@ test('an erasure keeps the former lines that the unbuilt order of another tenant
   p.sh('rowbell event erase --subject lines/41 --yes');
   p.sql("select rowbell.set_subscription_state('objects.orders', 'active')");
   assert.deepEqual((await p.got()).map(skus), ['anvil rope', 'omitted']);
+});
+
+test('the repeat of an interrupted erasure drops the joined values of the tenant that the first had found', HANG, async t => {
+  const p = await shop(t, { scope: 'tenant' }, PAID, TABLES.replace('picked boolean', "tenant text default 'a'"));
+  const stored = () => p.sql("select count(*) from rowbell.event_values v where v::text like '%anvil%'");
+  p.start();
+  await p.got(place(1));
+  p.sql(`do $$ declare e rowbell.erasure := rowbell.erasure_new(null, 'orders/1', true); begin
+    while e.phases[1] <> 'captured' loop e := rowbell.erase_step(e); end loop; end $$`);
+  assert.equal(stored(), '1');
+  p.sh('rowbell event erase --subject orders/1 --yes');
+  assert.equal(stored(), '0');
 });
 
 test('the work for an object does not grow with the backlog', HANG, async t => {
