@@ -336,8 +336,9 @@ begin
     return changes;
   end if;
   children := rowbell.children_differ(plan, roots);
-  if children.differ is null then
-    return changes || rowbell.object_change_of(plan.place, (roots[1]).seq, problem => 'later');
+  if children.differ is null then   -- it must be the last, or another type could cut it off with the jobs after it
+    return array(select c from unnest(changes) c where c.seq < (roots[1]).seq)
+           || rowbell.object_change_of(plan.place, (roots[1]).seq, problem => 'later');
   elsif children.differ = '{}' then
     return changes;
   end if;

@@ -222,6 +222,15 @@ test('an order that its later lines have overtaken has its own, and the present 
   }
 });
 
+test('a type whose turn ends while it notes a backlog builds nothing, also if another type goes on', HANG, async t => {
+  const p = await open(t, TABLES, { tables: { orders: { scope: 'tenant' }, lines: {} }, types: { 'order.paid': PAID, 'order.billed': PAID } });
+  [place(1), place(2), "update lines set sku = 'x'", BACKLOG.replace('400', '5500')].forEach(write => p.sql(write));
+  p.sh('rowbell-relay --once');
+  p.sql(`set rowbell.index_turn = '1 s'; select rowbell.build_next(id, 100, 0) from rowbell.subscriptions, pg_sleep(1) where name = 'objects.orders'`);
+  p.start();
+  assert.deepEqual((await p.got()).map(skus), Array(4).fill('anvil rope'));
+});
+
 test('an erasure keeps the former lines that the unbuilt order of another tenant needs', HANG, async t => {
   const p = await shop(t);
   p.sql('select rowbell.set_stream(false)');
