@@ -4,6 +4,8 @@
 const struct route routes[] = {
     {"get_session", "GET", "/api/v1/session"},
     {"list_types", "GET", "/api/v1/types"},
+    {"list_events", "GET", "/api/v1/events"},
+    {"get_event", "GET", "/api/v1/events/{event}"},
     {"list_endpoints", "GET", "/api/v1/endpoints"},
     {"add_endpoint", "POST", "/api/v1/endpoints"},
     {"get_endpoint", "GET", "/api/v1/endpoints/{endpoint}"},

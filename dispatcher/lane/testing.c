@@ -1,5 +1,5 @@
 // Sends customers' tests (schema/jobs/tests.sql). A test passes no queue, so it obeys no limit, pause or back-off, and
-// its outcome changes none. It brings its subscription's row, so it has the newest URL, and any dispatcher can send it.
+// its failure changes none. It brings its subscription's row, so it has the newest URL, and any dispatcher can send it.
 #include "dispatcher/lane/lane_state.h"
 
 enum { MOST_TESTS = 64 }; // in flight, besides the lane's slots

@@ -1,13 +1,11 @@
-// What a customer can do to an endpoint, apart from editing it.
+// What a customer can do to an endpoint, apart from editing it and sending its events again.
 import { Problem, endpointPath, request, withQuery } from "./api.js";
 import { typesMatching } from "./catalog.js";
-import { checkbox, choiceOf, field, input, localTime, openDialog, select, toast } from "./controls.js";
-import { div, make, snippet } from "./dom.js";
+import { choiceOf, field, openDialog, select, toast } from "./controls.js";
+import { make, snippet } from "./dom.js";
 import { code, notice, paragraph } from "./parts.js";
 
 /** @import { Endpoint, EventType, List } from "./types.js" */
-
-const DAY_MS = 86_400_000;
 
 /** @param {Endpoint} endpoint */
 function howToCheck({ signature, signature_header }) {
@@ -81,38 +79,4 @@ export function remove({ id, url }) {
   openDialog("Remove this endpoint?",
     paragraph(code(url), " gets no more events, not even those that are waiting. This cannot be undone."),
     { submit: { label: "Remove", className: "danger", action } });
-}
-
-/** @param {Endpoint} endpoint */
-export function replay({ id }) {
-  // A long range takes several requests. After a failure, the same range continues at its cursor.
-  let progress = { range: "", queued: 0, erased: 0, cursor: undefined };
-  const queuedEvents = () => `${progress.queued.toLocaleString()} ${progress.queued === 1 ? "event" : "events"}`;
-
-  /** @param {FormData} values */
-  async function action(values) {
-    const [since, until] = ["since", "until"].map((name) => (values.get(name) ? new Date(`${values.get(name)}`) : undefined));
-    const range = { since, until, again: values.has("again") };
-    if (progress.range !== JSON.stringify(range)) progress = { range: JSON.stringify(range), queued: 0, erased: 0, cursor: undefined };
-    try {
-      do {
-        const { queued, erased = 0, next_cursor } = await request("POST", `${endpointPath(id)}/replay`, { ...range, cursor: progress.cursor });
-        progress.queued += queued;
-        progress.erased += erased;
-        progress.cursor = next_cursor;
-      } while (progress.cursor);
-    } catch (error) {
-      if (error instanceof Problem && progress.cursor) error.message += ` The replay stopped after ${queuedEvents()}.`;
-      throw error;
-    }
-    const skipped = progress.erased > 0 ? ` Erased events that cannot be sent: ${progress.erased}.` : "";
-    toast((progress.queued > 0 ? `${queuedEvents()} will be sent.` : "There is nothing to send in this period.") + skipped);
-  }
-  openDialog("Replay events", [
-    paragraph("This sends the events of a period that failed, or that this endpoint missed."),
-    div("pair",
-      field("From", input("since", localTime(Date.now() - DAY_MS), { type: "datetime-local", required: true })),
-      field("Until", input("until", "", { type: "datetime-local" }), "If empty, up to the present.")),
-    checkbox("Also send the events that were delivered", { name: "again" }),
-  ], { submit: { label: "Replay", action } });
 }

@@ -1,38 +1,64 @@
 // An endpoint's attempts: the list, one attempt with its body and answer, and the result of a test.
-import { Problem, changedAddress, endpointPath, request, withQuery } from "./api.js";
+import { endpointPath, request, withQuery } from "./api.js";
 import { button, openDialog, toast } from "./controls.js";
 import { div, make, record, section, small, snippet, table } from "./dom.js";
-import { badge, code, jsonSnippet, link, notice, time } from "./parts.js";
-import { FILTERS, filterBar, findAttempts, isUnfinished } from "./search.js";
+import { badge, code, jsonSnippet, link, notice, paragraph, time } from "./parts.js";
+import { attemptFilterBar, findPage, pager } from "./search.js";
 
-/** @import { Attempt, AttemptDetails, List, Session } from "./types.js" */
+/** @import { Attempt, AttemptDetails, Endpoint, List, Session, Wait } from "./types.js" */
 
-/** What has become of an event since an attempt failed. */
-const DELIVERIES = {
+const FILTERS = ["failed", "event", "batch", "subject", "type", "since", "until", "cursor"];
+const KEPT_BYTES = 4096; // of an answer
+
+/** @type {Partial<Record<Attempt["delivery"], string>>} */
+const ENDS = {
   delivered: "Delivered by another attempt.",
-  sending: "It is being sent again.",
-  waiting: "It will be tried again.",
-  held: "It is on hold.",
   failed: "No more automatic tries.",
   cancelled: "It was cancelled.",
-  expired: "It has expired. A retry or a replay sends it again.",
+  expired: "It has expired. Retry it, or send all missing events.",
 };
 
+/** @type {Record<Wait["reason"], string>} */
+const WAITS = {
+  sending: "It is being sent.",
+  paused: "It waits until the endpoint is resumed.",
+  disabled: "It waits until the disabled endpoint is resumed.",
+  order: "It waits for an earlier event of its subject.",
+  retry_after: "Your server has asked for a pause until ",
+  retry: "Next try: ",
+  pace: "It is part of a slow replay, and is due at ",
+  outage: "It waits its turn, because your server has been failing.",
+  queue: "It is in the queue.",
+};
+
+/** Says what has become of an event that an attempt has not delivered. @param {Attempt["delivery"]} state @param {?Wait} wait */
+export const fate = (state, wait) => (wait ? [WAITS[wait.reason], time(wait.until)] : ENDS[state]);
+
 /** @param {Attempt} attempt */
-function outlook({ succeeded, delivery, next_attempt_at }) {
-  if (succeeded) return null;
-  return small(delivery === "waiting" && next_attempt_at ? ["Next try: ", time(next_attempt_at)] : DELIVERIES[delivery]);
+const outlook = ({ succeeded, delivery, wait }) => !succeeded && small(fate(delivery, wait));
+
+/** @param {string} path of an attempt @param {boolean} wasDelivered */
+export async function sendAgain(path, wasDelivered) {
+  async function action() {
+    await request("POST", `${path}/retry`);
+    /** @type {Attempt} */
+    const { wait } = await request("GET", path);
+    document.querySelector("dialog")?.close();
+    if (wait?.reason === "retry_after") toast("The event is queued, but your server has asked for a pause. A test that arrives ends it.", "warn");
+    else toast("The event will be sent again.");
+  }
+  if (!wasDelivered) return action();
+  openDialog("Send this event again?", paragraph("Your server has accepted it already. It gets a duplicate with the same ID."),
+    { submit: { label: "Send again", action } });
 }
 
 /** @param {string} path of the attempt @param {boolean} mayRetry */
-async function openAttempt(path, mayRetry) {
+export async function openAttempt(path, mayRetry) {
   /** @type {AttemptDetails} */
   const attempt = await request("GET", path);
   const { body, body_note, answer, answer_note } = attempt;
-  async function action() {
-    await request("POST", `${path}/retry`);
-    toast("The event will be sent again.");
-  }
+  const wasDelivered = attempt.delivery === "delivered";
+  const isCut = answer && new Blob([answer]).size > KEPT_BYTES - 4; // it ends before a character that does not fit
   openDialog(attempt.type ?? "Attempt", [
     notice(attempt.succeeded ? "good" : "bad", attempt.message, outlook(attempt)),
     record([
@@ -43,49 +69,43 @@ async function openAttempt(path, mayRetry) {
       ["Duration", attempt.duration_ms !== null && `${Math.round(attempt.duration_ms)} ms`],
     ]),
     div("field", make("h3", {}, "Your server's answer"), answer && snippet(answer),
-      small(answer_note ?? (!answer && "No text was recorded."))),
+      small(answer_note ?? (isCut ? "Only its beginning is kept." : !answer && "No text was recorded."))),
     div("field", make("h3", {}, "Request body"), body && jsonSnippet(body), body_note && small(body_note)),
-  ], { className: "drawer", closeLabel: "Close", submit: mayRetry && attempt.event_id !== null && { label: "Retry", action } });
+  ], { className: "drawer", closeLabel: "Close", submit: mayRetry && attempt.event_id !== null &&
+    { label: wasDelivered ? "Send again" : "Retry", className: wasDelivered ? "" : undefined, action: () => sendAgain(path, wasDelivered) } });
 }
 
 /** @param {Session} session @param {string} id @param {Record<string, string>} query @param {boolean} mayRetry */
 export async function attemptList(session, id, query, mayRetry) {
   const path = endpointPath(id);
-  let empty = FILTERS.some((name) => query[name]) ? "No attempts match."
-    : "Nothing has been sent to this endpoint yet.";
-  const found = await findAttempts(session, id, query).catch((error) => {
-    if (!(error instanceof Problem && error.status === 422)) throw error;
-    empty = error.message; // the filters stay, so that they can be corrected
-    return { data: [], next_cursor: null, reached_at: null };
-  });
-  const { data, next_cursor, reached_at } = found, isSearching = isUnfinished(found);
+  /** @type {import("./search.js").Page<Attempt>} */
+  const page = await findPage(session, `${path}/attempts`, FILTERS, query);
+  const sought = query.event ?? query.subject;
+  const empty = !FILTERS.some((name) => query[name]) ? "Nothing has been sent to this endpoint yet." : ["No attempts match. ",
+    sought && link(withQuery("/events", { search: sought }), "Search all events, also those that wait")];
   /** @param {Attempt} it */
   const opener = (it) => button(it.type ?? "Unavailable event", () => openAttempt(`${path}/attempts/${it.id}`, mayRetry),
     { className: "opener", key: `${it.id} ${mayRetry}` });
   return section(null,
-    filterBar(query),
-    table("attempts", data, [
+    attemptFilterBar(query),
+    table("attempts", page.data, [
       ["Event", (it) => [opener(it), small(it.subject)], "name"],
       ["Result", (it) => (it.succeeded ? badge("good", "Succeeded") : badge("bad", "Failed")), "status"],
       ["Details", (it) => [it.message, outlook(it)]],
       ["Sent", (it) => time(it.started_at), "when"],
-    ], isSearching ? "Nothing found so far." : empty),
-    div("pages actions",
-      isSearching &&
-        div("searching", make("progress", { "aria-label": "Searching" }), "Searched back to ", time(reached_at)),
-      query.cursor && link(changedAddress({}), "Newest", { className: "button" }),
-      next_cursor && !isSearching &&
-        link(changedAddress({ cursor: next_cursor }), "Older", { className: "button", data: { key: "Older" } })));
+    ], page.emptiness ?? empty),
+    pager(page, query));
 }
 
-/** @param {string} id of the endpoint @param {string} event */
-export async function testResult(id, event) {
+/** A test that has arrived says nothing about failures since. @param {Endpoint} endpoint @param {string} event */
+export async function testResult({ id, failing_since }, event) {
   /** @type {List<Attempt>} */
   const { data: [attempt] } = await request("GET", withQuery(`${endpointPath(id)}/attempts`, { event, limit: "1" }));
   if (!attempt) return notice("busy", "The test is on its way…");
-  const { succeeded, message, duration_ms } = attempt;
+  const { succeeded, message, duration_ms, started_at } = attempt;
+  if (succeeded && failing_since && Date.parse(failing_since) > Date.parse(started_at)) return null;
   return notice(succeeded ? "good" : "bad", succeeded ? "The test arrived. " : "The test failed. ", message,
-    duration_ms !== null && ` It took ${duration_ms} ms. `,
+    " It was sent at ", time(started_at), duration_ms === null ? ". " : `, and took ${duration_ms} ms. `,
     button("Show the request and the answer", () => openAttempt(`${endpointPath(id)}/attempts/${attempt.id}`, false),
       { className: "inline", key: `test ${attempt.id}` }));
 }

@@ -28,12 +28,13 @@ async function run(control, action, onError) {
 }
 
 /**
- * @param {string} label @param {() => unknown} action
- * @param {{ className?: string, key?: string }} options after a redraw, the control with the same key gets the focus
+ * @param {string} label @param {(event: MouseEvent) => unknown} action
+ * @param {{ className?: string, key?: string, state?: string }} options after a redraw, the control with the same key gets
+ *   the focus, and one with another state gets the new action
  */
-export function button(label, action, { className, key = label } = {}) {
-  const control = make("button", { type: "button", className, data: { key } }, label);
-  control.onclick = () => run(control, action, (error) => toast(error.message, "bad"));
+export function button(label, action, { className, key = label, state = "" } = {}) {
+  const control = make("button", { type: "button", className, data: { key, state } }, label);
+  control.onclick = (event) => run(control, () => action(event), (error) => toast(error.message, "bad"));
   return control;
 }
 
@@ -102,7 +103,7 @@ export function form(content, cancel, { label, className = "primary", action }) 
  * @param {{ submit?: Submit | false, closeLabel?: string, className?: string }} options
  */
 export function openDialog(title, content, { submit, closeLabel = "Cancel", className }) {
-  const dialog = make("dialog", { className, "aria-label": title });
+  const dialog = make("dialog", { className, "aria-label": title, data: { address: location.hash } });
   const close = make("button", { type: "button", onclick: () => dialog.close() }, closeLabel);
   fill(dialog, make("h2", { tabIndex: -1, autofocus: true }, title), submit
     ? form(content, close, { ...submit, action: (values) => submit.action(values).then(() => dialog.close()) })

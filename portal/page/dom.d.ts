@@ -9,6 +9,6 @@ export function make<Tag extends keyof HTMLElementTagNameMap>(
 export function div(className: string, ...children: Content[]): HTMLDivElement;
 export function small(...children: Content[]): HTMLElement;
 export function section(heading: string | null, ...children: Content[]): HTMLElement;
-export function table<Row>(id: string | undefined, rows: Row[], columns: Column<Row>[], empty?: string): HTMLElement;
+export function table<Row>(id: string | undefined, rows: Row[], columns: Column<Row>[], empty?: Content): HTMLElement;
 export function record(pairs: [name: string, content: Content][]): HTMLDListElement;
 export function snippet(text: string): HTMLDivElement;

@@ -37,14 +37,12 @@ function columnChoices(session, chosen = []) {
     group("Columns", "An event about a changed record has its key. It can also have the values of these columns.", div("actions", boxes));
 }
 
-/** The API never returns the values of headers, so they are kept or replaced as a whole. @param {string[]} names */
-function headerFields(names = []) {
-  const lines = make("textarea", { name: "headers", rows: 2, spellcheck: false, placeholder: "X-Api-Key: …" });
-  const hint = "One on each line. Their values are not shown again.";
-  if (names.length === 0) return field("Headers", lines, hint);
-  return [field("Headers", lines, `${hint} If you enter any, they replace all present headers: ${names.join(", ")}.`),
-    checkbox("Remove the present headers", { name: "remove_headers" })];
-}
+/** The API never returns the values of headers, so the present ones have only their names. @param {string[]} names */
+const headerFields = (names = []) => [
+  field("Headers", make("textarea", { name: "headers", rows: 2, spellcheck: false, placeholder: "X-Api-Key: …" }),
+    `One on each line. Their values are not shown again.${names.length > 0 ? " The present ones stay, unless you give them a new value." : ""}`),
+  names.map((value) => checkbox(["Remove the header ", code(value)], { name: "remove_headers", value })),
+];
 
 /** @param {Partial<Endpoint>} it @param {Content} condition */
 const advancedFields = (it, condition) => folded("Advanced",
@@ -94,7 +92,8 @@ function membersOf(values) {
     ...Object.fromEntries(["url", "description", "condition", ...OAUTH_MEMBERS].map((name) => [name, text(name)])),
     types: values.getAll("types"),
     include: values.has("include") ? values.getAll("include") : null,
-    headers: headers ? parseHeaders(headers) : values.has("remove_headers") ? null : undefined,
+    add_headers: headers ? parseHeaders(headers) : undefined,
+    remove_headers: values.getAll("remove_headers"),
     ordered: values.has("ordered"),
     batch_size: text("batch_size") && Number(text("batch_size")),
     oauth_client_secret: values.get("oauth_client_secret") || undefined,
@@ -118,7 +117,8 @@ export async function editorView(session, id) {
 
   /** @param {FormData} values */
   async function add(values) {
-    const added = await request("POST", "/endpoints", changesOf(initial, values));
+    const { add_headers: headers, ...members } = changesOf(initial, values);
+    const added = await request("POST", "/endpoints", { ...members, headers });
     location.replace(`#${endpointPath(added.id)}`);
     showSecret(added.secret, added);
   }

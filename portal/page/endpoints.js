@@ -1,11 +1,12 @@
 // The list of endpoints, and the view of one.
-import { remove, replay, rotateSecret, sendExample, sendTest, setState } from "./actions.js";
+import { remove, rotateSecret, sendExample, sendTest, setState } from "./actions.js";
 import { endpointPath, request } from "./api.js";
 import { attemptList, testResult } from "./attempts.js";
 import { chart } from "./chart.js";
 import { button } from "./controls.js";
 import { div, make, record, section, small, table } from "./dom.js";
 import { badge, chips, code, count, heading, link, notice, paragraph, time, wrapping } from "./parts.js";
+import { replay, sendMissing } from "./replay.js";
 
 /** @import { Endpoint, List, View } from "./types.js" */
 
@@ -17,15 +18,18 @@ const BADGES = {
   healthy: ["good", "Healthy"], failing: ["bad", "Failing"], paused: ["warn", "Paused"], disabled: ["bad", "Disabled"],
 };
 
-/** @param {Endpoint} endpoint */
-const status = ({ health }) => badge(...BADGES[health]);
+/** An endpoint is not known to be healthy before it has accepted an event. @param {Endpoint} endpoint */
+const status = ({ health, last_success_at }) => (health === "healthy" && !last_success_at ? badge("plain", "New") : badge(...BADGES[health]));
 
 /** @param {Endpoint} endpoint */
-function advice({ health, failing_since }) {
+function advice({ health, failing_since, retry_after }) {
   if (health === "disabled") {
     return notice("bad", "This endpoint is disabled, so its events wait. Repair your server, test it, then resume it.");
   }
   if (health === "paused") return notice("warn", "This endpoint is paused. Its events wait until it is resumed.");
+  if (retry_after) {
+    return notice("warn", "Your server has asked for a pause until ", time(retry_after), ". A test that arrives ends it.");
+  }
   return health === "failing" &&
     notice("bad", "Deliveries have been failing since ", time(failing_since), ". Open an attempt to see why.");
 }
@@ -45,18 +49,18 @@ const figure = (name, value, note) => div("", make("dt", {}, name), make("dd", {
 
 /** @param {Endpoint} it */
 const figures = (it) => make("dl", { className: "figures" },
-  figure("Status", status(it), it.last_success_at ? ["Last delivery ", time(it.last_success_at)] : "No delivery yet"),
+  figure("Status", status(it), it.last_success_at ? ["Last delivery ", time(it.last_success_at)] : "No event yet, apart from tests"),
   figure("Waiting", backlog(it.waiting), it.waiting > 0 ? "Events still to be sent" : "No event waits"),
-  figure("Given up", backlog(it.failed_events),
-    it.failed_events > 0 ? "A replay sends them again" : "None needs a replay"),
-  (it.expire_after_seconds !== null || it.expired > 0) && figure("Expired", count(it.expired),
-    it.expire_after_seconds !== null && `After ${duration(it.expire_after_seconds)}`));
+  figure("Given up", backlog(it.failed_events), it.failed_events > 0 ? "Send missing tries them again" : "After the last try"),
+  (it.expire_after_seconds !== null || it.expired > 0) && figure("Expired", backlog(it.expired_events), [
+    it.expire_after_seconds !== null && `After ${duration(it.expire_after_seconds)}`,
+    it.expired > it.expired_events && ` (${count(it.expired)} so far)`]));
 
 /** @param {Endpoint} it */
-const undelivered = ({ waiting, failed_events, expired }) => [
+const undelivered = ({ waiting, failed_events, expired_events }) => [
   waiting > 0 && small(backlog(waiting), " waiting"),
   failed_events > 0 && small(backlog(failed_events), " given up"),
-  expired > 0 && small(count(expired), " expired"),
+  expired_events > 0 && small(backlog(expired_events), " expired"),
 ];
 
 /** @param {Endpoint} endpoint */
@@ -104,17 +108,18 @@ export async function endpointView(session, id, query) {
   const endpoint = await request("GET", endpointPath(id));
   const mayManage = session.rights === "manage";
   const isActive = endpoint.state === "active";
-  const test = query.test && await testResult(id, query.test); // first, so that the list has the attempt that it reports
+  const test = query.test && await testResult(endpoint, query.test); // first, so that the list has the attempt that it reports
   const [attempts, activity] =
     await Promise.all([attemptList(session, id, query, mayManage && isActive), chart(id, query)]);
   return [
     link("/", "All endpoints", { className: "back" }),
     heading(wrapping(endpoint.url), endpoint.description, mayManage && [
       link(`${endpointPath(id)}/edit`, "Edit", { className: "button" }),
-      isActive ? [
-        button("Pause", () => setState(endpoint, "paused"), { key: "state" }),
-        button("Replay", () => replay(endpoint)),
-      ] : button("Resume", () => setState(endpoint, "active"), { key: "state", className: "primary" }),
+      // The same buttons in each state, so that none moves under the pointer.
+      button(isActive ? "Pause" : "Resume", (event) => event.detail < 2 && setState(endpoint, isActive ? "paused" : "active"),
+        { key: "state", className: isActive ? "state" : "state primary" }),
+      button("Replay", () => replay(endpoint), { state: endpoint.state }),
+      button("Send missing", () => sendMissing(endpoint)),
       button("Send example", () => sendExample(endpoint)),
       button("Send test", () => sendTest(endpoint), { className: isActive ? "primary" : undefined }),
     ]),

@@ -12,11 +12,13 @@ portal_page_files = files(
   'draft.js',
   'editor.js',
   'endpoints.js',
+  'events.js',
   'index.html',
   'link.js',
   'parts.js',
   'portal.css',
   'portal.js',
   'redraw.js',
+  'replay.js',
   'search.js',
 )

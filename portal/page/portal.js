@@ -6,6 +6,7 @@ import { div, element, fill, make } from "./dom.js";
 import { draftPath, hasDraft, keepDraft, restoreDraft } from "./draft.js";
 import { editorView } from "./editor.js";
 import { endpointView, endpointsView } from "./endpoints.js";
+import { eventsView } from "./events.js";
 import { askBefore, askForToken, hasNewLink, keepToken, listenToParent, takeLink } from "./link.js";
 import { badge, heading, link, notice } from "./parts.js";
 import { redraw } from "./redraw.js";
@@ -15,6 +16,7 @@ import { redraw } from "./redraw.js";
 /** The first match counts. A live view is refreshed. @type {{ pattern: RegExp, view: View, isLive?: boolean }[]} */
 const ROUTES = [
   { pattern: /^\/types$/, view: catalogView },
+  { pattern: /^\/events$/, view: eventsView, isLive: true },
   { pattern: /^\/new$/, view: editorView },
   { pattern: /^\/endpoints\/([^/]+)\/edit$/, view: editorView },
   { pattern: /^\/endpoints\/([^/]+)$/, view: endpointView, isLive: true },
@@ -63,7 +65,8 @@ function showClosed(title) {
 /** @param {Session} session @param {string} path */
 function showHeader({ customer, rights }, path) {
   redraw(element("tabs"), div("",
-    link("/", "Endpoints", { "aria-current": path !== "/types" }),
+    link("/", "Endpoints", { "aria-current": path !== "/types" && path !== "/events" }),
+    link("/events", "Events", { "aria-current": path === "/events" }),
     link("/types", "Event types", { "aria-current": path === "/types" })));
   fill(element("customer"), rights === "view" && badge("plain", "View only"), make("span", {}, customer));
 }
@@ -174,8 +177,18 @@ function openRow({ target }) {
   opener.click();
 }
 
+/** @param {HashChangeEvent} event */
+async function followAddress({ oldURL, newURL }) {
+  if (hasNewLink()) return openLink();
+  const dialog = document.querySelector("dialog");
+  if (dialog?.dataset.address !== location.hash) dialog?.close();
+  await load();
+  const [before, after] = [oldURL, newURL].map((address) => /[?&]cursor=([^&]*)/.exec(address)?.[1]);
+  if (before !== after) document.querySelector(".filters")?.scrollIntoView({ block: "nearest" });
+}
+
 element("view").addEventListener("click", openRow);
-addEventListener("hashchange", () => (hasNewLink() ? openLink() : load()));
+addEventListener("hashchange", followAddress);
 addEventListener("pageshow", (event) => event.persisted && openLink()); // the tab may have opened another link meanwhile
 addEventListener("action-done", () => load());
 addEventListener("token-refused", () => {

@@ -1,16 +1,19 @@
-// Finds attempts: the filters of the list, and the requests of a search.
-import { Problem, changedAddress, endpointPath, request, withQuery } from "./api.js";
+// Finds events and attempts: the filters of a list, the requests of a search, and the links to its pages.
+import { Problem, changedAddress, request, withQuery } from "./api.js";
 import { button, choiceOf, field, input, localTime, openDialog, select } from "./controls.js";
 import { div, make } from "./dom.js";
-import { link, segments, timeRange } from "./parts.js";
+import { link, segments, time, timeRange } from "./parts.js";
 
-/** @import { Attempt, EventType, List, Session } from "./types.js" */
-/** @typedef {List<Attempt> & { reached_at?: ?string }} Found */
+/** @import { EventType, List, Session } from "./types.js" */
+/**
+ * `emptiness` says why a page has no rows, if the reason is not that nothing matches.
+ * @template Item @typedef {List<Item> & { reached_at?: ?string, emptiness?: string }} Page
+ */
+/** @typedef {Page<{ id: string }>} Found */
 
 const PAGE_SIZE = 20;
 // One load searches for this long. The page then shows how far it has come, and pauses to keep the customer's rate.
 const SEARCH_MS = 500, SEARCH_REQUESTS = 10;
-export const FILTERS = ["failed", "event", "batch", "subject", "type", "since", "until", "cursor"];
 
 // The fourth group tells an event's id from a row's key that is a UUID: it holds the top bits of a counter.
 const EVENT_ID = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-8000-[0-9a-f]{12}$/i;
@@ -19,23 +22,21 @@ const BATCH_ID = /^batch_[0-9a-f]{32}$/i;
 /** The latest search that took several requests. @type {?Found & { session: Session, address: string }} */
 let search = null;
 
-/** True if the page is not full, and there are older attempts to look at. @param {Found} found */
-export const isUnfinished = ({ data, next_cursor }) => Boolean(next_cursor) && data.length < PAGE_SIZE;
+/** True if the page is not full, and there are older rows to look at. @param {Found} found */
+const isUnfinished = ({ data, next_cursor }) => Boolean(next_cursor) && data.length < PAGE_SIZE;
 
-/** @param {Attempt[]} newer @param {Attempt[]} older */
+/** @param {Found["data"]} newer @param {Found["data"]} older */
 const joined = (newer, older) => [...newer, ...older.filter(({ id }) => !newer.some((other) => other.id === id))];
 
 /**
- * Returns a page of attempts. The API looks at a part of them in each request, so a search can last for several loads.
+ * Returns a page of a list. The API looks at a part of it in each request, so a search can last for several loads.
  * Each load renews the newest part, and then goes on where the last one has stopped.
- * @param {Session} session @param {string} id of the endpoint @param {Record<string, string>} query
+ * @param {Session} session @param {string} path @param {Record<string, string>} filters
  * @returns {Promise<Found>}
  */
-export async function findAttempts(session, id, query) {
-  const filters = Object.fromEntries(FILTERS.map((name) => [name, query[name]]));
+async function searchOn(session, path, filters) {
   /** @param {number} limit @param {?string} cursor */
-  const addressOf = (limit, cursor) =>
-    withQuery(`${endpointPath(id)}/attempts`, { ...filters, cursor, limit: `${limit}` });
+  const addressOf = (limit, cursor) => withQuery(path, { ...filters, cursor, limit: `${limit}` });
   const address = addressOf(PAGE_SIZE, filters.cursor);
   /** @type {Found} */
   const newest = await request("GET", address);
@@ -51,15 +52,34 @@ export async function findAttempts(session, id, query) {
   return mine;
 }
 
-/** @param {Record<string, string>} query */
-function idBox({ event, batch, subject }) {
-  const label = "Subject, event ID or batch ID", shown = event ?? batch ?? subject;
-  const box = input("find", shown,
-    { type: "search", placeholder: label, "aria-label": label, data: { key: label, shown } });
-  box.onchange = () => {
-    const text = box.value.trim(), name = EVENT_ID.test(text) ? "event" : BATCH_ID.test(text) ? "batch" : "subject";
-    location.hash = changedAddress({ event: null, batch: null, subject: null, [name]: text });
-  };
+/**
+ * @param {Session} session @param {string} path @param {string[]} names of the list's filters @param {Record<string, string>} query
+ * @returns {Promise<Page<any>>}
+ */
+export async function findPage(session, path, names, query) {
+  try {
+    const found = await searchOn(session, path, Object.fromEntries(names.map((name) => [name, query[name]])));
+    return isUnfinished(found) ? { ...found, emptiness: "Nothing found so far." } : found;
+  } catch (error) {
+    if (!(error instanceof Problem && error.status === 422)) throw error;
+    return { data: [], emptiness: error.message }; // the filters stay, so that they can be corrected
+  }
+}
+
+/** @param {Found} page @param {Record<string, string>} query */
+export const pager = (page, query) => div("pages actions",
+  isUnfinished(page) && div("searching", make("progress", { "aria-label": "Searching" }),
+    page.reached_at ? ["Searched back to ", time(page.reached_at)] : "Searching"),
+  query.cursor && link(changedAddress({}), "Newest", { className: "button" }),
+  page.next_cursor && !isUnfinished(page) &&
+    link(changedAddress({ cursor: page.next_cursor }), "Older", { className: "button", data: { key: "Older" } }));
+
+/** @param {string} label @param {string | undefined} shown @param {(text: string) => Record<string, ?string>} filtersOf */
+function findBox(label, shown, filtersOf) {
+  const box = input("find", shown, { type: "search", placeholder: label, "aria-label": label, data: { key: label, shown } });
+  const find = () => { location.hash = changedAddress(filtersOf(box.value.trim())); };
+  box.onchange = find;
+  box.oninput = () => { if (box.value === "" && shown) find(); };
   return box;
 }
 
@@ -76,7 +96,7 @@ async function chooseFilters() {
     if (since && until && until <= since) throw new Problem("The end must be after the start.", { field: "until" });
     location.hash = changedAddress({ type: `${values.get("type")}`, since, until });
   }
-  openDialog("Filter the attempts", [
+  openDialog("Filter the list", [
     field("Event type", select("type", [["", "All types"], ...[...types].map(choiceOf)], type)),
     div("pair", field("From", timeInput("since")), field("Until", timeInput("until"))),
   ], { submit: { label: "Apply", action } });
@@ -86,12 +106,18 @@ async function chooseFilters() {
 const removable = (text, without) =>
   link(changedAddress(without), text, { className: "filter", "aria-label": `Remove the filter ${text}` });
 
+/** @param {string} title @param {Record<string, string>} query @param {HTMLElement} box @param {HTMLElement} [more] */
+const filterBar = (title, { type, since, until }, box, more) => div("filters",
+  div("toolbar", make("h2", {}, title), div("actions", box, button("Filter", chooseFilters), more)),
+  div("actions", type && removable(type, { type: null }),
+    (since || until) && removable(timeRange(since, until), { since: null, until: null })));
+
 /** @param {Record<string, string>} query */
-export function filterBar(query) {
-  const { failed = "", type, since, until } = query;
-  return div("filters",
-    div("toolbar", make("h2", {}, "Attempts"), div("actions", idBox(query), button("Filter", chooseFilters),
-      segments("failed", failed, [["", "All"], ["false", "Succeeded"], ["true", "Failed"]]))),
-    div("actions", type && removable(type, { type: null }),
-      (since || until) && removable(timeRange(since, until), { since: null, until: null })));
-}
+export const eventFilterBar = (query) =>
+  filterBar("Newest first", query, findBox("Key, subject or ID", query.search, (text) => ({ search: text })));
+
+/** @param {Record<string, string>} query */
+export const attemptFilterBar = (query) => filterBar("Attempts", query,
+  findBox("Subject, event ID or batch ID", query.event ?? query.batch ?? query.subject, (text) =>
+    ({ event: null, batch: null, subject: null, [EVENT_ID.test(text) ? "event" : BATCH_ID.test(text) ? "batch" : "subject"]: text })),
+  segments("failed", query.failed ?? "", [["", "All"], ["false", "Succeeded"], ["true", "Failed"]]));

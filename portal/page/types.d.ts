@@ -57,6 +57,8 @@ export interface Endpoint {
   failed_events: number;
   waiting: number;
   expired: number;
+  expired_events: number;
+  retry_after: string | null;
   expire_after_seconds: number | null;
   has_fixed_body: boolean;
   secrets_overlap: boolean;
@@ -76,7 +78,29 @@ export interface Attempt {
   status: number | null;
   message: string;
   delivery: "delivered" | "sending" | "waiting" | "held" | "failed" | "cancelled" | "expired";
-  next_attempt_at: string | null;
+  wait: Wait | null;
+}
+
+export interface Wait {
+  reason: "sending" | "paused" | "disabled" | "order" | "retry_after" | "retry" | "pace" | "outage" | "queue";
+  until: string | null;
+}
+
+export interface Delivery {
+  endpoint_id: string;
+  url: string;
+  state: "delivered" | "waiting" | "failed" | "expired" | "cancelled";
+  wait: Wait | null;
+}
+
+export type DeliveryDetails = Delivery & Record<"body" | "body_note", string | null> & { attempts: Attempt[] };
+
+export interface LoggedEvent<Its> {
+  id: string;
+  type: string;
+  subject: string | null;
+  timestamp: string;
+  deliveries: Its[];
 }
 
 export type AttemptDetails = Attempt & Record<"body" | "body_note" | "answer" | "answer_note", string | null>;

@@ -14,17 +14,22 @@ begin
              'waiting', least(ready.jobs + newest.waiting, most),
              -- A job whose condition has no result fails without an attempt, so only this number tells of it.
              'failed_events', greatest(oldest.poisoned, newest.poisoned),
+             'expired_events', greatest(oldest.expired, newest.expired),
              'expired', coalesce((select x.expired from rowbell.expiries x where x.subscription_id = endpoint.id), 0),
              'expire_after_seconds', floor((endpoint.settings ->> 'expire_after_ms')::numeric / 1000))
       from (select count(*) as jobs
               from (select from rowbell.jobs j where j.subscription_id = endpoint.id
                      order by j.event_seq desc limit most) job) ready,
-           (select count(*) filter (where job.state = 'poisoned') as poisoned
-              from (select w.state from rowbell.jobs_waiting w where w.subscription_id = any (array[endpoint.id])
+           (select count(*) filter (where job.state = 'poisoned') as poisoned,
+                   count(*) filter (where (job.state, job.last_class) = ('cancelled', 'expired')) as expired
+              from (select w.state, w.last_class from rowbell.jobs_waiting w
+                     where w.subscription_id = any (array[endpoint.id])
                      order by w.subscription_id, w.event_seq limit most) job) oldest,
            -- The oldest jobs may all have expired.
            (select count(*) filter (where job.state = 'poisoned') as poisoned,
+                   count(*) filter (where (job.state, job.last_class) = ('cancelled', 'expired')) as expired,
                    count(*) filter (where job.state in ('waiting', 'held')) as waiting
-              from (select w.state from rowbell.jobs_waiting w where w.subscription_id = any (array[endpoint.id])
+              from (select w.state, w.last_class from rowbell.jobs_waiting w
+                     where w.subscription_id = any (array[endpoint.id])
                      order by w.subscription_id desc, w.event_seq desc limit most) job) newest);
 end $$;

@@ -121,6 +121,7 @@ declare
   called constant text := 'rowbell.portal_link';
   caller constant name := rowbell.caller_of(ticket);
   made   rowbell.portal_links;
+  offer  rowbell.portal_links;
 begin
   url := rowbell.trimmed(url);
   rights := lower(rowbell.trimmed(rights) collate "C");
@@ -142,8 +143,9 @@ begin
            rowbell.scope_named(coalesce(scope, customer)), array(select unnest(types)), coalesce(include, '{}'), rights,
            rowbell.link_options(options), expires_at);
   perform rowbell.acts_as_check(called, caller, made.owner, 'the customer will subscribe');
-  perform rowbell.link_check_rights(made);
-  perform rowbell.link_check_body(made);
+  offer := rowbell.offer_narrowed(made);
+  perform rowbell.link_check_rights(offer);
+  perform rowbell.link_check_body(offer);
   perform rowbell.link_warn_of_owner(made);
   perform rowbell.scope_mix_refuse('the link to the portal',
                                    rowbell.scope_mix(rowbell.link_scoped_tables(made.types)));

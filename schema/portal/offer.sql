@@ -29,6 +29,51 @@ begin
          is null;
 end $$;
 
+-- Returns the types that each pattern of a link matches. A pattern such as order.* can match declared types and also
+-- the raw row events of a table. Its author means the declared ones, so only these are choices.
+create or replace function rowbell.offer_matches(link rowbell.portal_links)
+returns table (pattern text, is_mixed boolean, type text, is_choice boolean)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select offered, bool_or(t.kind = 'row') over matches and bool_or(t.kind <> 'row') over matches, t.type,
+           t.kind <> 'row' or bool_and(t.kind = 'row') over matches
+      from rowbell.contract_types(link.owner, rowbell.offer_webhook(link), null) t
+      join unnest(link.types) as offered on rowbell.type_matches(offered, t.type)
+     where rowbell.offer_lists(link, t.type, t.kind)
+    window matches as (partition by offered);
+end $$;
+
+-- Returns a link with its choices in place of each such pattern. What an endpoint already gets is still shown and sent
+-- under the link's own patterns.
+create or replace function rowbell.offer_narrowed(link rowbell.portal_links) returns rowbell.portal_links
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if strpos(link.types::text, '*') > 0 then
+    link.types := array(
+      select coalesce(m.type, o.offered) from unnest(link.types) with ordinality as o (offered, place)
+        left join rowbell.offer_matches(link) m on m.pattern = o.offered and m.is_mixed and m.is_choice
+       group by 1 order by min(o.place), 1);
+  end if;
+  return link;
+end $$;
+
+-- Returns the types that a customer has sent. A new pattern that matches more than choices is replaced by these.
+create or replace function rowbell.types_chosen(link rowbell.portal_links, was rowbell.subscriptions, types text[])
+returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(
+    with matches as materialized (
+      select m.type, bool_or(m.is_choice) as is_choice from rowbell.offer_matches(link) m group by 1)
+    select coalesce(c.type, w.wanted) from unnest(types) with ordinality as w (wanted, place)
+      left join matches c
+        on c.is_choice and rowbell.type_matches(w.wanted, c.type) and (w.wanted = any (was.types)) is not true
+           and rowbell.offer_covers(link, w.wanted)
+           and exists (select from matches x where not x.is_choice and rowbell.type_matches(w.wanted, x.type))
+     group by 1 order by min(w.place), 1);
+end $$;
+
 -- Returns the columns on offer for each type, and why the owner may not read one.
 create or replace function rowbell.offer_columns(link rowbell.portal_links)
 returns table (type text, name text, denied text)
@@ -138,8 +183,7 @@ create or replace function rowbell.offer_check_known(
 returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  known text[] := array(select t.type from rowbell.contract_types(link.owner, rowbell.offer_webhook(link), null) t
-                         where rowbell.offer_lists(link, t.type, t.kind));
+  known text[] := array(select m.type from rowbell.offer_matches(link) m where m.is_choice);
 begin
   perform rowbell.portal_refuse('not_offered', format('The event type %s is not on offer.', to_json(added)), 'types')
      from unnest(wanted.types) as added

@@ -12,6 +12,10 @@ begin atomic
     from (values
       ('get_session',     200, 'portal_link',         false, null,      null),
       ('list_types',      200, 'portal_link',         false, null,      null),
+      ('list_events',     200, 'attempt_log',         false, null,
+       '{"cursor": "string", "limit": "string", "search": "string", "type": "string", "since": "string",
+         "until": "string"}'),
+      ('get_event',       200, 'attempt_log',         false, null,      '{"event": "string"}'),
       ('list_endpoints',  200, 'portal_link',         false, null,      null),
       ('get_endpoint',    200, 'portal_link',         true,  null,      null),
       ('list_attempts',   200, 'attempt_log',         true,  null,
@@ -21,13 +25,14 @@ begin atomic
       ('get_attempt',     200, 'attempt_log',         true,  null,      null),
       ('add_endpoint',    201, 'add_webhook',         false, 'changes', rowbell.endpoint_shape()),
       ('change_endpoint', 200, 'set_webhook',         true,  'changes',
-       rowbell.endpoint_shape() || '{"state": "string", "allow_new_secret": "boolean"}'),
+       rowbell.endpoint_shape() || '{"state": "string", "allow_new_secret": "boolean", "add_headers": "object",
+                                      "remove_headers": "array"}'),
       ('remove_endpoint', 204, 'remove_subscription', true,  'changes', '{}'),
       ('rotate_secret',   200, 'rotate_secret',       true,  'changes', '{"grace_seconds": "number"}'),
       ('send_test',       202, 'retry_job',           true,  'tests',   '{"type": "string"}'),
       ('retry_attempt',   202, 'retry_job',           true,  'retries', '{}'),
       ('replay',          202, 'replay',              true,  'replays',
-       '{"since": "string", "until": "string", "again": "boolean", "cursor": "string"}'))
+       '{"since": "string", "until": "string", "again": "boolean", "dry_run": "boolean", "cursor": "string"}'))
       as o (name, status, needs, of_endpoint, quota, shape)
    where o.name = operation;
 end;
@@ -66,8 +71,10 @@ begin
       when 'change_endpoint' then rowbell.template_columns(endpoint.settings) end);
   end if;
   case operation
-  when 'get_session' then return rowbell.portal_session(link);
-  when 'list_types' then return rowbell.portal_types(link);
+  when 'get_session' then return rowbell.portal_session(rowbell.offer_narrowed(link));
+  when 'list_types' then return rowbell.portal_types(rowbell.offer_narrowed(link));
+  when 'list_events' then return rowbell.portal_events(link, parameters);
+  when 'get_event' then return rowbell.portal_event(link, parameters ->> 'event');
   when 'list_endpoints' then
     return jsonb_build_object(
       'data', array(select rowbell.endpoint_json(s.id) from rowbell.endpoints_of(link) s order by s.id));

@@ -80,14 +80,31 @@ begin
   return jsonb_build_object('event_id', event);
 end $$;
 
+-- Counts an endpoint's jobs that are ready, running or held, among the next `most` events after a seq.
+create or replace function rowbell.jobs_under_way(endpoint_id int, after_seq bigint, most int) returns bigint
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  last_seq constant bigint := (
+    select max(n.seq) from (select e.seq from rowbell.events e where e.seq > after_seq order by e.seq limit most) n);
+begin
+  return (select count(*) from rowbell.jobs j
+           where j.subscription_id = endpoint_id and j.event_seq > after_seq and j.event_seq <= last_seq)
+       + (select count(*) from rowbell.jobs_waiting w
+           where w.subscription_id = endpoint_id and w.event_seq > after_seq and w.event_seq <= last_seq
+             and (w.state = 'held' or w.run_at <= now()));
+end $$;
+
 -- Answers replay. A customer wants what has not arrived, so it also requeues failed and expired jobs. Events have no
 -- index by scope: one call walks those of all tenants for half a second, and the cursor is the seq that it reached.
+-- Without `since`, it takes the events since the endpoint was added, and all of its jobs. It then also counts those
+-- that are on their way, and ends the waits that hold them up.
 create or replace function rowbell.portal_replay(link rowbell.portal_links, endpoint rowbell.subscriptions, given jsonb)
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off as $$
 declare
   since   constant timestamptz := rowbell.input_time(given, 'since');
   until   constant timestamptz := rowbell.input_time(given, 'until');
+  is_dry  constant boolean := given @> '{"dry_run": true}';
   stop_at constant timestamptz := clock_timestamp() + interval '0.5 seconds';
   size    constant int := 2000;
   reached bigint := rowbell.input_text(given, 'cursor', '[0-9]{1,18}', 'the next_cursor of an earlier answer')::bigint;
@@ -95,21 +112,27 @@ declare
   erased  bigint := 0;
   step    record;
 begin
-  perform rowbell.portal_refuse('invalid', 'A replay needs the time since.', 'since') where since is null;
   perform rowbell.portal_refuse('invalid', 'until must be later than since.', 'until') where until <= since;
   perform rowbell.offer_check(link, endpoint);
   perform rowbell.endpoint_check_active(endpoint);
-  reached := coalesce(reached, rowbell.seq_before(since));
+  reached := coalesce(reached, least(
+    rowbell.seq_before(coalesce(since, endpoint.created_at)),
+    (select w.event_seq - 1 from rowbell.jobs_waiting w where w.subscription_id = any (array[endpoint.id])
+        and since is null order by w.subscription_id, w.event_seq limit 1)));
   loop
+    if (since, until) is null then
+      queued := queued + rowbell.jobs_under_way(endpoint.id, reached, size);
+    end if;
     select * into step from rowbell.replay_counted(
-      endpoint.name, since, until, reached, size, dry_run => false, again => given @> '{"again": true}',
-      types => null, rate => null, start_at => null, ticket => rowbell.link_ticket(link));
+      endpoint.name, coalesce(since, endpoint.created_at), until, reached, size, is_dry,
+      again => given @> '{"again": true}', types => null, rate => null, start_at => null,
+      ticket => rowbell.link_ticket(link));
     queued := queued + step.queued + rowbell.requeue_jobs_as(
       endpoint.name,
       array(select w.event_seq from rowbell.jobs_waiting w cross join lateral rowbell.offer_event(link, w.event_seq) e
              where w.subscription_id = endpoint.id and w.event_seq > reached and w.event_seq <= step.last_seq
                and (w.state <> 'cancelled' or w.last_class = 'expired')),
-      since, until, dry_run => false, states => '{poisoned,waiting,cancelled}', most => null, matching => true,
+      since, until, is_dry, states => '{poisoned,waiting,cancelled}', most => null, matching => true,
       ticket => rowbell.link_ticket(link));
     erased := erased + step.erased + (   -- with `again`, the step has counted these
       select count(*) from rowbell.jobs_waiting w cross join lateral rowbell.offer_event(link, w.event_seq) e
@@ -119,6 +142,7 @@ begin
     reached := case when step.looked_at = size then step.last_seq end;
     exit when reached is null or queued >= size or clock_timestamp() > stop_at;
   end loop;
+  perform rowbell.waits_end(array[endpoint.id]) where (since, until, reached) is null and not is_dry;
   return jsonb_build_object('queued', queued, 'next_cursor', reached::text)
          || jsonb_strip_nulls(jsonb_build_object('erased', nullif(erased, 0)));
 end $$;

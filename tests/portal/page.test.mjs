@@ -129,8 +129,8 @@ test('a customer goes from the link to a mended endpoint', async () => {
   await click('orders.create');
   await confirm('Retry');
   await sees('Delivered by another attempt.');
-  await click('Replay');
-  await confirm('Replay');
+  await click('Send missing');
+  await confirm('Send');
   await sees('2 events will be sent.');
   await hasRows(7);
   assert.deepEqual(received('/right').map(({ body, headers }) => new Webhook(secret).verify(body, headers).type),
@@ -251,8 +251,16 @@ test('the form sets each option, points at a mistake, and keeps the values that 
   assert.deepEqual(await save(), saved);
 
   await click('Edit');
+  await fill('Headers', 'x-team: red');
+  assert.deepEqual((await save()).settings.headers, { 'x-key': 'a:b', 'x-team': 'red' });
+
+  await click('Edit');
+  await page.getByLabel('Remove the header x-key').check();
+  assert.deepEqual((await save()).settings.headers, { 'x-team': 'red' });
+
+  await click('Edit');
   for (const label of ['Token URL', 'Batch size']) await fill(label, '');
-  await page.getByLabel('Remove the present headers').check();
+  await page.getByLabel('Remove the header x-team').check();
   assert.deepEqual(Object.keys((await save()).settings).filter(key => /oauth|headers|batch/.test(key)), []);
 });
 
@@ -450,6 +458,11 @@ test('with a pale brand colour, axe finds no violation, and nothing is wider tha
     await click('Edit');
     for (const name of ['Advanced', 'OAuth2']) await page.locator('summary', { hasText: name }).click();
     await check('Token URL');
+    await click('Events');
+    await check('Delivered');
+    await click('orders.create');
+    await check('Event ID');
+    await click('Close');
     await click('Event types');
     await page.locator('summary', { hasText: 'orders.update' }).click();
     await check('new.total');

@@ -27,8 +27,8 @@ async function customerMake(name) {
   const token = await tokenOf(name, { options: { defaults: { statuses: { 400: 'reject' } } } });
   const endpoint = (await call(named('add_endpoint'), token)).body.id;
   await sql('insert into orders (tenant) values ($1)', [name]);
-  const attempt = await until('an attempt', async () => (await call(named('list_attempts'), token, { endpoint })).body.data[0]?.id);
-  return { token, endpoint, attempt };
+  const attempt = await until('an attempt', async () => (await call(named('list_attempts'), token, { endpoint })).body.data[0]);
+  return { token, endpoint, attempt: attempt.id, event: attempt.event_id };
 }
 
 // All that a request could change.
@@ -72,8 +72,8 @@ test('the document has only forms that the generators of clients understand', ()
     return node;
   });
   for (const { name, responses } of operations) assert.ok(responses['4XX'] && responses['5XX'], `${name}: they read only the errors that it lists`);
-  const { NewEndpoint, EndpointChange } = document.components.schemas, { state, allow_new_secret } = EndpointChange.properties;
-  assert.deepEqual(EndpointChange.properties, { state, allow_new_secret, ...NewEndpoint.properties });
+  const { NewEndpoint, EndpointChange } = document.components.schemas, { state, allow_new_secret, add_headers, remove_headers } = EndpointChange.properties;
+  assert.deepEqual(EndpointChange.properties, { state, allow_new_secret, add_headers, remove_headers, ...NewEndpoint.properties });
 });
 
 test('PATCH takes what GET returned, and keeps what GET does not show', async () => {
@@ -132,7 +132,7 @@ for (const [kind, customer, scope] of [['another customer', 'globex', 'globex'],
       assert.ok(!JSON.stringify(answer.body).includes(acme.endpoint));
       if (!operation.path.includes('{')) return;
       assertProblem(answer, 404, 'not_found');
-      assert.deepEqual(answer.body, (await call(operation, token, { ...acme, endpoint: 'none' })).body);
+      assert.deepEqual(answer.body, (await call(operation, token, { ...acme, endpoint: 'none', event: 'none' })).body);
     });
   });
 }

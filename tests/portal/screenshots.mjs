@@ -63,7 +63,7 @@ async function takePictures(browser, address, prefix, width, colorScheme) {
   await click('7 days');
   await click(/^Filter$/);
   await page.getByLabel('Event type').selectOption('orders.update');
-  await picture('filter', 'Filter the attempts', false);
+  await picture('filter', 'Filter the list', false);
   await click('Apply');
   await page.locator('.step').last().click();
   await page.locator('.chosen').waitFor();
@@ -76,6 +76,11 @@ async function takePictures(browser, address, prefix, width, colorScheme) {
   await picture('secret', 'whsec_', false);
   for (const name of ['Done', 'Edit', 'Advanced', 'OAuth2']) await click(name);
   await picture('form', 'Token URL');
+  await click(/^Events$/);
+  await picture('events', 'Newest first');
+  await page.locator('#events .opener').nth(1).click();
+  await picture('event', 'Event ID', false);
+  await click('Close');
   await click('Event types');
   await page.locator('summary', { hasText: 'orders.update' }).click();
   await picture('types', 'JSON Schema');

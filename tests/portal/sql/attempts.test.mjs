@@ -6,6 +6,7 @@ import { openReceiver } from '../../support/receiver.mjs';
 import { HANG, shop } from './shop.mjs';
 
 const REJECTS = { defaults: { statuses: { 400: 'reject' } } };
+const BOTH = ['orders.*', 'audit.*'];
 const EVER = { since: '2020-01-01T00:00:00+01:00' };
 
 test('bodies and answers are shown only as far as the link and its owner may', { ...HANG, ...LONG }, async t => {
@@ -68,7 +69,7 @@ test('a test, a retry and a replay reach that endpoint only', HANG, async t => {
   assert.deepEqual(await sent(), ['/acme orders/1', '/acme orders/3', '/acme orders/4']);
   const [{ id }] = await admin('select id from rowbell.subscriptions where name = $1', at.endpoint);
   assert.deepEqual(new Set(hints.filter(hint => hint.startsWith('requeue'))), new Set([`requeue ${id}`]), 'others keep their back-off');
-  for (const since of ['yesterday', '2020-02-30T00:00:00Z', '2020-01-01T00:00:00', null]) assert.equal(await acme.code('replay', at, { since }), 'invalid');
+  for (const since of ['yesterday', '2020-02-30T00:00:00Z', '2020-01-01T00:00:00']) assert.equal(await acme.code('replay', at, { since }), 'invalid');
   await acme.ok('change_endpoint', at, { state: 'paused' });
   assert.equal(await acme.code('replay', at, EVER), 'conflict');
 
@@ -136,8 +137,8 @@ test('pages have each attempt once, read little, and follow retention', { ...HAN
 
 test('attempts are found by type, subject, time and batch, and are counted for the chart', { ...HANG, ...LONG }, async t => {
   const { admin, link, receiver, settled } = await shop(t, { delivers: true });
-  const acme = await link('acme', { types: ['*'], options: REJECTS }), other = await acme.add({ types: ['orders.delete'] });
-  const at = await acme.add({ types: ['*'], batch_size: 10 });
+  const acme = await link('acme', { types: BOTH, options: REJECTS }), other = await acme.add({ types: ['orders.delete'] });
+  const at = await acme.add({ types: BOTH, batch_size: 10 });
   const found = async (filter, by = acme) => (await by.ok('list_attempts', { ...at, ...filter })).data.map(({ subject }) => subject).sort();
   await admin("insert into orders values (1, 'acme'), (2, 'acme'), (3, 'acme')");
   await settled();
@@ -184,7 +185,7 @@ test('attempts are found by type, subject, time and batch, and are counted for t
 
 test('a link cannot redirect waiting events that it does not show', { ...HANG, ...LONG }, async t => {
   const { admin, app, link, settled } = await shop(t, { delivers: true });
-  const wide = await link('acme', { types: ['*'] }), narrow = await link('acme'), at = await wide.add({ types: ['*'] });
+  const wide = await link('acme', { types: BOTH }), narrow = await link('acme'), at = await wide.add({ types: BOTH });
   await narrow.ok('change_endpoint', at, { state: 'paused' });
   await admin("select rowbell.record('audit.seen', 'a', '{}', 'acme')");
   await settled();

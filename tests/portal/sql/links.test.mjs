@@ -230,7 +230,7 @@ test('a new owner gets the endpoints, and the links of the old one end', { ...HA
 
 test('a condition that has lost its column, or was too slow, must be changed', { ...HANG, ...LONG }, async t => {
   const { admin, link } = await shop(t);
-  const acme = await link('acme', { types: ['*'] }), at = await acme.add({ condition: 'strict $.new.total > 5' });
+  const acme = await link('acme', { types: ['orders.*', 'audit.*'] }), at = await acme.add({ condition: 'strict $.new.total > 5' });
   assert.equal(await acme.code('change_endpoint', at, { types: ['audit.seen'] }), 'invalid');
   await admin("update rowbell.subscriptions set state = 'disabled', condition_aside = true where customer = 'acme'");
   assert.equal(await acme.code('change_endpoint', at, { state: 'active' }), 'conflict');

@@ -79,11 +79,12 @@ test('a test passes whatever waits, is tried once, and leaves only its attempt',
   const [again] = await acme.attempts({ ...at, event: whole.event_id }, 2);
   assert.deepEqual([again.number, again.delivery, bodies.length], [2, 'delivered', 7]);
   assert.deepEqual(await state(), before);
-  await until('the end of the back-off', () => hints.some(hint => hint.startsWith('requeue')));
 
   // The dispatcher that had the lease has died.
   await admin(`insert into rowbell.endpoint_tests select rowbell.event_seq($1), s.id, 3, now()
     from rowbell.subscriptions s where s.name = $2`, whole.event_id, at.endpoint);
   const [lost] = await acme.attempts({ ...at, event: whole.event_id }, 3);
   assert.deepEqual([lost.code, bodies.length, await state()], ['lost', 7, before]);
+  await acme.ok('change_endpoint', at, { state: 'active' });
+  await until('the end of the back-off', () => hints.some(hint => hint.startsWith('requeue')));
 });

@@ -63,7 +63,9 @@ async function portalStory(browser, name) {
   await page.click('Replay');
   await page.click('Also send the events that were delivered');
   await page.checkLayout();
-  await page.click('Replay');
+  await page.click('Count');
+  await page.sees('Send 1 event?', 'dialog');
+  await page.click('Send', 'dialog button');
   await page.counts('#attempts tbody tr', 4);
   assert.deepEqual(received(`/${name}`).map(({ body, headers }) => new Webhook(secret).verify(body, headers).type),
     ['orders.create', 'orders.create', 'rowbell.test', 'orders.create']);

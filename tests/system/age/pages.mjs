@@ -61,6 +61,8 @@ const ROUTES = [
   ['get_endpoint', ['busy', 'quiet', 'dead', 'paused'], ({ ask, endpoint }) => ask('GET', endpoint)],
   ['get_history of a day', ['busy', 'dead'], ({ ask, endpoint }) => ask('GET', `${endpoint}/history?period=day`)],
   ['get_history of a week', ['quiet'], ({ ask, endpoint }) => ask('GET', `${endpoint}/history?period=week`)],
+  ['list_events', ['busy', 'quiet', 'dead', 'paused'], async ({ ask }) => assert.ok((await ask('GET', '/events')).data.length > 0)],
+  ['get_event', ['busy'], ({ ask, id }) => ask('GET', `/events/${id}`)],
   ['list_attempts', ['busy', 'quiet', 'dead'], given => attempts(given)],
   ['list_attempts that failed', ['rejecting'], given => attempts(given, '?failed=true')],
   ['list_attempts until yesterday', ['busy'], given => attempts(given, `?until=${ago(24)}`)],

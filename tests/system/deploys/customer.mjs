@@ -9,27 +9,30 @@ export async function addCustomer(site) {
   const [{ token }] = await site.deploy(`select token from rowbell.portal_link('https://hooks.example', 'a', '{*}',
     include => '{status}', options => '{"allow_http": true, "replays_per_hour": 10000, "retries_per_hour": 10000, "changes_per_hour": 10000,
       "defaults": {"headers": {"X-Product": "shop"}, "statuses": {"4xx": "reject", "410": "disable"}}}')`);
-  const since = new Date().toISOString();
   async function call(operation, parameters, body = {}) {
     const [{ status, answer }] = await site.partner(
       `select * from rowbell.portal_request('${token}', '${operation}', '${JSON.stringify(parameters)}', '${JSON.stringify(body)}', null)`);
     assert.ok(status < 300 || answer.includes('waits for an earlier one'), `${operation}: ${answer}`);
     return JSON.parse(answer);
   }
-  const { id: endpoint } = await call('add_endpoint', {}, { url: `${site.hooks}/customer`, types: ['*'], include: ['status'], ordered: true,
+  const { id: endpoint } = await call('add_endpoint', {}, { url: `${site.hooks}/customer`, types: ['*'], ordered: true,
     batch_size: 4, oauth_token_url: `${site.hooks}/token`, oauth_client_id: 'a', oauth_client_secret: 'of a' });
+  // The link offers only the declared types, so the application adds the row events.
+  await site.deploy(`select rowbell.set_webhook('${endpoint}', '{"types": ["*"], "include": ["status"]}')`);
 
-  // Retries the latest failure and replays the others, if there are any.
+  // Retries the latest failure and sends the other missing events, if there are any.
   async function repair() {
     site.customer.rejects = false;
     if ((await call('get_endpoint', { endpoint })).failed_events === 0) return;
     const { data: [{ id: attempt }] } = await call('list_attempts', { endpoint, failed: 'true' });
     await call('retry_attempt', { endpoint, attempt });
-    for (let cursor; cursor !== null;) cursor = (await call('replay', { endpoint }, { since, cursor })).next_cursor;
+    for (let cursor; cursor !== null;) cursor = (await call('replay', { endpoint }, { cursor })).next_cursor;
   }
 
   async function check(expected) {
+    const { data: logged } = await call('list_events', {});
     const got = new Map(site.requests.filter(({ path }) => path === '/customer').map(({ body }) => [body.id, body]));
+    assert.deepEqual(logged.filter(({ id, deliveries }) => deliveries[0].state === 'delivered' && !got.has(id)), []);
     assert.deepEqual(expected.filter(({ id, type, data }) => !type.startsWith('rowbell.') && data.key !== '' && !got.has(id)), []);
     assert.deepEqual([...got.values()].filter(({ data }) => Object.keys({ ...data.old, ...data.new }).some(name => name !== 'status')), []);
     const listed = new Set();

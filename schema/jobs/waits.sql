@@ -1,0 +1,61 @@
+-- Why a job waits, and what ends the waits that a receiver's failures have caused.
+
+-- Returns why an open job has not been delivered yet, and until when if that is known. It returns no row for a job that
+-- is done, poisoned or cancelled.
+--   sending           an attempt is under way
+--   paused, disabled  its subscription is
+--   order             an earlier job of its subject is open
+--   retry_after       the receiver has asked for a pause
+--   retry             its last attempt has failed
+--   pace              a replay has a rate
+--   outage            the receiver is failing, so it gets few requests
+--   queue             it is ready, and has not had its turn
+create or replace function rowbell.job_wait(subscription int, seq bigint) returns table (reason text, until timestamptz)
+language sql stable
+begin atomic
+  select r.reason, case r.reason when 'retry_after' then h.not_before when 'retry' then job.run_at
+                                 when 'pace' then job.run_at end
+    from (select j.lease_until > now(), false, null::timestamptz, false from rowbell.jobs j
+           where j.subscription_id = subscription and j.event_seq = seq
+          union all
+          select false, w.blocked, w.run_at, w.last_class is not null from rowbell.jobs_waiting w
+           where w.subscription_id = subscription and w.event_seq = seq and w.state in ('waiting', 'held')
+          limit 1) as job (is_running, is_blocked, run_at, has_failed)
+    join rowbell.subscriptions s on s.id = subscription
+    left join rowbell.subscription_state h on h.subscription_id = subscription
+   cross join lateral (
+     select case when job.is_running then 'sending' when s.state <> 'active' then s.state
+                 when job.is_blocked then 'order' when h.not_before > greatest(now(), job.run_at) then 'retry_after'
+                 when job.run_at > now() then case when job.has_failed then 'retry' else 'pace' end
+                 when h.failing_since is not null then 'outage' else 'queue' end) as r (reason);
+end;
+
+-- INTERNAL for dispatcher.
+-- Ends the pause and the back-off of these webhooks, whose receivers may be repaired. Their retry schedules start
+-- again, so a repair that does not help uses up no retry. It waits for no lock, and moves a bounded number of jobs,
+-- because it shares a dispatcher's round; further ones keep their schedule.
+create or replace function rowbell.waits_end(subscription_ids int[]) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+declare
+  most   constant int := 10000;
+  target rowbell.subscriptions;
+  lowest bigint;
+begin
+  for target in select * from rowbell.subscriptions s
+                 where s.id = any (subscription_ids) and s.kind || '' = 'webhook' and s.state = 'active' loop
+    update rowbell.subscription_state h set not_before = null
+     where h.ctid = (select k.ctid from rowbell.subscription_state k
+                      where k.subscription_id = target.id and k.not_before > now() for no key update skip locked);
+    if found then   -- its dispatcher has the pause in memory, and reads it again with a new version
+      update rowbell.subscriptions s set description = s.description
+       where s.ctid = (select k.ctid from rowbell.subscriptions k where k.id = target.id for no key update skip locked);
+    end if;
+    select min(m.event_seq) into lowest from rowbell.jobs_make_ready(array(
+      select w.ctid from rowbell.jobs_waiting w
+       where w.subscription_id = any (array[target.id]) and w.state || '' = 'waiting' and w.last_class is not null
+       order by w.subscription_id, w.event_seq limit most for update skip locked), by_hand => true) m;
+    perform rowbell.jobs_announce(target, lowest) where lowest is not null;
+    perform rowbell.jobs_announce_requeue(target.id);
+  end loop;
+end $$;

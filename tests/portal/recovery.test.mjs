@@ -1,0 +1,161 @@
+// An outage and its repair in Chromium. After each step, what the page says must be what the receiver has got.
+import assert from 'node:assert/strict';
+import { after, afterEach, beforeEach, test } from 'node:test';
+import { chromiumStart } from '../support/chromium.mjs';
+import { psqlWait } from '../support/harness.mjs';
+import { LONG } from '../support/long.mjs';
+import { openReceiver } from '../support/receiver.mjs';
+import { fixtureStart } from './fixture.mjs';
+
+const { sql, link, portal, stop } = await fixtureStart();
+const browser = await chromiumStart();
+const answers = new Map(), accepted = [];
+const receiver = await openReceiver(null, ({ path, body }) => {
+  const answer = answers.get(path) ?? [200, {}, 'thanks'], { type, subject } = JSON.parse(body);
+  if (answer[0] === 200 && type !== 'rowbell.test') accepted.push({ path, subject });
+  return answer;
+});
+let page, errors;
+
+beforeEach(async () => {
+  page = await browser.newPage();
+  errors = [];
+  page.on('pageerror', error => errors.push(error.stack));
+});
+afterEach(async () => {
+  await page.close();
+  assert.deepEqual(errors, []);
+});
+after(async () => {
+  await browser.close();
+  await stop();
+});
+
+const click = name => page.getByRole('button', { name, exact: true }).or(page.getByRole('link', { name, exact: true })).last().click();
+const sees = text => page.getByText(text).first().waitFor();
+const order = (tenant, count) => sql('insert into orders (tenant) select $1 from generate_series(1, $2)', [tenant, count]);
+const got = name => accepted.filter(({ path }) => path.startsWith(`/${name}`)).map(({ subject }) => subject).sort();
+
+// Returns a customer with five events from before its endpoint, and with `count` events that have met the outage.
+async function outage(name, count, { url = `${receiver.url}/${name}`, defaults = { retry: [3_600_000] }, state }) {
+  await order(name, 5);
+  await psqlWait('select not exists (select from rowbell.events where fanned_out_at is null)');
+  const made = await link(name, { options: { defaults } });
+  const { body: { id } } = await portal.request(made.token, 'POST', '/endpoints', { url, types: ['orders.*'] });
+  if (state) await portal.request(made.token, 'PATCH', `/endpoints/${id}`, { state });
+  await order(name, count);
+  await page.goto(made.link);
+  return { id, open: () => page.goto(`${portal.url}/#/endpoints/${id}`) };
+}
+
+// The log comes to show so many events with this badge, and calls exactly those delivered that were accepted.
+async function logShows(name, badge, count, text = badge) {
+  await click('Events');
+  await page.waitForFunction(([wanted, number]) =>
+    [...document.querySelectorAll('#events tr')].filter(row => row.textContent.includes('orders.create') && row.querySelector('.badge').textContent === wanted)
+      .length === number, [badge, count]);
+  await sees(text);
+  const delivered = await page.locator('#events tbody tr', { hasText: /orders\.create.*Delivered/ }).locator('.name small').allTextContents();
+  assert.deepEqual(delivered.sort(), got(name));
+}
+
+async function mend(customer, url) {
+  await customer.open();
+  await click('Edit');
+  await page.getByLabel('Endpoint URL').fill(url);
+  await click('Save');
+  await sees('Your changes were saved.');
+}
+
+async function sendMissing(customer, count) {
+  await customer.open();
+  await click('Send missing');
+  await sees(`Send ${count} events?`);
+  await click('Send');
+  await sees(`${count} events will be sent.`);
+}
+
+test('a new URL ends the waits after refused connections', async () => {
+  const customer = await outage('refused', 12, { url: 'http://127.0.0.1:1/hooks' });
+  await logShows('refused', 'Waiting', 12, 'Next try');
+  await mend(customer, `${receiver.url}/refused`);
+  await logShows('refused', 'Delivered', 12);
+});
+
+for (const [repair, act] of Object.entries({
+  'a new URL': (customer, name) => mend(customer, `${receiver.url}/${name}/new`),
+  'a test that arrives': () => click('Send test'),
+  'a resume': async () => {
+    await click('Pause');
+    await click('Resume');
+  },
+  'Send missing': customer => sendMissing(customer, 6),
+})) {
+  for (const [status, headers, reason] of [[404, {}, 'Next try'], [503, { 'retry-after': '3600' }, 'has asked for a pause until']]) {
+    test(`${repair} ends the waits after ${status}`, LONG, async () => {
+      const name = `${repair.replaceAll(' ', '-')}-${status}`;
+      answers.set(`/${name}`, [status, headers, 'no']);
+      const customer = await outage(name, 3, { defaults: { retry: [600_000] } });
+      await psqlWait(`select count(*) = 3 from rowbell.attempt_log('${customer.id}')`);
+      await order(name, 3);
+      if (status === 404) await psqlWait(`select count(*) = 6 from rowbell.attempt_log('${customer.id}')`);
+      await logShows(name, 'Waiting', 6, reason);
+      answers.delete(`/${name}`);
+      await customer.open();
+      await act(customer, name);
+      await logShows(name, 'Delivered', 6);
+    });
+  }
+}
+
+test('the events of a paused endpoint are found, and say why they wait', LONG, async () => {
+  const customer = await outage('paused', 3, { state: 'paused' });
+  await logShows('paused', 'Waiting', 3, 'It waits until the endpoint is resumed.');
+  const subject = await page.locator('#events .name small').first().textContent(), box = page.getByLabel('Key, subject or ID');
+  await box.fill(subject.replace('orders/', 'Order '));
+  await box.press('Enter');
+  await page.locator('#events tbody tr').nth(1).waitFor({ state: 'detached' });
+  await click('orders.create');
+  await sees(`"subject": "${subject}"`);
+  await page.goBack();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  await customer.open();
+  await click('Send missing');
+  await sees('The endpoint is paused. Resume it first.');
+  await click('Resume');
+  await logShows('paused', 'Delivered', 3);
+});
+
+test('Send missing sends what was given up or has expired, but not what was cancelled or came before the endpoint', LONG, async () => {
+  answers.set('/lost', [400, {}, 'no']);
+  const customer = await outage('lost', 4, { defaults: { statuses: { 400: 'reject' } } });
+  await logShows('lost', 'Given up', 4);
+  const OWN = `subscription_id = (select id from rowbell.subscriptions where name = '${customer.id}')`;
+  await sql(`select rowbell.cancel_job('${customer.id}', min(event_seq)) from rowbell.jobs_waiting where ${OWN};
+    update rowbell.jobs_waiting set state = 'cancelled', last_class = 'expired' where ${OWN} and event_seq = (select max(event_seq) from rowbell.jobs_waiting)`);
+  await logShows('lost', 'Expired', 1, 'Cancelled');
+  await click('Endpoints');
+  await sees('1 expired');
+  answers.delete('/lost');
+  await sendMissing(customer, 3);
+  await logShows('lost', 'Delivered', 3);
+  await click('Endpoints');
+  await sees('Healthy');
+  assert.doesNotMatch(await page.locator('#endpoints').innerText(), /expired|given up|waiting/);
+
+  // A delivered event is sent again only after a question, and a replay does not reach back before the endpoint.
+  await customer.open();
+  await click('Send missing');
+  await sees('No event that we still keep is missing.');
+  await click('Replay');
+  await page.getByLabel('Also send the events that were delivered').check();
+  await click('Count');
+  await sees('Send 3 events?');
+  await click('Cancel');
+  await page.locator('#attempts tr', { hasText: 'Succeeded' }).first().click();
+  await click('Send again');
+  await sees('Send this event again?');
+  assert.equal(got('lost').length, 3);
+  await click('Send again');
+  await psqlWait(`select count(*) = 4 from rowbell.attempt_log('${customer.id}') where class = 'delivered'`);
+});
