@@ -15,7 +15,7 @@ const ENDS = {
   delivered: "Delivered by another attempt.",
   failed: "No more automatic tries.",
   cancelled: "It was cancelled.",
-  expired: "It has expired. Retry it, or send all missing events.",
+  expired: "It has expired. Send missing, on the endpoint's page, sends it.",
 };
 
 /** @type {Record<Wait["reason"], string>} */

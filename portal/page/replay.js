@@ -37,11 +37,11 @@ async function countAndAsk(endpoint, range, none) {
       if (error instanceof Problem && sent.cursor) error.message += ` It stopped after ${events(sent)}.`;
       throw error;
     });
-    toast(sent.queued > 0 ? `${events(sent)} will be sent.` : "The events have arrived meanwhile.");
+    toast(sent.queued > 0 ? `${events(sent)} will be sent.` : "Nothing was left to send.");
   }
   openDialog(`Send ${events(counted)}?`,
     paragraph(range.again ? "Your server gets those that it has accepted before as duplicates, with the same IDs."
-      : "This endpoint has not got them.", skipped),
+      : `They wait, were given up or have expired${range.since ? ", or were never sent to this endpoint" : ""}.`, skipped),
     { submit: { label: "Send", action } });
 }
 

@@ -32,29 +32,41 @@ end;
 
 -- INTERNAL for dispatcher.
 -- Ends the pause and the back-off of these webhooks, whose receivers may be repaired. Their retry schedules start
--- again, so a repair that does not help uses up no retry. It waits for no lock, and moves a bounded number of jobs,
--- because it shares a dispatcher's round; further ones keep their schedule.
-create or replace function rowbell.waits_end(subscription_ids int[]) returns void
+-- again, so a repair that does not help uses up no retry. It waits for no lock.
+--   most     of the undelivered jobs that it looks at, from each end; those in between keep their schedule
+--   is_late  there is no new repair: an attempt from before the last one has failed since
+create or replace function rowbell.waits_end(subscription_ids int[], most int, is_late boolean default false)
+returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
-  most   constant int := 10000;
   target rowbell.subscriptions;
+  state  record;
   lowest bigint;
 begin
   for target in select * from rowbell.subscriptions s
                  where s.id = any (subscription_ids) and s.kind || '' = 'webhook' and s.state = 'active' loop
-    update rowbell.subscription_state h set not_before = null
-     where h.ctid = (select k.ctid from rowbell.subscription_state k
-                      where k.subscription_id = target.id and k.not_before > now() for no key update skip locked);
-    if found then   -- its dispatcher has the pause in memory, and reads it again with a new version
+    select k.ctid as at, k.not_before into state from rowbell.subscription_state k
+     where k.subscription_id = target.id for no key update skip locked;
+    update rowbell.subscription_state h
+       set not_before = null, repaired_at = case when is_late then h.repaired_at else clock_timestamp() end
+     where h.ctid = state.at;
+    if state.not_before > now() then   -- its dispatcher has the pause in memory, and reads it again with a new version
       update rowbell.subscriptions s set description = s.description
        where s.ctid = (select k.ctid from rowbell.subscriptions k where k.id = target.id for no key update skip locked);
     end if;
     select min(m.event_seq) into lowest from rowbell.jobs_make_ready(array(
       select w.ctid from rowbell.jobs_waiting w
-       where w.subscription_id = any (array[target.id]) and w.state || '' = 'waiting' and w.last_class is not null
-       order by w.subscription_id, w.event_seq limit most for update skip locked), by_hand => true) m;
+       where w.state || '' = 'waiting' and w.ctid = any (array(
+         select n.ctid from (
+           (select k.ctid, k.state, k.last_class from rowbell.jobs_waiting k
+             where k.subscription_id = any (array[target.id]) order by k.subscription_id, k.event_seq limit most)
+           union
+           (select k.ctid, k.state, k.last_class from rowbell.jobs_waiting k
+             where k.subscription_id = any (array[target.id])
+             order by k.subscription_id desc, k.event_seq desc limit most)) n
+          where n.state = 'waiting' and n.last_class is not null))
+         for update skip locked), by_hand => true) m;
     perform rowbell.jobs_announce(target, lowest) where lowest is not null;
     perform rowbell.jobs_announce_requeue(target.id);
   end loop;

@@ -25,12 +25,15 @@ end $$;
 -- Returns the highest `most` seqs below `before` that these endpoints have a job or an attempt for, in descending
 -- order. Attempts are kept by their time, so the newest ones only give a floor. All attempts of the events above it
 -- began after the floor's event was recorded, with a margin because times rise with seq only roughly.
+-- Attempts outlive their events, so it passes over those from before the oldest event that is not due for pruning.
 create or replace function rowbell.endpoints_seqs(endpoint_ids int[], before bigint, most int) returns bigint[]
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
 declare
   seqs  bigint[];
-  since timestamptz;
+  since timestamptz := (
+    select e.occurred_at - interval '1 minute' from rowbell.events e
+     where e.seq > coalesce((select p.passed_seq from rowbell.pruning p), 0) order by e.seq limit 1);
 begin
   -- Unlike =, `= any` keeps the subscription in the order, which only the primary key has
   -- (docs/internals/decisions/0006).
@@ -45,11 +48,12 @@ begin
       union all
       select a.event_seq from unnest('{true,false}'::boolean[]) as outcome cross join lateral (
         select k.event_seq from rowbell.endpoint_attempts k
-         where k.subscription_id = endpoint_id and k.failed = outcome and k.event_seq < before
+         where k.subscription_id = endpoint_id and k.failed = outcome and k.started_at >= since
+           and k.event_seq < before
          order by k.started_at desc limit most) a) as s (seq)
      order by 1 desc limit most);
-  since := coalesce((select e.occurred_at - interval '1 minute' from rowbell.events e where e.seq <= seqs[most]
-                      order by e.seq desc limit 1), '-infinity');
+  since := greatest(since, (select e.occurred_at - interval '1 minute' from rowbell.events e where e.seq <= seqs[most]
+                             order by e.seq desc limit 1));
   return array(
     select unnest(seqs)
     union

@@ -135,7 +135,7 @@ begin
   perform set_config('rowbell.templates_checked', 'true', true);   -- see link_check_body
   answer := rowbell.portal_perform(link, operation, endpoint, parameters, given);
   perform set_config('rowbell.templates_checked', '', true);
-  perform rowbell.request_close(request, answer) where rule.quota is not null;
+  perform rowbell.request_close(request, answer) where rule.quota is not null and not given @> '{"dry_run": true}';
 end $$;
 
 -- INTERNAL for everybody. Its token decides what it does.

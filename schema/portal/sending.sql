@@ -80,24 +80,59 @@ begin
   return jsonb_build_object('event_id', event);
 end $$;
 
--- Counts an endpoint's jobs that are ready, running or held, among the next `most` events after a seq.
-create or replace function rowbell.jobs_under_way(endpoint_id int, after_seq bigint, most int) returns bigint
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+-- Requeues the jobs in a range of seqs that wait for a retry, were given up or have expired, and returns how many will
+-- be sent. One that the condition no longer wants is removed instead.
+create or replace function rowbell.portal_requeue(
+  link rowbell.portal_links, endpoint rowbell.subscriptions, after_seq bigint, last_seq bigint, since timestamptz,
+  until timestamptz, is_dry boolean)
+returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off as $$
 declare
-  last_seq constant bigint := (
-    select max(n.seq) from (select e.seq from rowbell.events e where e.seq > after_seq order by e.seq limit most) n);
+  wanted   bigint[];
+  unwanted bigint[];
 begin
-  return (select count(*) from rowbell.jobs j
-           where j.subscription_id = endpoint_id and j.event_seq > after_seq and j.event_seq <= last_seq)
-       + (select count(*) from rowbell.jobs_waiting w
-           where w.subscription_id = endpoint_id and w.event_seq > after_seq and w.event_seq <= last_seq
-             and (w.state = 'held' or w.run_at <= now()));
+  select array_agg(j.event_seq) filter (where not j.is_unwanted), array_agg(j.event_seq) filter (where j.is_unwanted)
+    into wanted, unwanted
+    from (select w.event_seq, case when w.last_class in ('condition', 'expired')
+                                   then rowbell.condition_wants(endpoint, w.event_seq) end is false as is_unwanted
+            from rowbell.jobs_waiting w cross join lateral rowbell.offer_event(link, w.event_seq) e
+           where w.subscription_id = endpoint.id and w.event_seq > after_seq and w.event_seq <= last_seq
+             and (w.state <> 'cancelled' or w.last_class = 'expired') offset 0) j;
+  return sum(done) filter (where c.counts)
+    from (values (wanted, true), (unwanted, false)) as c (seqs, counts)
+   cross join rowbell.requeue_jobs_as(
+     endpoint.name, coalesce(c.seqs, '{}'), since, until, is_dry, states => '{poisoned,waiting,cancelled}',
+     most => null, matching => true, ticket => rowbell.link_ticket(link)) as done;
+end $$;
+
+-- Answers a replay without a period: the events that an endpoint has a job for, of any age. It also counts those that
+-- are on their way, and ends the waits that hold them up. One call takes 2,000 jobs, and the cursor is the last seq.
+create or replace function rowbell.portal_send_missing(
+  link rowbell.portal_links, endpoint rowbell.subscriptions, after_seq bigint, is_dry boolean)
+returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off as $$
+declare
+  size   constant int := 2000;
+  step   record;
+  queued bigint;
+begin
+  select max(n.event_seq) as last_seq, count(*) = size as is_full, count(*) filter (where n.is_on_its_way) as on_way,
+         count(*) filter (where n.last_class = 'erased') as erased into step
+    from ((select j.event_seq, true, null from rowbell.jobs j
+            where j.subscription_id = endpoint.id and j.event_seq > after_seq order by j.event_seq limit size)
+          union all
+          (select w.event_seq, w.state = 'held' or w.run_at <= now(), w.last_class from rowbell.jobs_waiting w
+            where w.subscription_id = any (array[endpoint.id]) and w.event_seq > after_seq
+            order by w.subscription_id, w.event_seq limit size)
+          order by 1 limit size) as n (event_seq, is_on_its_way, last_class);
+  queued := step.on_way + rowbell.portal_requeue(link, endpoint, after_seq, step.last_seq, null, null, is_dry);
+  perform rowbell.waits_end(array[endpoint.id], 0) where after_seq = 0 and not is_dry;
+  return jsonb_build_object('queued', queued, 'next_cursor', case when step.is_full then step.last_seq::text end)
+         || jsonb_strip_nulls(jsonb_build_object('erased', nullif(step.erased, 0)));
 end $$;
 
 -- Answers replay. A customer wants what has not arrived, so it also requeues failed and expired jobs. Events have no
 -- index by scope: one call walks those of all tenants for half a second, and the cursor is the seq that it reached.
--- Without `since`, it takes the events since the endpoint was added, and all of its jobs. It then also counts those
--- that are on their way, and ends the waits that hold them up.
 create or replace function rowbell.portal_replay(link rowbell.portal_links, endpoint rowbell.subscriptions, given jsonb)
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off as $$
@@ -112,28 +147,21 @@ declare
   erased  bigint := 0;
   step    record;
 begin
+  perform rowbell.portal_refuse('invalid', 'until and again need the time since.', 'since')
+    where since is null and (until is not null or given @> '{"again": true}');
   perform rowbell.portal_refuse('invalid', 'until must be later than since.', 'until') where until <= since;
   perform rowbell.offer_check(link, endpoint);
   perform rowbell.endpoint_check_active(endpoint);
-  reached := coalesce(reached, least(
-    rowbell.seq_before(coalesce(since, endpoint.created_at)),
-    (select w.event_seq - 1 from rowbell.jobs_waiting w where w.subscription_id = any (array[endpoint.id])
-        and since is null order by w.subscription_id, w.event_seq limit 1)));
+  if since is null then
+    return rowbell.portal_send_missing(link, endpoint, coalesce(reached, 0), is_dry);
+  end if;
+  reached := coalesce(reached, rowbell.seq_before(since));
   loop
-    if (since, until) is null then
-      queued := queued + rowbell.jobs_under_way(endpoint.id, reached, size);
-    end if;
     select * into step from rowbell.replay_counted(
-      endpoint.name, coalesce(since, endpoint.created_at), until, reached, size, is_dry,
-      again => given @> '{"again": true}', types => null, rate => null, start_at => null,
-      ticket => rowbell.link_ticket(link));
-    queued := queued + step.queued + rowbell.requeue_jobs_as(
-      endpoint.name,
-      array(select w.event_seq from rowbell.jobs_waiting w cross join lateral rowbell.offer_event(link, w.event_seq) e
-             where w.subscription_id = endpoint.id and w.event_seq > reached and w.event_seq <= step.last_seq
-               and (w.state <> 'cancelled' or w.last_class = 'expired')),
-      since, until, is_dry, states => '{poisoned,waiting,cancelled}', most => null, matching => true,
-      ticket => rowbell.link_ticket(link));
+      endpoint.name, since, until, reached, size, is_dry, again => given @> '{"again": true}',
+      types => null, rate => null, start_at => null, ticket => rowbell.link_ticket(link));
+    queued := queued + step.queued
+              + rowbell.portal_requeue(link, endpoint, reached, step.last_seq, since, until, is_dry);
     erased := erased + step.erased + (   -- with `again`, the step has counted these
       select count(*) from rowbell.jobs_waiting w cross join lateral rowbell.offer_event(link, w.event_seq) e
        where not given @> '{"again": true}' and w.subscription_id = endpoint.id and w.event_seq > reached
@@ -142,7 +170,6 @@ begin
     reached := case when step.looked_at = size then step.last_seq end;
     exit when reached is null or queued >= size or clock_timestamp() > stop_at;
   end loop;
-  perform rowbell.waits_end(array[endpoint.id]) where (since, until, reached) is null and not is_dry;
   return jsonb_build_object('queued', queued, 'next_cursor', reached::text)
          || jsonb_strip_nulls(jsonb_build_object('erased', nullif(erased, 0)));
 end $$;

@@ -54,7 +54,7 @@ begin
            ordered = wanted.ordered, "coalesce" = wanted."coalesce", settings = wanted.settings,
            secrets = wanted.secrets, own_alerts = wanted.own_alerts
      where s.id = was.id;
-    perform rowbell.waits_end(array[was.id]) where wanted.settings -> 'url' <> was.settings -> 'url';
+    perform rowbell.waits_end(array[was.id], 50000) where wanted.settings -> 'url' <> was.settings -> 'url';
   end if;
   -- These need the routes, which a trigger has just made.
   if may_mix then

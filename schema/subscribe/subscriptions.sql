@@ -84,7 +84,7 @@ begin
     -- Restarts the period after which a failing subscription is disabled.
     update rowbell.subscription_state h set failing_since = null, not_before = null
      where h.subscription_id = changed.id and changed.kind <> 'worker';   -- a worker may have locked the row
-    perform rowbell.waits_end(array[changed.id]) where changed.state <> 'active';
+    perform rowbell.waits_end(array[changed.id], 1000) where changed.state <> 'active';   -- the rest is held
     if changed.state <> 'active' and changed.settings ->> 'resume_rate' is not null then
       perform rowbell.hold_jobs(changed.id, null);   -- jobs that the pause has not held yet would ignore the rate
     end if;

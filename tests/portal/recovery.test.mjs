@@ -5,13 +5,13 @@ import { chromiumStart } from '../support/chromium.mjs';
 import { psqlWait } from '../support/harness.mjs';
 import { LONG } from '../support/long.mjs';
 import { openReceiver } from '../support/receiver.mjs';
-import { fixtureStart } from './fixture.mjs';
+import { fixtureStart, until } from './fixture.mjs';
 
 const { sql, link, portal, stop } = await fixtureStart();
 const browser = await chromiumStart();
 const answers = new Map(), accepted = [];
-const receiver = await openReceiver(null, ({ path, body }) => {
-  const answer = answers.get(path) ?? [200, {}, 'thanks'], { type, subject } = JSON.parse(body);
+const receiver = await openReceiver(null, async ({ path, body }) => {
+  const answer = await answers.get(path)?.() ?? [200, {}, 'thanks'], { type, subject } = JSON.parse(body);
   if (answer[0] === 200 && type !== 'rowbell.test') accepted.push({ path, subject });
   return answer;
 });
@@ -94,7 +94,7 @@ for (const [repair, act] of Object.entries({
   for (const [status, headers, reason] of [[404, {}, 'Next try'], [503, { 'retry-after': '3600' }, 'has asked for a pause until']]) {
     test(`${repair} ends the waits after ${status}`, LONG, async () => {
       const name = `${repair.replaceAll(' ', '-')}-${status}`;
-      answers.set(`/${name}`, [status, headers, 'no']);
+      answers.set(`/${name}`, () => [status, headers, 'no']);
       const customer = await outage(name, 3, { defaults: { retry: [600_000] } });
       await psqlWait(`select count(*) = 3 from rowbell.attempt_log('${customer.id}')`);
       await order(name, 3);
@@ -107,6 +107,16 @@ for (const [repair, act] of Object.entries({
     });
   }
 }
+
+test('a late answer of the former URL does not hold up the new one', LONG, async () => {
+  let answer;
+  answers.set('/late', () => new Promise(resolve => { answer = resolve; }));
+  const customer = await outage('late', 1, {});
+  await until('the request has come', () => answer);
+  await mend(customer, `${receiver.url}/late/new`);
+  answer([503, { 'retry-after': '3600' }, 'no']);
+  await logShows('late', 'Delivered', 1);
+});
 
 test('the events of a paused endpoint are found, and say why they wait', LONG, async () => {
   const customer = await outage('paused', 3, { state: 'paused' });
@@ -127,7 +137,7 @@ test('the events of a paused endpoint are found, and say why they wait', LONG, a
 });
 
 test('Send missing sends what was given up or has expired, but not what was cancelled or came before the endpoint', LONG, async () => {
-  answers.set('/lost', [400, {}, 'no']);
+  answers.set('/lost', () => [400, {}, 'no']);
   const customer = await outage('lost', 4, { defaults: { statuses: { 400: 'reject' } } });
   await logShows('lost', 'Given up', 4);
   const OWN = `subscription_id = (select id from rowbell.subscriptions where name = '${customer.id}')`;

@@ -1,4 +1,4 @@
-// A customer's log of events, and which types a link offers.
+// A customer's log of events, the missing ones among them, and which types a link offers.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LONG } from '../../support/long.mjs';
@@ -64,6 +64,9 @@ test('pages have each event once however late it was tried, and read no rows of 
   }
   assert.deepEqual(seen, Array.from({ length: 60 }, (_, i) => `${60 - i}`));
 
+  // Attempts outlive their events.
+  await admin(`insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class)
+    select s.id, 1, n, now() - interval '3 years', 'timeout' from rowbell.subscriptions s, generate_series(2, 3000) n where s.scope = 'acme'`);
   const rowsRead = async () => {
     const count = async () => Number((await admin(`select sum(pg_stat_get_xact_tuples_returned(oid)) from pg_class
       where relnamespace = 'rowbell'::regnamespace`))[0].sum);
@@ -78,7 +81,25 @@ test('pages have each event once however late it was tried, and read no rows of 
   const alone = await rowsRead();
   await history('globex', 5000);
   const beside = await rowsRead();
-  assert.ok(alone > 60 && beside <= 1.2 * alone, `${alone} and ${beside} rows`);
+  assert.ok(alone > 60 && alone < 3000 && beside <= 1.2 * alone, `${alone} and ${beside} rows`);
+});
+
+test('the count of missing events is free, and is what is then sent', { ...HANG, ...LONG }, async t => {
+  const { admin, link, receiver, settled } = await shop(t, { delivers: true });
+  const acme = await link('acme', { types: ['orders.*', 'audit.seen'], options: { replays_per_hour: 1 } }), at = await acme.add();
+  await acme.ok('change_endpoint', at, { state: 'paused' });
+  await admin("insert into orders select n, 'acme', n from generate_series(1, 2100) n; select rowbell.record('audit.seen', 'unwanted', '{}', 'acme')");
+  await settled();
+  await admin("update rowbell.jobs_waiting set state = 'cancelled', last_class = 'expired' where state = 'held'");
+  await acme.ok('change_endpoint', at, { state: 'active', types: ['orders.*', 'audit.seen'], condition: '$.new.total > 2097' });
+  const missing = async dry_run => {
+    const first = await acme.ok('replay', at, { dry_run }), second = await acme.ok('replay', at, { dry_run, cursor: first.next_cursor });
+    return [first.queued + second.queued, second.next_cursor];
+  };
+  assert.deepEqual([await missing(true), await missing(true), await missing(false)], Array(3).fill([3, null]));
+  await settled();
+  assert.deepEqual(receiver.got.map(({ subject }) => subject).sort(), ['orders/2098', 'orders/2099', 'orders/2100']);
+  assert.equal((await acme.ok('get_endpoint', at)).expired_events, 0);
 });
 
 test('a pattern that matches declared types offers no raw row events, but a stored endpoint keeps them', { ...HANG, ...LONG }, async t => {

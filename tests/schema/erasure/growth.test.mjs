@@ -8,7 +8,7 @@ const ERASURES = {
   text: `'acme', null, true, has_text => true`,
   scope: `'acme', null, true`,
 };
-const TEXT = { lines: 'MARK-ann', letters: 'a-z0-9', marks: '\u0300', fold_from: '', fold_to: '' };
+const TEXT = { lines: 'MARK-ann', letters: 'a-z0-9', unspaced: '王', marks: '\u0300', fold_from: '', fold_to: '' };
 
 // Makes a history with objects, values without a scope, and a backlog for one row and for many. Returns the cost of each erasure.
 async function costs(t, rounds) {

@@ -114,7 +114,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_subscription_compare', 100, 4 * subscriptions(), $$'{2}', '{1}', '{webhook}', all_shards()$$),
   ('dispatcher_subscription_snapshot', 1, 0, ''),
   ('dispatcher_subscription_disable', 2, 50, $$'{2}'$$),
-  ('dispatcher_job_end_waits', 1, 50, $$'{9}'$$),
+  ('dispatcher_job_end_waits', 1, 50, $$'{9}', '{0}'$$),
 
   ('dispatcher_stream_append', 1500, 3000, $$1, unit(2), unit(11), '{}', 'channel'$$),
   ('dispatcher_stream_append', 0, 200, $$1, 0, unit(1) + 100, '{}', 'channel'$$),
