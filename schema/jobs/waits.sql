@@ -44,8 +44,9 @@ declare
   state  record;
   lowest bigint;
 begin
-  for target in select * from rowbell.subscriptions s
-                 where s.id = any (subscription_ids) and s.kind || '' = 'webhook' and s.state = 'active' loop
+  for target in select s.* from (select distinct unnest(subscription_ids)) as given (id)
+                 cross join lateral (select * from rowbell.subscriptions k where k.id = given.id limit 1) s
+                 where s.kind = 'webhook' and s.state = 'active' order by s.id loop
     select k.ctid as at, k.not_before into state from rowbell.subscription_state k
      where k.subscription_id = target.id for no key update skip locked;
     update rowbell.subscription_state h

@@ -41,6 +41,8 @@ const customers = new Map(Object.entries(KINDS).flatMap(([kind, rules]) => Array
 
 const { sql, link, portal, receiver, stop } = await fixtureStart({ deliver: false });
 after(stop);
+// The stream's log keeps the last ten real seconds, in which any number of days can be played.
+await sql('select rowbell.set_stream(false)');
 
 /** @param {string} query @param {unknown[]} [values] @returns {Promise<any>} the first value */
 const value = async (query, values) => Object.values((await sql(query, values))[0])[0];

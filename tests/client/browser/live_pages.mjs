@@ -42,6 +42,14 @@ const PAGES = {
       constructor(url) {
         super(new URL(url, location.href));
       }
+      addEventListener(type, run) {
+        if (type === 'open') this.onOpen = run;
+        else super.addEventListener(type, run);
+      }
+      opened() {
+        super.opened();
+        this.onOpen?.();
+      }
       fail() {}
     };
     return { ...showsInOutput, hasTimeout: true };
