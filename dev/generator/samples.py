@@ -129,6 +129,8 @@ CALLS = (
     "row_scope_sql(tags)",
     "stamp_sql('{users}', array[current_user], null, null)",
     "table_page_sql(users, true, 'public.users', '')",
+    """whole_digest_sql(jsonb_populate_record(reading, jsonb_build_object(
+                        'tree', jsonb_set(reading.tree, '{joined,1,whole}', 'true'))), array[posts, users], 1)""",
 )
 
 

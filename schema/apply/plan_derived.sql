@@ -31,7 +31,7 @@ begin
     declared.settings := rowbell.object_settings_linked(
       source, declared.settings, rowbell.published_planned(source ->> 'from', planned), planned);
   end if;
-  declared.settings := declared.settings || jsonb_build_object('fields', coalesce(source -> 'columns', '[]'));
+  declared.settings := declared.settings || jsonb_build_object('fields', coalesce(source -> 'columns', '[]') - '*');
   perform rowbell.object_row_condition(declared);   -- it may be no jsonpath
   return declared;
 exception when data_exception then

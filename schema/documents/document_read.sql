@@ -23,7 +23,7 @@ return case when state = '42501' and message like 'permission denied for %'
 -- if the row is deleted. The key must also be spelt as the row's: 1.50 equals 1.5, but is another document.
 --   scope     the row's, or its parent's
 --   bytes     of its columns; where possible, they are counted before the values are fetched
---   document  NULL if these are too many
+--   document  NULL if these are too many. The digest of whole rows is its member rowbell_digest.
 -- With the expression `tenant`, it finds only the rows of that scope, unless its value is NULL.
 create or replace function rowbell.document_sql(
   reading rowbell.reading, publication rowbell.published, asked text, tenant text default null)
@@ -38,6 +38,10 @@ begin
   if rowbell.join_root(reading.tree) = publication.name then
     sources := rowbell.join_lock(reading, publication, opened => array[publication.relation::oid]);
     joins := rowbell.join_object_sql(reading, sources, 1);
+    if rowbell.has_whole_rows(reading.tree) then
+      joins := format($sql$%s || jsonb_build_object('rowbell_digest', encode(%s, 'hex'))$sql$,
+                      joins, rowbell.whole_digest_sql(reading, sources, 1));
+    end if;
   end if;
   publication := rowbell.published_to_read(publication);
   own := rowbell.row_members(

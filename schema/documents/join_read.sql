@@ -12,6 +12,7 @@
 --   child         true if this node's table refers to the parent's. Otherwise many parents may share its rows.
 --   many          the field is an array
 --   through       a join table: the array has the values of its only child
+--   whole         all columns of its rows count, also at the root (whole_rows.sql)
 --   derived       no path has asked for it (objects/track_links.sql)
 
 -- Returns the name of the root table, or NULL if the index has no joins.

@@ -1,13 +1,16 @@
 -- Turns the option `join` of an index or an object type into the tree of join_read.sql. The tree is stored, so a later
 -- foreign key changes no document.
 
--- Returns why a text is no path, or NULL if it is one.
-create or replace function rowbell.join_path_problem(path text) returns text
+-- Returns why a text is no path, or NULL if it is one. Only that of a tracked type may end with *.
+create or replace function rowbell.join_path_problem(path text, is_tracked boolean default false) returns text
 language sql stable
 return case when case when length(path) > 1000 then true else not exists (select from rowbell.join_path(path)) end
             then format('join %L is not a path of one to five tables and then a column: for example actors.name, '
                         'studios.countries.name or dubbed=languages(dub_id).name. '
-                        'Put a name with other characters in double quotes', left(path, 200)) end;
+                        'Put a name with other characters in double quotes', left(path, 200))
+            when right(path, 2) = '.*' and not is_tracked
+              then format('join %L has whole rows, which only a type with `track` can follow: name the columns', path)
+       end;
 
 -- Returns the publication of this name. `planned` has those that a plan is about to store, which come first.
 create or replace function rowbell.published_planned(table_name text, planned rowbell.published[])
@@ -53,7 +56,9 @@ begin
     parent_id := 1;
     for step in select * from rowbell.join_path(path) loop
       if step.is_column then
-        if not tree -> (parent_id - 1) -> 'columns' ? step.name then
+        if step.name is null then
+          tree := jsonb_set(tree, array[(parent_id - 1)::text, 'whole'], 'true');
+        elsif not tree -> (parent_id - 1) -> 'columns' ? step.name then
           tree := jsonb_insert(tree, array[(parent_id - 1)::text, 'columns', '-1'], to_jsonb(step.name), true);
         end if;
         exit;
@@ -91,7 +96,7 @@ begin
           tree := tree || known;
         end if;
         perform rowbell.refuse('rowbell.' || called, place || ': ' || case
-          when known - '{id,parent,columns}'::text[] <> node then
+          when known - '{id,parent,columns,whole}'::text[] <> node then
             format('the field %s is taken by another join: name this one, as in other=%s', step.field, step.name)
           when jsonb_array_length(tree) > most_nodes + 1 then
             format('a document has at most %s joins', most_nodes) end);

@@ -3,7 +3,7 @@
 
 -- Returns the parts of a path such as actors.name, in order: its steps, and last its column, which has only `name`.
 -- A step is [FIELD=]TABLE, and then perhaps (outward) or [inward] to choose its link. A polymorphic link is
--- COLUMN:TYPE_COLUMN=TYPE, where the type * means any. An invalid path has no rows.
+-- COLUMN:TYPE_COLUMN=TYPE, where the type * means any. The column * has no name. An invalid path has no rows.
 create or replace function rowbell.join_path(path text)
 returns table (field text, name text, outward text, inward text, type_column text, type text, is_column boolean)
 language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
@@ -12,13 +12,13 @@ declare
   link constant text := format('%1$s(?::%1$s=(?:%1$s|(\*)))?', word);
   step constant text := format('(?:%1$s=)?%1$s(?:\(%2$s\)|\[%2$s\])?', word, link);
 begin
-  if path !~ format('^(?:%s\.){1,5}%s$', step, word) then
+  if path !~ format('^(?:%s\.){1,5}(?:%s|\*)$', step, word) then
     return;
   end if;
   return query
   select coalesce(u.words[1], u.words[2]), u.words[2], u.words[3], u.words[7], coalesce(u.words[4], u.words[8]),
          coalesce(u.words[5], u.words[6], u.words[9], u.words[10]), m.i = count(*) over ()
-    from regexp_matches(path, step, 'g') with ordinality as m (words, i)
+    from regexp_matches(path, step || '|\*$', 'g') with ordinality as m (words, i)
    cross join lateral (
      select array(select case when starts_with(w, '"') then replace(substr(w, 2, length(w) - 2), '""', '"') else w end
                     from unnest(m.words) as w) as words) as u

@@ -60,6 +60,8 @@ declare
 begin
   return rowbell.object_problem(coalesce(
     rowbell.documents_denied(role, root, rowbell.object_settings_now(declared)),
+    (select min(rowbell.table_denied(role, rowbell.published_named(t), null))
+       from unnest(rowbell.whole_tables(declared.settings)) as t),
     rowbell.compute_denied(role, jsonb_path_query_array(declared.settings, '$.computed.members.tables[*]')),
     rowbell.table_denied(role, root, array(select rowbell.included_column(root, c)::text
                                              from unnest(rowbell.object_captured_columns(declared, root)) as c))));
@@ -75,10 +77,15 @@ create or replace function rowbell.object_problem(message text) returns text
 language sql immutable
 return replace(replace(message, ', who owns the subscription,', ''), 'the subscription', 'the type');
 
--- Returns the fault if a type that may leave by webhook has a private source, or else NULL.
+-- Returns the fault if a type that may leave by webhook has a private source or whole rows, or else NULL.
 create or replace function rowbell.object_privacy_fault(declared rowbell.object_types) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
+  if rowbell.has_whole_rows(declared.settings)
+     and (select t.webhook from rowbell.event_types t where t.id = declared.type_id) then
+    return 'it may leave by webhook, but only a private type can follow whole rows: '
+           'declare the type without webhook, or name the columns in place of *';
+  end if;
   return (select format('it may leave by webhook, but table %s is private: declare the type without webhook, or %s',
                         p.name, rowbell.table_option_advice(rowbell.published_named(p.name), 'webhook: true',
                                                             '--webhook'))

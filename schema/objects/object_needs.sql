@@ -47,7 +47,7 @@ begin
          select unnest(k.columns) from jsonb_array_elements(declared.settings #> '{computed,members}') as member
           cross join rowbell.compute_columns(member) k where k.relation = publication.relation)) as c
        where n.name = publication.name and not declared.settings -> 'children' @> to_jsonb(n.id)
-         and c is distinct from publication.scope;
+         and c is distinct from publication.scope and n.name <> all (rowbell.whole_tables(declared.settings));
     return;
   elsif rowbell.join_root(declared.settings) = publication.name then
     return query

@@ -80,7 +80,8 @@ declare
   stays    constant boolean :=
     copy.object is not null and present.object is not null and copy.scope is not distinct from present.scope;
   cause    constant text := case when copy.shape <> rowbell.track_shape(plan) then rowbell.track_cause(root, copy) end;
-  former   constant record := rowbell.track_compare(plan, copy, case when stays then present.object end, cause);
+  former   record := rowbell.track_compare(plan, copy, case when stays then present.object end, cause);
+  in_rows  constant boolean := stays and rowbell.track_rows_differ(plan, copy, present.digest, cause);
   judged   rowbell.object_change;
   side     rowbell.object_change := rowbell.object_change_of(null, root.last_seq, root.key, 'delete', copy.scope);
   sides    rowbell.object_change[] := '{}'::rowbell.object_change[];
@@ -91,6 +92,7 @@ begin
   if stays then
     present.op := 'update';
     present.old := former.object;
+    former.changed := coalesce(former.changed, case when in_rows then '{}'::text[] end);
     sides := case when former.changed is null then sides else array[present] end;
   else
     present.op := 'create';
@@ -123,7 +125,7 @@ begin
       case side.op when 'create' then plan.sources else former.sources end));
   end loop;
   foreach side in array sides loop
-    if (plan.declared).settings ? 'scope_node'
+    if (plan.declared).settings ? 'scope_node' or in_rows and (plan.declared).settings @? '$.joined[1 to last].whole'
        or side.op = 'update' and not (plan.declared).settings -> 'fields' ?& former.changed then
       perform rowbell.object_stream(plan.declared, side, is_noted => false);
     end if;

@@ -100,6 +100,11 @@ begin
     union all
     select coalesce(case when (r.source).key = '{}' or (r.source).capture <> 'rows'
                          then rowbell.object_table_fault(r.source, '{}') end,
+                    case when (r.source).watch is not null
+                              and (r.source).name = any (rowbell.whole_tables(declared.settings))
+                         then format('the type follows whole rows of table %s, which watches only some columns: %s',
+                                     (r.source).name,
+                                     rowbell.table_option_advice(r.source, 'watch: null', '--unset watch')) end,
                     rowbell.track_watch_fault(r.source, r.columns))
       from rowbell.track_reads(declared.settings, root) r
     union all

@@ -16,7 +16,7 @@ begin
          -- A row with another key or scope is a delete and a create.
          where array_position(rowbell.columns_to_read(r.source, (r.source).key || (r.source).scope), c) is null))
         as g (names)
-     where array_position(names, null) is null);
+     where array_position(names, null) is null and (r.source).name <> all (rowbell.whole_tables(settings)));
 end $$;
 
 -- True if the captured values of an update prove that none of these has changed.

@@ -60,12 +60,26 @@ begin
   return (select s from rowbell.tracked_shapes s where s.subscription_id = tracker and s.shape = number limit 1);
 end $$;
 
--- Returns the members that a plan still has, but no longer reads or spells as a former outline did.
+-- Returns the members that a plan still has, but no longer reads or spells as a former outline did. Its whole rows
+-- count as the member *, which is redefined by each change of the rows that are read.
 create or replace function rowbell.track_redefined(plan rowbell.object_plan, former jsonb) returns text[]
 language sql immutable
 return array(select distinct l.value ->> 0 from jsonb_each(former -> 'leaves') l
               where l.value ->> 0 = any ((plan).members)
-                and (plan).outline -> 'leaves' -> l.key is distinct from l.value);
+                and (plan).outline -> 'leaves' -> l.key is distinct from l.value
+             union all
+             select '*'
+              where rowbell.has_whole_rows(((plan).declared).settings) and former -> 'rows' <> (plan).outline -> 'rows');
+
+-- True if the whole rows of a root differ from those of its copy. `cause` is as in track_compare.
+create or replace function rowbell.track_rows_differ(
+  plan rowbell.object_plan, copy rowbell.tracked_copies, digest bytea, cause text)
+returns boolean
+language sql stable
+return case when digest is null or digest = (copy).digest then false
+            when (copy).shape = rowbell.track_shape(plan) or cause is not null then true
+            else '*' <> all (rowbell.track_redefined(
+                   plan, (rowbell.track_shape_stored((copy).subscription_id, (copy).shape)).outline)) end;
 
 -- Returns the tables of a former shape that these members of a copy were read from. Its sources have the root's
 -- columns, then each node of its joins (documents/join_read.sql), and then the tables of its expressions.

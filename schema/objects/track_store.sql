@@ -94,7 +94,8 @@ begin
       present.problem := null;   -- a key of the former columns can be no key of these
     end if;
     present.object := rowbell.object_zoned(plan.declared, present.object);
-    if (copy.object, copy.scope) is not distinct from (present.object, present.scope) then
+    present.digest := sha256(uuid_send(state.digest_key) || present.digest);   -- or its values could be guessed
+    if (copy.object, copy.scope, copy.digest) is not distinct from (present.object, present.scope, present.digest) then
       continue when present.problem is null and copy.failed_seq is null and coalesce(copy.shape, today) = today;
     elsif rowbell.scope_tenant(coalesce(present.scope, copy.scope)) = any (state.moved_tenants)
           and root.first_seq = state.walk_seq and (copy.object is null or present.object is null) then
@@ -112,12 +113,12 @@ begin
     elsif present.object is null then
       delete from rowbell.tracked_copies c where c.subscription_id = tracker and c.key = root.key;
     else
-      insert into rowbell.tracked_copies (subscription_id, key, scope, shape, object, event_seq)
-        values (tracker, root.key, present.scope, today, present.object,
+      insert into rowbell.tracked_copies (subscription_id, key, scope, shape, object, digest, event_seq)
+        values (tracker, root.key, present.scope, today, present.object, present.digest,
                 coalesce((events[cardinality(events)]).seq, copy.event_seq))
         on conflict (subscription_id, key) do update
           set scope = excluded.scope, shape = excluded.shape, object = excluded.object, failed_seq = null,
-              event_seq = excluded.event_seq;
+              digest = excluded.digest, event_seq = excluded.event_seq;
     end if;
     if copy.failed_seq is not null then
       delete from rowbell.jobs_waiting w where w.subscription_id = tracker and w.event_seq = copy.failed_seq;
