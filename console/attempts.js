@@ -26,7 +26,7 @@ export const attemptsWithResponses = (rows, columns) => [
   [...new Set(rows.map((row) => row.hidden))].map((reason) => reason && small(`Not shown: ${reason}`)),
 ];
 
-export const hasBody = (job) => ["webhook", "broker", "worker"].includes(job.kind);
+export const hasBody = (job) => ["webhook", "broker", "worker", "pull"].includes(job.kind);
 export const readBody = async (read, seq, job) =>
   hasBody(job) && { subscription: job.subscription, ...await read("job show", [job.subscription, seq], { body: true }) };
 export const bodySection = (shown) => shown && section(`Body for ${shown.subscription}`, div("body",

@@ -20,6 +20,7 @@ const kinds = new Map([
   ["broker", { repairs: true, replays: true }],
   ["sse", { repairs: false, replays: false }],
   ["worker", { repairs: true, replays: true }],
+  ["pull", { repairs: true, replays: true }],
 ]);
 // end
 

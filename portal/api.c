@@ -8,6 +8,9 @@
 // looked up together, by one statement at a time. Made-up tokens thus occupy one connection at most, and a new link
 // waits for two such statements at most. No limit depends on the client's address, which a proxy may hide.
 //
+// A poll of a pull endpoint that finds no event is parked, and joins its queue again when there may be one. A poll over
+// the rate is parked too, and not refused: a client that keeps up then gets more events in each answer.
+//
 // A refusal is held for a moment. A client that repeats at once would otherwise take all of the loop's time.
 #include "portal/api.h"
 #include "common/base/clock.h"
@@ -19,14 +22,18 @@
 #include "portal/input.h"
 #include "portal/metrics.h"
 #include "portal/sql.h"
+#include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 enum {
     TOKENS_MOST = 65536,
-    QUEUE_MOST = 32,                            // requests of one customer
+    QUEUE_MOST = 32,                            // requests of one customer, and also its parked polls
     UNIDENTIFIED_MOST = PORTAL_CONNECTIONS / 2, // requests in a lookup, or waiting for one
     HELD_MOST = PORTAL_CONNECTIONS / 4,         // further refusals are sent at once
     HOLD_MS = 250,
+    PACE_MS = 50,
+    PACE_MOST_MS = 1000,
     FAILURE_LOG_MS = 1000,
 };
 
@@ -37,20 +44,26 @@ struct api_request {
     const char *token; // view
     uint64_t arrived_ns;
     struct input input;
-    struct customer *customer; // referenced while the request is in its queue
+    struct customer *customer; // referenced while the request is in its queue, or parked
     struct pool_call call;
     int refusal; // the status, while the request is held
+    bool is_poll;
+    unsigned empty_answers; // of the database to this poll
+    uint64_t mark;          // see job_watch_mark
+    uint64_t ends_ms;       // of its wait; 0 before the first answer
     struct api_request *prev, *next;
 };
 
 struct api {
     uv_loop_t *loop;
     struct pool *pool;
+    struct job_watch *watch;
     struct customers customers;
     struct api_request *before_lookup, *in_lookup;
     struct pool_call lookup;
     struct buffer lookup_tokens;
-    size_t open_count, unidentified_count, held_count;
+    size_t open_count, unidentified_count, held_count, parked_count, parked_most;
+    bool is_stopping;
     uint64_t next_failure_log_ms;
 };
 
@@ -68,6 +81,9 @@ static struct reply request_end(struct api_request *request, int status) {
 }
 
 static void request_fail(struct api_request *request, int status, const char *detail) {
+    if (status == 401 && request->is_poll) {
+        detail = "Send the present key of the pull endpoint in the header Authorization: Bearer KEY.";
+    }
     struct reply reply = request_end(request, status);
     reply_problem(&reply, status, detail);
 }
@@ -114,6 +130,59 @@ static void request_refuse(struct api_request *request, int status, const char *
     uv_timer_start(timer, on_hold_over, HOLD_MS, 0);
 }
 
+// ---- polls that wait ----
+
+static void queue_join(struct api_request *request, struct customer *customer);
+
+// The margin saves a last query for a timer that is a little early.
+static bool poll_is_over(const struct api_request *request) {
+    return request->ends_ms > 0 && (clock_ms() + PACE_MS >= request->ends_ms || request->api->is_stopping);
+}
+
+static void on_parked_over(void *arg) {
+    struct api_request *request = arg;
+    struct api *api = request->api;
+    struct customer *customer = request->customer;
+    customer->parked_count--;
+    metric_set(METRIC_PORTAL_PARKED, NULL, NULL, (double)--api->parked_count);
+    // Events that are leased to a client that has gone would reach its successor only when the lease ends.
+    if (poll_is_over(request) || http_exchange_is_abandoned(request->reply.exchange)) {
+        struct reply reply = request_end(request, 200);
+        reply_json(&reply, 200, "{\"data\":[]}");
+    } else {
+        queue_join(request, customer);
+    }
+    customers_unref(&api->customers, customer);
+}
+
+static void poll_park(struct api_request *request, struct customer *customer, struct poll_wait wait) {
+    struct api *api = request->api;
+    if (customer->parked_count == QUEUE_MOST) {
+        request_refuse(request, 429, "queue");
+    } else if (api->parked_count == api->parked_most) {
+        request_refuse(request, 503, "busy");
+    } else {
+        request->customer = customers_ref(customer);
+        customer->parked_count++;
+        metric_set(METRIC_PORTAL_PARKED, NULL, NULL, (double)++api->parked_count);
+        wait.on_end = on_parked_over;
+        wait.arg = request;
+        job_watch_wait(api->watch, &wait);
+    }
+}
+
+// Any login can send hints, so each one that was in vain delays the next.
+static struct poll_wait wait_for_job(struct api_request *request, int endpoint_id, int retry_after_s) {
+    uint64_t now_ms = clock_ms(), pace_ms = (uint64_t)request->empty_answers++ * PACE_MS;
+    return (struct poll_wait){
+        .endpoint_id = endpoint_id,
+        .mark = request->mark,
+        .soonest_ms = request->call.asked_ms + MIN(pace_ms, PACE_MOST_MS),
+        .latest_ms =
+            retry_after_s > 0 ? MIN(request->ends_ms, now_ms + 1000 * (uint64_t)retry_after_s) : request->ends_ms,
+    };
+}
+
 // ---- a customer's queue ----
 
 static void queue_leave(struct api_request *request) {
@@ -127,11 +196,26 @@ static void queue_leave(struct api_request *request) {
 }
 
 static void on_answer(void *arg, const struct db_reply *answer, const struct error *error) {
-    enum { STATUS, BODY, RETRY_AFTER, REASON };
+    enum { STATUS, BODY, RETRY_AFTER, REASON, WAIT_SECONDS, AWAITED };
     struct api_request *request = arg;
     const char *operation = request->route->operation;
+    if (request->ends_ms == 0) {
+        metric_observe(METRIC_PORTAL_SECONDS, operation, (double)(clock_ns() - request->arrived_ns) / 1e9);
+    }
+    if (!error && db_text(answer->results[0], 0, WAIT_SECONDS)) {
+        const PGresult *empty = answer->results[0];
+        request->ends_ms = request->arrived_ns / 1000000 + 1000 * (uint64_t)db_int(empty, 0, WAIT_SECONDS);
+        if (!poll_is_over(request)) {
+            struct customer *customer = customers_ref(request->customer);
+            struct customers *customers = &request->api->customers;
+            queue_leave(request);
+            poll_park(request, customer,
+                      wait_for_job(request, db_int(empty, 0, AWAITED), db_int(empty, 0, RETRY_AFTER)));
+            customers_unref(customers, customer);
+            return;
+        }
+    }
     queue_leave(request);
-    metric_observe(METRIC_PORTAL_SECONDS, operation, (double)(clock_ns() - request->arrived_ns) / 1e9);
     if (error) {
         request_fail_in_database(request, error);
         return;
@@ -161,10 +245,16 @@ static void queue_join(struct api_request *request, struct customer *customer) {
         return;
     }
     if (!customers_admit(&request->api->customers, customer, clock_ns())) {
-        request_refuse(request, 429, "rate");
+        uint64_t due_ms = clock_ms() + PACE_MS;
+        if (request->is_poll) {
+            poll_park(request, customer, (struct poll_wait){.soonest_ms = due_ms, .latest_ms = due_ms});
+        } else {
+            request_refuse(request, 429, "rate");
+        }
         return;
     }
-    if (!input_read(input, request->route, request->reply.path, request->reply.request, &error)) {
+    if (!request->call.statement &&
+        !input_read(input, request->route, request->reply.path, request->reply.request, &error)) {
         request_fail(request, 400, error.text);
         return;
     }
@@ -174,9 +264,11 @@ static void queue_join(struct api_request *request, struct customer *customer) {
         .values = {request->token, request->route->operation, input->parameters.bytes, input->body,
                    input->idempotency_key},
         .asked_ms = clock_ms(),
+        .is_poll = request->is_poll,
         .done = on_answer,
         .arg = request,
     };
+    request->mark = request->is_poll ? job_watch_mark(request->api->watch) : 0;
     request->customer = customers_ref(customer);
     DL_APPEND(customer->queue, request);
     if (++customer->queue_length == 1) {
@@ -237,6 +329,7 @@ void api_handle(struct api *api, const struct route *route, const struct reply *
     struct api_request *request = memory_alloc(sizeof *request);
     *request =
         (struct api_request){.api = api, .route = route, .reply = *reply, .token = token, .arrived_ns = clock_ns()};
+    request->is_poll = strcmp(route->operation, "receive") == 0;
     metric_set(METRIC_PORTAL_OPEN, NULL, NULL, (double)++api->open_count);
     if (!http_request_header(reply->request, "authorization")) {
         request_fail(request, 401, "Send the token of your link in the header Authorization: Bearer TOKEN.");
@@ -253,10 +346,17 @@ void api_handle(struct api *api, const struct route *route, const struct reply *
     }
 }
 
-struct api *api_new(uv_loop_t *loop, struct pool *pool, long customer_rate) {
+struct api *api_new(uv_loop_t *loop, struct pool *pool, struct job_watch *watch, long customer_rate) {
     struct api *api = memory_alloc(sizeof *api);
     *api = (struct api){.loop = loop, .pool = pool, .customers = {.most_tokens = TOKENS_MOST, .rate = customer_rate}};
+    api->watch = watch;
+    api->parked_most = portal_requests_most() / 2;
     return api;
+}
+
+void api_stop(struct api *api) {
+    api->is_stopping = true;
+    job_watch_ring_all(api->watch);
 }
 
 void api_free(struct api *api) {

@@ -9,8 +9,8 @@
 #include <uthash.h>
 
 struct customer {
-    struct api_request *queue; // belongs to api.c, like the next member
-    size_t queue_length;
+    struct api_request *queue; // belongs to api.c, like the next two members
+    size_t queue_length, parked_count;
     char *key;
     size_t references;      // remembered tokens, and callers of customers_ref
     uint64_t paid_until_ns; // when the admitted requests would have ended, had they come at exactly the rate

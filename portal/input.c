@@ -7,17 +7,17 @@
 enum { TOKEN_DIGITS = 64 };
 
 const char *input_token(const struct http_request *request) {
-    static const char scheme[] = "Bearer ", prefix[] = "rbp_";
+    static const char scheme[] = "Bearer ", of_link[] = "rbp_", of_key[] = "rbk_";
     const char *token = http_request_header(request, "authorization");
     if (!token || strncasecmp(token, scheme, strlen(scheme)) != 0) {
         return NULL;
     }
     token += strlen(scheme);
     token += strspn(token, " ");
-    if (strncmp(token, prefix, strlen(prefix)) != 0) {
+    if (strncmp(token, of_link, strlen(of_link)) != 0 && strncmp(token, of_key, strlen(of_key)) != 0) {
         return NULL;
     }
-    const char *digits = token + strlen(prefix);
+    const char *digits = token + strlen(of_link);
     return strspn(digits, "0123456789abcdef") == TOKEN_DIGITS && digits[TOKEN_DIGITS] == '\0' ? token : NULL;
 }
 

@@ -12,6 +12,7 @@ struct portal {
     struct portal_config config;
     struct site site;
     struct pool *pool;
+    struct job_watch *watch;
     struct http_server *server; // NULL with --check
     bool started;
 };
@@ -46,7 +47,9 @@ static void on_pool_fatal(void *arg, const struct error *error) {
 }
 
 static void on_drained(void *arg) {
-    pool_close(arg);
+    struct portal *portal = arg;
+    pool_close(portal->pool);
+    job_watch_close(portal->watch);
 }
 
 // The server closes when it has answered every request that it took.
@@ -55,7 +58,8 @@ static void on_stop(void *arg) {
     if (portal->config.common.check && !portal->started && portal->process.exit_status == 0) {
         portal->process.exit_status = 1; // a signal interrupted the check
     }
-    http_server_close(portal->server, on_drained, portal->pool);
+    api_stop(portal->site.api);
+    http_server_close(portal->server, on_drained, portal);
 }
 
 static void warn_of_sealing_key(void) {
@@ -90,7 +94,8 @@ static bool start(struct portal *portal, struct error *ret_error) {
         }
     }
     portal->pool = pool_new(loop, config, (struct pool_listener){portal, on_pool_change, on_pool_fatal});
-    portal->site.api = api_new(loop, portal->pool, config->customer_rate);
+    portal->watch = job_watch_new(loop, config);
+    portal->site.api = api_new(loop, portal->pool, portal->watch, config->customer_rate);
     portal->process.on_stop = on_stop;
     portal->process.stop_arg = portal;
     return true;

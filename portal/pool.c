@@ -20,8 +20,9 @@ struct slot {
 struct pool {
     const struct portal_config *config;
     struct pool_listener listener;
-    uv_idle_t soon; // starts waiting calls
-    struct pool_call *waiting;
+    uv_idle_t soon;               // starts waiting calls
+    struct pool_call *waiting[2]; // by is_poll
+    bool is_turn_of_polls;
     bool was_usable;
     size_t usable_count, slot_count;
     struct slot slots[];
@@ -69,14 +70,16 @@ static void on_soon(uv_idle_t *soon) {
     static const struct error late = {.code = ERROR_TIMEOUT, .text = "the request waited too long for its turn"};
     struct pool *pool = soon->data;
     uv_idle_stop(soon);
-    while (pool->waiting) {
-        struct pool_call *call = pool->waiting;
+    while (pool->waiting[false] || pool->waiting[true]) {
+        bool line = pool->waiting[pool->is_turn_of_polls] ? pool->is_turn_of_polls : !pool->is_turn_of_polls;
+        struct pool_call *call = pool->waiting[line];
         struct slot *slot = idle_slot(pool);
         if (!slot && pool->usable_count > 0) {
             grow(pool);
             return;
         }
-        DL_DELETE(pool->waiting, call);
+        DL_DELETE(pool->waiting[line], call);
+        pool->is_turn_of_polls = !line;
         if (!slot) {
             call->done(call->arg, NULL, &down);
         } else if (clock_ms() > call->asked_ms + WAIT_MOST_MS) {
@@ -90,7 +93,7 @@ static void on_soon(uv_idle_t *soon) {
 }
 
 void pool_run(struct pool *pool, struct pool_call *call) {
-    DL_APPEND(pool->waiting, call);
+    DL_APPEND(pool->waiting[call->is_poll], call);
     uv_idle_start(&pool->soon, on_soon);
 }
 

@@ -1,4 +1,5 @@
 // pool: a few database connections. Each runs one call at a time, and waiting calls start in the order of arrival.
+// Polls wait in a line of their own, and the two lines take turns. So polls that wake together delay no page.
 // The first connection is always open. Each further one opens when a call has to wait, and closes after an idle minute.
 //
 // After each connect, a connection is used only once its login has passed sql/login_check.sql.
@@ -11,6 +12,7 @@ struct pool_call {
     int value_count;
     const char *values[5]; // borrowed until done is called
     uint64_t asked_ms;     // since when the client waits; after some seconds, the call fails instead of starting
+    bool is_poll;
     db_done *done;
     void *arg;
     struct pool_call *prev, *next;

@@ -14,6 +14,7 @@ const struct route routes[] = {
     {"rotate_secret", "POST", "/api/v1/endpoints/{endpoint}/secret"},
     {"send_test", "POST", "/api/v1/endpoints/{endpoint}/test"},
     {"replay", "POST", "/api/v1/endpoints/{endpoint}/replay"},
+    {"receive", "POST", "/api/v1/endpoints/{endpoint}/receive"},
     {"get_history", "GET", "/api/v1/endpoints/{endpoint}/history"},
     {"list_attempts", "GET", "/api/v1/endpoints/{endpoint}/attempts"},
     {"get_attempt", "GET", "/api/v1/endpoints/{endpoint}/attempts/{attempt}"},

@@ -12,6 +12,7 @@ import { Fleet } from '../../tests/system/reconcile/fleet.mjs';
 import { freePort } from '../../tests/support/port.mjs';
 import { percentile, printRatio, printTable } from '../report/table.mjs';
 import { positive } from './installation.mjs';
+import { measureEvents } from './portal_events.mjs';
 
 /** @typedef {{name: string, url: string, events: number, tokens: string[]}} Portal */
 
@@ -78,17 +79,22 @@ async function load(database, events) {
     }));
 }
 
+/** Starts the portal of a database, and returns the URL of its API. @type {(name: string, ...flags: string[]) => Promise<string>} */
+async function serve(name, ...flags) {
+    const listen = `127.0.0.1:${await freePort()}`;
+    const login = Object.assign(new URL(`${BENCH_POSTGRES}/${name}`), { username: 'portal', password: 'bench' });
+    fleet.start(name, `${BENCH_BINARIES}/portal/rowbell-portal`, ['--listen', listen, '--database-url', login.href, ...flags]);
+    await fleet.ready(name);
+    return `http://${listen}/api/v1`;
+}
+
 /** @type {(name: string, size: number) => Promise<Portal>} */
 async function startPortal(name, size) {
     const events = Math.floor(size / ENDPOINTS), began = now();
     await psql('postgres', `create database ${name} template bench`);
     await load(name, events);
     console.error(`loaded ${size} attempts in ${Math.round(now() - began) / 1000} s`);
-    const listen = `127.0.0.1:${await freePort()}`;
-    const login = Object.assign(new URL(`${BENCH_POSTGRES}/${name}`), { username: 'portal', password: 'bench' });
-    fleet.start(name, `${BENCH_BINARIES}/portal/rowbell-portal`, ['--listen', listen, '--database-url', login.href]);
-    await fleet.ready(name);
-    return { name, url: `http://${listen}/api/v1`, events, tokens: await makeTokens(name, 'i', CUSTOMERS) };
+    return { name, url: await serve(name), events, tokens: await makeTokens(name, 'i', CUSTOMERS) };
 }
 
 /**
@@ -145,8 +151,6 @@ for (let round = 0; round < rounds; round++) {
         each.flooded += answers;
     }
 }
-await fleet.stop();
-assert.deepEqual(fleet.problems, []);
 
 printTable(cases.map(({ name, latencies, flooded }) => ({
     [`a page of ${PAGE} attempts`]: name,
@@ -159,3 +163,13 @@ const [tenth, calm, flood, madeUp] = cases.map(({ latencies }) => percentile(lat
 printRatio('portal_page_tenfold', calm / tenth);
 printRatio('portal_flood_p99', flood / calm);
 printRatio('portal_made_up_p99', madeUp / calm);
+
+await measureEvents(async (name) => {
+    await psql('postgres', `create database ${name} template bench`);
+    return [`${BENCH_POSTGRES}/${name}`, () => {
+        fleet.start(`${name}-relay`, `${BENCH_BINARIES}/relay/rowbell-relay`, ['--database-url', `${BENCH_POSTGRES}/${name}`]);
+        return serve(name, '--customer-rate', '0');
+    }];
+});
+await fleet.stop();
+assert.deepEqual(fleet.problems, []);

@@ -7,7 +7,7 @@ select s.name as subscription, count(*) as undelivered,
                 'not tried: the receiver asked for a pause, or another dispatcher runs') as error
   from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
   left join rowbell.subscription_state h on h.subscription_id = s.id
- where s.kind <> 'worker'
+ where s.kind not in ('worker', 'pull')
    and (j.state in ('ready', 'running') and s.state = 'active' or j.state <> 'cancelled' and j.last_class is not null)
  group by s.name
 union all

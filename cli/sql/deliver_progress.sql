@@ -14,7 +14,7 @@ select clock_timestamp(),
           where a.started_at >= @round::timestamptz and s.kind = 'index' and (s.ordered or s.settings ? 'join')
             and s.id not in (select t.subscription_id from rowbell.trackers t where t.problem is not null)),
        (select count(*) from rowbell.attempts a join rowbell.subscriptions s on s.id = a.subscription_id
-         where a.started_at >= @start::timestamptz and a.class = 'delivered' and s.kind <> 'worker'
+         where a.started_at >= @start::timestamptz and a.class = 'delivered' and s.kind not in ('worker', 'pull')
            and s.id not in (select t.subscription_id from rowbell.trackers t)),
        (select ceil(1000 * extract(epoch from max(greatest(now(), j.run_at, resting.due_at)) - now()))
           from rowbell.trackers t join rowbell.subscriptions s on s.id = t.subscription_id and s.state = 'active'

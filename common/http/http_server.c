@@ -437,6 +437,14 @@ void http_exchange_respond(struct http_exchange *exchange, int status, const cha
     connection_respond(exchange->connection, status, content_type, extra_headers, body, body_length);
 }
 
+bool http_exchange_is_abandoned(const struct http_exchange *exchange) {
+    uv_os_fd_t fd = -1;
+    char byte;
+    uv_fileno((const uv_handle_t *)exchange->connection->tcp, &fd);
+    ssize_t count = recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
+    return count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR);
+}
+
 const char *http_exchange_peer(const struct http_exchange *exchange) {
     struct http_connection *connection = exchange->connection;
     const union peer_address *address = &connection->address;

@@ -43,6 +43,8 @@ void http_server_close(struct http_server *server, void (*on_closed)(void *arg),
 void http_exchange_respond(struct http_exchange *exchange, int status, const char *content_type,
                            const char *extra_headers, const char *body, size_t body_length);
 const char *http_exchange_peer(const struct http_exchange *exchange); // "127.0.0.1", view
+// True if the client has closed its side, so that a request which waits can be given up. It still needs its answer.
+bool http_exchange_is_abandoned(const struct http_exchange *exchange);
 // Takes the connection over: the server forgets it (it no longer counts), frees the parser, and hands over the libuv
 // stream (owned: heap, close with uv_close and free in its callback) with reading stopped. stream->data is the
 // caller's. The exchange is gone afterwards; the request is valid until the handler returns. Bytes sent after the

@@ -1,6 +1,7 @@
 #include "common/http/portal_http.h"
 #include "common/http/http_server.h"
 #include <string.h>
+#include <sys/resource.h>
 
 _Static_assert(HTTP_BODY_MAX_BYTES == 64 * 1024, "the answer 413 and openapi.json state this limit");
 
@@ -31,4 +32,10 @@ void portal_problem_append(struct buffer *json, int status, const char *detail) 
                   http_status_reason(status), status, problem->code);
     buffer_json_string(json, sentence, strlen(sentence));
     buffer_text(json, ",\"field\":null}");
+}
+
+size_t portal_requests_most(void) {
+    struct rlimit limit = {.rlim_cur = 1024};
+    getrlimit(RLIMIT_NOFILE, &limit);
+    return limit.rlim_cur / 4 < PORTAL_CONNECTIONS ? limit.rlim_cur / 4 : PORTAL_CONNECTIONS;
 }

@@ -8,10 +8,10 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 
 enum {
     DEADLINE_MS = 45000, // above the portal's own deadlines, for a token's lookup and the request together
+    CHECK_MS = 500,
     ANSWER_MOST_BYTES = 64 << 20,
     FAILURE_LOG_MS = 10000,
 };
@@ -28,7 +28,8 @@ struct forward {
     struct portal_route *route;
     struct http_exchange *exchange; // NULL once it is answered
     uv_tcp_t tcp;
-    uv_timer_t deadline;
+    uv_timer_t check;
+    uint64_t deadline_ms;
     uv_connect_t connect;
     uv_write_t write;
     struct buffer request;
@@ -84,14 +85,16 @@ static void finish(struct forward *forward, const char *failure) {
     }
     forward->exchange = NULL;
     forward->route->open--;
-    if (failure) {
+    if (failure && http_exchange_is_abandoned(exchange)) {
+        respond_problem(exchange, 503);
+    } else if (failure) {
         respond_unavailable(forward->route, exchange, failure);
     } else {
         respond_answer(forward, exchange);
     }
     struct closing *closing = closing_begin(forward_free, forward, NULL, NULL);
     closing_handle(closing, &forward->tcp);
-    closing_handle(closing, &forward->deadline);
+    closing_handle(closing, &forward->check);
     closing_done(closing);
 }
 
@@ -128,8 +131,12 @@ static void on_connect(uv_connect_t *connect, int error) {
     }
 }
 
-static void on_deadline(uv_timer_t *timer) {
-    finish(timer->data, "no answer in time");
+// The portal must learn that the client of a waiting poll has gone, or it would lease events to it.
+static void on_check(uv_timer_t *timer) {
+    struct forward *forward = timer->data;
+    if (clock_ms() >= forward->deadline_ms || http_exchange_is_abandoned(forward->exchange)) {
+        finish(forward, "no answer in time");
+    }
 }
 
 // HEAD becomes GET, so that the answer has the length of its body. The server then leaves the body out.
@@ -164,9 +171,10 @@ void portal_route_forward(const struct route_request *request) {
     request_write(request->auth.http, &forward->request);
     http_answer_start(&forward->answer, ANSWER_MOST_BYTES);
     uv_tcp_init(route->loop, &forward->tcp);
-    uv_timer_init(route->loop, &forward->deadline);
-    forward->tcp.data = forward->deadline.data = forward->connect.data = forward;
-    uv_timer_start(&forward->deadline, on_deadline, DEADLINE_MS, 0);
+    uv_timer_init(route->loop, &forward->check);
+    forward->tcp.data = forward->check.data = forward->connect.data = forward;
+    forward->deadline_ms = clock_ms() + DEADLINE_MS;
+    uv_timer_start(&forward->check, on_check, CHECK_MS, CHECK_MS);
     int error = uv_tcp_connect(&forward->connect, &forward->tcp, (struct sockaddr *)&route->address, on_connect);
     if (error) {
         finish(forward, uv_strerror(error));
@@ -192,9 +200,6 @@ struct portal_route *portal_route_new(uv_loop_t *loop, const char *address, stru
     if (uv_ip4_addr(host, port, (struct sockaddr_in *)&route->address) != 0) {
         uv_ip6_addr(host, port, (struct sockaddr_in6 *)&route->address);
     }
-    // A request takes two descriptors, and half of all stay for streams.
-    struct rlimit limit = {.rlim_cur = 1024};
-    getrlimit(RLIMIT_NOFILE, &limit);
-    route->open_most = limit.rlim_cur / 4 < PORTAL_CONNECTIONS ? limit.rlim_cur / 4 : PORTAL_CONNECTIONS;
+    route->open_most = portal_requests_most();
     return route;
 }

@@ -3,7 +3,8 @@ import { Problem, endpointPath, request, withQuery } from "./api.js";
 import { typesMatching } from "./catalog.js";
 import { choiceOf, field, openDialog, select, toast } from "./controls.js";
 import { make, snippet } from "./dom.js";
-import { code, notice, paragraph } from "./parts.js";
+import { code, nameOf, notice, paragraph } from "./parts.js";
+import { showKey } from "./pull.js";
 
 /** @import { Endpoint, EventType, List } from "./types.js" */
 
@@ -16,6 +17,7 @@ function howToCheck({ signature, signature_header }) {
 
 /** @param {?string} secret null if the API repeats an answer that was lost @param {Endpoint} endpoint */
 export function showSecret(secret, endpoint) {
+  if (endpoint.kind === "pull") return showKey(secret);
   openDialog("Your signing secret", secret
     ? [paragraph("Your server uses this secret to check that a request comes from us. ", ...howToCheck(endpoint)),
       snippet(secret), notice("warn", "Copy it now. It is shown only once.")]
@@ -25,18 +27,19 @@ export function showSecret(secret, endpoint) {
 
 /** @param {Endpoint} endpoint */
 export function rotateSecret(endpoint) {
-  const { id, secrets_overlap } = endpoint;
+  const { id, secrets_overlap } = endpoint, isPull = endpoint.kind === "pull";
   /** @param {FormData} values */
   async function action(values) {
     const { secret } = await request("POST", `${endpointPath(id)}/secret`, { grace_seconds: Number(values.get("grace_seconds")) });
     showSecret(secret, endpoint);
   }
-  openDialog("Rotate the signing secret", !secrets_overlap ? [
+  openDialog(isPull ? "Rotate the key" : "Rotate the signing secret", !secrets_overlap ? [
     paragraph("You get a new secret, and the old one ends at once. Your server will refuse requests until it has the new one, ",
       "so pause the endpoint first. Its events wait meanwhile."),
   ] : [
-    paragraph("You get a new secret. Until the old one ends, requests are signed with both, so your server can switch without a gap."),
-    field("The old secret ends", select("grace_seconds",
+    paragraph(isPull ? "You get a new key. Until the old one ends, both work, so your program can switch without a gap."
+      : "You get a new secret. Until the old one ends, requests are signed with both, so your server can switch without a gap."),
+    field(isPull ? "The old key ends" : "The old secret ends", select("grace_seconds",
       [["0", "Now, because it has leaked"], ["3600", "In 1 hour"], ["86400", "In 24 hours"], ["604800", "In 7 days"]], "86400")),
   ], { submit: { label: "Rotate", action } });
 }
@@ -58,7 +61,7 @@ export async function sendExample({ id }) {
   if (types.length === 0) throw new Problem("None of this endpoint's event types has an example. Send a test instead.");
   openDialog("Send an example event", [
     paragraph("Your server gets an event of this type with made-up data. Its body has ",
-      code('"test": true'), ", so that your server can tell it from a real one. It is tried once."),
+      code('"test": true'), ", so that your server can tell it from a real one.", endpoint.kind === "webhook" && " It is tried once."),
     field("Event type", select("type", types.map(choiceOf))),
   ], { submit: { label: "Send", action: (values) => sendTest(endpoint, `${values.get("type")}`) } });
 }
@@ -77,6 +80,6 @@ export function remove({ id, url }) {
     toast("The endpoint was removed.");
   }
   openDialog("Remove this endpoint?",
-    paragraph(code(url), " gets no more events, not even those that are waiting. This cannot be undone."),
+    paragraph(code(nameOf(url, id)), " gets no more events, not even those that are waiting. This cannot be undone."),
     { submit: { label: "Remove", className: "danger", action } });
 }

@@ -29,6 +29,8 @@ const WAITS = {
   pace: "It is part of a slow replay, and is due at ",
   outage: "It waits its turn, because your server has been failing.",
   queue: "It is in the queue.",
+  poll: "It waits for your next poll.",
+  leased: "Your poller has it, and has not acknowledged it yet.",
 };
 
 /** Says what has become of an event that an attempt has not delivered. @param {Attempt["delivery"]} state @param {?Wait} wait */
@@ -57,6 +59,7 @@ export async function openAttempt(path, mayRetry) {
   /** @type {AttemptDetails} */
   const attempt = await request("GET", path);
   const { body, body_note, answer, answer_note } = attempt;
+  const isPull = !attempt.url && (await request("GET", path.replace(/\/attempts\/.*/, ""))).kind === "pull";
   const wasDelivered = attempt.delivery === "delivered";
   const isCut = answer && new Blob([answer]).size > KEPT_BYTES - 4; // it ends before a character that does not fit
   openDialog(attempt.type ?? "Attempt", [
@@ -65,12 +68,13 @@ export async function openAttempt(path, mayRetry) {
       ["Event ID", code(attempt.event_id)],
       ["Subject", attempt.subject],
       ["Sent", time(attempt.started_at)],
+      ["URL", isPull ? null : attempt.url ?? "Not kept. The endpoint's URL may have changed since."],
       ["Attempt", attempt.number],
       ["Duration", attempt.duration_ms !== null && `${Math.round(attempt.duration_ms)} ms`],
     ]),
-    div("field", make("h3", {}, "Your server's answer"), answer && snippet(answer),
+    !isPull && div("field", make("h3", {}, "Your server's answer"), answer && snippet(answer),
       small(answer_note ?? (isCut ? "Only its beginning is kept." : !answer && "No text was recorded."))),
-    div("field", make("h3", {}, "Request body"), body && jsonSnippet(body), body_note && small(body_note)),
+    div("field", make("h3", {}, isPull ? "Body" : "Request body"), body && jsonSnippet(body), body_note && small(body_note)),
   ], { className: "drawer", closeLabel: "Close", submit: mayRetry && attempt.event_id !== null &&
     { label: wasDelivered ? "Send again" : "Retry", className: wasDelivered ? "" : undefined, action: () => sendAgain(path, wasDelivered) } });
 }
@@ -98,10 +102,10 @@ export async function attemptList(session, id, query, mayRetry) {
 }
 
 /** A test that has arrived says nothing about failures since. @param {Endpoint} endpoint @param {string} event */
-export async function testResult({ id, failing_since }, event) {
+export async function testResult({ id, kind, failing_since }, event) {
   /** @type {List<Attempt>} */
   const { data: [attempt] } = await request("GET", withQuery(`${endpointPath(id)}/attempts`, { event, limit: "1" }));
-  if (!attempt) return notice("busy", "The test is on its way…");
+  if (!attempt) return notice("busy", kind === "pull" ? "The test waits until your poller has got and acknowledged it…" : "The test is on its way…");
   const { succeeded, message, duration_ms, started_at } = attempt;
   if (succeeded && failing_since && Date.parse(failing_since) > Date.parse(started_at)) return null;
   return notice(succeeded ? "good" : "bad", succeeded ? "The test arrived. " : "The test failed. ", message,

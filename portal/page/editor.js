@@ -16,6 +16,9 @@ const OAUTH_MEMBERS = ["oauth_token_url", "oauth_client_id", "oauth_scope", "oau
 const group = (legend, hint, ...content) =>
   make("fieldset", { className: "field" }, make("legend", {}, legend), small(hint), content);
 
+/** Fields that a pull endpoint lacks. @param {Content[]} content */
+const ofWebhooks = (...content) => make("fieldset", { className: "stack requests" }, content);
+
 /** @param {string} summary @param {unknown} isInUse @param {Content[]} content */
 const folded = (summary, isInUse, ...content) =>
   make("details", { open: Boolean(isInUse) }, make("summary", {}, summary), div("stack", content));
@@ -48,9 +51,9 @@ const headerFields = (names = []) => [
 const advancedFields = (it, condition) => folded("Advanced",
   it.condition || it.header_names?.length || it.ordered || it.batch_size,
   condition,
-  headerFields(it.header_names),
-  field("Batch size", input("batch_size", it.batch_size, { type: "number", min: 1 }),
-    "The most events in one request, whose body is then a JSON array. If it is empty, each event has its own request."),
+  ofWebhooks(headerFields(it.header_names),
+    field("Batch size", input("batch_size", it.batch_size, { type: "number", min: 1 }),
+      "The most events in one request, whose body is then a JSON array. If it is empty, each event has its own request.")),
   checkbox("Deliver in order", { name: "ordered", checked: it.ordered },
     "An event waits until the earlier events of its subject, such as one record, are delivered."));
 
@@ -86,10 +89,10 @@ function parseHeaders(text) {
  */
 function membersOf(values) {
   /** @param {string} name */
-  const text = (name) => `${values.get(name)}`.trim() || null;
+  const text = (name) => `${values.get(name) ?? ""}`.trim() || null;
   const headers = text("headers");
   return {
-    ...Object.fromEntries(["url", "description", "condition", ...OAUTH_MEMBERS].map((name) => [name, text(name)])),
+    ...Object.fromEntries(["kind", "url", "description", "condition", ...OAUTH_MEMBERS].map((name) => [name, text(name)])),
     types: values.getAll("types"),
     include: values.has("include") ? values.getAll("include") : null,
     add_headers: headers ? parseHeaders(headers) : undefined,
@@ -132,15 +135,25 @@ export async function editorView(session, id) {
   const cancel = link(id ? endpointPath(id) : "/", "Cancel", { className: "button" });
   const condition = conditionFields(endpoint.condition);
   const types = typeChoices(session, catalog.data, endpoint.types);
+  const kind = select("kind", [["webhook", "Webhook: we send requests to your URL"], ["pull", "Pull: your program polls, and needs no public server"]],
+    endpoint.kind);
   const editor = form([
-    field("Endpoint URL", input("url", endpoint.url, { type: "url", required: true, placeholder: "https://example.com/webhooks" }),
-      sendsSecret ? "Requests carry your secret. If you change the host or the port, you get a new secret, and the old one ends at once." : undefined),
+    !id && session.allow_pull && field("Delivery", kind),
+    ofWebhooks(field("Endpoint URL", input("url", endpoint.url, { type: "url", required: true, placeholder: "https://example.com/webhooks" }),
+      sendsSecret ? "Requests carry your secret. If you change the host or the port, you get a new secret, and the old one ends at once." : undefined)),
     field("Description", input("description", endpoint.description, { placeholder: "Optional" })),
     types,
     !(endpoint.has_fixed_body ?? session.has_fixed_body) && columnChoices(session, endpoint.include),
     advancedFields(endpoint, condition.content),
-    oauthFields(endpoint),
+    ofWebhooks(oauthFields(endpoint)),
   ], cancel, id ? { label: "Save", action: save } : { label: "Add endpoint", action: add });
+  function showKind() {
+    for (const fields of editor.querySelectorAll("fieldset")) {
+      fields.hidden = fields.disabled = kind.value === "pull" && fields.classList.contains("requests");
+    }
+  }
+  kind.onchange = showKind;
+  showKind();
   const initial = new FormData(editor);
   const offer = () => condition.offer(typesMatching(catalog.data, new FormData(editor).getAll("types").map(String)));
   types.onchange = offer;

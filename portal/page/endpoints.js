@@ -5,7 +5,8 @@ import { attemptList, testResult } from "./attempts.js";
 import { chart } from "./chart.js";
 import { button } from "./controls.js";
 import { div, make, record, section, small, table } from "./dom.js";
-import { badge, chips, code, count, heading, link, notice, paragraph, time, wrapping } from "./parts.js";
+import { badge, chips, code, count, heading, link, minute, nameOf, notice, paragraph, time, wrapping } from "./parts.js";
+import { firstSteps, showHowToPoll } from "./pull.js";
 import { replay, sendMissing } from "./replay.js";
 
 /** @import { Endpoint, List, View } from "./types.js" */
@@ -22,16 +23,17 @@ const BADGES = {
 const status = ({ health, last_success_at }) => (health === "healthy" && !last_success_at ? badge("plain", "New") : badge(...BADGES[health]));
 
 /** @param {Endpoint} endpoint */
-function advice({ health, failing_since, retry_after }) {
+function advice({ kind, health, failing_since, retry_after }) {
   if (health === "disabled") {
-    return notice("bad", "This endpoint is disabled, so its events wait. Repair your server, test it, then resume it.");
+    return notice("bad", "This endpoint is disabled, so its events wait. ",
+      kind === "pull" ? "Start your poller, then resume it." : "Repair your server, test it, then resume it.");
   }
   if (health === "paused") return notice("warn", "This endpoint is paused. Its events wait until it is resumed.");
   if (retry_after) {
     return notice("warn", "Your server has asked for a pause until ", time(retry_after), ". A test that arrives ends it.");
   }
-  return health === "failing" &&
-    notice("bad", "Deliveries have been failing since ", time(failing_since), ". Open an attempt to see why.");
+  return health === "failing" && notice("bad", "Deliveries have been failing since ", time(failing_since),
+    kind === "pull" ? ". Check that your poller runs, and acknowledges its events." : ". Open an attempt to see why.");
 }
 
 /** A count of undelivered events, which the API stops. @param {number} number */
@@ -50,6 +52,7 @@ const figure = (name, value, note) => div("", make("dt", {}, name), make("dd", {
 /** @param {Endpoint} it */
 const figures = (it) => make("dl", { className: "figures" },
   figure("Status", status(it), it.last_success_at ? ["Last delivery ", time(it.last_success_at)] : "No event yet, apart from tests"),
+  it.kind === "pull" && figure("Last poll", it.last_poll_at ? minute(it.last_poll_at) : "Never", "Updated once a minute"),
   figure("Waiting", backlog(it.waiting), it.waiting > 0 ? "Events still to be sent" : "No event waits"),
   figure("Given up", backlog(it.failed_events), it.failed_events > 0 ? "Send missing tries them again" : "After the last try"),
   (it.expire_after_seconds !== null || it.expired > 0) && figure("Expired", backlog(it.expired_events), [
@@ -68,22 +71,24 @@ const firstTypes = ({ types }) =>
   div("chips", types.slice(0, TYPES_LISTED).map(code), types.length > TYPES_LISTED && small(`+${types.length - TYPES_LISTED}`));
 
 /** @type {View} */
-export async function endpointsView({ rights, limits }) {
+export async function endpointsView({ rights, limits, allow_pull }) {
   /** @type {List<Endpoint>} */
   const { data } = await request("GET", "/endpoints");
   const add = rights === "manage" && (data.length < limits.max_endpoints
     ? link("/new", "Add endpoint", { className: "button primary" })
     : small("You have reached your limit of endpoints."));
-  const top = heading("Endpoints", "We send a request to these URLs when something happens in your account.", data.length > 0 && add);
+  const top = heading("Endpoints", "They get an event when something happens in your account.", data.length > 0 && add);
   if (data.length === 0) {
     return [top, section(null, div("welcome",
       div("sketch", code("event"), make("span"), code("POST https://…")),
       make("h2", {}, "No endpoints yet"),
-      paragraph("An endpoint is a URL on your server. It gets the events that you choose, and we try again if it is down."),
+      paragraph("An endpoint is a URL on your server. It gets the events that you choose, and we try again if it is down.",
+        allow_pull && " If you have no public server, your program can poll for them instead."),
       div("actions", add, link("/types", "Browse event types", { className: "button" }))))];
   }
   return [top, section(null, table("endpoints", data, [
-    ["Endpoint", (it) => [link(endpointPath(it.id), wrapping(it.url), { className: "opener", "aria-label": it.url }), small(it.description)], "name"],
+    ["Endpoint", (it) => [link(endpointPath(it.id), wrapping(nameOf(it.url, it.id)), { className: "opener", "aria-label": it.url }),
+      small(it.description)], "name"],
     ["Status", (it) => [status(it), undelivered(it)], "status"],
     ["Events", firstTypes],
     ["Last delivery", (it) => time(it.last_success_at), "when"],
@@ -107,13 +112,13 @@ export async function endpointView(session, id, query) {
   /** @type {Endpoint} */
   const endpoint = await request("GET", endpointPath(id));
   const mayManage = session.rights === "manage";
-  const isActive = endpoint.state === "active";
+  const isActive = endpoint.state === "active", isPull = endpoint.kind === "pull";
   const test = query.test && await testResult(endpoint, query.test); // first, so that the list has the attempt that it reports
   const [attempts, activity] =
     await Promise.all([attemptList(session, id, query, mayManage && isActive), chart(id, query)]);
   return [
     link("/", "All endpoints", { className: "back" }),
-    heading(wrapping(endpoint.url), endpoint.description, mayManage && [
+    heading(wrapping(nameOf(endpoint.url, id)), endpoint.description, mayManage && [
       link(`${endpointPath(id)}/edit`, "Edit", { className: "button" }),
       // The same buttons in each state, so that none moves under the pointer.
       button(isActive ? "Pause" : "Resume", (event) => event.detail < 2 && setState(endpoint, isActive ? "paused" : "active"),
@@ -125,8 +130,10 @@ export async function endpointView(session, id, query) {
     ]),
     make("div", { role: "status" }, test, advice(endpoint)),
     make("section", { className: "overview" }, figures(endpoint), activity),
-    div("columns", attempts, section(null, div("side", make("h2", {}, "Settings"), settings(endpoint), mayManage && div("actions",
-      button("Rotate secret", () => rotateSecret(endpoint)),
-      button("Remove", () => remove(endpoint), { className: "danger", key: `remove ${endpoint.url}` }))))),
+    isPull && !endpoint.last_success_at && firstSteps(endpoint),
+    div("columns", attempts, section(null, div("side", make("h2", {}, "Settings"), settings(endpoint), div("actions",
+      isPull && endpoint.last_success_at && button("How to poll", () => showHowToPoll(endpoint)),
+      mayManage && button(isPull ? "Rotate key" : "Rotate secret", () => rotateSecret(endpoint)),
+      mayManage && button("Remove", () => remove(endpoint), { className: "danger", key: `remove ${id} ${endpoint.url}` }))))),
   ];
 }

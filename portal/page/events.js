@@ -3,7 +3,7 @@ import { endpointPath, request } from "./api.js";
 import { fate, openAttempt, sendAgain } from "./attempts.js";
 import { button, openDialog } from "./controls.js";
 import { div, make, record, section, small, table } from "./dom.js";
-import { badge, code, heading, jsonSnippet, link, time, wrapping } from "./parts.js";
+import { badge, code, heading, jsonSnippet, link, nameOf, time, wrapping } from "./parts.js";
 import { eventFilterBar, findPage, pager } from "./search.js";
 
 /** @import { Delivery, DeliveryDetails, LoggedEvent, View } from "./types.js" */
@@ -17,14 +17,14 @@ const BADGES = {
 };
 
 /** @param {Delivery} delivery */
-const summary = ({ state, url, wait }) =>
-  div("delivery", badge(...BADGES[state]), div("", wrapping(url), wait && small(fate(state, wait))));
+const summary = ({ endpoint_id, state, url, wait }) =>
+  div("delivery", badge(...BADGES[state]), div("", wrapping(nameOf(url, endpoint_id)), wait && small(fate(state, wait))));
 
 /** @param {DeliveryDetails} delivery @param {boolean} mayManage */
 function details({ endpoint_id, url, state, wait, body, body_note, attempts }, mayManage) {
   const path = endpointPath(endpoint_id), [last] = attempts;
   return div("field delivered",
-    div("delivery", badge(...BADGES[state]), link(path, wrapping(url), { "aria-label": url })),
+    div("delivery", badge(...BADGES[state]), link(path, wrapping(nameOf(url, endpoint_id)), { "aria-label": url })),
     state !== "delivered" && small(fate(state, wait)),
     attempts.map((it) => div("tried", time(it.started_at),
       button(it.message, () => openAttempt(`${path}/attempts/${it.id}`, mayManage), { className: "inline", key: it.id }))),

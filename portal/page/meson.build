@@ -18,6 +18,7 @@ portal_page_files = files(
   'parts.js',
   'portal.css',
   'portal.js',
+  'pull.js',
   'redraw.js',
   'replay.js',
   'search.js',

@@ -34,6 +34,9 @@ export const segments = (name, chosen, choices) => div("segments", choices.map((
 /** @param {number} number */
 export const count = (number) => number.toLocaleString();
 
+/** A pull endpoint has no URL to be known by. @param {?string} url @param {string} id */
+export const nameOf = (url, id) => url ?? `Pull endpoint ${id.slice(0, 9)}`;
+
 /** A URL that wraps after its slashes. @param {string} url */
 export const wrapping = (url) => url.split(/(?<=\w\/)/).map((part) => [part, make("wbr")]);
 
@@ -46,6 +49,9 @@ export const time = (iso) => iso && make("time", { dateTime: iso, title: iso },
   new Date(iso).toLocaleString([], { month: "short", day: "numeric", hour: "numeric", minute: "2-digit", second: "2-digit" }));
 
 const MINUTES = new Intl.DateTimeFormat([], { month: "short", day: "numeric", hour: "numeric", minute: "2-digit" });
+
+/** A time that is not known to the second. @param {string} iso */
+export const minute = (iso) => make("time", { dateTime: iso }, MINUTES.format(Date.parse(iso)));
 
 /** A period in the reader's zone. One of its ends may be open. @param {string} [since] @param {string} [until] */
 export function timeRange(since = "", until = "") {

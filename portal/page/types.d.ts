@@ -9,6 +9,7 @@ export interface Session {
   types: string[];
   columns: string[];
   has_fixed_body: boolean;
+  allow_pull: boolean;
   limits: { max_endpoints: number };
 }
 
@@ -36,7 +37,9 @@ export interface EventType {
 
 export interface Endpoint {
   id: string;
-  url: string;
+  kind: "webhook" | "pull";
+  url: string | null;
+  last_poll_at: string | null;
   description: string | null;
   state: "active" | "paused" | "disabled";
   health: "healthy" | "failing" | "paused" | "disabled";
@@ -82,13 +85,13 @@ export interface Attempt {
 }
 
 export interface Wait {
-  reason: "sending" | "paused" | "disabled" | "order" | "retry_after" | "retry" | "pace" | "outage" | "queue";
+  reason: "sending" | "paused" | "disabled" | "order" | "retry_after" | "retry" | "pace" | "outage" | "queue" | "poll" | "leased";
   until: string | null;
 }
 
 export interface Delivery {
   endpoint_id: string;
-  url: string;
+  url: string | null;
   state: "delivered" | "waiting" | "failed" | "expired" | "cancelled";
   wait: Wait | null;
 }
@@ -103,7 +106,7 @@ export interface LoggedEvent<Its> {
   deliveries: Its[];
 }
 
-export type AttemptDetails = Attempt & Record<"body" | "body_note" | "answer" | "answer_note", string | null>;
+export type AttemptDetails = Attempt & Record<"url" | "body" | "body_note" | "answer" | "answer_note", string | null>;
 
 export interface Step {
   since: string;

@@ -1,7 +1,7 @@
--- Acts on trouble that has lasted too long: a webhook that only fails, work that nobody takes.
+-- Acts on trouble that has lasted too long: an endpoint that only fails, work that nobody takes.
 
 -- INTERNAL for dispatcher.
--- Disables webhooks whose failures span older_ms, without a success between them, and returns their number. Time alone
+-- Disables endpoints whose failures span older_ms, without a success between them, and returns their number. Time alone
 -- proves nothing: a quiet endpoint may have been repaired since its last failure. A resume starts the period again.
 create or replace function rowbell.disable_failing(older_ms bigint) returns bigint
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
@@ -15,7 +15,8 @@ begin
       select s.id, h.failing_since, h.last_error
         from rowbell.subscription_state h
        cross join lateral (select k.id from rowbell.subscriptions k
-                            where k.id = h.subscription_id and k.kind = 'webhook' and k.state = 'active' limit 1) s
+                            where k.id = h.subscription_id and k.kind in ('webhook', 'pull') and k.state = 'active'
+                            limit 1) s
        where h.last_failure_at - h.failing_since >= older_ms * interval '1 millisecond' loop
     events := rowbell.life_change(dead.id, 'long outage',
                                   jsonb_build_object('reason', 'no success since ' || dead.failing_since),
@@ -43,8 +44,25 @@ begin
              where t.id = (select e.type_id from rowbell.events e where e.seq = job.event_seq)));
 end $$;
 
+-- Notes a failure, about once a minute, for each pull endpoint that has undelivered events and has not been polled for
+-- two hours. That leaves room for a poller that runs every hour.
+create or replace function rowbell.pulls_note_silence() returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  silent int;
+begin
+  for silent in
+      select s.id from rowbell.subscriptions s
+       cross join lateral (select * from rowbell.subscription_state k where k.subscription_id = s.id limit 1) h
+       where s.kind || '' = 'pull' and s.state = 'active'
+         and greatest(s.created_at, h.polled_at, h.repaired_at) < now() - interval '2 hours'
+         and (h.last_failure_at > now() - interval '1 minute') is not true loop
+    perform rowbell.subscription_note_health(silent, 'it is not being polled') where rowbell.misses_events(silent);
+  end loop;
+end $$;
+
 -- INTERNAL for dispatcher.
--- Announces the outages of webhooks, and the ends of those that were announced. It stops after about `most` events, and
+-- Announces the outages of endpoints, and the ends of those that were announced. It stops after about `most` events, and
 -- returns their number.
 --
 -- An outage is announced after ten minutes, when a job has had its third attempt, and only a delivery ends it. The next
@@ -56,6 +74,7 @@ declare
   events   int;
   recorded bigint := 0;
 begin
+  perform rowbell.pulls_note_silence();
   for news in
       select o.subscription_id as id, o.began_at, h.last_class
         from rowbell.outages o
@@ -73,7 +92,8 @@ begin
       select s.id, h.failing_since
         from rowbell.subscription_state h
        cross join lateral (select k.id from rowbell.subscriptions k
-                            where k.id = h.subscription_id and k.kind = 'webhook' and k.state = 'active' limit 1) s
+                            where k.id = h.subscription_id and k.kind in ('webhook', 'pull') and k.state = 'active'
+                            limit 1) s
        where h.failing_since < now() - interval '10 minutes'
          -- A time far ahead means that the clock was set back.
          and (select not o.ended or o.announced_at between now() - interval '1 hour' and now() + interval '1 hour'
@@ -106,7 +126,7 @@ begin atomic
     select s.id, s.name, s.customer, o.occurred_at
       from ids i
      cross join lateral (select k.id, k.name, k.customer from rowbell.subscriptions k
-                          where k.id = i.id and k.state = 'active' limit 1) s
+                          where k.id = i.id and k.state = 'active' and k.kind <> 'pull' limit 1) s
       left join lateral (select t.failing_since from rowbell.subscription_state t
                           where t.subscription_id = s.id limit 1) h on true
      cross join lateral (

@@ -163,7 +163,8 @@ begin
      group by c.subscription_id
   )
   select s.id, s.name, s.kind, v.health, c.ready, c.waiting, c.held, c.poisoned, c.poisoned_by_class,
-         extract(epoch from now() - least(case when s.has_permits and c.ready > 0 and rowbell.permits_are_used(s.id) then now()
+         extract(epoch from now() - least(case when s.kind = 'pull' then null   -- its customer polls when it likes
+                                               when s.has_permits and c.ready > 0 and rowbell.permits_are_used(s.id) then now()
                                                else (select e.occurred_at from rowbell.events e where e.seq = c.first_untried limit 1) end,
                                           case when c.first_run_at < now() then c.first_run_at end))::bigint,
          case when v.health = 'failing' then coalesce(h.failing_since, h.refused_since, h.last_failure_at)

@@ -36,18 +36,45 @@ end $$;
 create or replace trigger body_of_subscription before update of name, owner, settings on rowbell.subscriptions
   for each row execute function rowbell.body_note_change();
 
+-- Returns the body that has this content. It fills the format's envelope as common/webhook/webhook_body.c does.
+--   is_whole   the content is a body already, as that of a template is
+--   is_sample  the envelope says that it is a test
+create or replace function rowbell.body_around(
+  target rowbell.subscriptions, event rowbell.events, type_name text, content text, is_whole boolean, traceparent text,
+  is_sample boolean default false)
+returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  form      constant record := rowbell.format_of(target.settings);
+  tenant    constant text := rowbell.scope_tenant(event.scope);
+  has_scope constant boolean := target.settings @> '{"scope_in_body": true}';
+  body      text := content;
+begin
+  if is_whole is not true and (has_scope or not form.is_bare) then
+    select '{' || string_agg(format('"%s":%s', m.name, case m.fact when '$data' then content else value::text end), ','
+                             order by m.place) || '}' into body
+      from jsonb_build_object(
+             '$id', rowbell.event_id(event.occurred_at, event.seq), '$type', type_name, '$subject', event.subject,
+             '$time', to_char(rowbell.event_time(event) at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
+             '$traceparent', traceparent, '$source', rowbell.source(), '$test', true, '$scope', tenant) as facts,
+           json_each_text(form.envelope) with ordinality as m (name, fact, place),
+           coalesce(facts -> m.fact, to_jsonb(m.fact)) as value
+     where (m.fact <> '$test' or is_sample) and not (form.omits_empty and value in ('null', '""'));
+  end if;
+  return case when has_scope and (is_whole or form.envelope -> 'scope' is null)
+                   and (tenant is not null or not form.omits_empty)
+              then format('%s,"scope":%s}', left(body, -1), coalesce(to_json(tenant), 'null')) else body end;
+end $$;
+
 -- Returns the body of an attempt of a webhook or a broker, or the problem that keeps it from being sent. The values,
--- and the formats that are made of them, come from the function that claims call. It fills the format's envelope as
--- common/webhook/webhook_body.c does. is_marked: a made-up event says that it is a test.
+-- and the formats that are made of them, come from the function that claims call.
+-- is_marked: a made-up event says that it is a test.
 create or replace function rowbell.body_text(
   target rowbell.subscriptions, event rowbell.events, attempt int, is_marked boolean default true,
   out body text, out problem text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  form        constant record := rowbell.format_of(target.settings);
   type_name   text := (select t.type from rowbell.event_types t where t.id = event.type_id);
-  tenant      constant text := rowbell.scope_tenant(event.scope);
-  has_scope   constant boolean := target.settings @> '{"scope_in_body": true}';
   is_whole    boolean;
   is_sample   boolean := false;
   traceparent text;
@@ -64,20 +91,7 @@ begin
     body := format('{"table":%s,"key":%s,"op":"%s"}',
                    to_json(rowbell.event_table(type_name, event.op)), to_json(coalesce(event.key, '')), event.op);
   end if;
-  if is_whole is not true and (has_scope or not form.is_bare) then
-    select '{' || string_agg(format('"%s":%s', m.name, case m.fact when '$data' then body else value::text end), ','
-                             order by m.place) || '}' into body
-      from jsonb_build_object(
-             '$id', rowbell.event_id(event.occurred_at, event.seq), '$type', type_name, '$subject', event.subject,
-             '$time', to_char(rowbell.event_time(event) at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
-             '$traceparent', traceparent, '$source', rowbell.source(), '$test', true, '$scope', tenant) as facts,
-           json_each_text(form.envelope) with ordinality as m (name, fact, place),
-           coalesce(facts -> m.fact, to_jsonb(m.fact)) as value
-     where (m.fact <> '$test' or is_sample) and not (form.omits_empty and value in ('null', '""'));
-  end if;
-  body := case when has_scope and (is_whole or form.envelope -> 'scope' is null)
-                    and (tenant is not null or not form.omits_empty)
-               then format('%s,"scope":%s}', left(body, -1), coalesce(to_json(tenant), 'null')) else body end;
+  body := rowbell.body_around(target, event, type_name, body, is_whole, traceparent, is_sample);
 end $$;
 
 -- Tells a role which right it lacks for some row values, and what to do.
@@ -135,7 +149,7 @@ declare
   logged rowbell.attempts;
   sent   record;
 begin
-  if target.kind not in ('webhook', 'broker', 'worker') then
+  if target.kind not in ('webhook', 'broker', 'worker', 'pull') then
     hidden := 'only webhooks, brokers and workers get a body';
   elsif event.seq is null then
     hidden := format('the event has not gone to %s, or was pruned with its values', target.name);

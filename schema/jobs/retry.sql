@@ -43,7 +43,8 @@ begin
   if exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
     return 'open';
   end if;
-  if (select rowbell.event_is_test(e) from rowbell.events e where e.seq = seq and target.id = any (e.fanout)) then
+  if target.kind <> 'pull'   -- its tests are jobs
+     and (select rowbell.event_is_test(e) from rowbell.events e where e.seq = seq and target.id = any (e.fanout)) then
     return case when not rowbell.test_queue(target.id, seq) then 'open'
                 when exists (select from rowbell.attempts_of(seq) a where a.class = 'delivered') then 'delivered'
                 else 'cancelled' end;

@@ -10,6 +10,7 @@
 --   pace              a replay has a rate
 --   outage            the receiver is failing, so it gets few requests
 --   queue             it is ready, and has not had its turn
+--   poll, leased      a pull endpoint has not handed it out; or it has, and awaits the acknowledgement
 create or replace function rowbell.job_wait(subscription int, seq bigint) returns table (reason text, until timestamptz)
 language sql stable
 begin atomic
@@ -24,14 +25,16 @@ begin atomic
     join rowbell.subscriptions s on s.id = subscription
     left join rowbell.subscription_state h on h.subscription_id = subscription
    cross join lateral (
-     select case when job.is_running then 'sending' when s.state <> 'active' then s.state
+     select case when job.is_running then case s.kind when 'pull' then 'leased' else 'sending' end
+                 when s.state <> 'active' then s.state
                  when job.is_blocked then 'order' when h.not_before > greatest(now(), job.run_at) then 'retry_after'
                  when job.run_at > now() then case when job.has_failed then 'retry' else 'pace' end
+                 when s.kind = 'pull' then 'poll'
                  when h.failing_since is not null then 'outage' else 'queue' end) as r (reason);
 end;
 
 -- INTERNAL for dispatcher.
--- Ends the pause and the back-off of these webhooks, whose receivers may be repaired. Their retry schedules start
+-- Ends the pause and the back-off of these endpoints, whose receivers may be repaired. Their retry schedules start
 -- again, so a repair that does not help uses up no retry. It waits for no lock.
 --   most     of the undelivered jobs that it looks at, from each end; those in between keep their schedule
 --   is_late  there is no new repair: an attempt from before the last one has failed since
@@ -46,7 +49,7 @@ declare
 begin
   for target in select s.* from (select distinct unnest(subscription_ids)) as given (id)
                  cross join lateral (select * from rowbell.subscriptions k where k.id = given.id limit 1) s
-                 where s.kind = 'webhook' and s.state = 'active' order by s.id loop
+                 where s.kind in ('webhook', 'pull') and s.state = 'active' order by s.id loop
     select k.ctid as at, k.not_before into state from rowbell.subscription_state k
      where k.subscription_id = target.id for no key update skip locked;
     update rowbell.subscription_state h

@@ -1,11 +1,12 @@
 -- Who decides the options of an endpoint. The customer sets some. A link gives defaults for the others, such as a
 -- template or a signature, to each new endpoint.
 
--- Returns what a customer may set, for rowbell.input_body. All but the description are options of a webhook.
+-- Returns what a customer may set, for rowbell.input_body. All but `description` and `kind`
+-- are options of a webhook.
 create or replace function rowbell.endpoint_shape() returns jsonb
 language sql immutable
-return '{"description": "string", "url": "string", "types": "array", "include": "array", "condition": "string",
-         "headers": "object", "ordered": "boolean", "batch_size": "number",
+return '{"description": "string", "kind": "string", "url": "string", "types": "array", "include": "array",
+         "condition": "string", "headers": "object", "ordered": "boolean", "batch_size": "number",
          "oauth_token_url": "string", "oauth_client_id": "string", "oauth_client_secret": "string",
          "oauth_scope": "string", "oauth_audience": "string", "oauth_credentials": "string"}'::jsonb;
 

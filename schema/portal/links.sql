@@ -23,8 +23,9 @@ language sql stable
 return jsonb_build_object(
   'customer', (link).customer, 'rights', (link).rights, 'expires_at', (link).expires_at, 'types', (link).types,
   'columns', (link).columns, 'bodies', (link).options -> 'bodies', 'allow_http', (link).options -> 'allow_http',
+  'allow_pull', (link).options @> '{"allow_pull": true}',
   'customer_id', rowbell.customer_key(link), 'has_fixed_body', rowbell.has_own_template((link).options -> 'defaults'),
-  'limits', (link).options - '{bodies,allow_http,private_answers,defaults}'::text[]);
+  'limits', (link).options - '{bodies,allow_http,allow_pull,private_answers,defaults}'::text[]);
 
 -- Returns what is wrong with the name of a customer, or NULL.
 create or replace function rowbell.customer_problem(customer text) returns text
@@ -36,7 +37,7 @@ create or replace function rowbell.link_options(given jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   defaults constant jsonb :=
-    '{"bodies": true, "allow_http": false, "private_answers": false, "max_endpoints": 20,
+    '{"bodies": true, "allow_http": false, "allow_pull": false, "private_answers": false, "max_endpoints": 20,
       "tests_per_hour": 30, "replays_per_hour": 30, "retries_per_hour": 600, "changes_per_hour": 600}'::jsonb;
   rules    constant jsonb :=
     '{"boolean": {"type": "boolean"}, "number": {"type": "integer", "min": 0, "max": 10000}}'::jsonb;
@@ -188,6 +189,8 @@ declare
 begin
   if target.id is null or target.customer is not distinct from customer then
     return target.id is not null;
+  elsif target.kind = 'pull' then
+    perform rowbell.refuse(called, format('%s is a pull endpoint, and its customer has its key: remove it', name));
   elsif customer is not null then
     perform rowbell.acts_as_check(called, caller, target.owner, 'the customer will see its deliveries');
     perform rowbell.refuse(called, case when target.kind <> 'webhook' or target.scope is null

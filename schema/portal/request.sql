@@ -63,7 +63,7 @@ returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   -- An endpoint keeps the old name of a renamed column, but not for later tables: there it may be another column.
-  if operation in ('get_attempt', 'change_endpoint', 'replay')
+  if operation in ('get_attempt', 'change_endpoint', 'replay', 'rotate_secret')
      and not exists (select from jsonb_array_elements_text(nullif(given -> 'types', 'null') - endpoint.types) as added
                       where rowbell.pattern_spans_tables(added)) then
     link.columns := link.columns || rowbell.offer_other_names(link, rowbell.values_columns(endpoint) || case operation
@@ -105,7 +105,9 @@ declare
   given    jsonb;
 begin
   select * into rule from rowbell.portal_operation(operation);
-  if not found then
+  if operation = 'receive' then
+    perform rowbell.portal_refuse('not_allowed', 'Poll with the key of the pull endpoint, and not with a link.');
+  elsif not found then
     perform rowbell.portal_refuse('not_found', 'There is no such operation.');
   elsif rule.quota is not null and link.rights <> 'manage' then
     perform rowbell.portal_refuse('read_only', 'This link is for viewing only.');
@@ -140,32 +142,49 @@ end $$;
 
 -- INTERNAL for everybody. Its token decides what it does.
 -- Answers one request of the portal's API.
+--   token         that of a link, or the key of a pull endpoint
 --   parameters    those of the path and the query, as texts
---   retry_after   seconds, with the status 429
+--   retry_after   seconds, with the status 429 or with wait_seconds
 --   customer_key  lets the portal share itself fairly; NULL if the token is not valid
 --   reason        for the portal's log: why the link's owner could not do this
+--   wait_seconds  a poll has found nothing, and the client waits this long for a job of the subscription `awaited`
 create or replace function rowbell.portal_request(
   token text, operation text, parameters jsonb, body text, idempotency_key text)
-returns table (status int, answer text, retry_after int, customer_key text, reason text)
+returns table (status int, answer text, retry_after int, customer_key text, reason text,
+               wait_seconds int, awaited int)
 language plpgsql security definer rows 1 set search_path = pg_catalog, pg_temp set jit = off set timezone = 'UTC'
 set client_min_messages = error as $$
 declare
   link    rowbell.portal_links;
+  polled  rowbell.subscriptions;
   problem jsonb;
   code    text;
   field   text;
   wait    text;
 begin
-  select * into link from rowbell.portal_links l
-   where l.token_digest = rowbell.token_digest(token) and l.expires_at > clock_timestamp()
-     and has_function_privilege(to_regrole(quote_ident(l.owner))::oid, 'rowbell.portal_link'::regproc::oid, 'execute');
-  if not found then
+  if token ^@ 'rbk_' then
+    polled := rowbell.pull_endpoint_of(token);
+    link.owner := polled.owner;
+    link.customer := polled.customer;
+    link.scope := polled.scope;
+  else
+    select * into link from rowbell.portal_links l
+     where l.token_digest = rowbell.token_digest(token) and l.expires_at > clock_timestamp() and has_function_privilege(
+             to_regrole(quote_ident(l.owner))::oid, 'rowbell.portal_link'::regproc::oid, 'execute');
+  end if;
+  if link.owner is null then
     problem := rowbell.portal_problem('invalid_token', 'This link has expired, or is not valid. Ask for a new one.');
   else
-    customer_key := rowbell.customer_key(link);
+    -- A customer's pollers have a turn and a rate apart from its page.
+    customer_key := rowbell.customer_key(link) || case when polled.id is null then '' else '/pull' end;
     begin
-      select a.status, a.answer::text into status, answer
-        from rowbell.portal_answer(link, operation, parameters, body, idempotency_key) a;
+      if polled.id is null then
+        select a.status, a.answer::text into status, answer
+          from rowbell.portal_answer(link, operation, parameters, body, idempotency_key) a;
+      else
+        select *, polled.id into status, answer, wait_seconds, retry_after, awaited
+          from rowbell.pull_answer(polled, operation, parameters, body);
+      end if;
     exception
       when sqlstate 'RBP00' then
         get stacked diagnostics code = pg_exception_hint, field = column_name, wait = pg_exception_detail;

@@ -33,7 +33,8 @@ begin
   data := jsonb_build_object('type', wanted, 'is_row', sample.is_row, 'example', coalesce(sample.example, '{}'));
 end $$;
 
--- Answers send_test, whatever the endpoint's state. No relay sees the event, so no other subscription gets it.
+-- Answers send_test, whatever a webhook's state. No relay sees the event, so no other subscription gets it. The test
+-- of a pull endpoint is a job like its others.
 create or replace function rowbell.portal_test(link rowbell.portal_links, endpoint rowbell.subscriptions, given jsonb)
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -44,13 +45,18 @@ declare
   seqs    bigint[];
 begin
   perform rowbell.endpoint_check_not_copied(endpoint);
+  perform rowbell.endpoint_check_active(endpoint) where endpoint.kind = 'pull';
   if wanted is not null then
     select * into subject, data from rowbell.portal_test_example(link, endpoint, wanted);
   end if;
   data := data || jsonb_build_object('test', true, 'subscription', endpoint.name);
   perform convert_to(concat(endpoint.scope, data), 'UTF8');   -- or it would fail the claim of all tests
   seqs := rowbell.direct_events(endpoint, 'rowbell.test', array[subject], array[data], scopes => array[endpoint.scope]);
-  perform rowbell.test_queue(endpoint.id, seqs[1]);
+  if endpoint.kind = 'pull' then
+    perform rowbell.queue_direct(endpoint, seqs);
+  else
+    perform rowbell.test_queue(endpoint.id, seqs[1]);
+  end if;
   return (select jsonb_build_object('event_id', rowbell.event_id(e.occurred_at, e.seq))
             from rowbell.events e where e.seq = seqs[1]);
 end $$;
@@ -67,7 +73,8 @@ declare
 begin
   perform rowbell.endpoint_check_not_copied(endpoint);
   perform rowbell.endpoint_check_active(endpoint)
-    where (select rowbell.event_is_test(e) from rowbell.events e where e.seq = seq) is not true;
+    where endpoint.kind = 'pull'
+       or (select rowbell.event_is_test(e) from rowbell.events e where e.seq = seq) is not true;
   perform rowbell.portal_refuse('conflict', gone) where event is null or rowbell.erased_at(seq) is not null;
   perform rowbell.portal_refuse('conflict', case
             when w.blocked then 'The event waits for an earlier one of its subject. Retry that one.'

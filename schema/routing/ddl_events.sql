@@ -15,7 +15,7 @@ end $$;
 -- INTERNAL for relay, operator.
 -- Returns the pairs of a subscription and an event in which the subscription skips the event. The arrays have an
 -- element for each pair. The reasons are:
---   quiet     the write was quiet, and it is a webhook, a broker or a worker
+--   quiet     the write was quiet, and it is neither an index nor the stream
 --   option    it has skip_ddl
 --   columns   it is a webhook with values, and neither its columns nor the addresses of rows have changed
 --   template  its template needs a row
@@ -30,10 +30,10 @@ declare
 begin
   for subscription_id, seq, reason, template in
       select s.id, k.seq,
-             case when w.is_quiet and s.kind in ('webhook', 'broker', 'worker') then 'quiet'
+             case when w.is_quiet and s.kind in ('webhook', 'broker', 'worker', 'pull') then 'quiet'
                   when s.settings @> '{"skip_ddl": true}' then 'option'
-                  when s.kind = 'webhook' and not (s.settings -> 'include' ?| w.columns or w.address && w.columns)
-                    then 'columns' end,
+                  when s.kind in ('webhook', 'pull')
+                   and not (s.settings -> 'include' ?| w.columns or w.address && w.columns) then 'columns' end,
              case when s.settings ?| '{body,bodies}' then rowbell.template_own(s.settings, w.type) end
         from (select u.seq, array_agg(u.id) as ids from unnest(ids, seqs) as u (id, seq) group by u.seq) k
        -- `offset 0` keeps these lookups by key, and computes their columns once.

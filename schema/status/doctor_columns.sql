@@ -56,7 +56,7 @@ begin
       join rowbell.subscriptions s on s.id = skipped.id
      where s.created_at < w.occurred_at
        -- The others skip nothing. Their job may have been coalesced.
-       and (s.kind = 'webhook' or s.condition is not null or s.settings ?| '{body,bodies,skip_ddl}')
+       and (s.kind in ('webhook', 'pull') or s.condition is not null or s.settings ?| '{body,bodies,skip_ddl}')
        and case when w.columns is null and w.op <> 'delete'
                   then s.settings ?| '{include,body,bodies,skip_ddl}' or s.condition_sides <> '{}'
                 when not s.settings ? 'include' or s.settings @> '{"skip_ddl": true}' then false

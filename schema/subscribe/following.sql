@@ -92,6 +92,6 @@ begin
   return null;
 end $$;
 create or replace trigger following_of_subscription after insert or update of types, owner on rowbell.subscriptions
-  for each row when (new.kind = 'webhook'
+  for each row when (new.kind in ('webhook', 'pull')
                      and current_setting('rowbell.templates_checked', true) is distinct from 'true')
   execute function rowbell.following_warn_stored();

@@ -54,7 +54,10 @@ begin
            ordered = wanted.ordered, "coalesce" = wanted."coalesce", settings = wanted.settings,
            secrets = wanted.secrets, own_alerts = wanted.own_alerts
      where s.id = was.id;
-    perform rowbell.waits_end(array[was.id], 50000) where wanted.settings -> 'url' <> was.settings -> 'url';
+    if wanted.settings -> 'url' <> was.settings -> 'url' then
+      update rowbell.subscription_state h set url_since = clock_timestamp() where h.subscription_id = was.id;
+      perform rowbell.waits_end(array[was.id], 50000);
+    end if;
   end if;
   -- These need the routes, which a trigger has just made.
   if may_mix then
@@ -68,7 +71,7 @@ begin
     perform rowbell.borrowed_rights_check(caller, was) where was.id is not null;
     perform rowbell.objects_check(was, wanted.id);
     perform rowbell.worker_slots_add(wanted), rowbell.permits_add(wanted), rowbell.turns_follow_option(wanted)
-      where wanted.kind = 'worker';
+      where wanted.kind in ('worker', 'pull');
     perform rowbell.broker_follow_topic(wanted) where wanted.kind = 'broker';
   end if;
   perform rowbell.subscription_mistakes_check(caller, wanted, known) where may_err;
@@ -143,7 +146,7 @@ declare
   caller constant name := rowbell.caller_of(ticket);
   was    rowbell.subscriptions;
 begin
-  kind := coalesce(kind, nullif((rowbell.subscription_find(caller, name)).kind, 'sse'));
+  kind := coalesce(kind, rowbell.kind_set_as(nullif((rowbell.subscription_find(caller, name)).kind, 'sse')));
   if kind is null then
     return false;
   end if;
@@ -151,7 +154,7 @@ begin
   perform rowbell.refuse('rowbell.set_' || kind, 'changes must be a JSON object')
     where jsonb_typeof(changes) is distinct from 'object';
   was := rowbell.subscription_find(caller, name, change => true);
-  if was.kind is distinct from kind then
+  if rowbell.kind_set_as(was.kind) is distinct from kind then
     return false;
   end if;
   perform rowbell.condition_adopt(caller, was) where changes ? 'condition';

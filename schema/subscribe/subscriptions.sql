@@ -28,7 +28,7 @@ begin
       using errcode = 'object_in_use', hint = 'Pause it instead, or run: rowbell stream off';
   end if;
   -- Wait for open transactions of its workers first, while we hold no lock that other owners need.
-  if found_row.kind = 'worker' then
+  if found_row.kind in ('worker', 'pull') then
     delete from rowbell.worker_slots k where k.subscription_id = found_row.id;
     delete from rowbell.permits p where p.subscription_id = found_row.id;
     delete from rowbell.subscription_state h where h.subscription_id = found_row.id;

@@ -56,6 +56,24 @@ begin
   end if;
 end $$;
 
+-- Returns the settings of a pull endpoint without those that shape requests. These are no error, because a link's
+-- defaults and a change of all customers' endpoints have them for webhooks.
+create or replace function rowbell.pull_settings(called text, wanted rowbell.subscriptions) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  unused constant text[] := array(
+    select jsonb_object_keys(wanted.settings - rowbell.option_keys('body')
+                             - '{rate,retry,expire_after_ms,skip_ddl}'::text[]) order by 1);
+begin
+  perform rowbell.option_refuse(called, format('%s is a pull endpoint, which has no URL', wanted.name), 'url')
+    where wanted.settings ? 'url';
+  if unused <> '{}' then
+    raise warning '%: % is a pull endpoint, so these options are left out: %', called, wanted.name,
+      array_to_string(unused, ', ');
+  end if;
+  return wanted.settings - unused;
+end $$;
+
 -- PUBLIC for subscribe, operator.
 -- Adds a webhook that the caller owns. Returns the secret, which is never shown again, or NULL if the options supplied
 -- it. `scope` selects one scope and `all_scopes` selects all (see rowbell.subscription_scope). The options are in

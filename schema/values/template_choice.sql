@@ -33,7 +33,7 @@ return coalesce(
 -- True if a subscription sends the bodies of types that apply to it, where it has no template of its own.
 create or replace function rowbell.follows_types(target rowbell.subscriptions) returns boolean
 language sql immutable
-return ((target).kind = 'webhook' and (target).settings -> 'format' is null
+return ((target).kind in ('webhook', 'pull') and (target).settings -> 'format' is null
         and (target).settings -> 'scope_in_body' is distinct from 'true') is true;
 
 -- Returns the types that have a body, with the roles whose webhooks send it. The planner inlines it.

@@ -20,7 +20,8 @@ begin
            order by w.subscription_id, w.event_seq limit 1)
     into id, active, ordered, max_in_flight, takes_values, takes_turns, rate, has_held
     from rowbell.subscriptions s
-   where s.name = subscription and s.kind = 'worker' and (s.owner = caller or rowbell.may_manage(caller, s.owner));
+   where s.name = subscription and s.kind in ('worker', 'pull')
+     and (s.owner = caller or rowbell.may_manage(caller, s.owner));
   if not found then
     raise exception 'rowbell: role % has no worker subscription named %',
       quote_ident(caller), quote_nullable(subscription)
@@ -72,7 +73,8 @@ return case when lost >= 2 * :JOB_MOST_LOST then 0
             else octet_length(convert_to(concat(data, subject), 'UTF8')) / 1048576::float8 end;
 
 -- Records that the last attempt of a locked job was lost, if its lease has expired. Then it poisons the job if that has
--- happened too often, if its event was deleted by hand, or if its values are denied. Returns true if it poisoned it.
+-- happened too often, if its event was deleted by hand, or if its values are denied. Returns true if it set it aside.
+-- A pull endpoint loses its jobs as a webhook fails them, so these go on with their retry schedule.
 create or replace function rowbell.worker_give_up(
   locked tid, lost int, has_event boolean, denied text, stamp bigint, kept bigint)
 returns boolean
@@ -80,12 +82,16 @@ language plpgsql as $$
 declare
   job   rowbell.jobs := (select j from rowbell.jobs j where j.ctid = locked);
   class text;
+  polls constant boolean := rowbell.is_pull(job.subscription_id);
 begin
   if job.lease_until is not null then
-    perform rowbell.worker_note_failure(job, 'lost', 'the lease expired');
+    perform rowbell.worker_note_failure(job, case when polls then 'timeout' else 'lost' end, 'the lease expired');
   end if;
   if not has_event then
     class := 'rejected';
+  elsif lost >= 2 * :JOB_MOST_LOST and polls then
+    perform rowbell.worker_set_aside(job, 'timeout', clock_timestamp() + rowbell.worker_retry_delay(job), kept);
+    return true;
   elsif lost >= 2 * :JOB_MOST_LOST then
     class := 'lost';
   elsif denied is not null then   -- an attempt of its own keeps the reason

@@ -35,7 +35,7 @@ async function receiverStart() {
 
 // One for each file of tests. The table `orders` is published, with the column `tenant` as its scope.
 // flags: of the first portal. deliver: false starts no relay and no dispatcher.
-export async function fixtureStart({ flags = [], deliver = true } = {}) {
+export async function fixtureStart({ flags = [], dispatcherFlags = [], deliver = true } = {}) {
   await databaseMake();
   const url = `${server}/${(await psql('select current_database()')).trim()}`;
   const client = new pg.Pool({ connectionString: url, max: 1, idleTimeoutMillis: 0 }), roles = [];
@@ -82,7 +82,7 @@ export async function fixtureStart({ flags = [], deliver = true } = {}) {
   const portal = await portalStart(...flags);
   if (deliver) {
     daemonStart('relay');
-    daemonStart('dispatcher', '--lanes', 'webhook', '--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1');
+    daemonStart('dispatcher', '--lanes', 'webhook', '--allow-egress', '127.0.0.1', '--allow-customer-egress', '127.0.0.1', ...dispatcherFlags);
   }
   return { url, sql, login, link, portal, portalLogin, portalStart, receiver: await receiverStart(), stop };
 }

@@ -9,7 +9,7 @@ import { openReceiver } from '../support/receiver.mjs';
 
 const ports = { 3000: await freePort(), 8090: await freePort() };
 const withPorts = text => text.replace(/\b(3000|8090)\b/g, port => ports[port]);
-const [FIVE, API, LIST, REMOVE, SERVE, ...OTHER_SHELL] = blocks('docs/delivery/portal.md', 'sh').map(withPorts);
+const [FIVE, API, PULL, LIST, REMOVE, SERVE, ...OTHER_SHELL] = blocks('docs/delivery/portal.md', 'sh').map(withPorts);
 const [WRITE, VIEW, OWN_BODY, GIVE, REVOKE, ...OTHER_SQL] = blocks('docs/delivery/portal.md', 'sql');
 const [LOGIN] = blocks('docs/setup/production.md', 'sql').filter(block => block.includes('create role portal '));
 
@@ -51,6 +51,7 @@ test('docs/delivery/portal.md leads from an empty database to a link, and on to 
   const added = JSON.parse(sh(API));
   assert.match(added.secret, /^whsec_/);
   assert.deepEqual(JSON.parse(sh(API)), { ...added, secret: null });
+  assert.deepEqual(JSON.parse(sh(PULL)).data.map(({ body }) => body.scope), ['initech']);
   sql(GIVE);
   assert.match(sh(LIST), /acme-erp/);
   sql(REVOKE);
@@ -65,5 +66,5 @@ test('docs/delivery/portal.md leads from an empty database to a link, and on to 
   await portal.stop();
 
   assert.equal(data[0].expire_after_seconds, 5 * 86400);
-  assert.match(sh('rowbell subscription set --all-customers --expire-after 5d'), /^2 subscriptions changed/);
+  assert.match(sh('rowbell subscription set --all-customers --expire-after 5d'), /^3 subscriptions changed/);
 });

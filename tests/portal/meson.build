@@ -6,7 +6,7 @@ test_programs += {
 
 short_scripts += [
   'portal/fairness.test.mjs', 'portal/migrations.test.mjs', 'portal/page.test.mjs', 'portal/process.test.mjs',
-  'portal/routes.test.mjs', 'portal/whole_requests.test.mjs',
+  'portal/pull.test.mjs', 'portal/routes.test.mjs', 'portal/whole_requests.test.mjs',
   'portal/sql/attempts.test.mjs', 'portal/sql/columns.test.mjs', 'portal/sql/defaults.test.mjs', 'portal/sql/links.test.mjs',
   'portal/sql/tests.test.mjs', 'portal/sql/type_bodies.test.mjs',
 ]
@@ -16,6 +16,7 @@ test_scripts += {
   'portal/guide.test.mjs': {'suites': ['docs']},
   'portal/page.test.mjs': {'level': 'browser', 'needs': ['browser']},
   'portal/portal_proxy.test.mjs': {'needs': ['browser']},
+  'portal/recovery.test.mjs': {'needs': ['browser']},
   'portal/schemathesis.test.mjs': {'suites': ['schemathesis', 'named']},
   'portal/sql/': {'level': 'integration', 'sql_only': true},
 }

@@ -1,5 +1,9 @@
 // An outage and its repair in Chromium. After each step, what the page says must be what the receiver has got.
 import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { createInterface } from 'node:readline';
 import { after, afterEach, beforeEach, test } from 'node:test';
 import { chromiumStart } from '../support/chromium.mjs';
 import { psqlWait } from '../support/harness.mjs';
@@ -7,14 +11,24 @@ import { LONG } from '../support/long.mjs';
 import { openReceiver } from '../support/receiver.mjs';
 import { fixtureStart, until } from './fixture.mjs';
 
-const { sql, link, portal, stop } = await fixtureStart();
+const folder = mkdtempSync(`${tmpdir()}/rowbell-certificates-`);
+// The dispatcher trusts the authority of each of these certificates.
+function certificate(name, address, clock = []) {
+  const [program, ...words] = [...clock, 'openssl', 'req', '-x509', '-newkey', 'ed25519', '-nodes', '-days', '30', '-subj', `/CN=${name}`,
+    '-keyout', `${name}.key`, '-out', `${name}.pem`, ...address ? ['-CA', 'ca.pem', '-CAkey', 'ca.key', '-addext', `subjectAltName=IP:${address}`] : []];
+  execFileSync(program, words, { cwd: folder, stdio: 'pipe' });
+  return { key: readFileSync(`${folder}/${name}.key`), cert: readFileSync(`${folder}/${name}.pem`) };
+}
+certificate('ca');
+const { sql, link, portal, stop } = await fixtureStart({ dispatcherFlags: ['--ca-file', `${folder}/ca.pem`] });
 const browser = await chromiumStart();
 const answers = new Map(), accepted = [];
-const receiver = await openReceiver(null, async ({ path, body }) => {
+async function receive({ path, body }) {
   const answer = await answers.get(path)?.() ?? [200, {}, 'thanks'], { type, subject } = JSON.parse(body);
   if (answer[0] === 200 && type !== 'rowbell.test') accepted.push({ path, subject });
   return answer;
-});
+}
+const receiver = await openReceiver(null, receive);
 let page, errors;
 
 beforeEach(async () => {
@@ -29,6 +43,7 @@ afterEach(async () => {
 after(async () => {
   await browser.close();
   await stop();
+  rmSync(folder, { recursive: true });
 });
 
 const click = name => page.getByRole('button', { name, exact: true }).or(page.getByRole('link', { name, exact: true })).last().click();
@@ -168,4 +183,54 @@ test('Send missing sends what was given up or has expired, but not what was canc
   assert.equal(got('lost').length, 3);
   await click('Send again');
   await psqlWait(`select count(*) = 4 from rowbell.attempt_log('${customer.id}') where class = 'delivered'`);
+});
+
+test('a wrong and an expired certificate are named, and a good one gets the events', LONG, async t => {
+  const [wrong, expired, good] = await Promise.all([
+    certificate('wrong', '127.0.0.2'), certificate('expired', '127.0.0.1', ['faketime', '-f', '-60d']), certificate('good', '127.0.0.1'),
+  ].map(async tls => `${(await openReceiver(t, receive, { tls })).url}/secure`));
+  const customer = await outage('secure', 2, { url: wrong });
+  await logShows('secure', 'Waiting', 2, 'Next try');
+  await customer.open();
+  await sees('The certificate of your server is for another host name.');
+  await mend(customer, expired);
+  await sees('The certificate of your server has expired.');
+  await logShows('secure', 'Waiting', 2, 'Next try');
+  await mend(customer, good);
+  await logShows('secure', 'Delivered', 2);
+  for (const [result, url] of [['Succeeded', good], ['another host name', 'URL may have changed since']]) {
+    await customer.open();
+    await page.locator('#attempts tr', { hasText: result }).first().click();
+    await page.getByRole('dialog').getByText(url).waitFor();
+    await click('Close');
+  }
+});
+
+test('a customer adds a pull endpoint, and the loop on its page gets the events', LONG, async t => {
+  await page.goto((await link('polls', { options: { allow_pull: true } })).link);
+  await click('Add endpoint');
+  await page.getByLabel('Delivery').selectOption('pull');
+  assert.equal(await page.getByLabel('Endpoint URL').isVisible(), false);
+  await page.getByLabel('orders.create').check();
+  await click('Add endpoint');
+  const key = await page.getByRole('dialog').locator('pre').textContent();
+  await click('Done');
+  await sees('Never');
+  const script = await page.locator('pre', { hasText: 'while true' }).textContent();
+  await order('polls', 3);
+  await logShows('polls', 'Waiting', 3, 'It waits for your next poll.');
+  const loop = spawn('sh', ['-c', script], { env: { PATH: process.env.PATH, KEY: key }, detached: true, stdio: ['ignore', 'pipe', 'inherit'] });
+  t.after(() => process.kill(-loop.pid, 'SIGKILL'));
+  createInterface({ input: loop.stdout }).on('line', line => accepted.push({ path: '/polls', subject: JSON.parse(line).subject }));
+  await order('polls', 2);
+  await logShows('polls', 'Delivered', 5);
+  await click('Endpoints');
+  await page.locator('#endpoints .opener').click();
+  await page.locator('.figures div', { hasText: 'Last poll' }).locator('time').waitFor();
+  await click('Edit');
+  await page.getByLabel('Description').fill('Warehouse');
+  await click('Save');
+  await click('Rotate key');
+  await click('Rotate');
+  await sees('rbk_');
 });

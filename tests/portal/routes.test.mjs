@@ -4,12 +4,13 @@ import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { fixtureStart, madeUpToken, until } from './fixture.mjs';
-import { assertDocumented, assertProblem, document, operations } from './openapi.mjs';
+import { assertDocumented, assertProblem, document, operations as all } from './openapi.mjs';
 
 const { portal, portalStart, receiver, link, sql, stop } = await fixtureStart({ flags: ['--log-level', 'debug'] });
 after(stop);
 receiver.answer = () => [400, 'no such order'];
 
+const operations = all.filter(({ name }) => name !== 'receive'); // it takes a key, and no token: see pull.test.mjs
 const named = name => operations.find(operation => operation.name === name);
 const tokenOf = async (...words) => (await link(...words)).token;
 
@@ -50,7 +51,7 @@ async function checkEach(chosen, check) {
   assert.deepEqual(await stateOf('acme'), earlier);
 }
 
-const allRefuse = token => checkEach(operations, async operation => assertProblem(await call(operation, token, acme), 401, 'invalid_token'));
+const allRefuse = token => checkEach(all, async operation => assertProblem(await call(operation, token, acme), 401, 'invalid_token'));
 
 test('the served document is valid OpenAPI, and has the routes of the process', async () => {
   const served = await (await fetch(`${portal.url}/openapi.json`)).json();
@@ -58,7 +59,7 @@ test('the served document is valid OpenAPI, and has the routes of the process', 
   assert.deepEqual(await new Validator().validate(served), { valid: true });
   const table = readFileSync(new URL('../../portal/routes.c', import.meta.url), 'utf8');
   assert.deepEqual([...table.matchAll(/{"(\w+)",\s+"(\w+)",\s+"(.*)"}/g)].map(row => row.slice(1)),
-    operations.map(({ name, method, path }) => [name, method, `/${document.servers[0].url}${path}`]));
+    all.map(({ name, method, path }) => [name, method, `/${document.servers[0].url}${path}`]));
 });
 
 test('the document has only forms that the generators of clients understand', () => {
@@ -71,7 +72,7 @@ test('the document has only forms that the generators of clients understand', ()
     }
     return node;
   });
-  for (const { name, responses } of operations) assert.ok(responses['4XX'] && responses['5XX'], `${name}: they read only the errors that it lists`);
+  for (const { name, responses } of all) assert.ok(responses['4XX'] && responses['5XX'], `${name}: they read only the errors that it lists`);
   const { NewEndpoint, EndpointChange } = document.components.schemas, { state, allow_new_secret, add_headers, remove_headers } = EndpointChange.properties;
   assert.deepEqual(EndpointChange.properties, { state, allow_new_secret, add_headers, remove_headers, ...NewEndpoint.properties });
 });

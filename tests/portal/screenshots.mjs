@@ -84,6 +84,15 @@ async function takePictures(browser, address, prefix, width, colorScheme) {
   await click('Event types');
   await page.locator('summary', { hasText: 'orders.update' }).click();
   await picture('types', 'JSON Schema');
+  await page.goto((await link(`initech-${prefix}`, { options: { allow_pull: true } })).link);
+  await click('Add endpoint');
+  await page.getByLabel('Delivery').selectOption('pull');
+  await page.getByLabel('orders.create').check();
+  await picture('pull-form', 'Delivery');
+  await page.getByRole('button', { name: 'Add endpoint' }).click();
+  await picture('pull-key', 'rbk_', false);
+  await click(/^Done$/);
+  await picture('pull', 'How to poll');
   await page.goto((await link('globex')).link);
   await picture('empty', 'No endpoints yet');
   await sql("select rowbell.revoke_portal_links('globex')");

@@ -21,7 +21,7 @@ const FIRED = `select subject || coalesce(' ' || (data ->> 'n'), '') from rowbel
  */
 const portal = async (shard, scope, operation, parameters, body) => {
   const [status, answer] = await shard.rows(`select r.status, r.answer
-    from rowbell.portal_link('https://portal.example', 'ann', '{orders.*}', $1, '{status}', options => '{"allow_http": true}') l,
+    from rowbell.portal_link('https://portal.example', 'ann', '{orders.*}', $1, '{status}', options => '{"allow_http": true, "allow_pull": true}') l,
          rowbell.portal_request(l.token, $2, $3, $4, null) r`, scope, operation, parameters, JSON.stringify(body));
   assert.ok(status < 300, answer);
   return JSON.parse(answer);
@@ -278,4 +278,12 @@ END
 
   us.sql(`insert into rowbell.migrations (name, version, compatible_from, checksum) values ('later', 9999, 1, '')`);
   assert.match(await move(1, eu, us, ACME), /version \d+ here and 9999 in the target/);
+});
+
+test('a pull endpoint keeps its key', { ...HANG, ...LONG }, async t => {
+  const { eu, us, move } = await shards(t, { roles: true }, [KEY_A, KEY_B]);
+  const { id, secret } = await portal(eu, 'acme', 'add_endpoint', {}, { kind: 'pull', types: ['orders.*'] });
+  await move(0, eu, us, ACME);
+  await portal(us, 'acme', 'send_test', { endpoint: id }, {});
+  assert.match(await us.value(`select answer from rowbell.portal_request($1, 'receive', $2, null, null)`, secret, { endpoint: id }), /rowbell.test/);
 });

@@ -77,6 +77,14 @@ const ROUTES = [
   ['rotate_secret', ['busy'], ({ ask, endpoint }) => ask('POST', `${endpoint}/secret`)],
   ['change_endpoint', ['busy', 'paused'], ({ ask, endpoint }) => ask('PATCH', endpoint, { description: 'changed' })],
   ['add_endpoint', ['newcomer'], ({ ask, shop }) => ask('POST', '/endpoints', { url: shop.receiver, types: TYPES })],
+  ['receive', ['poller'], async ({ ask, shop, portal }) => {
+    const { id, secret } = await ask('POST', '/endpoints', { kind: 'pull', types: TYPES });
+    const receive = body => shop.ask(portal, secret, 'POST', `/endpoints/${id}/receive`, { wait_seconds: 0, ...body });
+    const { event_id } = await ask('POST', `/endpoints/${id}/test`);
+    assert.equal((await receive()).data.length, 1);
+    await receive({ ack: [event_id] });
+    await ask('DELETE', `/endpoints/${id}`);
+  }],
   ['remove_endpoint', ['leaving'], ({ ask, endpoint }) => ask('DELETE', endpoint)],
 ];
 
@@ -84,7 +92,7 @@ const routes = ROUTES.flatMap(([route, customers, request]) => customers.map(cus
   name: `portal ${route} (${customer})`,
   async run(given) {
     const { shop } = given, token = await shop.token(customer), portal = await shop.start('portal');
-    await request({ ...given, endpoint: `/endpoints/${given[customer]}`, ask: (...words) => shop.ask(portal, token, ...words) });
+    await request({ ...given, portal, endpoint: `/endpoints/${given[customer]}`, ask: (...words) => shop.ask(portal, token, ...words) });
   },
 })));
 

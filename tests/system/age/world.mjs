@@ -70,7 +70,7 @@ class Shop extends Installation {
   }
 
   token(customer) {
-    const options = { allow_http: true, private_answers: true,
+    const options = { allow_http: true, allow_pull: true, private_answers: true,
       defaults: { retry: [86_400_000], statuses: { 400: 'reject' } } };
     return this.value(`select token from rowbell.portal_link('http://127.0.0.1', '${customer}', '{${TYPES}}',
       include => '{status,total}', options => '${JSON.stringify(options)}')`);

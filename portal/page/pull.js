@@ -1,0 +1,39 @@
+// What only a pull endpoint shows: its key, and how to poll it.
+import { endpointPath } from "./api.js";
+import { openDialog } from "./controls.js";
+import { div, make, section, snippet } from "./dom.js";
+import { code, notice, paragraph } from "./parts.js";
+
+/** @import { Endpoint } from "./types.js" */
+
+/** A script that prints each event. If `handle` fails, it acknowledges nothing. @param {Endpoint} endpoint */
+const loop = ({ id }) => `url=${new URL(`api/v1${endpointPath(id)}/receive`, location.href)}
+handle() { jq -c '.data[].body'; }
+ack='{}'
+while true; do
+  events=$(curl -fsS "$url" -H "Authorization: Bearer $KEY" -d "$ack") &&
+    printf %s "$events" | handle &&
+    ack=$(printf %s "$events" | jq -c '{ack: [.data[].id]}') || sleep 5
+done`;
+
+/** @param {Endpoint} endpoint */
+const instructions = (endpoint) => [
+  paragraph("Each request acknowledges the events that you have handled, and waits up to 20 seconds for the next. ",
+    "An event that you do not acknowledge within a minute comes again. Put your key into ", code("KEY"), ", and run:"),
+  snippet(loop(endpoint)),
+];
+
+/** For an endpoint that has delivered nothing yet. @param {Endpoint} endpoint */
+export const firstSteps = (endpoint) => section(null, div("side", make("h2", {}, "How to poll"), instructions(endpoint)));
+
+/** @param {Endpoint} endpoint */
+export const showHowToPoll = (endpoint) => openDialog("How to poll", instructions(endpoint), { className: "drawer", closeLabel: "Close" });
+
+/** @param {?string} key null if the API repeats an answer that was lost */
+export function showKey(key) {
+  openDialog("Your key", key
+    ? [paragraph("Your program polls this endpoint with this key. It does not expire, and works for nothing else."),
+      snippet(key), notice("warn", "Copy it now. It is shown only once.")]
+    : notice("warn", "Your first try succeeded, but its answer with the key was lost. Rotate the key to get a new one."),
+  { closeLabel: "Done" });
+}
