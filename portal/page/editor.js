@@ -135,10 +135,9 @@ export async function editorView(session, id) {
   const cancel = link(id ? endpointPath(id) : "/", "Cancel", { className: "button" });
   const condition = conditionFields(endpoint.condition);
   const types = typeChoices(session, catalog.data, endpoint.types);
-  const kind = select("kind", [["webhook", "Webhook: we send requests to your URL"], ["pull", "Pull: your program polls, and needs no public server"]],
-    endpoint.kind);
+  const kind = select("kind", [["webhook", "Webhook: we call your URL"], ["pull", "Pull: your program polls"]], endpoint.kind);
   const editor = form([
-    !id && session.allow_pull && field("Delivery", kind),
+    !id && session.allow_pull && field("Delivery", kind, "A pull endpoint needs no public server."),
     ofWebhooks(field("Endpoint URL", input("url", endpoint.url, { type: "url", required: true, placeholder: "https://example.com/webhooks" }),
       sendsSecret ? "Requests carry your secret. If you change the host or the port, you get a new secret, and the old one ends at once." : undefined)),
     field("Description", input("description", endpoint.description, { placeholder: "Optional" })),

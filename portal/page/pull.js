@@ -1,7 +1,7 @@
 // What only a pull endpoint shows: its key, and how to poll it.
 import { endpointPath } from "./api.js";
 import { openDialog } from "./controls.js";
-import { div, make, section, snippet } from "./dom.js";
+import { div, make, snippet } from "./dom.js";
 import { code, notice, paragraph } from "./parts.js";
 
 /** @import { Endpoint } from "./types.js" */
@@ -24,7 +24,8 @@ const instructions = (endpoint) => [
 ];
 
 /** For an endpoint that has delivered nothing yet. @param {Endpoint} endpoint */
-export const firstSteps = (endpoint) => section(null, div("side", make("h2", {}, "How to poll"), instructions(endpoint)));
+export const firstSteps = (endpoint) =>
+  make("section", { className: "overview" }, div("side", make("h2", {}, "How to poll"), instructions(endpoint)));
 
 /** @param {Endpoint} endpoint */
 export const showHowToPoll = (endpoint) => openDialog("How to poll", instructions(endpoint), { className: "drawer", closeLabel: "Close" });
