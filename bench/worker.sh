@@ -8,6 +8,7 @@
 # Single jobs: four at a time, and none is leased before a handler is free. Rowbell and River still let the jobs that end together share a
 # statement; graphile-worker can do that only for completions, and does. The row "sql" makes one call of worker_next for each job.
 # worker_fair: the batches with jobs of 1,000 tenants, with the option fair against without (must: 0.6, aim: 0.9).
+# worker_fair_ordered: the same with fair and ordered, against the slower of the two alone (must: 0.8).
 # Python: the package beside Procrastinate from PyPI, as single jobs (queues.py).
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -111,18 +112,29 @@ round_python() {
     divide "$plain" "$rate" >>"$run/worker_python_vs_procrastinate"
     divide "$async" "$rate" >>"$run/worker_python_async_vs_procrastinate"
 }
-# compare_fair RATIO
+# ours_with LABEL FAIR ORDERED. No dispatcher runs, so this takes the housekeeper's two steps after the change.
+ours_with() {
+    sql "select rowbell.set_worker('task', '{\"fair\": $2, \"ordered\": $3}')" >/dev/null
+    for _ in 1 2; do sql 'select rowbell.turns_tend()' >/dev/null; done
+    [ "$(sql 'select count(unsorted_xact) from rowbell.fair_queues')" = 0 ] || die 'the turns are not sorted'
+    ours "1,000 tenants, $1" rowbell null 1000
+    sql "select rowbell.set_worker('task', '{\"fair\": null, \"ordered\": false}'); truncate rowbell.turns" >/dev/null
+}
+# compare_fair SUFFIX
 compare_fair() {
     ours '1,000 tenants' rowbell null 1000
-    local without=$rate
-    sql "select rowbell.set_worker('task', '{\"fair\": true}')" >/dev/null
-    ours '1,000 tenants, fair' rowbell null 1000
-    sql "select rowbell.set_worker('task', '{\"fair\": null}'); truncate rowbell.turns" >/dev/null
-    divide "$rate" "$without" >>"$run/$1"
+    local without=$rate fair ordered
+    ours_with 'fair' true false
+    fair=$rate
+    ours_with 'ordered' false true
+    ordered=$rate
+    ours_with 'both' true true
+    divide "$fair" "$without" >>"$run/worker_fair$1"
+    divide "$rate" "$(printf '%s\n' "$fair" "$ordered" | sort -n | head -n 1)" >>"$run/worker_fair_ordered$1"
 }
 round_fair() {
-    batch=500 count=$jobs compare_fair worker_fair
-    batch=1 count=$((jobs / 20)) compare_fair worker_fair_single
+    batch=500 count=$jobs compare_fair ''
+    batch=1 count=$((jobs / 20)) compare_fair _single
 }
 round_node() {
     batch=500 count=$jobs

@@ -23,14 +23,19 @@ end $$;
 -- their number and the highest seq.
 create or replace function rowbell.release_held(target int, after_seq bigint, most int, out released bigint, out last_seq bigint)
 language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_sort = off as $$
+declare
+  seqs bigint[];
 begin
-  select count(*), max(m.event_seq) into released, last_seq
+  select count(*), max(m.event_seq), array_agg(m.event_seq) into released, last_seq, seqs
     from rowbell.jobs_make_ready(array(
            select k.ctid from rowbell.jobs_waiting k
             where (k.subscription_id, k.event_seq) > (target, after_seq) and k.subscription_id <= target
               and k.state = 'held' and not k.blocked
               and (select s.state = 'active' from rowbell.subscriptions s where s.id = target)
             order by k.subscription_id, k.event_seq limit most for update skip locked)) m;
+  if released > 0 and (select s.ordered and s.takes_turns from rowbell.subscriptions s where s.id = target) then
+    perform rowbell.turns_keep(target, seqs);
+  end if;
 end $$;
 
 -- INTERNAL for dispatcher.

@@ -161,8 +161,11 @@ end $$;
 -- Returns how many events a builder reads again and again, before it notes them.
 create or replace function rowbell.most_unnoted() returns int language sql immutable return 300;
 
--- Writes the notes of the next events after a seq. Returns true if none are left.
-create or replace function rowbell.child_notes_write(way rowbell.child_way, after_seq bigint) returns boolean
+-- Writes the notes of the next events after a seq. Returns true if none are left. It forgets which events are noted up
+-- to that seq, except those after the `oldest_job`, which others may have overtaken (builder_turns.sql).
+create or replace function rowbell.child_notes_write(
+  way rowbell.child_way, after_seq bigint, oldest_job bigint default null)
+returns boolean
 language plpgsql as $$
 declare
   most    constant int := 5000;
@@ -189,7 +192,8 @@ begin
          -- After a restore, that transaction may be far in the future.
          known.gaps_xact <= greatest(pg_snapshot_xmax(pg_current_snapshot()), pg_current_xact_id()) as is_past
     into read from looked l;
-  read.seen := read.seen + coalesce(known.noted, '{}') * int8multirange(int8range(after_seq + 1, null))
+  read.seen := read.seen
+               + coalesce(known.noted, '{}') * int8multirange(int8range(least(after_seq, oldest_job) + 1, null))
                + case when read.have_ended then known.gaps * unnoted * read.examined else '{}' end;
   insert into rowbell.noted_ranges as r
     values (way.id, read.seen, unnoted * read.older - read.seen, pg_current_xact_id())
@@ -202,13 +206,16 @@ end $$;
 
 -- Writes the notes after a seq, if more than `spared` events lack them. Returns false if the turn ends first. Only
 -- dispatchers write notes: the open transactions of an application's tests must not wait for each other.
-create or replace function rowbell.child_notes_catch_up(way rowbell.child_way, after_seq bigint, spared int)
+create or replace function rowbell.child_notes_catch_up(
+  builder int, way rowbell.child_way, after_seq bigint, spared int)
 returns boolean
 language plpgsql as $$
 begin
   if rowbell.index_turn_length() is not null
      and exists (select from rowbell.events_within(rowbell.unnoted_seqs(way, after_seq)) offset spared) then
-    while not rowbell.child_notes_write(way, after_seq) loop
+    while not rowbell.child_notes_write(way, after_seq, (
+                select min(j.event_seq) from rowbell.jobs j
+                 where j.subscription_id = builder and j.event_seq >= (select rowbell.queue_start(builder)))) loop
       if rowbell.index_turn_is_over() then
         return false;
       end if;

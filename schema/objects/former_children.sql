@@ -232,7 +232,7 @@ begin
                 where declared.settings -> 'children' @> to_jsonb(n.id) order by n.id loop
     way := rowbell.child_way(plan, child.id);
     ways := ways || way;
-    if not rowbell.child_notes_catch_up(way, lowest, rowbell.most_unnoted()) then
+    if not rowbell.child_notes_catch_up(declared.subscription_id, way, lowest, rowbell.most_unnoted()) then
       differ := null;
       return;
     end if;
@@ -266,7 +266,7 @@ begin
     return;
   end if;
   foreach way in array ways loop   -- otherwise each read of a join would search all these events
-    if not rowbell.child_notes_catch_up(way, lowest, 0) then
+    if not rowbell.child_notes_catch_up(declared.subscription_id, way, lowest, 0) then
       differ := null;
       return;
     end if;

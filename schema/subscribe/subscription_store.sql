@@ -70,7 +70,7 @@ begin
     perform rowbell.values_check(caller, was, wanted.id, tables);
     perform rowbell.borrowed_rights_check(caller, was) where was.id is not null;
     perform rowbell.objects_check(was, wanted.id);
-    perform rowbell.worker_slots_add(wanted), rowbell.permits_add(wanted), rowbell.turns_follow_option(wanted)
+    perform rowbell.worker_slots_add(wanted), rowbell.permits_add(wanted), rowbell.turns_follow_option(was, wanted)
       where wanted.kind in ('worker', 'pull');
     perform rowbell.broker_follow_topic(wanted) where wanted.kind = 'broker';
   end if;

@@ -38,6 +38,14 @@ begin
   perform rowbell.jobs_unblock(worker_id, subjects);
 end $$;
 
+-- Returns the seq below which the jobs of an ordered worker may run. A test that has called make_jobs waits for no relay.
+create or replace function rowbell.worker_horizon(lowest bigint) returns table (event_seq bigint)
+language sql stable
+begin atomic
+  select coalesce((select p.event_seq from rowbell.first_pending(lowest) p
+                    where current_setting('rowbell.makes_jobs', true) is distinct from 'on'), 9223372036854775807);
+end;
+
 -- Locks the first open job of up to qty subjects, and returns their seqs. The order is that of jobs/queue_rules.sql.
 -- One snapshot decides which jobs are first, so a job that moves between the tables is seen in one of them.
 create or replace function rowbell.worker_lock_first(worker_id int, qty int, clock timestamptz) returns bigint[]
@@ -58,10 +66,7 @@ begin
                      (select e.subject from rowbell.events e where e.seq = k.event_seq) as subject
                 from rowbell.jobs k
                where k.subscription_id = worker_id and k.event_seq >= (table start)
-                 and k.event_seq < coalesce((select p.event_seq from start cross join rowbell.first_pending(start.seq) p
-                                              -- A test that has called make_jobs waits for no relay.
-                                              where current_setting('rowbell.makes_jobs', true) is distinct from 'on'),
-                                            9223372036854775807)
+                 and k.event_seq < (select h.event_seq from start cross join rowbell.worker_horizon(start.seq) h)
                order by k.event_seq limit 5000) j loop
     if job.follows_waiting or job.subject = any (subjects) then
       continue when not job.free;

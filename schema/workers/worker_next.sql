@@ -191,7 +191,8 @@ begin
 
   -- Decide how many jobs may run, and which.
   if worker.has_held then
-    if not worker.takes_turns or not rowbell.worker_release_turns(worker.id, qty, clock) then
+    if not worker.takes_turns or not rowbell.worker_release_turns(worker.id, worker.ordered, qty, clock)
+       or worker.ordered then
       perform rowbell.release_held(worker.id, 0, case when worker.ordered then 1000 else qty end);
     end if;
   end if;
@@ -206,7 +207,8 @@ begin
     end if;
   end if;
   if worker.ordered and qty > 0 then
-    heads := rowbell.worker_lock_first(worker.id, qty, clock);
+    heads := case when worker.takes_turns then rowbell.worker_lock_first_turns(worker.id, qty, clock) else '{}' end;
+    heads := case heads when '{}' then rowbell.worker_lock_first(worker.id, qty, clock) else heads end;
     qty := cardinality(heads);
   elsif worker.takes_turns and qty > 0 then
     select t.seqs, t.turns into heads, turns from rowbell.worker_lock_turns(worker.id, qty, clock) t;

@@ -154,11 +154,10 @@ test('a fetch reads few turns while vacuum is held back', LONG, async t => {
   assert.ok(await q.entriesRead('rowbell.turns') < 20);
 });
 
-test('both options are exported and applied, and fair is refused with ordered', LONG, async t => {
+test('both options are exported and applied', LONG, async t => {
   const q = await tenantQueue(t, {});
   q.sh('rowbell subscription set w --fair --rate 30/m');
   assert.match(q.sh('rowbell subscription show w'), /\n +rate +0.5\n.*\n +fair +yes\n/s);
-  await assert.rejects(q.set({ ordered: true }), /fair and ordered/);
   q.sh(`file=$(mktemp); trap 'rm "$file"' EXIT; rowbell export >"$file"; rowbell subscription remove w; rowbell apply --file "$file"`);
   assert.deepEqual(await q.rows(`select settings, takes_turns from rowbell.subscriptions where name = 'w'`), [{ ...FAIR, rate: 0.5 }, true]);
 });

@@ -1,0 +1,100 @@
+-- Lets other tenants overtake a backlog in a builder or a tracker.
+--
+-- A builder takes its oldest jobs, and relays give it no turns, so it costs nothing while it keeps up. Once it is
+-- behind, it gives its jobs turns itself (jobs/turns.sql), up to fair_queues.checked_seq. If one of the first turns is
+-- for a job beyond the oldest, that job overtakes. But at least every second batch has the oldest jobs.
+
+-- Gives turns to the next 5,000 jobs. It stops at an event that waits for a relay, so the earlier jobs of a subject
+-- have theirs. A change of a table without a scope may be that of a child, and its root may be in any tenant's backlog.
+-- So it gets none, except in a tracker, which reads the present rows.
+create or replace function rowbell.builder_give_turns(queue rowbell.fair_queues, oldest bigint) returns void
+language plpgsql as $$
+declare
+  builder constant int := queue.subscription_id;
+  lowest  constant bigint := greatest(queue.checked_seq + 1, oldest);
+  next    record;
+begin
+  select max(j.event_seq) as last, array_agg(j.event_seq) filter (where
+           (select true from rowbell.trackers k where k.subscription_id = builder)
+           or (select e.scope is not null or (
+                 select (select p.scope is not null from rowbell.published p where p.id = t.published_id)
+                   from rowbell.event_types t where t.id = e.type_id)
+                 from rowbell.events e where e.seq = j.event_seq)) as seqs
+    into next
+    from (select k.event_seq from rowbell.jobs k
+           where k.subscription_id = builder and k.event_seq >= lowest
+             and k.event_seq < coalesce((select p.event_seq from rowbell.first_pending(lowest) p), 9223372036854775807)
+           order by k.event_seq limit 5000) j;
+  perform rowbell.turns_give(builder, next.seqs) where next.seqs is not null;
+  update rowbell.fair_queues q set checked_seq = next.last where q.subscription_id = builder and next.last is not null;
+end $$;
+
+-- Lets these jobs wait until they are the oldest. Their turns go below each first_lap, and only keep their subjects.
+create or replace function rowbell.builder_forfeit_turns(builder int, seqs bigint[]) returns void
+language plpgsql strict as $$
+begin
+  update rowbell.turns t set lap = -1 where t.ctid = any (array(
+    select k.turn from unnest(seqs) as seq cross join rowbell.turns_of_job(builder, seq) k));
+end $$;
+
+-- INTERNAL for dispatcher.
+-- Locks and returns the jobs that overtake a builder's `oldest` ones, which the caller has locked, or NULL. As in
+-- builder_take, they are new, and follow all earlier jobs of their subjects.
+--   failed  jobs that have just overtaken, and need a claim. Then it only keeps them from doing so again.
+create or replace function rowbell.builder_overtakers(builder int, oldest bigint[], failed bigint[] default null)
+returns bigint[]
+language plpgsql security definer set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
+declare
+  most  constant int := cardinality(oldest);
+  queue rowbell.fair_queues;
+  front record;
+  jobs  record;
+begin
+  if (select rowbell.kind_of(s) = 'objects' from rowbell.subscriptions s where s.id = builder) is not true then
+    return null;
+  elsif failed is not null then
+    perform rowbell.builder_forfeit_turns(builder, failed);
+    return null;
+  elsif not exists (select from rowbell.jobs j where j.subscription_id = builder and j.event_seq > oldest[most]
+                     order by j.event_seq offset 200) then
+    return null;
+  end if;
+  insert into rowbell.fair_queues (subscription_id)
+    select builder where (select true from rowbell.fair_queues q where q.subscription_id = builder) is null;
+  select * into queue from rowbell.fair_queues q where q.subscription_id = builder for update skip locked;
+  if not found then   -- the housekeeper has it
+    return null;
+  end if;
+  perform rowbell.builder_give_turns(queue, oldest[1]);
+  if queue.was_overtaken then
+    update rowbell.fair_queues q set was_overtaken = false where q.subscription_id = builder;
+    return null;
+  end if;
+  select array_agg(t.turn) filter (where t.job is null) as stale,
+         array_agg(t.event_seq) filter (where t.job is not null) as seqs
+    into front
+    from (select a.*, count(a.job) over (rows unbounded preceding) as nth
+            from rowbell.turns_ahead(builder, now()) a limit 10 * most) t
+   where t.nth <= most;
+  perform rowbell.turns_delete(trim_array(front.stale, 1)) where front.stale is not null;   -- the last marks the lap
+  with ahead as materialized (
+    select seq, (select t.subject from rowbell.turns_of_job(builder, seq) t limit 1) as subject
+      from (select distinct unnest(front.seqs)) as f (seq) where seq > oldest[most]),
+  fit as materialized (
+    select a.seq from ahead a cross join lateral (
+      select from rowbell.jobs k
+       where k.subscription_id = builder and k.event_seq = a.seq and k.lease_until is null
+         and k.attempts | k.uncounted | k.lost = 0 for update skip locked) j
+     where not rowbell.builder_job_is_behind(builder, a.seq)),
+  subjects as materialized (   -- each with its first job that stays behind
+    select s.seqs, (select o.event_seq from rowbell.turns_of_subject(builder, s.subject, oldest[1]) o
+                     where o.event_seq not in (table fit) limit 1) as barrier
+      from (select a.subject, array_agg(a.seq) as seqs from ahead a group by a.subject) s)
+  select array_agg(seq order by seq) filter (where (seq >= s.barrier) is not true) as taken,
+         array_agg(seq) filter (where seq >= s.barrier) as hindered
+    into jobs from subjects s cross join unnest(s.seqs) as seq;
+  perform rowbell.builder_forfeit_turns(builder, jobs.hindered);
+  update rowbell.fair_queues q set was_overtaken = true where q.subscription_id = builder and jobs.taken is not null;
+  return jobs.taken;
+end $$;

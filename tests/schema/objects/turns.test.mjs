@@ -1,0 +1,90 @@
+// Other tenants overtake a backlog in a builder or a tracker (schema/objects/builder_turns.sql).
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { openTables } from './warm_shop.mjs';
+
+const TABLES = `create table orders (id int primary key, tenant text, total int default 1);
+  create table lines (id serial primary key, order_id int references orders, sku text); create index on lines (order_id);
+  reset role; grant create on schema public to typer; select rowbell.trust_role('typer');
+  select rowbell.publish_table('orders', '{"scope": "tenant", "include": ["total"], "net": true}'),
+    rowbell.publish_table('lines', '{"include": ["order_id", "sku"]}')`;
+const IMPORT = `insert into orders select n, 'a' from generate_series(1, 5000) n`;
+
+/** The jobs of these transactions all wait, and then a dispatcher starts. */
+async function behind(t, keys, ...transactions) {
+  const shop = await openTables(t, `${TABLES}; set role typer; select rowbell.declare_type('order.saved', webhook => true);
+    select rowbell.set_type_source('order.saved', '${JSON.stringify({ from: 'orders', columns: ['total'], ...keys })}')`);
+  await shop.addWebhook('b', 'order.saved', 'b');
+  shop.start('relay');
+  for (const transaction of transactions) await shop.sql(transaction);
+  await shop.untilNone('the relay is done', 'select from rowbell.events where fanned_out_at is null');
+  shop.start('dispatcher');
+  await shop.settled();
+  await shop.untilNone('the turns are gone', 'select from rowbell.turns union all select from rowbell.fair_queues');
+  const events = await shop.sql(`select e.scope, e.data ->> 'key' as key, e.data ->> 'op' as op, v.new[1] -> 'object' as object
+    from rowbell.events e join rowbell.event_values v on v.event_seq = e.seq
+    where e.type_id = (select id from rowbell.event_types where type = 'order.saved') order by e.seq`);
+  return { ...shop, events, places: scope => events.flatMap((event, place) => (event.scope === scope ? [place] : [])) };
+}
+
+for (const track of [false, true]) {
+  test(`G7: behind 5,000 changes in a ${track ? 'tracker' : 'builder'}, another tenant's objects are among the first`, async t => {
+    const { events, places } = await behind(t, { track }, IMPORT, `insert into orders values (6000, 'b'), (6001, 'b')`,
+      `insert into orders select n, 'c' from generate_series(7001, 8000) n`);
+    assert.equal(events.length, 6002);
+    assert.ok(places('b')[1] < (track ? 10 : 203), `${places('b')}`);
+    assert.ok(places('c')[999] < 2600, 'two backlogs alternate');
+  });
+}
+
+test('a job overtakes no earlier one of its root, and a child without a scope overtakes nothing', async t => {
+  const { events, places } = await behind(t, { join: ['lines.sku'] }, IMPORT.replace('5000', '2000'),
+    `update orders set tenant = 'b' where id = 2000`, `insert into lines (order_id, sku) values (1999, 'x')`,
+    `insert into orders values (6000, 'b')`, 'update orders set total = 2 where id = 6000');
+  const of = key => events.filter(event => event.key === key).map(({ scope, op, object }) => `${scope} ${op} ${object.total}`);
+  assert.deepEqual(of('2000'), ['a create 1', 'a delete 1', 'b create 1']);
+  assert.deepEqual(of('1999'), ['a create 1', 'a update 1']);
+  assert.deepEqual(of('6000'), ['b create 1', 'b update 2']);
+  assert.deepEqual(places('b').slice(0, 2), [0, 1]);
+});
+
+test('the oldest jobs go on while others keep overtaking them', async t => {
+  const shop = await openTables(t, `${TABLES}; select rowbell.declare_type('order.saved');
+    select rowbell.set_type_source('order.saved', '{"from": "orders", "columns": ["total"]}')`);
+  shop.start('relay');
+  await shop.sql(IMPORT.replace('5000', '1000'));
+  const built = [];
+  for (let id = 6000; id < 6004; id++) {
+    await shop.sql(`insert into orders values (${id}, 'b')`);
+    await shop.untilNone('the relay is done', 'select from rowbell.events where fanned_out_at is null');
+    built.push((await shop.sql('select b.built from rowbell.object_types o, rowbell.build_next(o.subscription_id, 100, 0) b'))[0].built);
+  }
+  assert.deepEqual(built, [1, 100, 2, 100]);
+});
+
+test('an overtaking job that fails is poisoned in its place, and stops nothing', async t => {
+  const shop = await behind(t, { compute: { share: '1 / new.total' } }, IMPORT.replace('5000', '1000'),
+    `insert into orders values (6000, 'b', 0), (6001, 'b', 1)`);
+  assert.deepEqual([shop.events.length, shop.places('b')], [1001, [0]]);
+  assert.match((await shop.poisoned()).join(), /^objects.orders: .*division by zero$/);
+});
+
+test(`G7: behind 5,000 changes of one tenant, a serializer sends another's webhook among the first 100`, async t => {
+  const shop = await openTables(t, `${TABLES}; select rowbell.declare_type('order.written'), rowbell.declare_type('order.sent', webhook => true);
+    select rowbell.set_type_source('order.written', '{"from": "orders", "track": true, "columns": ["*"]}');
+    select rowbell.add_worker('w', '{order.written}', all_scopes => true, options => '{"fair": true, "ordered": true}')`);
+  for (const tenant of 'ab') await shop.addWebhook(tenant, 'order.sent', tenant);
+  shop.start('relay');
+  shop.start('dispatcher');
+  await shop.sql(IMPORT);
+  await shop.sql(`insert into orders values (6000, 'b')`);
+  await shop.untilNone('the worker has all jobs', `select from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id
+    where s.name = 'w' having count(*) < 5001`);
+  for (let round = 0; round < 10; round++) {
+    await shop.sql(`select rowbell.record('order.sent', subject, '{}', scope), rowbell.worker_complete(array[token])
+      from rowbell.worker_fetch('w', 10)`);
+  }
+  await shop.untilNone('100 webhooks have arrived', `select from rowbell.attempts a join rowbell.subscriptions s on s.id = a.subscription_id
+    where s.kind = 'webhook' having count(*) < 100`);
+  assert.deepEqual([shop.deliveries.length, shop.deliveries.filter(({ path }) => path === 'b').length], [100, 1]);
+});
