@@ -197,8 +197,8 @@ begin
   at_end := checked = 0;
 end $$;
 
--- Follows a change of the options fair and ordered. The first 200,000 jobs of a backlog get their turns at once. A relay
--- may still be adding jobs by the former options, so turns are unsorted until the housekeeper has checked them again.
+-- Follows a change of the options fair and ordered. The first 200,000 jobs of a backlog get their turns at once.
+-- A relay may still add jobs by the former options, so turns are unsorted until the housekeeper has checked them again.
 create or replace function rowbell.turns_follow_option(was rowbell.subscriptions, worker rowbell.subscriptions)
 returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$

@@ -69,7 +69,8 @@ return array(select distinct l.value ->> 0 from jsonb_each(former -> 'leaves') l
                 and (plan).outline -> 'leaves' -> l.key is distinct from l.value
              union all
              select '*'
-              where rowbell.has_whole_rows(((plan).declared).settings) and former -> 'rows' <> (plan).outline -> 'rows');
+              where rowbell.has_whole_rows(((plan).declared).settings)
+                and former -> 'rows' <> (plan).outline -> 'rows');
 
 -- True if the whole rows of a root differ from those of its copy. `cause` is as in track_compare.
 create or replace function rowbell.track_rows_differ(

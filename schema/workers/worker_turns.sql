@@ -28,8 +28,8 @@ begin
   end if;
 end $$;
 
--- Returns each seq once, in their order. Several turns can lead to one job: one that has come back keeps its former turn
--- if that was locked.
+-- Returns each seq once, in their order. Several turns can lead to one job: one that has come back keeps its former
+-- turn if that was locked.
 create or replace function rowbell.worker_distinct(seqs bigint[]) returns bigint[]
 language plpgsql immutable strict as $$
 begin
@@ -90,7 +90,8 @@ begin
           offset 0) f on true
        where (select q.unsorted_xact is null from rowbell.fair_queues q where q.subscription_id = worker_id)),
     locked as (
-      select array_agg(l.event_seq) as seqs, case when count(*) = qty - cardinality(heads) then max(l.nth) end as last_read
+      select array_agg(l.event_seq) as seqs,
+             case when count(*) = qty - cardinality(heads) then max(l.nth) end as last_read
         from (select j.event_seq, a.nth from ahead a
                cross join lateral (select k.event_seq from rowbell.jobs k
                                     where k.ctid = a.head and (k.lease_until is null or k.lease_until < clock)
@@ -107,7 +108,8 @@ begin
     heads := heads || rowbell.worker_distinct(read.seqs);
     if read.followers is not null then   -- see worker_lock_first
       perform rowbell.worker_block(worker_id, read.followers)
-        where read.long_wait or cardinality(read.followers) > (select count(distinct s) + 100 from unnest(read.subjects) s);
+        where read.long_wait
+           or cardinality(read.followers) > (select count(distinct s) + 100 from unnest(read.subjects) s);
     end if;
     exit when read.last_read is null or cardinality(heads) = qty;
   end loop;

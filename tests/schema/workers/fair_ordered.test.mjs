@@ -50,7 +50,8 @@ test('a job that comes back in any way runs before the later ones of its subject
   const q = await subjectQueue(t);
   const since = await q.value('select now()::text');
   await q.put(1, `'a'`, `'s'`);
-  let [, token, seq] = await q.fetchS();
+  const [, first, seq] = await q.fetchS();
+  let token = first;
   await q.add(2000, `'a'`);
   const FAIL = `select rowbell.worker_fail($1, 'x')`, state = to => `select rowbell.set_subscription_state('w', '${to}')`;
   for (const [way, [end, ...comeBack]] of Object.entries({
