@@ -52,7 +52,8 @@ void url_strange_parameters(const char *url, bool (*is_known)(void *arg, const c
 
 // ---- parameters of ORMs
 
-// These say only how an ORM uses its own connections. python/rowbell/urls.py has the same list.
+// These say only how an ORM uses its own connections, or that node-postgres must read the URL as libpq does.
+// python/rowbell/urls.py has the same list.
 static const char *const ignored_parameters[] = {
     "pool=*",
     "pool_*=*",
@@ -61,7 +62,9 @@ static const char *const ignored_parameters[] = {
     "max_idle_connection_lifetime=*",
     "socket_timeout=*",
     "statement_cache_size=*",
+    "single_use_connections=*",
     "pgbouncer=*",
+    "uselibpqcompat=*",
     "schema=public",
 };
 
@@ -193,13 +196,32 @@ static bool is_given(const PQconninfoOption *options, const char *keyword, const
     return db_url_value(options, keyword) || (getenv(variable) && *getenv(variable));
 }
 
-// Whether the mode that libpq takes from PGSSLMODE, PGSERVICE or itself goes on without TLS if that fails.
-static bool default_mode_falls_back(void) {
+// Whether libpq takes this mode from PGSSLMODE, PGSERVICE or itself.
+static bool default_mode_is(const char *wanted) {
     PQconninfoOption *defaults = PQconndefaults();
-    const char *mode = defaults ? db_url_value(defaults, "sslmode") : NULL;
-    bool falls_back = !mode || strcmp(mode, "prefer") == 0 || strcmp(mode, "allow") == 0;
+    const char *mode = db_url_value(defaults, "sslmode");
+    bool is_wanted = strcmp(mode ? mode : "prefer", wanted) == 0;
     PQconninfoFree(defaults);
-    return falls_back;
+    return is_wanted;
+}
+
+static void require_tls(PQconninfoOption *options) {
+    for (PQconninfoOption *option = options; option->keyword; option++) {
+        if (strcmp(option->keyword, "sslmode") == 0) {
+            free(option->val);
+            option->val = memory_copy_text("require");
+        }
+    }
+}
+
+// no-verify is the word of node-postgres for libpq's require: encrypted, with any certificate.
+static void translate_no_verify(PQconninfoOption *options) {
+    const char *mode = db_url_value(options, "sslmode"), *authority = db_url_value(options, "sslrootcert");
+    // A service may have a stricter mode, and the system's authorities need one.
+    bool inherits = !db_url_value(options, "service") && !(authority && strcmp(authority, "system") == 0);
+    if (mode ? strcmp(mode, "no-verify") == 0 : inherits && default_mode_is("no-verify")) {
+        require_tls(options);
+    }
 }
 
 // libpq's default goes on in plain text after any error of TLS, such as a certificate that it cannot use.
@@ -214,12 +236,9 @@ static bool require_tls_with_certificates(PQconninfoOption *options, struct erro
                          "is the server's authority, as for Prisma, write sslrootcert in place of sslcert");
     }
     bool is_strict = authority && strcmp(authority, "system") == 0; // libpq then defaults to verify-full
-    bool asks = (own || authority) && !is_strict && !db_url_value(options, "sslmode") && default_mode_falls_back();
-    for (PQconninfoOption *option = options; asks && option->keyword; option++) {
-        if (strcmp(option->keyword, "sslmode") == 0) {
-            free(option->val);
-            option->val = memory_copy_text("require");
-        }
+    bool asks = (own || authority) && !is_strict && !db_url_value(options, "sslmode");
+    if (asks && (default_mode_is("prefer") || default_mode_is("allow"))) {
+        require_tls(options);
     }
     return true;
 }
@@ -233,6 +252,7 @@ PQconninfoOption *db_url_read(const char *url, struct error *ret_error) {
     if (!is_read) {
         return NULL;
     }
+    translate_no_verify(options);
     bool good = ports_are_good(db_url_value(options, "port")) ||
                 error_set(ret_error, ERROR_USAGE, "%s; the port is 1 to 65535", malformed);
     if (good && sslmode_is_good(db_url_value(options, "sslmode"), ret_error) &&

@@ -17,7 +17,7 @@ START_TEST(parameters_that_libpq_does_not_know_are_named) {
         {"postgres://h/d?sslidentity=me.p12&sslpassword=hunter2", "sslcert=FILE and sslkey=FILE"},
         {"postgres://h/d?schema=public&sslcert=ca.pem", "write sslrootcert in place of sslcert"},
         {"postgres://h/d?pool-size=5&x.y=1", "know: pool-size, x.y."},
-        {"postgres://h/d?sslmode=no-verify", "sslmode=no-verify, which"},
+        {"postgres://h/d?sslmode=verify", "sslmode=verify, which"},
         {"postgres://h/d?schema=a%zz", "the parameter schema,"},
         // These could be a piece of a password, or of whatever stands between.
         {"postgres://u:hunter2/x?hunter2=y@h/d", "malformed"},
@@ -94,6 +94,8 @@ START_TEST(parameters_of_an_orms_pool_are_ignored) {
         "pgbouncer=true&connection_limit=1&sslmode=require&pool_timeout=0&socket_timeout=5&statement_cache_size=0",
         "max_connection_lifetime=60&max_idle_connection_lifetime=9&pool=5&pool_max_conns=4&sslmode=require&",
         "application_name=me@home&schema=public&sslmode=require",
+        "single_use_connections=true&uselibpqcompat=true&sslmode=require",
+        "sslmode=no-verify",
     };
     for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
         char url[200];
@@ -109,10 +111,31 @@ START_TEST(parameters_of_an_orms_pool_are_ignored) {
 }
 END_TEST
 
+START_TEST(no_verify_in_the_environment_weakens_no_url) {
+    static const struct {
+        const char *url, *mode;
+    } cases[] = {
+        {"postgres://h/d", "require"},
+        {"postgres://h/d?sslmode=verify-full", "verify-full"},
+        {"postgres://h/d?service=strict", NULL},
+    };
+    setenv("PGSSLMODE", "no-verify", 1);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct error error = {0};
+        PQconninfoOption *options = db_url_read(cases[i].url, &error);
+        ck_assert_msg(options, "%s: %s", cases[i].url, error.text);
+        ck_assert_pstr_eq(db_url_value(options, "sslmode"), cases[i].mode);
+        PQconninfoFree(options);
+    }
+    unsetenv("PGSSLMODE");
+}
+END_TEST
+
 void db_url_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "db_url", 10);
     tcase_add_test(tcase, parameters_that_libpq_does_not_know_are_named);
     tcase_add_test(tcase, a_url_with_certificates_never_falls_back_to_plain_text);
     tcase_add_test(tcase, what_libpq_takes_is_taken);
     tcase_add_test(tcase, parameters_of_an_orms_pool_are_ignored);
+    tcase_add_test(tcase, no_verify_in_the_environment_weakens_no_url);
 }
