@@ -9,6 +9,8 @@ export interface Job<Data = any> {
   readonly timestamp: Date;
   /** From 1. */
   readonly attempt: number;
+  /** True if the job has no retries left, so that an error poisons it. */
+  readonly isLastAttempt: boolean;
   /** An integer beyond Number.MAX_SAFE_INTEGER is a bigint. */
   readonly data: Data;
   /** `data` as text, with every digit of its decimals. */
@@ -89,6 +91,17 @@ export function startWorker<Events = Record<string, any>>(
   handlers: Handlers<NoInfer<Events>> | NoInfer<SomeHandlers<Events>>,
   options?: WorkerOptions,
 ): Worker;
+
+/**
+ * Makes the handler of a tracked type such as `order.written`, which records `order.created`, `order.updated` and
+ * `order.deleted`. The subscription needs the option `serializer`.
+ * @param load Returns the row with this key if it belongs to this tenant, or else nothing. A key of several columns is a list.
+ * @param serialize Returns the body: JSON as text, or a value for JSON.stringify.
+ */
+export function serializer<Row, Key extends string | string[] = string>(
+  load: (client: PoolClient, key: Key, tenant: string | null) => Row | null | undefined | Promise<Row | null | undefined>,
+  serialize: (client: PoolClient, row: Row) => unknown,
+): Handler;
 
 export interface RunJobsOptions {
   /** Also takes the events of committed transactions. A client without an open transaction always does. */

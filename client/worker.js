@@ -19,6 +19,8 @@ import { Watchdog } from "./worker_watchdog.js";
 /** @import * as api from "./worker.js" */
 /** @import { Failure, Session } from "./worker_database.js" */
 
+export { serializer } from "./worker_serializer.js";
+
 const DAY_MS = 86_400_000;
 const FETCH_MAX = 500; // a larger batch is no cheaper
 const BORROWED_MAX = 3; // clients of the pool that rounds use during a backlog
@@ -180,7 +182,7 @@ class Worker {
       await undefined; // a handler that throws at once must not start the next one from within startHandlers
       task.deadline = performance.now() + this.options.timeoutMs;
       task.checkTime = () => this.checkTime(task);
-      task.job = new Job(task, (work) => inTransaction(this.pool, this.connection.beginWithLimits(this.options.timeoutMs), task, work));
+      task.job = new Job(task, (work) => inTransaction(this.pool, this.connection.beginWithLimits(task.begin, this.options.timeoutMs), task, work));
       this.watchdog?.feed(true);
       await callHandler(this.handlers, task.job);
       if (task.transaction) await task.transaction; // the job is not done without it, even if the handler ignored its error
@@ -206,6 +208,7 @@ class Worker {
       if (task.abortedBy === "stop") this.results.released.push(task.token);
       else if (failure) this.results.failed.push(failure);
       else if (!task.completing) this.results.done.push(task.token);
+      else if (task.needsRelease) this.results.released.push(task.token);
     }
     this.running.delete(task);
     if (task === this.suspect) this.suspect = undefined;
@@ -331,8 +334,9 @@ class Worker {
     this.asked += most;
     if (borrowed) this.borrowedRounds++;
     else this.ownRound = true;
-    /** @param {Session} session */
-    const exchange = async (session) => {
+    /** @param {Session} client */
+    const exchange = async (client) => {
+      const session = this.connection.readCommitted(client);
       if (!borrowed && this.extendWanted) await this.extendLeases(session);
       if (results.failed.length > 0) await database.fail(session, results.failed);
       if (results.released.length > 0) await database.release(session, results.released);
@@ -507,6 +511,7 @@ export async function runJobs(client, subscription, handlers, { committed = fals
     try {
       await callHandler(byType, job);
       await (task.transaction ?? database.completeStrictly(client, task.token));
+      if (task.needsRelease) await database.release(client, [task.token]);
     } catch (thrown) {
       await task.transaction?.catch(() => {});
       const failure = failureOf(task.token, thrown);

@@ -13,7 +13,7 @@ import { clearTimeout, setTimeout } from "node:timers";
 /** @typedef {{ token: string, error: string, delayMs: number | null, final: boolean }} Failure */
 /**
  * @typedef {[token: string, id: string, type: string, subject: string, scope: string | null, json: string, attempt: string,
- *   alone: "t" | "f" | null]} Fetched
+ *   alone: "true" | "false" | null, isLast: "true" | "false"]} Fetched
  */
 
 const ANSWER_MS = 15_000; // then the connection counts as dead
@@ -21,17 +21,21 @@ const URL_PASSWORD = /^[^/]*\/\/[^/:]*:[^/]+@|[?&]password=/;
 // pg would take a part of the password for the database's name, which errors quote. These are: libpq's keywords, anything
 // before the scheme, and a slash in the password.
 const MISREAD_URL = /^[^?]*password\s*=|^[^/?]*[^\w+./?-][^/?]*:\/\/|^[\w+]+:\/\/[^/@]*:[^/]*\/[^?]*@[^?]*[:/]/i;
-const AS_TEXT = { getTypeParser: () => (/** @type {string} */ text) => text }; // the application may have replaced the parsers
+// The application may have replaced the parsers. With pg's option `binary`, only columns of the type text are readable.
+const AS_TEXT = { getTypeParser: () => String };
 
 // The server gives up before we do. Otherwise a fetch that waited for a lock would lease jobs to nobody.
 const SET_UP = `set statement_timeout = ${ANSWER_MS - 5000}; set default_transaction_isolation = 'read committed'`;
 // Without this, a server that runs a statement or waits for a lock does not notice that its client has gone.
 const CHECK_CLIENT = "set local client_connection_check_interval = 250";
 const SERVER = `select pg_backend_pid(), version() ~ 'linux' or version() ~ 'darwin|bsd' and current_setting('server_version_num')::int >= 150000,
-  current_setting('idle_in_transaction_session_timeout') <> '0'`;
+  current_setting('idle_in_transaction_session_timeout') <> '0', current_setting('default_transaction_isolation') ~ 'repeatable|serial'`;
 const LISTEN = "listen rowbell_jobs";
-const NEXT = `select token, id, type, subject, scope, data, attempt, case when attempt > 3 then rowbell.worker_alone(token) end
-  from rowbell.worker_next($1, $2, $3, $4)`;
+// All first attempts are alike in being the last or not, so one is asked.
+const NEXT = `with job as materialized (select * from rowbell.worker_next($1, $2, $3, $4))
+  select token::text, id::text, type, subject, scope, data::text, attempt::text, (case when attempt > 3 then rowbell.worker_alone(token) end)::text,
+         (case when attempt > 1 then rowbell.worker_is_last_attempt(token)
+               else (select rowbell.worker_is_last_attempt(token) from job where attempt = 1 limit 1) end)::text from job`;
 const OWN_NEXT = NEXT.replace("$4)", "$4, kept => null)"); // nobody reads lastval() there
 /** @type {WeakSet<Session>} */
 const ownSessions = new WeakSet();
@@ -98,7 +102,7 @@ export const release = (session, tokens) => query(session, "select rowbell.worke
  * @type {(session: Session, tokens: string[], leaseMs: number) => Promise<Set<string>>}
  */
 export async function extend(session, tokens, leaseMs) {
-  return new Set((await query(session, "select unnest(rowbell.worker_extend($1, $2))", [uuids(tokens), `${leaseMs} ms`])).flat());
+  return new Set((await query(session, "select unnest(rowbell.worker_extend($1, $2))::text", [uuids(tokens), `${leaseMs} ms`])).flat());
 }
 
 /** @type {(session: Session, failures: Failure[]) => Promise<unknown>} */
@@ -135,6 +139,12 @@ export async function hasTransaction(client) {
  * @type {(client: PoolClient, token: string) => Promise<unknown>}
  */
 export const completeStrictly = (client, token) => query(client, "select rowbell.worker_complete($1)", [uuids([token])]);
+
+/**
+ * The same for the transaction of a handler. True if the token must be released after the commit.
+ * @type {(client: PoolClient, token: string) => Promise<boolean>}
+ */
+export const commit = async (client, token) => (await query(client, "select rowbell.worker_commit($1)::text", [token]))[0][0] === "true";
 
 /**
  * Runs `work` on a client of the pool. After an error the client is closed, because it may still await an answer.
@@ -204,6 +214,7 @@ export class OwnConnection {
   hasConnected = false;
   canCheckClient = false; // it depends on the server's platform
   hasIdleLimit = false;
+  isStrict = false; // the default isolation level is above READ COMMITTED
 
   /**
    * @param {Pool} pool
@@ -236,9 +247,10 @@ export class OwnConnection {
     this.pool.emit("connect", client);
     client.once("end", () => this.pool.emit("remove", client));
 
-    const [[pid, canCheckClient, hasIdleLimit]] = await query(client, SERVER);
+    const [[pid, canCheckClient, hasIdleLimit, isStrict]] = await query(client, SERVER);
     this.canCheckClient = canCheckClient === "t";
     this.hasIdleLimit = hasIdleLimit === "t";
+    this.isStrict = isStrict === "t";
 
     // A pooler announces a process id of its own. There, SET and LISTEN would stay on a session that others may use.
     // directUrl is trusted only for LISTEN, which changes no query of the application.
@@ -248,9 +260,29 @@ export class OwnConnection {
     return client;
   }
 
-  /** What begins a job's transaction. The limit of idle time also works if the event loop is blocked. @param {number} timeoutMs */
-  beginWithLimits(timeoutMs) {
-    const statements = this.canCheckClient ? ["begin", CHECK_CLIENT] : ["begin"];
+  /**
+   * Makes the statements of a round run at READ COMMITTED, also on a session whose settings we may not change.
+   * @type {(session: Session) => Session}
+   */
+  readCommitted(session) {
+    if (!this.isStrict || ownSessions.has(session)) return session;
+    /** @param {import("pg").QueryConfig} config */
+    const inTransaction = async (config) => {
+      await session.query("begin isolation level read committed");
+      const answer = session.query(config);
+      await answer.catch(() => {});
+      await session.query("commit"); // after an error, that rolls back
+      return answer;
+    };
+    return /** @type {any} */ ({ query: inTransaction });
+  }
+
+  /**
+   * What begins a job's transaction. The limit of idle time also works if the event loop is blocked.
+   * @type {(begin: string, timeoutMs: number) => string}
+   */
+  beginWithLimits(begin, timeoutMs) {
+    const statements = this.canCheckClient ? [begin, CHECK_CLIENT] : [begin];
     if (timeoutMs !== Infinity && !this.hasIdleLimit) statements.push(`set local idle_in_transaction_session_timeout = ${timeoutMs + 1000}`);
     return statements.join("; ");
   }

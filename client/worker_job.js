@@ -26,6 +26,8 @@ export class Task {
   transaction;
   transactionIsOpen = false;
   completing = false; // its transaction has locked the job, or has committed
+  needsRelease = false; // see schema/workers/worker_commit.sql
+  begin = "begin";
 
   /**
    * @param {Fetched} row
@@ -34,7 +36,7 @@ export class Task {
   constructor(row, leaseEnd) {
     this.row = row;
     this.token = row[0];
-    this.alone = row[7] === "t";
+    this.alone = row[7] === "true";
     this.leaseEnd = leaseEnd;
   }
 
@@ -63,7 +65,7 @@ export class Job {
    * @param {InTransaction} inTransaction
    */
   constructor(task, inTransaction) {
-    const [, id, type, subject, scope, json, attempt] = task.row;
+    const [, id, type, subject, scope, json, attempt, , isLast] = task.row;
     this.#task = task;
     this.id = id;
     this.type = type;
@@ -71,10 +73,16 @@ export class Job {
     this.scope = scope;
     this.timestamp = new Date(parseInt(id.slice(0, 8) + id.slice(9, 13), 16)); // a UUIDv7 begins with it
     this.attempt = Number(attempt);
+    this.isLastAttempt = isLast === "true";
     this.data = parseExactly(json);
     this.json = json;
     /** @type {api.Job["transaction"]} */
     this.transaction = (work) => transact(task, inTransaction, work);
+  }
+
+  /** @param {api.Job} job */
+  static taskOf(job) {
+    return /** @type {Job} */ (job).#task;
   }
 
   get signal() {
@@ -95,7 +103,7 @@ function transact(task, inTransaction, work) {
       task.throwIfAborted(); // `work` may have left early
       if (guard.doom) throw guard.doom;
       task.completing = true;
-      await database.completeStrictly(client, task.token);
+      task.needsRelease = await database.commit(client, task.token);
       return result;
     } catch (error) {
       guard.rollingBack();

@@ -5,6 +5,8 @@ const ERROR_LENGTH = 1000; // what rowbell.worker_fail keeps
 const CAUSES_MAX = 5;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?[\d.]+/g;
 const PASSWORD = /(:\/\/[^\s:/]*:)(?!\d+\/)\S{1,4096}(?=@)|(password=)(?:'(?:\\.|[^'\\])*'|[^\s&"]+)/gi;
+// As HTTP, JSON or inspect has it. python/rowbell/urls.py has the same pattern.
+const SECRET_HEADER = /((?:authorization|cookie|api-?key|x-[\w-]{0,40}(?:token|secret))\\?["']?(?:: ?|, (?=["'])))(?:\\?"[^"]*"|'[^']*'|[^\r\n]*)/gi;
 
 const KEYWORD = /commit|end|prepare|rollback|abort/i;
 // A line comment, the start of a block comment, or something in quotes.
@@ -52,29 +54,40 @@ export function endingIn(text) {
   return COMMIT.test(code) ? "commit" : ROLLBACK.test(code) ? "rollback" : null;
 }
 
-/** Hides the passwords of the connection strings that a text quotes. @param {string} text */
-const withoutPasswords = (text) => text.replace(PASSWORD, "$1$2***");
+/** Hides the passwords of the connection strings that a text quotes, and the headers that have credentials. @param {string} text */
+const withoutPasswords = (text) => text.replace(PASSWORD, "$1$2***").replace(SECRET_HEADER, "$1***");
 
-/** An error that quotes a password is logged as text, without that. @param {unknown} thrown */
+/**
+ * Prints a value without the objects in it. The errors of HTTP clients have their request there, with its headers.
+ * @param {unknown} value
+ */
+function flat(value) {
+  if (typeof value !== "object" || value === null) return typeof value === "string" ? value : inspect(value);
+  const members = Object.entries(value).filter(([name, member]) => member !== undefined && Object(member) !== member && !/^_|^stack$/.test(name));
+  return inspect(Object.fromEntries(members), { breakLength: Infinity });
+}
+
+/** An error and its causes. "fetch failed" and an AggregateError say nothing without these. @param {unknown} thrown */
+function withCauses(thrown) {
+  const chain = [thrown];
+  while (thrown instanceof Error && chain.length < CAUSES_MAX) {
+    thrown = thrown.cause ?? (thrown instanceof AggregateError ? thrown.errors[0] : undefined);
+    if (thrown !== undefined) chain.push(thrown);
+  }
+  return chain;
+}
+
+/** The text for the log: each stack, with members such as `code`. @param {unknown} thrown */
 export function loggable(thrown) {
-  const text = inspect(thrown);
-  const hidden = withoutPasswords(text);
-  return hidden === text ? thrown : hidden;
+  const texts = withCauses(thrown).map((error) => (error instanceof Error ? `${error.stack} ${flat(error)}`.replace(/ \{\}$/, "") : flat(error)));
+  return withoutPasswords(texts.join("\ncaused by "));
 }
 
 /** @param {unknown} thrown */
 function describe(thrown) {
-  const parts = [];
-  do {
-    if (!(thrown instanceof Error)) {
-      parts.push(typeof thrown === "string" ? thrown : inspect(thrown, { breakLength: Infinity }));
-      break;
-    }
-    parts.push(thrown.message ? `${thrown.name}: ${thrown.message}` : thrown.name);
-    // "fetch failed" and an AggregateError say nothing without these.
-    thrown = thrown.cause ?? (thrown instanceof AggregateError ? thrown.errors[0] : undefined);
-  } while (thrown !== undefined && parts.length < CAUSES_MAX);
-  return parts.join("; caused by ");
+  return withCauses(thrown)
+    .map((error) => (error instanceof Error ? (error.message ? `${error.name}: ${error.message}` : error.name) : flat(error)))
+    .join("; caused by ");
 }
 
 /**

@@ -77,6 +77,9 @@ export async function inTransaction(pool, begin, holder, work) {
     return result;
   } catch (error) {
     await query(client, "rollback").catch(onError);
+    // A session that began while the database was read-only stays so.
+    const rows = broken ? [] : await query(client, "show transaction_read_only").catch(() => []);
+    broken ||= rows[0]?.[0] !== "off";
     throw error;
   } finally {
     if (holder.cut !== undefined) release();

@@ -11,13 +11,14 @@ import selectors
 import socket
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import asynccontextmanager, contextmanager, nullcontext, suppress
 from typing import Any, NamedTuple
 
 import psycopg
 from psycopg import pq, sql
 from psycopg.conninfo import make_conninfo
 
+from .layers import is_read_only
 from .sessions import Row
 from .urls import Url, settings_of
 
@@ -32,17 +33,25 @@ SET_UP = f"set statement_timeout = '{ANSWER_SECONDS - 5} s'; set default_transac
 CHECK_CLIENT = "set local client_connection_check_interval = 250"
 SERVER = """select pg_backend_pid(), version() ~ 'linux' or version() ~ 'darwin|bsd'
                                  and current_setting('server_version_num')::int >= 150000,
-       current_setting('idle_in_transaction_session_timeout') <> '0'"""
+       current_setting('idle_in_transaction_session_timeout') <> '0',
+       current_setting('default_transaction_isolation') ~ 'repeatable|serial'"""
 # As text, because drivers differ in how they parse uuid and jsonb.
-NEXT = """select token::text, id::text, type, subject, scope, data::text, attempt,
-         case when attempt > 3 then rowbell.worker_alone(token) end
-    from rowbell.worker_next(%(subscription)s, cast(cast(%(done)s as text) as uuid[]), %(most)s,
-                             make_interval(secs => %(lease)s))"""
+# All first attempts are alike in being the last or not, so one is asked.
+NEXT = """with job as materialized (
+    select * from rowbell.worker_next(%(subscription)s, cast(cast(%(done)s as text) as uuid[]), %(most)s,
+                                      make_interval(secs => %(lease)s)))
+  select token::text, id::text, type, subject, scope, data::text, attempt,
+         case when attempt > 3 then rowbell.worker_alone(token) end,
+         case when attempt > 1 then rowbell.worker_is_last_attempt(token)
+              else (select rowbell.worker_is_last_attempt(token) from job where attempt = 1 limit 1) end from job"""
 FAIL = "select rowbell.worker_fail(cast(%(token)s as uuid), %(error)s, make_interval(secs => %(delay)s), %(final)s)"
 FAIL_ALL = """select rowbell.worker_fail(f.token, f.error, make_interval(secs => f.delay), f.final)
     from unnest(%s::uuid[], %s::text[], %s::float8[], %s::boolean[]) as f (token, error, delay, final)"""
 # A stale token raises an error, which undoes the transaction.
 COMPLETE_STRICTLY = "select rowbell.worker_complete(array[cast(%(token)s as uuid)])"
+# The same for the transaction of a handler. True if the token must be released after the commit.
+COMMIT = "select rowbell.worker_commit(cast(%(token)s as uuid))"
+RELEASE = "select rowbell.worker_release(array[cast(%(token)s as uuid)])"
 
 
 class Failure(NamedTuple):
@@ -85,7 +94,8 @@ class Pool:
         with suppress(IndexError):
             while True:
                 db = idle.pop()
-                if db.info.transaction_status == pq.TransactionStatus.IDLE and not _readable([db.fileno()], 0):
+                is_idle = db.info.transaction_status == pq.TransactionStatus.IDLE
+                if is_idle and not _readable([db.fileno()], 0) and not is_read_only(db):
                     return db
                 db.pgconn.finish()  # it broke in its last transaction, or the server has closed it since
         return None
@@ -127,6 +137,7 @@ class OwnConnection:
         self.answer_due = math.inf
         self.can_check_client = False  # it depends on the server's platform
         self.has_idle_limit = False
+        self.needs_transactions = False  # its default isolation level is too strict, and is not ours to change
 
     def _connect(self) -> psycopg.Connection[Row]:
         conninfo = _conninfo(self.url, client_encoding="utf8")
@@ -149,7 +160,7 @@ class OwnConnection:
         db.pgconn.notify_handler = self._notice
         if self.role:
             self._query(sql.SQL("set role {}").format(sql.Identifier(self.role)).as_string(db))
-        [(pid, self.can_check_client, self.has_idle_limit)] = self._query(SERVER)
+        [(pid, self.can_check_client, self.has_idle_limit, is_strict)] = self._query(SERVER)
         # A pooler announces a process id of its own. There, SET and LISTEN would stay on a session that others may use.
         # A direct URL is trusted only for LISTEN, which changes no query of the application.
         if pid == db.info.backend_pid:
@@ -157,6 +168,8 @@ class OwnConnection:
             db.prepare_threshold = 1
         elif self.is_direct:
             self._query("listen rowbell_jobs")
+        self.needs_transactions = is_strict and pid != db.info.backend_pid
+        db.isolation_level = psycopg.IsolationLevel.READ_COMMITTED
         return db
 
     def close(self) -> None:
@@ -164,6 +177,7 @@ class OwnConnection:
             if handle:
                 handle.close()
         self.db = self.socket = None
+        self.needs_transactions = False
 
     def transaction_limits(self, timeout: float | None) -> list[str]:
         """The first statements of a job's transaction. The limit of idle time also works if this process is frozen."""
@@ -195,7 +209,8 @@ class OwnConnection:
         db = self.open()
         self.answer_due = time.monotonic() + ANSWER_SECONDS
         try:
-            cursor = db.execute(statement, parameters)
+            with db.transaction() if self.needs_transactions else nullcontext():
+                cursor = db.execute(statement, parameters)
             return cursor.fetchall() if cursor.description else []
         except psycopg.OperationalError as error:
             if time.monotonic() > self.answer_due:

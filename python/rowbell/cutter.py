@@ -13,7 +13,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import Any
 from weakref import WeakSet
 
-from .layers import Layers, replacing, unwrapped
+from .layers import Layers, is_read_only, replacing, unwrapped
 
 _unusable: WeakSet[Any] = WeakSet()  # connections of the application that were cut
 _pools: WeakSet[Any] = WeakSet()  # those of SQLAlchemy that call _on_checkin
@@ -32,10 +32,10 @@ def refuse_if_cut(db: Any) -> None:
         )
 
 
-def _on_checkin(_connection: Any, record: Any) -> None:
+def _on_checkin(connection: Any, record: Any) -> None:
     if cutter := record.info.pop("rowbell_cutter", None):
         cutter.let_go()
-        if cutter.has_cut:
+        if cutter.has_cut or is_read_only(getattr(connection, "driver_connection", connection)):
             record.invalidate()
 
 

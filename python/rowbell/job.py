@@ -14,7 +14,7 @@ from functools import cached_property
 from typing import Any, Generic, Literal, TypeVar
 
 from . import sessions
-from .connections import COMPLETE_STRICTLY, Pool
+from .connections import COMMIT, Pool
 from .cutter import Cutter, refuse_if_cut
 from .errors import Aborted
 from .guard import ROLLED_BACK, guarding
@@ -59,7 +59,9 @@ class Task:
         self.transaction_is_open = False
         self.transaction_error: BaseException | None = None  # of the last one; the job is not done without it
         self.completing = False  # its transaction has locked the job, or has committed
+        self.needs_release = False  # see schema/workers/worker_commit.sql
         self.job: Job[Any] = Job(self, *row[1:7])
+        self.job.is_last_attempt = row[8]
 
     def abort(self, by: AbortCause, reason: Aborted) -> None:
         """What a handler does after its commit is not aborted, because no retry would make up for it."""
@@ -147,6 +149,8 @@ class Job(Generic[Data]):
         """`data` as text."""
         self.attempt = attempt
         """From 1."""
+        self.is_last_attempt = False
+        """True if the job has no retries left, so that an error poisons it."""
         self.aborted = threading.Event()
         """Set when the lease cannot be extended, after `timeout`, and when the grace of `stop` is over.
 
@@ -187,7 +191,7 @@ class Job(Generic[Data]):
             sessions.run(connection, task.limits)
             with task.running_block(Layers(connection), until_commit, is_ours=isinstance(db, Pool)):
                 yield connection
-            sessions.execute(connection, COMPLETE_STRICTLY, token=task.token)
+            [(task.needs_release,)] = sessions.execute(connection, COMMIT, token=task.token)
             if task.rehearsal:
                 sessions.run(connection, CHECK_DEFERRED)
 
@@ -205,6 +209,6 @@ class Job(Generic[Data]):
                 await sessions.async_run(connection, task.limits)
                 with task.running_block(Layers(connection), until_commit, is_ours=isinstance(db, Pool)):
                     yield connection
-                await sessions.async_execute(connection, COMPLETE_STRICTLY, token=task.token)
+                [(task.needs_release,)] = await sessions.async_execute(connection, COMMIT, token=task.token)
                 if task.rehearsal:
                     await sessions.async_run(connection, CHECK_DEFERRED)

@@ -20,6 +20,13 @@ def unwrapped(db: Any) -> Any:
     return getattr(db, "sync_session", None) or getattr(db, "sync_connection", None) or db
 
 
+def is_read_only(driver: Any) -> bool:
+    """True for a session of psycopg that began on a standby, or while the database was read-only. It stays so."""
+    if not hasattr(driver, "pgconn") or driver.closed:
+        return False
+    return "on" in map(driver.info.parameter_status, ("default_transaction_read_only", "in_hot_standby"))
+
+
 @contextmanager
 def replacing(target: Any, name: str, value: object) -> Iterator[None]:
     """Replaces an attribute of this one object. Its class stays as it is."""

@@ -285,6 +285,8 @@ class Runner:
             self.failed.append(failure_of(task.token, error))
         elif not task.completing:
             self.done.append(task.token)
+        elif task.needs_release:
+            self.released.append(task.token)
         self.running.remove(task)
         self.free_place(task)
 

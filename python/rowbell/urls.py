@@ -19,16 +19,23 @@ Url = str | SqlAlchemyUrl | Callable[[], str | SqlAlchemyUrl]
 DRIVER = re.compile(r"^postgres(?:ql)?\+\w+://")
 ASYNCPG_CACHE = re.compile(r"(?<=[?&])(?:prepared_)?statement_cache_size=\d+&?")
 ASYNCPG_SSL = re.compile(r"(?<=[?&])ssl=(?!true)")
-# These say only how an ORM uses its own connections. common/db/db_url.c has the same list.
+# These say only how an ORM uses its own connections, or that node-postgres must read the URL as libpq does.
+# common/db/db_url.c has the same list.
 OF_AN_ORM = re.compile(
     r"(?:pool(?:_\w+)?|connection_limit|max_(?:idle_)?connection_lifetime|socket_timeout|statement_cache_size"
-    r"|pgbouncer)=[^@]*|schema=public"
+    r"|single_use_connections|pgbouncer|uselibpqcompat)=[^@]*|schema=public"
 )
 # As in libpq, a question mark in the password does not begin the query.
 QUERY = re.compile(r"(postgres(?:ql)?://(?:[^@/]*@)?[^?]*\?)(.*)", re.DOTALL)
 SLASH_IN_PASSWORD = re.compile(r"\w+://[^/@]*:[^/]*/[^?]*@[^?]*[:/]")
 PASSWORD = re.compile(
     r"(://[^\s:/]*:)(?!\d+/)\S{1,4096}(?=@)|(password=)(?:'(?:\\.|[^'\\])*'|[^\s&\"]+)", re.IGNORECASE
+)
+# As HTTP, JSON or a repr has it. client/worker_text.js has the same pattern.
+SECRET_HEADER = re.compile(
+    r"""((?:authorization|cookie|api-?key|x-[\w-]{0,40}(?:token|secret))\\?["']?(?:: ?|, (?=b?["'])))"""
+    r"""(?:b?\\?"[^"]*"|b?'[^']*'|[^\r\n]*)""",
+    re.IGNORECASE,
 )
 
 
@@ -55,6 +62,9 @@ def _with_tls(settings: dict[str, Any]) -> dict[str, Any]:
         return bool(settings.get(name) or os.environ.get(f"PG{name.upper()}"))
 
     own, authority = settings.get("sslcert"), settings.get("sslrootcert")
+    inherited = None if is_given("service") or authority == "system" else os.environ.get("PGSSLMODE")
+    if (settings.get("sslmode") or inherited) == "no-verify":  # the word of node-postgres for libpq's require
+        settings = {**settings, "sslmode": "require"}
     if is_given("service"):
         return settings
     if own and not is_given("sslkey"):
@@ -87,5 +97,5 @@ def settings_of(url: Url) -> dict[str, Any]:
 
 
 def without_passwords(text: str) -> str:
-    """Hides the passwords of the connection strings that a text quotes."""
-    return PASSWORD.sub(r"\1\2***", text)
+    """Hides the passwords of the connection strings that a text quotes, and the headers that have credentials."""
+    return SECRET_HEADER.sub(r"\1***", PASSWORD.sub(r"\1\2***", text))

@@ -14,13 +14,14 @@ from time import monotonic
 from typing import Any, TypeVar
 
 from . import process, sessions
-from .connections import COMPLETE_STRICTLY, FAIL, NEXT, OwnConnection, Pool
+from .connections import COMPLETE_STRICTLY, FAIL, NEXT, RELEASE, OwnConnection, Pool
 from .errors import DAY, Postpone, check_range, failure_of, log_error, timed_out
 from .job import Job, Task
 from .layers import Layers
 from .loops import Wait, loop_in_thread, wait_on
 from .rehearsal import Rehearsal
 from .runner import Runner
+from .serializer import Load, Serialize, serializing
 from .urls import Url
 
 Handler = Callable[[Job[Any]], object]
@@ -91,6 +92,14 @@ class Worker:
             return function
 
         return add
+
+    def serializer(self, tracked_type: str, load: Load, serialize: Serialize) -> None:
+        """Handles a tracked type such as order.written, and records order.created, order.updated and order.deleted.
+
+        `load(db, key, tenant)` returns the row if it belongs to the tenant, or else None. `serialize(db, row)` returns
+        the body: JSON as str or bytes, or a value for json.dumps. The subscription needs the option `serializer`.
+        """
+        self.handler(tracked_type)(serializing(load, serialize))
 
     def _need_handlers(self) -> None:
         if not self.handlers:
@@ -222,6 +231,8 @@ class Worker:
             if error is None:
                 if not task.completing:
                     execute(COMPLETE_STRICTLY, token=task.token)
+                elif task.needs_release:
+                    execute(RELEASE, token=task.token)
             elif isinstance(error, Postpone) and not task.completing:
                 execute(FAIL, **failure_of(task.token, error)._asdict())
             else:

@@ -29,7 +29,7 @@ end $$;
 create or replace function rowbell.own_tables() returns table (relation regclass, has_values boolean)
 language sql stable
 begin atomic
-  select c.oid::regclass, c.relname in ('event_values', 'join_steps', 'tracked_copies')
+  select c.oid::regclass, c.relname in ('event_values', 'join_steps', 'serialized', 'tracked_copies')
     from pg_depend d join pg_class c on c.oid = d.objid
    where d.refclassid = 'pg_namespace'::regclass and d.refobjid = 'rowbell'::text::regnamespace
      and d.classid = 'pg_class'::regclass and c.relkind = 'r';

@@ -6,17 +6,21 @@
 -- version, which therefore lies between the events that its copy contains and all others (G11).
 
 -- Returns the tracked types under which a subscription can get existing objects. Of a tracker's types that want an
--- object, the one with the lowest `place` sends it.
+-- object, the one with the lowest `place` sends it. With a `serializer`, that worker makes the events of `type`.
 create or replace function rowbell.backfill_types(target rowbell.subscriptions)
-returns table (tracker int, type text, declared rowbell.object_types, place bigint)
+returns table (tracker int, type text, declared rowbell.object_types, place bigint,
+               serializer rowbell.subscriptions)
 language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp as $$
 begin
   return query
     select (o.declared).subscription_id, o.type, o.declared, row_number() over (
              partition by (o.declared).subscription_id
-             order by (o.declared).source ?| '{condition,becomes}', not rowbell.object_takes(o.declared, 'create'),
-                      o.type collate "C")
-      from rowbell.subscribed_objects(target) o where o.in_scope and rowbell.object_has_reads(o.declared);
+             order by (o.worker).id nulls first, (o.declared).source ?| '{condition,becomes}',
+                      not rowbell.object_takes(o.declared, 'create'), o.type collate "C"), o.worker
+      from (select t.type, t.declared, null::rowbell.subscriptions as worker from rowbell.subscribed_objects(target) t
+             where t.in_scope and rowbell.object_has_reads(t.declared)
+            union all
+            select s.sent_type, s.declared, s.worker from rowbell.backfill_serializers(target, null) s) o;
 end $$;
 
 -- True if a user's text names one of these types of a tracker, or their root. NULL names all.
@@ -42,7 +46,7 @@ begin
   going := 0;
   for chosen in select t.*, rowbell.type_sources(t.declared) as sources from rowbell.backfill_types(target) t
                  where t.place = 1 and rowbell.backfill_names_tracker(target, t.tracker, wanted) loop
-    denied := rowbell.document_denied(target, chosen.sources);
+    denied := rowbell.document_denied(coalesce(chosen.serializer, target), chosen.sources);
     if denied is not null and wanted is null and '*' = any (target.types) then   -- as in objects_require_open
       raise warning 'rowbell.backfill: type % is left out: %', chosen.type, denied;
       continue;
@@ -147,7 +151,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   most     constant int := rowbell.object_most_bytes();
   kept     constant record := rowbell.track_compare(plan, copy, null);
-  side     rowbell.object_change := rowbell.object_change_of(null, null, copy.key);
+  side     rowbell.object_change := rowbell.object_change_of(null, null, copy.key, is_wanted => false);
   declared rowbell.object_types;
 begin
   side.object := rowbell.object_known(plan.declared, kept.object);
@@ -186,13 +190,18 @@ declare
   walk     rowbell.index_walks := rowbell.backfill_reading(subscription);
   target   constant rowbell.subscriptions := (select s from rowbell.subscriptions s where s.id = subscription);
   types    constant rowbell.object_types[] := array(
-    select t.declared from rowbell.backfill_types(target) t where t.tracker = walk.tracker_id order by t.place);
+    select t.declared from rowbell.backfill_types(target) t
+     where t.tracker = walk.tracker_id and (t.serializer).id is null order by t.place);
+  reader   constant rowbell.subscriptions := (
+    select coalesce(t.serializer, target) from rowbell.backfill_types(target) t
+     where t.tracker = walk.tracker_id and t.place = 1);
   page     constant int := case when (types[1]).source ?| '{condition,becomes}' then most_looked
                                 else least(most + 1, most_looked) end;
   source   record;
   tracker  rowbell.trackers;
   plan     rowbell.object_plan;
   copy     rowbell.tracked_copies;
+  copies   rowbell.tracked_copies[];
   recorded record;
   seqs     bigint[] := '{}'::bigint[];
   refused  text[] := '{}'::text[];
@@ -205,7 +214,7 @@ begin
   if walk.shape is distinct from source.shape then
     return 0;   -- the next step starts again
   end if;
-  plan := rowbell.backfill_plan(target, tracker);
+  plan := rowbell.backfill_plan(reader, tracker);
   stops := not rowbell.backfill_is_ready(tracker, plan)
            or tracker.moved_tenants is not null and (target.scope = any (tracker.moved_tenants)) is not false;
   for copy in select * from rowbell.backfill_copies(walk.tracker_id, target.scope, walk.after_key, page)
@@ -222,6 +231,7 @@ begin
     room := room - octet_length(copy.object::text);
     looked := looked + 1;
     walk.after_key := copy.key;
+    copies := array_append(copies, copy);
   end loop;
   if stops and looked = 0 then
     perform rowbell.backfill_wait(target.id, format('%s to copy the objects', (
@@ -229,5 +239,5 @@ begin
     return 0;
   end if;
   walk.after_key := case when stops or looked = page then walk.after_key end;
-  return rowbell.backfill_save(target, walk, seqs, looked, refused);
+  return rowbell.backfill_save(target, walk, seqs, looked, refused, rowbell.backfill_ask(target, plan, copies));
 end $$;

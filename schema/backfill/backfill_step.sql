@@ -117,7 +117,8 @@ begin
                              'version', rowbell.row_version(walk.version_mark, 0, 0),
                              'tables_left', (select count(*) from rowbell.index_walks o
                                               where o.subscription_id = target.id and o.phase <> 'done'))],
-    scopes => array[coalesce(target.scope, rowbell.scope_of(publication.tenant::text))]));
+    scopes => array[coalesce(target.scope, rowbell.scope_of(publication.tenant::text))]))
+    where target.settings -> 'serializer' is distinct from 'true';   -- it has no handler for that
   perform rowbell.backfill_go_on(target.id);
 end $$;
 
@@ -137,6 +138,7 @@ declare
   walk        rowbell.index_walks;
   tracked     record;
   shape       text;
+  serializers record;
 begin
   most := 0;
   select * into strict backfill from rowbell.backfills o
@@ -175,7 +177,11 @@ begin
      where o.subscription_id = target.id;
   else
     walk := rowbell.walk_open(target.id, walk.version_mark, walk.name, publication);
-    if walk.phase = 'waiting' then
+    serializers := rowbell.backfill_await_serializers(target, coalesce(walk.tracker_id, 0), backfill);
+    backfill.last_seq := serializers.last_seq;
+    if serializers.awaited is not null then
+      perform rowbell.backfill_wait(target.id, 'the worker ' || serializers.awaited);
+    elsif walk.phase = 'waiting' then
       update rowbell.index_walks o set rows_expected = 0   -- the table's estimate says nothing about one tenant
        where o.subscription_id = target.id and o.name = walk.name and o.rows_expected > 0
          and o.tracker_id is not null and target.scope is not null;
@@ -291,15 +297,18 @@ end $$;
 
 -- Ends a step that has looked at some rows, up to the walk's after_key, and has recorded the events `seqs`. It queues
 -- their jobs, returns their number, and sets the size and the time of the next step.
+-- `asked` has its jobs for serializers.
 create or replace function rowbell.backfill_save(
-  target rowbell.subscriptions, walk rowbell.index_walks, seqs bigint[], looked int, refused text[])
+  target rowbell.subscriptions, walk rowbell.index_walks, seqs bigint[], looked int, refused text[],
+  asked bigint[] default '{}')
 returns bigint
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   most_rows constant int := 1000;
   sent      bigint;
 begin
-  sent := rowbell.backfill_fan_out(target, seqs);
+  sent := rowbell.backfill_fan_out(target, seqs) + cardinality(asked);
+  seqs := seqs || asked;
   update rowbell.index_walks o set rows_sent = o.rows_sent + sent
    where o.subscription_id = target.id and o.name = walk.name;
   perform rowbell.walk_save(

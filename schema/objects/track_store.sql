@@ -79,6 +79,7 @@ declare
   sent    record;
   events  rowbell.built_object[];
   failed  bigint[];
+  same    rowbell.due_roots[];
 begin
   perform rowbell.track_plan_check(rowbell.caller_of(ticket), plan);
   perform pg_current_xact_id();   -- before any seq
@@ -96,6 +97,9 @@ begin
     present.object := rowbell.object_zoned(plan.declared, present.object);
     present.digest := sha256(uuid_send(state.digest_key) || present.digest);   -- or its values could be guessed
     if (copy.object, copy.scope, copy.digest) is not distinct from (present.object, present.scope, present.digest) then
+      if sends and root.last_seq > 0 and copy.object is not null then
+        same := array_append(same, root);
+      end if;
       continue when present.problem is null and copy.failed_seq is null and coalesce(copy.shape, today) = today;
     elsif rowbell.scope_tenant(coalesce(present.scope, copy.scope)) = any (state.moved_tenants)
           and root.first_seq = state.walk_seq and (copy.object is null or present.object is null) then
@@ -137,6 +141,9 @@ begin
   end if;
   if failed <> '{}' then
     perform rowbell.jobs_alert_poisoned(tracker, 'rejected', failed);
+  end if;
+  if same is not null then
+    perform rowbell.serializers_repeat(plan, same);
   end if;
   perform rowbell.objects_record(tracker, events, fans_out);
 end $$;

@@ -106,14 +106,8 @@ end $$;
 create or replace function rowbell.worker_alone(token uuid, ticket text default rowbell.caller_ticket()) returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
-declare
-  caller constant name := rowbell.caller_of(ticket);
-  lease  record;
 begin
-  select * into lease from rowbell.worker_leases(caller, array[token]);
-  return exists (select from rowbell.jobs j
-                  where j.subscription_id = lease.subscription_id and j.event_seq = lease.lowest and j.lease_token::bit(32) = lease.stamp
-                    and j.lost >= :JOB_MOST_LOST);
+  return (rowbell.worker_job(rowbell.caller_of(ticket), token)).lost >= :JOB_MOST_LOST is true;
 end $$;
 
 -- PUBLIC for subscribe, operator.
@@ -131,4 +125,16 @@ begin
     select from rowbell.jobs j
      where j.subscription_id = worker.id and j.event_seq >= (select rowbell.queue_start(worker.id))
        and (j.lease_until is null or j.lease_until < clock_timestamp())));
+end $$;
+
+-- PUBLIC for subscribe, operator.
+-- True if this job has no retries left, so that a failure of this attempt poisons it. False if the token is stale.
+create or replace function rowbell.worker_is_last_attempt(token uuid, ticket text default rowbell.caller_ticket())
+returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  job constant rowbell.jobs := rowbell.worker_job(rowbell.caller_of(ticket), token);
+begin
+  return job.event_seq is not null and rowbell.worker_retry_delay(job) is null;
 end $$;

@@ -73,7 +73,7 @@ return case when lost >= 2 * :JOB_MOST_LOST then 0
             else octet_length(convert_to(concat(data, subject), 'UTF8')) / 1048576::float8 end;
 
 -- Records that the last attempt of a locked job was lost, if its lease has expired. Then it poisons the job if that has
--- happened too often, if its event was deleted by hand, or if its values are denied. Returns true if it set it aside.
+-- happened too often, if its event was deleted by hand, or if its values are denied. Returns true if it must not run.
 -- A pull endpoint loses its jobs as a webhook fails them, so these go on with their retry schedule.
 create or replace function rowbell.worker_give_up(
   locked tid, lost int, has_event boolean, denied text, stamp bigint, kept bigint)
@@ -84,7 +84,9 @@ declare
   class text;
   polls constant boolean := rowbell.is_pull(job.subscription_id);
 begin
-  if job.lease_until is not null then
+  if rowbell.worker_settle(job) then
+    return true;
+  elsif job.lease_until is not null then
     perform rowbell.worker_note_failure(job, case when polls then 'timeout' else 'lost' end, 'the lease expired');
   end if;
   if not has_event then

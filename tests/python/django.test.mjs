@@ -89,6 +89,18 @@ class MoreTest(TestCase):
   assert.match(await q.run(`! ${working}`), /Name a worker.* announce \(blog.jobs.worker\), shop.mail \(shop.jobs.idle\)$/m);
   assert.match(await q.run(`! ${working} shop.mail`), /^CommandError: .*shop.mail has no handlers/);
 
+  // Two subscriptions in one process, which ends if one of them cannot go on.
+  q.write({ 'shop/jobs.py': 'from rowbell.django import Worker\nmail = Worker("w", {"mail": print})' });
+  await q.add(['a']);
+  await post();
+  const both = q.start(`exec ${working} announce w`);
+  await q.untilIs(ATTEMPTS, 'delivered delivered delivered');
+  await q.rows(`delete from blog_notice where post_id > 1`);
+  await q.rows(`select rowbell.remove_subscription('w')`);
+  assert.equal(await both.ended, 1);
+  assert.match(both.output, /^CommandError: .*no worker subscription named 'w'/m);
+  await q.run('rm shop/jobs.py');
+
   // The lease outlasts the test, so the job runs again only if the restart gives it back.
   q.write({ 'blog/jobs.py': jobs.replace(/with job.*/s, 'print("busy", flush=True); job.aborted.wait()') });
   await post();

@@ -137,6 +137,8 @@ WAYS = {
     "greet_block": lambda job: greet(job, block),
     "greet_sql": lambda job: greet(job, lambda execute: try_each(execute, job.data)),
     "quote": quote,
+    "last": lambda job: throw(ValueError(f"last: {json.dumps(job.is_last_attempt)}")),
+    "request": quote,
     "fail": fail,
     "postpone": lambda job: throw(rowbell.Postpone(7 * 86_400, "not yet")),
     "permanent": lambda job: throw(rowbell.PermanentError("never")),

@@ -1,4 +1,4 @@
-// docs/delivery/serializer.md as it is printed. Each of its three workers goes through the same story.
+// docs/delivery/serializer.md as it is printed. Each of its three workers goes through the same story, as do those of 0.7.0.
 import assert from 'node:assert/strict';
 import { cpSync, readFileSync, symlinkSync } from 'node:fs';
 import { test } from 'node:test';
@@ -8,8 +8,8 @@ import { openReceiver } from '../support/receiver.mjs';
 import { blocks, psql, root } from '../support/world.mjs';
 import { application } from './application.mjs';
 
-const PAGE = 'docs/delivery/serializer.md';
-const [inDjango, inPython] = blocks(PAGE, 'python'), [raiseLimit, requeue] = blocks(PAGE, 'sh')[0].split('\n');
+const PAGE = 'docs/delivery/serializer.md', BY_HAND = 'tests/python/serializer_by_hand.md';
+const [[backfillOne, backfillAll], [raiseLimit, requeue]] = blocks(PAGE, 'sh').map(block => block.split('\n'));
 const TABLES = `create table shop_order (id bigserial primary key, account_id int, status text, total int default 0);
   create table shop_line (id serial primary key, order_id bigint references shop_order on delete cascade, sku text);
   create index on shop_line (order_id)`;
@@ -27,7 +27,7 @@ def text_of(status, pk, lines):
     return status[4:] if status.startswith("raw ") else json.dumps({"id": pk, "status": status, "lines": lines})
 `;
 
-const WORKERS = {
+const workersOf = page => ({
   Django: {
     command: 'python manage.py rowbell_worker',
     files: {
@@ -47,7 +47,7 @@ class Line(models.Model):
 def serialize(order):
     connection.cursor().execute("${GATE}")
     return text_of(order.status, order.pk, [line.sku for line in order.lines.order_by("id")])`,
-      'shop/jobs.py': inDjango,
+      'shop/jobs.py': blocks(page, 'python')[0],
     },
   },
   Python: {
@@ -57,7 +57,7 @@ def serialize(order):
     db.execute("${GATE}")
     lines = db.execute("select sku from shop_line where order_id = %s order by id", [order[0]])
     return text_of(order[2], order[0], [sku for sku, in lines])`,
-      'jobs.py': inPython,
+      'jobs.py': blocks(page, 'python')[1],
     },
   },
   Node: {
@@ -70,16 +70,17 @@ def serialize(order):
   const { rows } = await db.query('select sku from shop_line where order_id = $1 order by id', [id]);
   return status.startsWith('raw ') ? status.slice(4) : JSON.stringify({ id: Number(id), status, lines: rows.map(line => line.sku) });
 }`,
-      'handlers.js': blocks(PAGE, 'js')[0],
+      'handlers.js': blocks(page, 'js')[0],
       'worker.js': `import { handlers } from './handlers.js';\n${blocks('docs/delivery/node.md', 'js')[0]
         .replace(/'welcome', \{.*?\}/, "'serializer', handlers")}`,
     },
   },
-};
+});
 
 // The shop, with Rowbell running and an ordered endpoint for each of the accounts 1 and 2.
-async function openShop(t, { command, files }) {
-  const q = await application(t, { ...files, 'rowbell.yaml': blocks(PAGE, 'yaml')[0] }, { roles: false });
+async function openShop(t, language, page = PAGE) {
+  const { command, files } = workersOf(page)[language];
+  const q = await application(t, { ...files, 'rowbell.yaml': blocks(page, 'yaml')[0] }, { roles: false });
   cpSync(`${root}client`, `${q.cwd}/node_modules/rowbell`, { recursive: true });
   symlinkSync(`${root}tests/node_modules/pg`, `${q.cwd}/node_modules/pg`);
   const { url, requests } = await openReceiver(t), gate = new pg.Client(q.url);
@@ -99,6 +100,7 @@ async function openShop(t, { command, files }) {
   };
   return {
     ...q,
+    url,
     delivered,
     startWorker: () => q.start(`exec ${command}`),
     // Commits a write, and waits until its jobs have reached the worker's queue.
@@ -120,8 +122,8 @@ async function openShop(t, { command, files }) {
   };
 }
 
-async function playStory(t, program) {
-  const shop = await openShop(t, program), { commit, expect } = shop;
+async function playStory(t, language, page) {
+  const shop = await openShop(t, language, page), { commit, expect } = shop;
   let worker = shop.startWorker();
   const stopWorker = () => worker.kill('SIGTERM') && worker.ended;
 
@@ -208,18 +210,20 @@ async function playStory(t, program) {
       [String.raw`'raw ["\u0000"]'`, /unsupported Unicode escape sequence/],
     ]) {
       await poisoned(status, message);
-      await commit(`update shop_order set status = 'good', total = total + 1`);
-      await expect('2 order.updated 2 good');
+      const good = `good${status.length}`;
+      await commit(`update shop_order set status = '${good}'`);
+      await expect(`2 order.updated 2 ${good}`);
       await shop.run(requeue);
-      await expect('1 order.updated 1 good secret', '1 order.updated 1 good secret');
+      await expect(...Array(page === BY_HAND ? 2 : 1).fill(`1 order.updated 1 ${good} secret`));
     }
     await poisoned("repeat('x', 300000)", /the data of 'order.updated' has \d+ bytes, more than 262144/);
-    await shop.run(`${raiseLimit}; ${requeue}`);
+    await shop.run(`${raiseLimit}\n${requeue}`);
     await expect(`1 order.updated 1 ${'x'.repeat(300000)} secret`);
   });
 
   await t.test('JSON arrives as the table says', async () => {
-    const rows = [...readFileSync(root + PAGE, 'utf8').matchAll(/^\| `([[{].*?)` \| `(.*?)` \|/gm)];
+    const rows = [...readFileSync(`${root}docs/reference/template-output.md`, 'utf8').split('## JSON from a serializer')[1]
+      .matchAll(/^\| `([[{].*?)` \| `(.*?)` \|/gm)];
     assert.equal(rows.length, 4);
     for (const [, written, arriving] of rows) {
       await commit(`update shop_order set status = 'raw ${written}' where id = 1`);
@@ -243,6 +247,147 @@ async function playStory(t, program) {
   });
 }
 
-test('serializer: the recipe in Django', HANG, t => playStory(t, WORKERS.Django));
-test('serializer: the recipe in Python', HANG, t => playStory(t, WORKERS.Python));
-test('serializer: the recipe in Node', HANG, t => playStory(t, WORKERS.Node));
+test('serializer: the call in Django', HANG, t => playStory(t, 'Django', PAGE));
+test('serializer: the call in Python', HANG, t => playStory(t, 'Python', PAGE));
+test('serializer: the call in Node', HANG, t => playStory(t, 'Node', PAGE));
+test('serializer: the recipe of 0.7.0 in Django', HANG, t => playStory(t, 'Django', BY_HAND));
+test('serializer: the recipe of 0.7.0 in Python', HANG, t => playStory(t, 'Python', BY_HAND));
+test('serializer: the recipe of 0.7.0 in Node', HANG, t => playStory(t, 'Node', BY_HAND));
+
+test('serializer: what SQL decides for all languages', HANG, async t => {
+  const shop = await openShop(t, 'Node'), { commit, expect } = shop;
+  const DIGESTS = 'select count(digest)::int from rowbell.serialized';
+  shop.sql(`alter database ${shop.env.PGDATABASE} set default_transaction_isolation = serializable`);
+  shop.startWorker();
+  await commit(`insert into shop_order values (1, 1, 'open'), (2, 2, 'open'); insert into shop_line values (1, 1, 'anvil')`);
+  await expect('1 order.created 1 open anvil', '2 order.created 2 open');
+
+  await t.test('a change that leaves the body as it is', async () => {
+    await commit('update shop_order set total = 5');
+    await expect();
+  });
+
+  // The tracker is paused, so it never sees the brief value.
+  for (const [when, mode] of [['after', 'rows'], ['during', 'rows'], ['after', 'collection']]) {
+    await t.test(`a value that changes back is mended if the tracker reads ${when} the job, with capture of ${mode}`, async () => {
+      const setSku = sku => shop.sql(`${mode === 'rows' ? '' : `set local rowbell.capture = '${mode}';`} update shop_line set sku = '${sku}'`);
+      await shop.closeGate();
+      await commit('update shop_order set total = total + 1 where id = 1');
+      await shop.untilAtGate(1);
+      await shop.run('rowbell subscription pause tracked.orders');
+      setSku('brief');
+      const blocker = new pg.Client(shop.superuserUrl);
+      await blocker.connect();
+      if (when === 'during') await blocker.query('begin; lock rowbell.serialized in share mode');
+      await shop.openGate();
+      await shop.untilIs(when === 'during' ? `select exists (select from pg_locks join pg_database d on d.oid = database
+          where datname = current_database() and not granted and locktype = 'relation')`
+        : `select not exists (select from rowbell.job_states where ${OF_WORKER})`, true);
+      setSku('anvil');
+      await shop.run('rowbell subscription resume tracked.orders');
+      await commit('select');
+      await blocker.end();
+      await expect('1 order.updated 1 open brief', '1 order.updated 1 open anvil');
+    });
+  }
+
+  await t.test('a tenant without a subscription is not serialized', async () => {
+    await commit(`insert into shop_order select n, 3, 'broken' from generate_series(101, 160) n`);
+    await expect();
+    assert.equal(await shop.value('select count(*)::int from rowbell.job_states'), 0);
+    await commit(`update shop_order set status = 'old' where account_id = 3`);
+    await expect();
+    assert.equal(await shop.value(DIGESTS), 2);
+  });
+
+  await t.test('a backfill gives one endpoint the objects of its tenant, and then its end', async () => {
+    for (const [name, type] of [['3', 'order.created'], ['4', 'order.updated']]) {
+      await shop.run(`rowbell subscription add webhook ${name} ${shop.url}/${name} --allow-http --scope 3 --type ${type}
+        rowbell backfill start ${name}`);
+      const requests = await shop.delivered(), bodies = requests.map(({ body }) => JSON.parse(body)), end = bodies.pop();
+      assert.deepEqual(new Set(requests.map(({ path }) => path)), new Set([`/${name}`]));
+      assert.deepEqual([end.type, end.data.rows], ['rowbell.backfill.done', 60]);
+      assert.deepEqual(bodies.sort((one, other) => one.order.id - other.order.id),
+        numbers(60).map(n => ({ event: type, order: { id: 100 + Number(n), status: 'old', lines: [] } })));
+    }
+    await shop.run('rowbell subscription remove 3 --yes; rowbell subscription remove 4 --yes');
+  });
+
+  await t.test('a backfill of the worker sends only the bodies that differ', async () => {
+    psql(shop.superuserUrl, `update rowbell.serialized set digest = 'of former code' where key = '2'`);
+    await shop.run(backfillAll);
+    await expect('2 order.updated 2 open');
+    await shop.run(backfillOne);
+    assert.deepEqual((await shop.delivered()).map(({ body }) => JSON.parse(body)).map(({ event, type }) => event ?? type),
+      ['order.created', 'rowbell.backfill.done']);
+  });
+
+  await t.test('the digests go with the copies, and the option needs order', async () => {
+    await commit('delete from shop_order');
+    await expect('1 order.deleted 1', '2 order.deleted 2');
+    assert.equal(await shop.value('select count(*)::int from rowbell.serialized'), 0);
+    await assert.rejects(shop.rows(`select rowbell.set_worker('serializer', '{"ordered": false}')`), /serializer needs ordered/);
+  });
+});
+
+const SEED = Number(process.env.ROWBELL_TEST_SEED || 1);
+
+// Random writes, while workers are killed. `dev/test --seed N` chooses other writes.
+async function playRandomly(t, language) {
+  const shop = await openShop(t, language), copies = { 1: new Map(), 2: new Map(), 3: new Map() }, seen = new Set();
+  let state = SEED, ids = [], lastId = 0;
+  const below = count => (state = (state * 48271 + 11) % 2147483647) % count;
+  const set = (id, change) => `update shop_order set ${change} where id = ${id}`;
+  const insert = () => (ids.push(++lastId), `insert into shop_order values (${lastId}, ${1 + below(3)}, 'a')`);
+  // A line names the tenant that has its order, so a body with another tenant's line is a leak.
+  const mark = id => `update shop_line set sku = (select account_id from shop_order where id = ${id}) || substr(sku, 2) where order_id = ${id}`;
+  const writes = [
+    () => [insert()],
+    id => [set(id, `status = '${'abc'[below(3)]}'`)],
+    id => [set(id, 'total = total + 1')],
+    id => [set(id, 'total = total + 1'), set(id, `status = status || '!'`), set(id, `status = rtrim(status, '!')`)],
+    id => [`${set(id, `account_id = ${1 + below(3)}`)}; ${mark(id)}`],
+    id => [`insert into shop_line (order_id, sku) select id, account_id || 'x' from shop_order where id = ${id}`],
+    id => [`delete from shop_line where order_id = ${id}`],
+    id => (ids = ids.filter(other => other !== id), [`delete from shop_order where id = ${id}`]),
+  ];
+  const workers = [shop.startWorker(), shop.startWorker()];
+  const write = statement => shop.rows(`do $$ begin ${statement}; end $$`);
+  await write(numbers(6).map(insert).join(';'));
+
+  for (let round = 0; round < 6; round++) {
+    if (round === 3) await shop.run(`rowbell subscription add webhook account3 ${shop.url}/3 --allow-http --scope 3 --type 'order.*' --ordered --backfill`);
+    for (let step = 0; step < 60; step++) {
+      if (step === 30 && round % 2 === 1) { // with jobs in their hands
+        await shop.closeGate();
+        await write(`update shop_order set total = total + 1; ${insert().replace(/, \d, /, ', 1, ')}`);
+        await shop.untilIs(`select (${AT_GATE}) > 0`, true);
+        for (const nth of [0, 1]) workers[nth].kill('SIGKILL');
+        await Promise.all(workers.map(({ ended }) => ended));
+        await shop.openGate();
+        shop.expireLeases();
+        workers.splice(0, 2, shop.startWorker(), shop.startWorker());
+      }
+      for (const statement of writes[ids.length < 3 ? 0 : below(writes.length)](ids[below(ids.length)])) await write(statement);
+    }
+    await shop.untilIs('select count(*)::int from rowbell.backfills', 0);
+    for (const { path, body, headers } of await shop.delivered()) {
+      const { event, order } = JSON.parse(body), tenant = path.slice(1);
+      if (!event) continue;
+      assert.ok(!seen.has(headers['webhook-id']) && seen.add(headers['webhook-id']));
+      assert.ok((order.lines ?? []).every(sku => sku[0] === tenant), `${tenant} got ${body}`);
+      if (tenant !== '3') assert.notDeepEqual(order, copies[tenant].get(order.id), 'the same body twice');
+      if (event === 'order.deleted') copies[tenant].delete(order.id);
+      else copies[tenant].set(order.id, order);
+    }
+    for (const tenant of round < 3 ? [1, 2] : [1, 2, 3]) {
+      const answers = await shop.rows(`select json_build_object('id', id, 'status', status, 'lines',
+        array(select sku from shop_line where order_id = o.id order by id)) from shop_order o where account_id = ${tenant}`);
+      assert.deepEqual(copies[tenant], new Map(answers.map(order => [order.id, order])), `seed ${SEED}, round ${round}, tenant ${tenant}`);
+    }
+  }
+  assert.ok(seen.size > 30, `only ${seen.size} webhooks`);
+}
+
+test('serializer: each tenant ends with the answers of its API, in Python', HANG, t => playRandomly(t, 'Python'));
+test('serializer: each tenant ends with the answers of its API, in Node', HANG, t => playRandomly(t, 'Node'));

@@ -298,6 +298,14 @@ def test_urls_of_prisma_are_read_unless_a_parameter_changes_their_meaning():
             urls.settings_of(f"postgresql://h/d?{query}")
 
 
+def test_the_tls_settings_of_node_postgres_are_read(monkeypatch):
+    for query in "sslmode=no-verify", "uselibpqcompat=true&sslmode=require&single_use_connections=true":
+        assert urls.settings_of(f"postgres://h?{query}") == {"host": "h", "sslmode": "require"}
+    monkeypatch.setenv("PGSSLMODE", "no-verify")
+    assert urls.settings_of("postgres://h")["sslmode"] == "require"
+    assert urls.settings_of("postgres://h?sslmode=verify-full")["sslmode"] == "verify-full"
+
+
 def test_the_statements_that_end_a_transaction_are_found():
     for ending, texts in json.loads((Path(__file__).parent / "../schema/workers/endings.json").read_text()).items():
         assert [text for text in texts if (sql_text.ending_in(text) or "none") != ending] == []

@@ -1,6 +1,6 @@
 """A worker on Django's connections. Add "rowbell.django" to INSTALLED_APPS for the command rowbell_worker."""
 
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -14,7 +14,9 @@ from psycopg.conninfo import make_conninfo
 from .. import sessions, worker
 from ..connections import OwnConnection
 from ..job import Job, Task
+from ..layers import is_read_only
 from ..runner import Runner
+from ..serializer import check_functions
 from ..urls import Url
 from .discovery import import_jobs
 
@@ -57,6 +59,13 @@ class Worker(worker.Worker):
             import_jobs()
         super()._need_handlers()
 
+    def serializer(  # type: ignore[override]
+        self, tracked_type: str, load: Callable[[Any, str | None], Any], serialize: Callable[[Any], object]
+    ) -> None:
+        """The ORM knows its connection, so the functions are `load(key, tenant)` and `serialize(row)`."""
+        check_functions(load, serialize)
+        super().serializer(tracked_type, lambda _, key, tenant: load(key, tenant), lambda _, row: serialize(row))
+
     def run(self, url: Url | None = None, *, direct_url: Url | None = None) -> None:
         """The worker's own connection has the settings of the database `using`, unless a URL is given."""
         self._need_handlers()
@@ -76,7 +85,7 @@ class Worker(worker.Worker):
         return self._run_jobs(db, committed, database, partial(sessions.execute, db), _wait)
 
     def _perform_as_request(self, task: Task) -> BaseException | None:
-        """Broken and old connections are closed before and after a job, as for a request."""
+        """Broken, read-only and old connections are closed before and after a job, as for a request."""
         self._close_old_connections()
         error = self._perform(task, _wait)
         self._close_old_connections()
@@ -84,6 +93,9 @@ class Worker(worker.Worker):
 
     def _close_old_connections(self) -> None:
         try:
+            if is_read_only((db := connections[self.using]).connection):
+                db.connection.close()  # so that no pool keeps it
+                db.close()
             close_old_connections()
         except Exception as error:
             self._report(error)

@@ -84,7 +84,7 @@ test('library: whatever a handler throws is stored, and decides what happens to 
     [new TypeError('a\0b\ud800c\n"d\\ \u{1f514}'), 'TypeError: a?b?c "d\\ \u{1f514}'],
     ['NULL', 'NULL'],
     [undefined, 'undefined'],
-    [Object.assign(Object.create(null), { code: 7n }), '[Object: null prototype] { code: 7n }'],
+    [Object.assign(Object.create(null), { code: 7n }), '{ code: 7n }'],
     [new Error('fetch failed', { cause: new AggregateError([new Error('refused')]) }), 'Error: fetch failed; caused by AggregateError; caused by Error: refused'],
     [circle, Array(5).fill('Error: circle').join('; caused by ')],
     [revoked.proxy, 'the handler threw a value that cannot be printed'],

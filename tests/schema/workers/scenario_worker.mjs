@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import pg from 'pg';
 import { PermanentError, Postpone, startWorker } from '../../../client/worker.js';
 
-const { url, types, dieAt, logs, ...options } = JSON.parse(process.argv[2]);
+const { url, types, dieAt, logs, binary, ...options } = JSON.parse(process.argv[2]);
 const say = event => writeSync(1, `${JSON.stringify(event)}\n`);
 let open;
 const opened = new Promise(resolve => (open = resolve));
@@ -50,6 +50,11 @@ const ways = {
     for (const statement of job.data) await client.query(statement).catch(ignore);
   }),
   quote: job => Promise.reject(new Error('no', { cause: new Error(job.data) })),
+  last: job => Promise.reject(new Error(`last: ${job.isLastAttempt}`)),
+  request: job => {
+    const request = { _header: 'GET / HTTP/1.1\r\nX-Own: Hidden', headers: { 'x-own': 'Hidden' } }; // as axios has it
+    throw Object.assign(new Error(job.data, { cause: { status: 502, config: request } }), { code: 'ERR_BAD_RESPONSE', request });
+  },
   fail,
   postpone: () => Promise.reject(new Postpone(7 * 86_400_000, 'not yet')),
   permanent: () => Promise.reject(new PermanentError('never')),
@@ -65,11 +70,11 @@ const ways = {
 };
 
 const handler = name => job => {
-  say({ job: { ...job, data: undefined, handler: name, timestamp: job.timestamp.getTime() } });
+  say({ job: { ...job, data: undefined, isLastAttempt: undefined, handler: name, timestamp: job.timestamp.getTime() } });
   return ways[job.subject.split(' ')[0]]?.(job);
 };
 const onError = logs ? undefined : error => say({ error: error.message });
-const pool = new pg.Pool({ connectionString: url });
+const pool = new pg.Pool({ connectionString: url, binary });
 const worker = startWorker(pool, 'w', Object.fromEntries(types.map(type => [type, handler(type)])), { ...options, onError });
 createInterface(process.stdin).on('line', line => (line === 'open' ? open() : worker.stop({ graceMs: Number(line) }).catch(() => {})));
 await worker.done;

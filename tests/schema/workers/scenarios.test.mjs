@@ -395,3 +395,85 @@ test('scenario: it stops by itself without its subscription or login, and stores
   assert.equal(await stranger.ended, 1);
   assert.match(stranger.child.output, /password authentication failed/);
 });
+
+test('scenario: a handler can tell its last attempt, also with the option binary of pg', SLOW, async t => {
+  for (const [retry, expected] of [[[1, 1], 'false false true false false true'], [[], 'true true']]) {
+    const q = await queue(t, { retry });
+    await q.add(subjects('last', 2), '"\u{1f514}"');
+    q.start('rowbell-dispatcher', []);
+    const worker = work(q, { concurrency: 2, binary: true });
+    await q.untilIs(`select count(*)::int from rowbell.job_states where state = 'poisoned'`, 2);
+    await worker.stop();
+    assert.equal((await q.rows(ERRORS)).map(error => error.split(' ').at(-1)).join(' '), expected);
+    assert.equal(worker.job[0].json, '"\u{1f514}"');
+  }
+});
+
+test('scenario: it neither prints nor stores the headers of a request', SLOW, async t => {
+  const q = await queue(t);
+  await q.add(['request'], JSON.stringify(`{"Authorization":"Bearer Hidden", 'x-api-key': 'Hidden', kept}\nCookie: a=Hidden; b=Hidden`));
+  const worker = work(q, { logs: true });
+  await q.untilIs(ATTEMPTS, 'failed');
+  await worker.stop();
+  for (const text of [worker.child.output.replace(/^\{"job".*/m, ''), await q.value(ERRORS)]) {
+    assert.ok(text.includes('kept') && !text.includes('Hidden'), text);
+  }
+});
+
+test('scenario: a connection from a read-only moment is replaced', SLOW, async t => {
+  for (const style of STYLES) {
+    const q = await queue(t), worker = work(q, style);
+    await q.add(['a']);
+    await q.untilIs(ATTEMPTS, 'delivered');
+    await q.add(['hold']);
+    await worker.holds(1);
+    await q.add(['greet 1']);
+    await q.rows(`alter database ${q.env.PGDATABASE} set default_transaction_read_only = on`);
+    worker.tell('open');
+    await q.untilIs(ATTEMPTS, 'delivered delivered failed');
+    await q.rows(`alter database ${q.env.PGDATABASE} reset default_transaction_read_only`);
+    await q.add(['greet 2']);
+    await q.untilIs('select count(*)::int from rowbell.attempts', 4);
+    assert.deepEqual(await q.rows('select email from greetings'), ['greet 2']);
+    await worker.stop();
+  }
+});
+
+const setLevel = (q, level) => q.rows(`alter database ${q.env.PGDATABASE} set default_transaction_isolation = '${level}'`);
+
+test('scenario: no job fails for the rows of Rowbell at a strict isolation level, also behind a pooler', SLOW, async t => {
+  for (const [level, isPooled] of [['serializable', false], ['serializable', true], ['repeatable read', false]]) {
+    const q = await queue(t, { ordered: true });
+    await q.add([...subjects('greet', 20), ...subjects('greet', 20), ...subjects('greet', 100)]);
+    await q.rows('update rowbell.subscription_state set failing_since = now()');
+    await setLevel(q, level);
+    const url = isPooled ? await poolerStart(q, 10) : q.url, workers = [1, 2].map(() => work(q, { url, concurrency: 4 }));
+    await q.untilIs('select count(*)::int from rowbell.jobs', 0);
+    for (const worker of workers) await worker.stop();
+    assert.deepEqual(workers.flatMap(worker => worker.error), []);
+    assert.deepEqual(await q.rows(`select (${GREETINGS}), (select count(*)::int from rowbell.attempts),
+      (select count(failing_since)::int from rowbell.subscription_state)`), [140, 140, 0]);
+  }
+});
+
+test('scenario: a strict transaction outlasts an extension, and commits once after a takeover or a crash', SLOW, async t => {
+  const q = await queue(t), fetch = () => q.value(`select token from rowbell.worker_fetch('w')`);
+  await setLevel(q, 'serializable');
+  for (const isTakenOver of [false, true]) {
+    await q.add(['greet_hold']);
+    const worker = work(q, { leaseMs: HOUR_MS });
+    await worker.holds(1);
+    await q.rows(`select rowbell.worker_extend(array[rowbell.worker_token(subscription_id, event_seq, lease_token)]) from rowbell.jobs`);
+    const token = isTakenOver && await q.rows(EXPIRE).then(fetch);
+    worker.tell('open');
+    await worker.stop();
+    assert.deepEqual([await q.value(GREETINGS), worker.error.length], [1, Number(isTakenOver)]);
+    if (!token) continue;
+
+    // This worker dies right after its commit.
+    await q.rows(`do $$ begin commit; set transaction isolation level serializable; perform rowbell.worker_commit('${token}'); end $$`);
+    await q.rows(EXPIRE);
+    assert.equal(await fetch(), undefined);
+  }
+  assert.deepEqual([await q.value(ATTEMPTS), await q.value(JOBS)], ['delivered lost delivered', null]);
+});

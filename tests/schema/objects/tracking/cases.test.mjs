@@ -271,7 +271,7 @@ test('the work for a backlog of 1,000 tenants is linear, whatever the statistics
 
 test('lost copies mean a new baseline and an alert', async t => {
   const forum = await openForum(t);
-  await forum.sql('truncate rowbell.tracked_copies; update comments set views = 1');
+  await forum.sql('truncate rowbell.tracked_copies cascade; update comments set views = 1');
   await forum.gets({});
   assert.deepEqual((await forum.alerts()).map(alert => alert.problem), ['baseline']);
   await forum.sql('update comments set n = 2 where id = 1');

@@ -1,0 +1,28 @@
+// worker_serializer.js: the handler that turns rows into events. schema/workers/worker_serializer.sql decides what is recorded.
+import { query } from "./worker_database.js";
+import { Job } from "./worker_job.js";
+
+/** @import * as api from "./worker.js" */
+
+/** @type {typeof api.serializer} */
+export function serializer(load, serialize) {
+  if (typeof load !== "function" || typeof serialize !== "function") throw new TypeError("rowbell: serializer needs two functions, load and serialize");
+  return (job) => {
+    const task = Job.taskOf(job);
+    task.begin = "begin isolation level read committed"; // the second load must see a move
+    return job.transaction(async (client) => {
+      const [[wanted]] = await query(client, "select rowbell.serializer_begin($1)", [task.token]);
+      if (wanted === null) return;
+      const [key, tenant] = JSON.parse(wanted);
+      const row = await load(client, key, tenant);
+      let json = null;
+      if (row) {
+        const body = await serialize(client, row);
+        if (body === undefined || body === null) throw new TypeError(`rowbell: serialize has returned ${body}`);
+        // If the row has left the tenant meanwhile, the body may have data of the next one.
+        if (await load(client, key, tenant)) json = typeof body === "string" ? body : JSON.stringify(body);
+      }
+      await query(client, "select rowbell.serializer_end($1, $2)", [task.token, json]);
+    });
+  };
+}

@@ -1,0 +1,123 @@
+-- What the serializers of the worker libraries share (docs/delivery/serializer.md). A job's transaction, at READ
+-- COMMITTED, calls serializer_begin. If that returns a key, it loads the row, serializes it, loads it again, and calls
+-- serializer_end. The jobs of a row run one after the other, so each row of rowbell.serialized has one writer.
+
+-- Describes the job of a token. Raises an error unless it is a serializer's.
+--   op           create, update or delete; a read counts as an update
+--   type         of the event to record; NULL if no receiver wants it
+--   receiver_id  the only receiver, in its backfill
+create or replace function rowbell.serializer_job(
+  caller name, token uuid, out worker_id int, out tracker_id int, out type_id int, out root text,
+  out subject text, out key text, out tenant text, out op text, out type text, out receiver_id int)
+language plpgsql as $$
+declare
+  job     constant rowbell.jobs := rowbell.worker_job(caller, token);
+  tracked text;
+  is_fit  boolean;
+begin
+  if job.event_seq is null then
+    perform rowbell.worker_refuse_stale(array[token]);
+  end if;
+  select s.id, o.subscription_id, e.type_id, o.source ->> 'from', e.subject, e.data ->> 'key',
+         rowbell.scope_tenant(e.scope), replace(e.data ->> 'op', 'read', 'update'), (e.data -> 'for')::int, t.type,
+         s.settings -> 'serializer' = 'true' and o.source ? 'track' and not t.webhook
+    into worker_id, tracker_id, type_id, root, subject, key, tenant, op, receiver_id, tracked, is_fit
+    from rowbell.subscriptions s, rowbell.events e
+   cross join lateral (select k.type, k.webhook from rowbell.event_types k where k.id = e.type_id offset 0) t
+   cross join lateral (select k.* from rowbell.object_types k where k.type_id = e.type_id offset 0) o
+   where s.id = job.subscription_id and e.seq = job.event_seq;
+  if is_fit is not true then
+    raise exception 'rowbell: a serializer needs a private tracked type, and a worker with the option serializer'
+      using errcode = 'object_not_in_prerequisite_state';
+  elsif receiver_id is not null then
+    type := rowbell.backfill_serialized_type(receiver_id, tracked, tenant);
+    return;
+  end if;
+  type := rowbell.serialized_type(tracked, op);
+  -- The stream wants every type. A type that is not declared goes on to rowbell.record, which says so.
+  if (select not exists (select from rowbell.routes_matching(t.id, tenant) r
+                          where (select s.kind <> 'sse' from rowbell.subscriptions s where s.id = r.subscription_id))
+        from rowbell.event_types t where t.type = serializer_job.type) then
+    type := null;
+  end if;
+end $$;
+
+-- PUBLIC for record.
+-- Begins a serializer's job. Returns what to load, as the JSON of a key and a tenant, or NULL if the job needs no body.
+-- It records a delete itself. A key of several columns is a list.
+create or replace function rowbell.serializer_begin(
+  token uuid, ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+returns text
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  job   constant record := rowbell.serializer_job(rowbell.caller_of(ticket), token);
+  parts constant text[] := array(select rowbell.percent_decode(p) from string_to_table(job.key, '/') as p);
+begin
+  if job.type is not null and job.op <> 'delete' then
+    return jsonb_build_array(case cardinality(parts) when 1 then to_jsonb(parts[1]) else to_jsonb(parts) end,
+                             job.tenant);
+  elsif job.receiver_id is null then   -- the last body no longer says what the tenant has
+    delete from rowbell.serialized s
+     where (s.tracker_id, s.key, s.worker_id, s.type_id) = (job.tracker_id, job.key, job.worker_id, job.type_id);
+  end if;
+  if job.type is not null then
+    perform rowbell.record(job.type, job.subject, rowbell.serializer_tombstone(job.root, parts), job.tenant, kept);
+  end if;
+  return null;
+end $$;
+
+-- Returns the body of a delete: the columns of the key, with integers as numbers.
+create or replace function rowbell.serializer_tombstone(root text, parts text[]) returns jsonb
+language plpgsql stable as $$
+declare
+  publication constant rowbell.published := rowbell.published_named(root);
+begin
+  return (
+    select jsonb_object_agg(k.name, case when k.part ~ '^-?[0-9]+$' and a.atttypid = any ('{int2,int4,int8}'::regtype[])
+                                         then to_jsonb(k.part::numeric) else to_jsonb(k.part) end)
+      from unnest(publication.key, parts) as k (name, part)
+      left join pg_attribute a on a.attrelid = publication.relation and a.attname = k.name
+     where k.name is not null);
+end $$;
+
+-- PUBLIC for record.
+-- Records a serializer's body, unless it equals the last one. `body` is NULL if the tenant does not have the row.
+create or replace function rowbell.serializer_end(
+  token uuid, body jsonb, ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  job     constant record := rowbell.serializer_job(rowbell.caller_of(ticket), token);
+  present bytea;
+  former  record;
+begin
+  if job.type is not null and body is not null then
+    perform rowbell.record_check('rowbell.record', job.type, job.subject, body);   -- before the body becomes text
+    present := (select sha256(uuid_send(t.digest_key) || convert_to(jsonb_build_array(job.tenant, body)::text, 'UTF8'))
+                  from rowbell.trackers t where t.subscription_id = job.tracker_id);
+  end if;
+  select rowbell.scope_tenant(c.scope) as tenant,
+         (select s.digest from rowbell.serialized s
+           where (s.tracker_id, s.key, s.worker_id, s.type_id) = (job.tracker_id, job.key, job.worker_id, job.type_id))
+    into former from rowbell.tracked_copies c where c.subscription_id = job.tracker_id and c.key = job.key
+     for key share;
+  if not found then
+    return;   -- the row is gone, and the job of its delete follows
+  end if;
+  insert into rowbell.serialized (tracker_id, key, worker_id, type_id, read_seq, digest)
+    values (job.tracker_id, job.key, job.worker_id, job.type_id, pg_sequence_last_value('rowbell.events_seq_seq'),
+            case when body is null then former.digest
+                 -- After a backfill of another body, the tenant's receivers differ.
+                 when job.receiver_id is null or present = former.digest then present end)
+    on conflict on constraint serialized_pkey do update set read_seq = excluded.read_seq, digest = excluded.digest;
+  if present is null then
+    return;
+  elsif job.receiver_id is null then
+    perform rowbell.record(job.type, job.subject, body, job.tenant, kept) where present is distinct from former.digest;
+  elsif former.tenant is not distinct from job.tenant then   -- or else no delete would follow
+    perform rowbell.backfill_send_body(job.receiver_id, job.type, job.subject, job.key, job.tenant, body);
+    perform rowbell.lastval_put(kept);
+  end if;
+end $$;
