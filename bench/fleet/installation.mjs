@@ -11,7 +11,7 @@ import { Arrivals, openStream, startReceiver } from './consumers.mjs';
 import { familySeconds, machineSeconds, processSeconds } from './cpu.mjs';
 
 const { BENCH_POSTGRES, BENCH_REDIS, BENCH_BINARIES, BENCH_DIRECTORY } = process.env;
-const DATABASE_URL = `${BENCH_POSTGRES}/fleet`;
+export const DATABASE_URL = `${BENCH_POSTGRES}/fleet`;
 const WEBHOOKS = 3;
 const TENANTS = 100;
 
@@ -26,7 +26,7 @@ const BACKENDS = [
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 
-const pidIn = (file) => parseInt(readFileSync(`${BENCH_DIRECTORY}/${file}`, 'utf8'), 10);
+export const pidIn = (file) => parseInt(readFileSync(`${BENCH_DIRECTORY}/${file}`, 'utf8'), 10);
 
 async function freePort() {
     const server = createServer().listen(0, '127.0.0.1');

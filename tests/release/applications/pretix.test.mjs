@@ -124,6 +124,12 @@ test('pretix: orders and items arrive through its own serializers, as its API sh
     site.sql(`update pretixbase_orderposition set attendee_email = 'guest@shop.example'`);
     await expectOrders('order.updated');
   });
+  await t.test('a column that no file lists, and one that the serializer does not show', async () => {
+    site.sql(`update pretixbase_orderposition set city = 'Heidelberg'`);
+    await expectOrders('order.updated');
+    site.sql('update pretixbase_order set expiry_reminder_sent = not expiry_reminder_sent');
+    await expectBodies();
+  });
   await t.test('an item that is deleted', async () => {
     const items = 'acme/events/concert/items', { id } = await api('POST', items, { name: 'Poster', default_price: 5 });
     await expectBodies(['acme', 'item.created', await acme.read(`items/${id}`)]);

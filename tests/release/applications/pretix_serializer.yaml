@@ -7,13 +7,13 @@ types:
   order.written:
     from: orders
     track: true
-    columns: [id, status, total, comment, last_modified]
-    join: [lines.price, lines.attendee_email]
+    columns: ['*']
+    join: ['lines.*']
   item.written:
     from: items
     track: true
     scope: events.organizer_id
-    columns: [id, name, default_price, active]
+    columns: ['*']
   order.created: &public {webhook: true, body: '"{{data}}"'}
   order.updated: *public
   order.deleted: *public
@@ -21,4 +21,4 @@ types:
   item.updated: *public
   item.deleted: *public
 subscriptions:
-  serializer: {kind: worker, types: [order.written, item.written], ordered: true, keep_answers: true}
+  serializer: {kind: worker, types: [order.written, item.written], serializer: true, ordered: true, fair: true, keep_answers: true}

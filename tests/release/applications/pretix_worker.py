@@ -1,6 +1,6 @@
 """The worker of docs/delivery/serializer.md, with the serializers and the renderer of pretix's REST API."""
-import json
 import os
+from functools import partial
 
 import django
 from django.apps import apps
@@ -9,33 +9,23 @@ from django_scopes import scopes_disabled
 
 from rowbell.django import Worker
 
-worker = Worker("serializer", concurrency=4, timeout=120)
+
+def load(kind, pk, organizer):
+    with scopes_disabled():
+        return apps.get_model("pretixbase", kind).objects.filter(pk=pk, event__organizer_id=organizer).first()
 
 
 def serialize(kind, row):
     serializer = import_string(f"pretix.api.serializers.{kind}.{kind.title()}Serializer")
-    context = {"event": row.event, "pdf_data": False, "include": [], "exclude": []}
     renderer = import_string("drf_ujson.renderers.UJSONRenderer")
-    return renderer().render(serializer(row, context=context).data).decode()
+    with scopes_disabled():
+        context = {"event": row.event, "pdf_data": False, "include": [], "exclude": []}
+        return renderer().render(serializer(row, context=context).data)
 
 
-def body_of(kind, job):
-    pk = job.data["object"]["id"]
-    if job.data["op"] == "delete":
-        return json.dumps({"id": pk})
-    mine = apps.get_model("pretixbase", kind).objects.filter(pk=pk, event__organizer_id=job.scope)
-    body = (row := mine.first()) and serialize(kind, row)
-    return mine.exists() and body
-
-
-@worker.handler("order.written", "item.written")
-def send(job):
-    kind = job.type.removesuffix(".written")
-    with scopes_disabled(), job.transaction() as db:
-        if body := body_of(kind, job):
-            event = [f"{kind}.{job.data['op']}d", job.subject, body, job.scope]
-            db.cursor().execute("select rowbell.record(%s, %s, %s, %s)", event)
-
+worker = Worker("serializer", concurrency=4, timeout=120)
+for name in "order", "item":
+    worker.serializer(f"{name}.written", partial(load, name), partial(serialize, name))
 
 os.environ["DJANGO_SETTINGS_MODULE"] = "pretix.settings"
 django.setup()
