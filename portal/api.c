@@ -329,7 +329,7 @@ void api_handle(struct api *api, const struct route *route, const struct reply *
     struct api_request *request = memory_alloc(sizeof *request);
     *request =
         (struct api_request){.api = api, .route = route, .reply = *reply, .token = token, .arrived_ns = clock_ns()};
-    request->is_poll = strcmp(route->operation, "receive") == 0;
+    request->is_poll = strcmp(route->operation, PORTAL_POLL) == 0;
     metric_set(METRIC_PORTAL_OPEN, NULL, NULL, (double)++api->open_count);
     if (!http_request_header(reply->request, "authorization")) {
         request_fail(request, 401, "Send the token of your link in the header Authorization: Bearer TOKEN.");

@@ -5,6 +5,8 @@
 #include "common/db/db_conn.h"
 #include "common/rules/channels.h"
 #include "common/rules/shards.h"
+#include "portal/pool.h"
+#include "portal/sql.h"
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -29,7 +31,9 @@ struct bell {
 
 struct job_watch {
     uv_loop_t *loop;
+    const struct portal_config *config;
     struct db_conn *conn;
+    bool is_refused; // the direct URL has a login with rights, so it is not used again
     uint64_t hint_count;
     struct bell bells[BELL_COUNT];
 };
@@ -80,7 +84,19 @@ static void on_notify(void *arg, const char *channel, const char *payload) {
     }
 }
 
+static void on_login_checked(void *arg, const struct db_reply *reply, const struct error *error) {
+    struct job_watch *watch = arg;
+    struct error refusal;
+    if (!error && !pool_login_passes(watch->config, reply->results[0], &refusal) && refusal.code == ERROR_USAGE) {
+        log_warn("polls_are_slower", LOG_TEXT("error", refusal.text));
+        watch->is_refused = true;
+        db_conn_want(watch->conn); // cancels the later release
+        db_conn_release(watch->conn, 0);
+    }
+}
+
 static void on_up(void *arg, struct db_conn *conn) {
+    db_query(conn, &sql_login_check, 0, NULL, 0, on_login_checked, arg);
     job_watch_ring_all(arg);
 }
 
@@ -108,13 +124,16 @@ struct job_watch *job_watch_new(uv_loop_t *loop, const struct portal_config *con
         .on_notify = on_notify,
     };
     watch->loop = loop;
+    watch->config = config;
     watch->conn = db_conn_new(loop, &options);
     return watch;
 }
 
 uint64_t job_watch_mark(struct job_watch *watch) {
-    db_conn_want(watch->conn);
-    db_conn_release(watch->conn, DB_LINGER_MS);
+    if (!watch->is_refused) {
+        db_conn_want(watch->conn);
+        db_conn_release(watch->conn, DB_LINGER_MS);
+    }
     return watch->hint_count;
 }
 

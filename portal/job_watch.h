@@ -17,6 +17,7 @@ struct poll_wait {
     void *arg;
 };
 
+// Keeps config.
 struct job_watch *job_watch_new(uv_loop_t *loop, const struct portal_config *config);
 // Call it before the database is asked for jobs.
 uint64_t job_watch_mark(struct job_watch *watch);

@@ -111,10 +111,10 @@ static void slot_set_usable(struct slot *slot, bool usable) {
     pool->listener.on_change(pool->listener.arg, pool->usable_count);
 }
 
-static bool login_passes(const struct pool *pool, const PGresult *result, struct error *ret_error) {
+bool pool_login_passes(const struct portal_config *config, const PGresult *result, struct error *ret_error) {
     enum { LOGIN, CALLABLE, EXCESS };
     const char *login = db_text(result, 0, LOGIN), *excess = db_text(result, 0, EXCESS);
-    if (excess && !pool->config->allow_privileged_login) {
+    if (excess && !config->allow_privileged_login) {
         return error_set(
             ret_error, ERROR_USAGE,
             "the login %s %s, and the portal faces the internet: create a login without any role or "
@@ -134,7 +134,7 @@ static void on_login_checked(void *arg, const struct db_reply *reply, const stru
     struct error refusal;
     if (error) {
         db_conn_reset(slot->conn, error->text);
-    } else if (login_passes(pool, reply->results[0], &refusal)) {
+    } else if (pool_login_passes(pool->config, reply->results[0], &refusal)) {
         installation_ask(slot->conn);
         slot_set_usable(slot, true);
     } else if (refusal.code == ERROR_SCHEMA && pool->was_usable) {

@@ -16,7 +16,7 @@ const MEASURED = 10, OTHERS = 20, IDLE = 1000;
 const EVENTS = 2000; // of each measured customer
 const BATCH = 100;
 
-/** @type {(site: Site, bearer: string, path: string, body?: object) => Promise<{data: {id: string}[]}>} */
+/** @type {(site: Site, bearer: string, path: string, body?: object) => Promise<{data: {ack_id: string}[]}>} */
 async function ask({ url }, bearer, path, body) {
     const sent = request(url + path, { method: body ? 'POST' : 'GET', headers: { authorization: `Bearer ${bearer}` } });
     const [response] = await once(sent.end(JSON.stringify(body)), 'response');
@@ -28,7 +28,7 @@ async function ask({ url }, bearer, path, body) {
 /** @type {(site: Site, customer: Customer, body: object) => Promise<string[]>} */
 async function receive(site, customer, body) {
     const { data } = await ask(site, customer.key, `/endpoints/${customer.id}/receive`, { ack: customer.ack, ...body });
-    return customer.ack = data.map(({ id }) => id);
+    return customer.ack = data.map(({ ack_id }) => ack_id);
 }
 
 /** @type {(site: Site, name: string, count: number, work: () => Promise<unknown[]>) => Promise<void>} */

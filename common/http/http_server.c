@@ -445,6 +445,10 @@ bool http_exchange_is_abandoned(const struct http_exchange *exchange) {
     return count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR);
 }
 
+bool http_exchange_is_draining(const struct http_exchange *exchange) {
+    return exchange->connection->server->listener.closed;
+}
+
 const char *http_exchange_peer(const struct http_exchange *exchange) {
     struct http_connection *connection = exchange->connection;
     const union peer_address *address = &connection->address;

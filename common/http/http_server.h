@@ -45,6 +45,7 @@ void http_exchange_respond(struct http_exchange *exchange, int status, const cha
 const char *http_exchange_peer(const struct http_exchange *exchange); // "127.0.0.1", view
 // True if the client has closed its side, so that a request which waits can be given up. It still needs its answer.
 bool http_exchange_is_abandoned(const struct http_exchange *exchange);
+bool http_exchange_is_draining(const struct http_exchange *exchange); // its server accepts no more connections
 // Takes the connection over: the server forgets it (it no longer counts), frees the parser, and hands over the libuv
 // stream (owned: heap, close with uv_close and free in its callback) with reading stopped. stream->data is the
 // caller's. The exchange is gone afterwards; the request is valid until the handler returns. Bytes sent after the

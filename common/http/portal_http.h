@@ -3,6 +3,7 @@
 #include "common/base/buffer.h"
 
 #define PORTAL_PATH "/portal" // on a port that it shares
+#define PORTAL_POLL "receive" // the operation that may wait for events, and the last part of its path
 #define PORTAL_PROBLEM_TYPE "application/problem+json"
 // The only headers of a request that the portal reads.
 #define PORTAL_HEADERS "authorization", "idempotency-key", "origin"

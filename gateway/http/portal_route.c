@@ -30,6 +30,7 @@ struct forward {
     uv_tcp_t tcp;
     uv_timer_t check;
     uint64_t deadline_ms;
+    bool is_poll;
     uv_connect_t connect;
     uv_write_t write;
     struct buffer request;
@@ -77,6 +78,12 @@ static void forward_free(void *arg) {
     free(forward);
 }
 
+// The portal must learn that the client of a waiting poll has gone, or it would lease events to it. And a gateway that
+// stops must not wait for a poll: its client asks again after the 503.
+static bool is_given_up(const struct forward *forward, const struct http_exchange *exchange) {
+    return forward->is_poll && (http_exchange_is_abandoned(exchange) || http_exchange_is_draining(exchange));
+}
+
 // failure NULL: the answer is whole.
 static void finish(struct forward *forward, const char *failure) {
     struct http_exchange *exchange = forward->exchange;
@@ -85,7 +92,7 @@ static void finish(struct forward *forward, const char *failure) {
     }
     forward->exchange = NULL;
     forward->route->open--;
-    if (failure && http_exchange_is_abandoned(exchange)) {
+    if (failure && is_given_up(forward, exchange)) {
         respond_problem(exchange, 503);
     } else if (failure) {
         respond_unavailable(forward->route, exchange, failure);
@@ -131,10 +138,9 @@ static void on_connect(uv_connect_t *connect, int error) {
     }
 }
 
-// The portal must learn that the client of a waiting poll has gone, or it would lease events to it.
 static void on_check(uv_timer_t *timer) {
     struct forward *forward = timer->data;
-    if (clock_ms() >= forward->deadline_ms || http_exchange_is_abandoned(forward->exchange)) {
+    if (clock_ms() >= forward->deadline_ms || is_given_up(forward, forward->exchange)) {
         finish(forward, "no answer in time");
     }
 }
@@ -173,6 +179,7 @@ void portal_route_forward(const struct route_request *request) {
     uv_tcp_init(route->loop, &forward->tcp);
     uv_timer_init(route->loop, &forward->check);
     forward->tcp.data = forward->check.data = forward->connect.data = forward;
+    forward->is_poll = strcmp(strrchr(request->auth.http->path, '/') + 1, PORTAL_POLL) == 0;
     forward->deadline_ms = clock_ms() + DEADLINE_MS;
     uv_timer_start(&forward->check, on_check, CHECK_MS, CHECK_MS);
     int error = uv_tcp_connect(&forward->connect, &forward->tcp, (struct sockaddr *)&route->address, on_connect);

@@ -13,7 +13,7 @@ ack='{}'
 while true; do
   events=$(curl -fsS "$url" -H "Authorization: Bearer $KEY" -d "$ack") &&
     printf %s "$events" | handle &&
-    ack=$(printf %s "$events" | jq -c '{ack: [.data[].id]}') || sleep 5
+    ack=$(printf %s "$events" | jq -c '{ack: [.data[].ack_id]}') || sleep 5
 done`;
 
 /** @param {Endpoint} endpoint */

@@ -44,8 +44,7 @@ begin
              where t.id = (select e.type_id from rowbell.events e where e.seq = job.event_seq)));
 end $$;
 
--- Notes a failure, about once a minute, for each pull endpoint that has undelivered events and has not been polled for
--- two hours. That leaves room for a poller that runs every hour.
+-- Notes a failure, about once a minute, for each pull endpoint that has undelivered events and is not being polled.
 create or replace function rowbell.pulls_note_silence() returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -55,15 +54,16 @@ begin
       select s.id from rowbell.subscriptions s
        cross join lateral (select * from rowbell.subscription_state k where k.subscription_id = s.id limit 1) h
        where s.kind || '' = 'pull' and s.state = 'active'
-         and greatest(s.created_at, h.polled_at, h.repaired_at) < now() - interval '2 hours'
+         and rowbell.pull_is_silent(greatest(s.created_at, h.polled_at, h.repaired_at))
          and (h.last_failure_at > now() - interval '1 minute') is not true loop
-    perform rowbell.subscription_note_health(silent, 'it is not being polled') where rowbell.misses_events(silent);
+    perform rowbell.subscription_note_health(silent, 'it is not being polled', 'timeout')
+      where rowbell.misses_events(silent);
   end loop;
 end $$;
 
 -- INTERNAL for dispatcher.
--- Announces the outages of endpoints, and the ends of those that were announced. It stops after about `most` events, and
--- returns their number.
+-- Announces the outages of endpoints, and the ends of those that were announced. It stops after about `most` events,
+-- and returns their number.
 --
 -- An outage is announced after ten minutes, when a job has had its third attempt, and only a delivery ends it. The next
 -- is announced an hour after the last at the earliest, so that an endpoint which comes and goes floods nobody.

@@ -169,7 +169,7 @@ begin
                                           case when c.first_run_at < now() then c.first_run_at end))::bigint,
          case when v.health = 'failing' then coalesce(h.failing_since, h.refused_since, h.last_failure_at)
               when v.health <> 'ok' then h.failing_since end,
-         case when v.health = 'failing' and c.ready + c.waiting > 0 then
+         case when v.health = 'failing' and c.ready + c.waiting > 0 and s.kind <> 'pull' then
            greatest(now(), h.not_before, case when c.ready > 0 then h.last_failure_at + interval '30 seconds' else c.first_run_at end) end,
          case when v.health in ('failing', 'disabled') or h.refused_since is not null and c.poisoned > 0 then h.last_error end,
          c.first_seq, c.last_seq_by_class
@@ -181,6 +181,7 @@ begin
    cross join lateral (
      select case when life in ('paused', 'disabled') then life
                  when life = 'failing' and (with_idle or c.ready + c.waiting + c.poisoned > 0) then 'failing'
+                 when life = 'failing' and s.kind = 'pull' then 'failing'   -- only a poll releases its held jobs
                  -- The receiver is not to blame, but its jobs stay until an operator acts.
                  when h.refused_since is not null and c.waiting > 0 then 'failing'
                  -- One topic can fail while others succeed.

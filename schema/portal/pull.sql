@@ -25,26 +25,22 @@ begin
                           where k.digest = rowbell.token_digest(key) and (k.ends_at > clock_timestamp()) is not false));
 end $$;
 
--- Ends the jobs of these events as delivered. It ignores an event that the endpoint has not handed out, so a client can
--- repeat its request. A lease that has expired or was renewed counts too: the client has had the event.
-create or replace function rowbell.pull_acknowledge(endpoint rowbell.subscriptions, ids text[]) returns void
+-- Ends the jobs with these ack_ids as delivered. An ack_id is the token of one lease, so a repeated request does not
+-- acknowledge an event that was sent again meanwhile.
+create or replace function rowbell.pull_acknowledge(endpoint rowbell.subscriptions, ack_ids text[]) returns void
 language plpgsql set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
+declare
+  own constant text := left(rowbell.worker_token(endpoint.id, 0, 0)::text, 8);
 begin
-  perform rowbell.portal_refuse('invalid', 'ack must have the ids of events, as the answers give them.', 'ack')
-     from unnest(ids) as id where id collate "C" !~* '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$';
-  perform rowbell.worker_end(endpoint.owner, array(
-    select rowbell.worker_token(endpoint.id, j.event_seq, j.lease_token)
-      from (select distinct unnest(ids::uuid[])) as acked (id)
-     cross join lateral (select k.event_seq, k.lease_token from rowbell.jobs k
-                          where k.subscription_id = endpoint.id and k.event_seq = rowbell.event_seq(acked.id)
-                          offset 0) j   -- one lookup for each id
-     where j.lease_token is not null
-       and acked.id = (select rowbell.event_id(e.occurred_at, e.seq) from rowbell.events e where e.seq = j.event_seq)));
+  perform rowbell.portal_refuse('invalid', 'ack takes the ack_id of each event, from this endpoint.', 'ack')
+     from unnest(ack_ids) as id where id collate "C" !~* concat('^', own, '(-[0-9a-f]{4}){3}-[0-9a-f]{12}$');
+  perform rowbell.worker_end(endpoint.owner, ack_ids::uuid[]);
 end $$;
 
 -- Leases the next jobs, and returns each with its body as JSON. A job whose body cannot be made is poisoned, as a
--- webhook's is. The result is text, because jsonb would reorder the members of a template.
+-- webhook's is. Templates can enlarge the bodies, so the jobs beyond 1 MiB are given back. The result is text, because
+-- jsonb would reorder the members of a template.
 create or replace function rowbell.pull_fetch(endpoint rowbell.subscriptions, most int, lease interval) returns text[]
 language plpgsql set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
@@ -52,11 +48,15 @@ declare
   seqs     bigint[];
   attempts int[];
   types    text[];
+  tokens   uuid[];
+  surplus  uuid[];
+  bytes    bigint := 0;
   entries  text[] := '{}'::text[];
   item     record;
   job      rowbell.jobs;
 begin
-  select array_agg(rowbell.event_seq(n.id)), array_agg(n.attempt), array_agg(n.type) into seqs, attempts, types
+  select array_agg(rowbell.event_seq(n.id)), array_agg(n.attempt), array_agg(n.type), array_agg(n.token)
+    into seqs, attempts, types, tokens
     from rowbell.worker_next(endpoint.name, '{}', most, lease, rowbell.ticket_of(endpoint.owner)) n;
   if seqs is null then
     return entries;
@@ -64,22 +64,27 @@ begin
   for item in
       select v.*, array_position(seqs, v.seq) as place, (select e from rowbell.events e where e.seq = v.seq) as event
         from rowbell.values_of_jobs(endpoint.id, seqs, attempts) v order by v.seq loop
-    if types[item.place] = 'rowbell.test' then
+    if bytes > 1048576 then
+      surplus := surplus || tokens[item.place];
+      continue;
+    elsif types[item.place] = 'rowbell.test' then
       select * into item.data, item.denied from rowbell.body_text(endpoint, item.event, attempts[item.place]);
     elsif item.denied is null then
       item.data :=
         rowbell.body_around(endpoint, item.event, types[item.place], item.data, item.is_body, item.traceparent);
     end if;
     if item.denied is null then
-      entries := entries || format('{"id":"%s","type":%s,"attempt":%s,"body":%s}',
+      entries := entries || format('{"id":"%s","type":%s,"attempt":%s,"ack_id":"%s","body":%s}',
                                    rowbell.event_id((item.event).occurred_at, item.seq), to_json(types[item.place]),
-                                   attempts[item.place], item.data);
+                                   attempts[item.place], tokens[item.place], item.data);
+      bytes := bytes + octet_length(item.data);
     else
       select * into job from rowbell.jobs j where j.subscription_id = endpoint.id and j.event_seq = item.seq;
       perform rowbell.worker_note_failure(job, 'rejected', item.denied);
       perform rowbell.worker_set_aside(job, 'rejected', null, rowbell.lastval_kept());
     end if;
   end loop;
+  perform rowbell.worker_release(surplus, rowbell.ticket_of(endpoint.owner)) where surplus is not null;
   return entries;
 end $$;
 
@@ -110,13 +115,15 @@ begin
   if given -> 'ack' not in ('null', '[]') then
     perform rowbell.pull_acknowledge(endpoint, rowbell.call_texts(given, 'ack'));
   end if;
-  update rowbell.subscription_state h set polled_at = now()
+  update rowbell.subscription_state h
+     set polled_at = now(), failing_since = case when not rowbell.pull_is_silent(h.polled_at) then h.failing_since end
    where h.ctid = (select k.ctid from rowbell.subscription_state k
                     where k.subscription_id = endpoint.id and (k.polled_at > now() - interval '1 minute') is not true
                       for no key update skip locked);
   if endpoint.state <> 'active' then   -- an error would undo the acknowledgements
-    select 409, rowbell.portal_problem('conflict', format('The endpoint is %s. Resume it first.', endpoint.state)), null
-      into status, answer, wait_seconds;
+    status := 409;
+    answer := rowbell.portal_problem('conflict', format('The endpoint is %s. Resume it first.', endpoint.state))::text;
+    wait_seconds := null;
     return;
   elsif most > 0 then
     entries := rowbell.pull_fetch(endpoint, most, lease);

@@ -58,6 +58,11 @@ begin atomic
          b.ready + b.waiting, concat(' undelivered', ', last error: ' || b.last_error), b.of_customer
     from backlog b where b.next_try_at is not null
   union all
+  select 'failing', 'subscription', b.name, format('%s; %s undelivered', b.outage, b.ready + b.waiting + b.held),
+         rowbell.remedy_of(command => array['subscription', 'show', b.name], variant => 'pull'),
+         b.ready + b.waiting + b.held, concat(' undelivered', ', last error: ' || b.last_error), b.of_customer
+    from backlog b where b.kind = 'pull' and b.health = 'failing'
+  union all
   select 'backlog', 'jobs', b.name, format('%s s old, %s ready', b.oldest_due_seconds, b.ready),
          rowbell.remedy_of(command => array['subscription', 'show', b.name], variant => case when b.kind in ('worker', 'broker') then b.kind else '' end),
          b.ready, ' ready, late by over a minute', b.of_customer

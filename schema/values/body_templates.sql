@@ -161,7 +161,8 @@ begin
   if rowbell.template_reads(parts, 'endpoint') then
     envelope := envelope || jsonb_build_object('endpoint', jsonb_build_object(
       'id', coalesce(target.name, 'ep_example'),
-      'url', case when target.settings ->> 'url' is null then 'https://example.com/hooks'
+      'url', case when target.kind = 'pull' then null
+                  when target.settings ->> 'url' is null then 'https://example.com/hooks'
                   when strpos(split_part(split_part(target.settings ->> 'url', '/', 3), '?', 1), '@') = 0
                     then rowbell.url_visible(target.settings) end));
   end if;

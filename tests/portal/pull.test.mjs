@@ -10,7 +10,7 @@ import { LONG } from '../support/long.mjs';
 import { fixtureStart, until } from './fixture.mjs';
 import { assertDocumented, assertProblem, operations } from './openapi.mjs';
 
-const { sql, link, portal, portalStart, receiver, stop } = await fixtureStart();
+const { url, sql, link, portal, portalStart, receiver, stop } = await fixtureStart();
 after(stop);
 
 const RECEIVE = operations.find(({ name }) => name === 'receive');
@@ -37,7 +37,7 @@ async function puller(name, members = {}, { options, ...offer } = {}) {
   return { id, key, token, path, ask, poll, manage, log, endLeases, now: body => poll({ wait_seconds: 0, ...body }) };
 }
 
-const idsOf = events => events.map(({ id }) => id);
+const idsOf = events => events.map(({ id }) => id), acksOf = events => events.map(({ ack_id }) => ack_id);
 
 test('a waiting poll gets the body of a webhook, and its acknowledgement delivers', async () => {
   const acme = await puller('acme', { include: ['total'] });
@@ -48,9 +48,9 @@ test('a waiting poll gets the body of a webhook, and its acknowledgement deliver
   await order('acme');
   const [event, ...others] = await waiting; // it would be empty without the hint
   const sent = await until('the webhook', () => receiver.requests.find(({ path }) => path === '/acme'));
-  assert.deepEqual([event, others], [{ id: sent.headers['webhook-id'], type: 'orders.create', attempt: 1, body: JSON.parse(sent.body) }, []]);
+  assert.deepEqual([event, others], [{ id: sent.headers['webhook-id'], type: 'orders.create', attempt: 1, ack_id: event.ack_id, body: JSON.parse(sent.body) }, []]);
   assert.deepEqual(await acme.log(), ['leased']);
-  assert.deepEqual(await acme.now({ ack: [event.id] }), []);
+  assert.deepEqual(await acme.now({ ack: [event.ack_id] }), []);
   assert.deepEqual(await acme.log(), ['delivered']);
   const { body: shown } = await acme.manage('GET');
   assert.ok(shown.kind === 'pull' && shown.url === null && shown.last_poll_at && shown.last_success_at && shown.waiting === 0);
@@ -68,7 +68,7 @@ test('a key is stored as a digest, and works for nothing else', LONG, async () =
   const [event] = await other.poll();
   for (const { ask } of [sibling, other]) assertProblem(await ask({}, { by: one.key }), 404, 'not_found');
   assertProblem(await one.ask({}, { by: one.token }), 403, 'not_allowed');
-  await one.now({ ack: [event.id] });
+  assertProblem(await one.ask({ ack: [event.ack_id] }), 422, 'invalid');
   assert.deepEqual(await other.log(), ['leased']);
   await one.manage('DELETE');
   assertProblem(await one.ask({}), 401, 'invalid_token');
@@ -121,7 +121,7 @@ test('bodies follow the link, the type and a change of all endpoints, and keep t
   assert.deepEqual(events.map(({ body }) => JSON.stringify(body)), Array(2).fill('{"zone":"shaped","a":5}'));
   await sql('select rowbell.set_webhook($1, $2)', [shaped.id, { body: '{"sum": "{{data.new.total}}"}' }]);
   await order('shaped');
-  assert.deepEqual((await shaped.poll({ ack: idsOf(events) }))[0].body, { sum: 5 });
+  assert.deepEqual((await shaped.poll({ ack: acksOf(events) }))[0].body, { sum: 5 });
 
   await sql(`select rowbell.declare_type('note.made', webhook => true); select rowbell.set_type_body('note.made', '{"said": "{{data.text}}"}')`);
   const plain = await puller('plain', { types: ['note.made'] }, { types: ['note.made'], include: [] });
@@ -144,18 +144,52 @@ test('an event comes again until it is acknowledged, and then follows the retry 
   let events;
   await until('the event', async () => (events = await now()).length === 1);
   await endLeases();
-  await now({ ack: idsOf(events), max: 0 });
+  await now({ ack: acksOf(events), max: 0 });
   assert.deepEqual([await log(), (await manage('GET')).body.health], [['delivered'], 'healthy']);
 });
 
-test('an acknowledgement counts only for the very event, after it was handed out', LONG, async () => {
-  const { now, log, token } = await puller('eager');
+test('a repeated acknowledgement does not count for an event that was sent again', LONG, async () => {
+  const { now, poll, log, manage } = await puller('eager');
   await order('eager');
-  await fannedOut();
-  const [{ id }] = (await portal.request(token, 'GET', '/events')).body.data;
-  assert.deepEqual(idsOf(await now({ ack: [id] })), [id]);
-  await now({ ack: [`f${id.slice(1)}`] });
+  const first = await poll(), ack = acksOf(first);
+  await now({ ack });
+  await manage('POST', '/replay', { since: '2020-01-01T00:00:00Z', again: true });
+  assert.deepEqual(idsOf(await now({ ack })), idsOf(first));
+  await now({ ack });
   assert.deepEqual(await log(), ['leased']);
+});
+
+test('an answer ends at about 1 MiB, also if a template enlarges the events', LONG, async () => {
+  const defaults = { body: JSON.stringify({ url: '{{endpoint.url}}', copies: Array(20).fill('{{data.new.status}}') }) };
+  const { now } = await puller('wordy', { types: ['orders.create'] }, { options: { defaults } });
+  await sql("insert into orders (tenant, status) select 'wordy', repeat('x', 10000) from generate_series(1, 10)");
+  await fannedOut();
+  const answers = [await now(), await now()];
+  assert.deepEqual(answers.map(events => events.length), [6, 4]);
+  assert.ok(answers.flat().every(({ attempt, body }) => attempt === 1 && body.url === null));
+});
+
+test('failures that lie days apart disable nothing', LONG, async () => {
+  const { id, now, poll, endLeases, manage } = await puller('seldom');
+  await order('seldom');
+  await poll();
+  for (let round = 0; round < 2; round++) {
+    await sql(`update rowbell.subscription_state set failing_since = failing_since - interval '6 days', last_failure_at = last_failure_at - interval '6 days'
+                where subscription_id = (select id from rowbell.subscriptions where name = $1)`, [id]);
+    await endLeases();
+    await now();
+  }
+  await sql('select rowbell.disable_failing(5 * 86400000)');
+  assert.equal((await manage('GET')).body.health, 'failing');
+});
+
+test('a direct URL with rights is not used, and a poll still gets its event', LONG, async () => {
+  const replica = await portalStart('--direct-database-url', url), { poll } = await puller('direct');
+  const waiting = poll({ wait_seconds: 25 }, { replica });
+  await logMatch(replica.daemon, /event=polls_are_slower .*faces the internet/);
+  await psqlWait("select count(*) = 0 from pg_stat_activity where application_name = 'rowbell-portal' and usename = current_user and datname = current_database()");
+  await order('direct');
+  assert.equal((await waiting).length, 1);
 });
 
 test('order, pause, tests, replay and erasure are those of any endpoint', LONG, async () => {
@@ -166,7 +200,7 @@ test('order, pause, tests, replay and erasure are those of any endpoint', LONG, 
   const first = await now();
   assert.deepEqual([first.map(({ type }) => type), await now()], [['orders.create'], []]);
   await manage('PATCH', '', { state: 'paused' });
-  assertProblem(await ask({ ack: idsOf(first) }), 409, 'conflict');
+  assertProblem(await ask({ ack: acksOf(first) }), 409, 'conflict');
   assertProblem(await manage('POST', '/test'), 409, 'conflict');
   assert.deepEqual(await log(), ['paused', 'delivered']);
   await manage('PATCH', '', { state: 'active' });
@@ -174,18 +208,19 @@ test('order, pause, tests, replay and erasure are those of any endpoint', LONG, 
   assert.deepEqual(second.map(({ type }) => type), ['orders.update']);
 
   const { body: { event_id } } = await manage('POST', '/test', { type: 'orders.create' });
-  const [example] = await poll({ ack: idsOf(second) });
+  const [example] = await poll({ ack: acksOf(second) });
   assert.deepEqual([example.id, example.body.test, example.body.type], [event_id, true, 'orders.create']);
-  await now({ ack: [example.id] });
+  await now({ ack: [example.ack_id] });
   const { body: { data: [tested] } } = await manage('GET', `/attempts?event=${event_id}`);
   await manage('POST', `/attempts/${tested.id}/retry`);
-  assert.deepEqual(idsOf(await poll()), [event_id]);
+  const repeated = await poll();
+  assert.deepEqual(idsOf(repeated), [event_id]);
 
   assert.equal((await manage('POST', '/replay', { since: '2020-01-01T00:00:00Z', again: true })).body.queued, 2);
-  const again = await poll({ ack: [event_id] });
+  const again = await poll({ ack: acksOf(repeated) });
   assert.deepEqual(idsOf(again), idsOf(first));
   await sql("call rowbell.erase_events(scope => 'tidy', force => true)");
-  assert.deepEqual(await now({ ack: idsOf(again) }), []);
+  assert.deepEqual(await now({ ack: acksOf(again) }), []);
 });
 
 test('one that is not polled is announced and disabled, and none is late before that', LONG, async () => {
@@ -204,12 +239,19 @@ test('one that is not polled is announced and disabled, and none is late before 
   await sql('select rowbell.announce_outages()');
   await sql('select rowbell.disable_failing(5 * 86400000)');
   assert.deepEqual(await health(), ['disabled', 'healthy', 'healthy']);
-  const told = await sql(`select t.type, e.data ->> 'customer' as customer from rowbell.events e join rowbell.event_types t on t.id = e.type_id
+  const told = await sql(`select t.type, e.data ->> 'customer' as customer, e.data ->> 'class' as class from rowbell.events e join rowbell.event_types t on t.id = e.type_id
                            where e.subject = any ($1) order by e.seq`, [names.map(name => `subscription/${name}`)]);
-  assert.deepEqual(told, ['failing', 'disabled'].map(what => ({ type: `rowbell.subscription.${what}`, customer: 'silent' })));
+  assert.deepEqual(told, ['failing', 'disabled'].map(what => ({ type: `rowbell.subscription.${what}`, customer: 'silent', class: 'timeout' })));
   await silent.manage('PATCH', '', { state: 'active' });
   await sql('select rowbell.announce_outages()');
-  assert.deepEqual([(await health())[0], (await silent.now()).length], ['healthy', 1]);
+  assert.equal((await health())[0], 'healthy');
+
+  // After the resume its job is still held, and the next poll ends the failure.
+  await sql(`update rowbell.subscription_state set repaired_at = now() - interval '3 hours', last_failure_at = null where ${of}`, [[silent.id]]);
+  await sql('select rowbell.announce_outages()');
+  const found = await sql("select d::text from rowbell.doctor() d where d::text like '%failing%silent%'");
+  assert.ok(found.length === 1 && !/next try/.test(found[0].d), JSON.stringify(found));
+  assert.deepEqual([(await silent.now()).length, (await health())[0]], [1, 'healthy']);
 });
 
 test('nothing is leased to a poller that has gone', LONG, async () => {
@@ -224,7 +266,7 @@ test('nothing is leased to a poller that has gone', LONG, async () => {
   assert.deepEqual(await log(), ['poll']);
 });
 
-test('a gateway tells the portal that a poller has gone', LONG, async t => {
+test('a gateway tells the portal that a poller has gone, and waits for no poll when it stops', LONG, async t => {
   const server = createServer().listen(0, '127.0.0.1'), leaving = new AbortController();
   t.after(() => server.close());
   await once(server, 'listening');
@@ -235,6 +277,11 @@ test('a gateway tells the portal that a poller has gone', LONG, async t => {
   leaving.abort();
   await assert.rejects(waiting);
   await once(forwarded.resume(), 'end', { signal: AbortSignal.timeout(30_000) }); // its own deadline is later
+
+  const next = fetch(`http://${listen}/portal/api/v1/endpoints/a/receive`, { method: 'POST', signal: AbortSignal.timeout(30_000) });
+  (await once(server, 'connection'))[0].resume();
+  gateway.kill('SIGTERM');
+  assert.deepEqual([(await next).status, await gateway.ended], [503, 0]);
 });
 
 test('waiting polls hold no connection, and one customer has at most 32', LONG, async () => {
@@ -257,7 +304,7 @@ test('a poller that is killed at random gets each of 10,000 events, and none of 
     const answer = await fetch(process.argv[1], { method: 'POST', headers: { authorization: 'Bearer ' + process.argv[2] },
       body: JSON.stringify({ ack, lease_seconds: 2 }) }), { data } = await answer.json();
     for (const { body } of data) await new Promise(written => process.stdout.write(body.scope + ' ' + body.subject + '\\n', written));
-    ack = data.map(({ id }) => id);
+    ack = data.map(({ ack_id }) => ack_id);
   }`;
   let kills = 0;
   for (let seed = 7; got.size < 10_000; kills++) {

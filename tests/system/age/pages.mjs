@@ -80,9 +80,8 @@ const ROUTES = [
   ['receive', ['poller'], async ({ ask, shop, portal }) => {
     const { id, secret } = await ask('POST', '/endpoints', { kind: 'pull', types: TYPES });
     const receive = body => shop.ask(portal, secret, 'POST', `/endpoints/${id}/receive`, { wait_seconds: 0, ...body });
-    const { event_id } = await ask('POST', `/endpoints/${id}/test`);
-    assert.equal((await receive()).data.length, 1);
-    await receive({ ack: [event_id] });
+    await ask('POST', `/endpoints/${id}/test`);
+    await receive({ ack: [(await receive()).data[0].ack_id] });
     await ask('DELETE', `/endpoints/${id}`);
   }],
   ['remove_endpoint', ['leaving'], ({ ask, endpoint }) => ask('DELETE', endpoint)],
