@@ -73,6 +73,7 @@ test('a job that comes back in any way runs before the later ones of its subject
   }
   await q.rows(FAIL, [token]);
   assert.deepEqual(await q.fetchS(20), []);
+  await q.tend(); // removes the turns of the blocked jobs
   await q.rows(`select rowbell.cancel_job('w', ${seq})`);
   assert.deepEqual((await q.fetchS()).slice(2), [await q.value(`select min(seq) from rowbell.events where scope = 'b'`)]);
 });
