@@ -27,4 +27,5 @@ subscriptions:
     allow_http: true
     types: post.*
     secret: ${BLOG_PARTNER_SECRET}
+    keep_answers: true
     retry: [1s, 2s, 5s, 5s, 10s, 10s, 30s, 30s, 1m, 5m, 1h]
