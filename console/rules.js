@@ -60,6 +60,7 @@ const formFields = {
     { name: "batch-size", key: "batch_size", holds: "integer", label: "Events in a batch", example: "no batches" },
     { name: "signature", key: "signature", holds: "text", label: "Signature style", example: "standard (default)", choices: ["standard", "timestamp", "body", "secret"] },
     { name: "allow-http", key: "allow_http", holds: "boolean", label: "Allow an http: URL" },
+    { name: "keep-answers", key: "keep_answers", holds: "boolean", label: "Keep answers that may quote row values" },
     { name: "signature-header", key: "signature_header", holds: "text", label: "Signature header", example: "that of the style" },
     { name: "id-header", key: "id_header", holds: "text", label: "Id header", example: "webhook-id" },
     { name: "timestamp-header", key: "timestamp_header", holds: "text", label: "Timestamp header", example: "webhook-timestamp" },

@@ -50,6 +50,7 @@ static void shut_down(struct gateway *gateway) {
         log_info("gateway_drained");
     }
     http_server_close(gateway->server, NULL, NULL);
+    gateway->server = NULL;
     auth_close(gateway->routes.auth);
     receipts_route_close(gateway->routes.receipts);
     gateway->core.source.close(gateway->core.source.feed);
@@ -206,6 +207,9 @@ static void on_report(void *arg, struct buffer *lines) {
     struct gateway *gateway = arg;
     set_gauges(gateway);
     report_write(&gateway->report, clock_ms(), lines);
+    if (gateway->server) {
+        buffer_format(lines, "listen %s\n", http_server_address(gateway->server));
+    }
 }
 
 static void on_scrape(void *arg) {

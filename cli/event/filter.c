@@ -84,15 +84,16 @@ static bool resolve(struct filter *filter, struct cli *cli, const char *subscrip
     bool hides =
         option_find(cli, "internal") && !option_given(cli, "internal") && !subscription && !given_besides_time(cli);
     const char *types = patterns_array(cli, "type", &filter->types), *scope = option_value(cli, "scope");
-    if (!cli_query(
-            cli, &sql_filter_resolve,
-            DB_VALUES(subscription, events, types, scope, filter->since, filter->until, hides ? "t" : "f", subject),
-            &filter->resolved, ret_error)) {
+    if (!cli_query(cli, &sql_filter_resolve,
+                   DB_VALUES(subscription, events, types, scope, filter->since, filter->until, hides ? "t" : "f",
+                             subject, filter->values[FILTER_SEARCH]),
+                   &filter->resolved, ret_error)) {
         return false;
     }
     for (int value = FILTER_SUBSCRIPTION_ID; value <= FILTER_HIGHEST_SEQ; value++) {
         filter->values[value] = db_text(filter->resolved, 0, value - FILTER_SUBSCRIPTION_ID);
     }
+    filter->values[FILTER_SEARCH] = db_text(filter->resolved, 0, PQfnumber(filter->resolved, "search"));
     filter->values[FILTER_SINCE] = filter->since;
     filter->values[FILTER_UNTIL] = filter->until;
     return !subscription || filter->values[FILTER_SUBSCRIPTION_ID] ||

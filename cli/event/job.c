@@ -61,10 +61,31 @@ bool run_requeue_jobs(struct cli *cli, struct error *ret_error) {
     return change_jobs(cli, step, "{poisoned}", "requeued", ret_error);
 }
 
-static void print_job(const struct cli *cli, const char *key, const char *value, const char *text) {
-    const char *name = cli->arguments[0], *event = cli->arguments[1];
-    output_done(cli->json, FIELDS("subscription", name, "event", event, key, value), "event %s to %s %s", event, name,
-                text);
+// `retried` is the row of sql/job_retry.sql.
+static void print_retried(struct cli *cli, const PGresult *retried) {
+    const char *name = cli->arguments[0], *event = cli->arguments[1], *was = db_text(retried, 0, 0);
+    json_object *waits = json_object_new_array();
+    struct error unread; // an application's login may retry its own jobs, but cannot read why they wait
+    bool is_known = scan_add_waits(cli, retried, waits, &unread);
+    json_object *wait = json_object_array_get_idx(waits, 0);
+    if (cli->json) {
+        json_object *json = json_object_new_object();
+        json_object_object_add(json, "subscription", json_object_new_string(name));
+        json_object_object_add(json, "event", json_object_new_string(event));
+        json_object_object_add(json, "was", json_object_new_string(was));
+        if (wait) {
+            json_object_object_add(json, "waits", json_object_get(waits));
+        }
+        output_json(json);
+    } else {
+        const char *text = strcmp(was, "open") == 0        ? "is already queued"
+                           : wait || !is_known             ? "is queued"
+                           : strcmp(was, "delivered") == 0 ? "is sent again"
+                                                           : "is sent now";
+        printf("event %s to %s %s%s%s\n", event, name, text, wait ? ", but " : "",
+               wait ? json_object_get_string(json_object_object_get(wait, "detail")) : "");
+    }
+    json_object_put(waits);
 }
 
 bool run_job_retry(struct cli *cli, struct error *ret_error) {
@@ -77,7 +98,6 @@ bool run_job_retry(struct cli *cli, struct error *ret_error) {
         !cli_query(cli, &sql_job_retry, 2, cli->arguments, &result, ret_error)) {
         return false;
     }
-    const char *was = PQgetvalue(result, 0, 0);
     bool found =
         !PQgetisnull(result, 0, 0) ||
         error_set(
@@ -86,10 +106,7 @@ bool run_job_retry(struct cli *cli, struct error *ret_error) {
             "never got",
             cli->arguments[1], cli->arguments[0]);
     if (found) {
-        print_job(cli, "was", was,
-                  strcmp(was, "open") == 0        ? "is already queued"
-                  : strcmp(was, "delivered") == 0 ? "is sent again"
-                                                  : "is sent now");
+        print_retried(cli, result);
     }
     PQclear(result);
     return found;
@@ -109,7 +126,9 @@ bool run_job_cancel(struct cli *cli, struct error *ret_error) {
         error_set(ret_error, ERROR_SQL, "there is no job of event %s to %s: it was delivered, or cancelled already",
                   cli->arguments[1], cli->arguments[0]);
     if (found) {
-        print_job(cli, "state", "cancelled", "is cancelled");
+        const char *name = cli->arguments[0], *event = cli->arguments[1];
+        output_done(cli->json, FIELDS("subscription", name, "event", event, "state", "cancelled"),
+                    "event %s to %s is cancelled", event, name);
     }
     PQclear(result);
     return found;

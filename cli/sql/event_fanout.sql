@@ -26,7 +26,9 @@ select coalesce(s.name, '#' || f.id) as subscription, s.kind,
             when s.id is null and not a.delivered then 'removed'
             when t.is_test and not a.delivered then case when a.attempts is null then 'ready' else 'cancelled' end
             else 'delivered' end as state,
-       coalesce(j.attempts, a.attempts) as attempts, j.run_at, j.lease_until, j.last_class,
+       coalesce(j.attempts, a.attempts) as attempts, j.run_at, j.lease_until,
+       case when j.state is not null then coalesce(j.last_class, a.last_class) end as last_class,
+       why.reason as wait, why.until as wait_until,
        j.state is null and s.id is not null and not a.delivered and not t.is_test as inferred,
        case when s.id is null then 'the subscription was removed'
             when j.state is null and t.is_test then 'it is a test, which is tried once'
@@ -36,20 +38,20 @@ select coalesce(s.name, '#' || f.id) as subscription, s.kind,
               || coalesce(': ' || rowbell.condition_lacks(s.id, e.seq), '')
             when j.state = 'cancelled' and j.last_class = 'expired' then 'it expired before it was delivered'
             when j.last_class = 'erased' then 'the event was erased before it was delivered'
-            when w.blocked then 'it waits for an earlier event of its subject'
-            when j.state in ('ready', 'waiting', 'held') and s.state <> 'active' then 'the subscription is ' || s.state
-            when j.state = 'held' then 'it waits to be released'
-            when j.state is not null and a.delivered then 'it was delivered before, and then queued again'
+            else nullif(concat_ws('; ',
+\ir wait_words.sql
+              , case when j.state is not null and a.delivered then 'it was delivered before, and then queued again' end
+            ), '')
        end as detail, s.customer
   from rowbell.events e cross join chosen f cross join kind t
-  left join lateral (select k.id, k.name, k.kind, k.state, k.customer from rowbell.subscriptions k
+  left join lateral (select k.id, k.name, k.kind, k.customer from rowbell.subscriptions k
                       where k.id = f.id limit 1) s on true
   left join lateral (select * from rowbell.job_states k
                       where k.subscription_id = f.id and k.event_seq = e.seq limit 1) j on true
-  left join lateral (select k.blocked from rowbell.jobs_waiting k
-                      where k.subscription_id = f.id and k.event_seq = e.seq limit 1) w on true
+  left join lateral rowbell.job_wait(f.id, e.seq) why on true
  cross join lateral (
-   select max(k.attempt) as attempts, coalesce(bool_or(k.class = 'delivered'), false) as delivered
+   select max(k.attempt) as attempts, coalesce(bool_or(k.class = 'delivered'), false) as delivered,
+          (array_agg(k.class order by k.attempt desc))[1] as last_class
      from rowbell.attempts_of(e.seq) k where k.subscription_id = f.id) a
  where e.seq = @seq
  order by f.id;

@@ -23,6 +23,13 @@ with skipped as materialized (
 select s.name as subscription, s.kind, r.reason, r.inferred, r.detail, s.customer
   from rowbell.events e
   join rowbell.event_types t on t.id = e.type_id
+ -- No relay sees an event that Rowbell makes for one subscription (schema/jobs/direct.sql).
+ cross join lateral (
+   select string_agg(case when k.kind = 'sse' then 'live pages, which must read its row again'
+                          else coalesce(k.name, 'a removed subscription') end, ', ') as meant_for
+     from unnest(e.fanout) as f (id)
+     left join lateral (select n.name, n.kind from rowbell.subscriptions n where n.id = f.id limit 1) k on true
+    where rowbell.event_kind(e) in ('repair', 'continuation', 'backfill') or t.type = 'rowbell.test') d
  cross join skipped s
  -- offset 0 keeps this subquery apart, so that the condition is evaluated once for each subscription.
  cross join lateral (
@@ -38,28 +45,29 @@ select s.name as subscription, s.kind, r.reason, r.inferred, r.detail, s.custome
  cross join lateral (
    select * from (values
        (0, rowbell.event_is_covered(e), 'covered', false, 'its table sends only net changes'),
-       (1, s.created_at > e.fanned_out_at, 'created_later', false, 'it was created after the fan-out'),
-       (2, e.poisoned_at is not null and s.kind <> 'sse', 'cancelled', false, 'the event was cancelled'),
-       (3, not exists (select from unnest(s.types) as p where rowbell.type_matches(p, t.type)), 'type', true,
+       (1, d.meant_for is not null, 'direct', false, 'the event is only for ' || d.meant_for),
+       (2, s.created_at > e.fanned_out_at, 'created_later', false, 'it was created after the fan-out'),
+       (3, e.poisoned_at is not null and s.kind <> 'sse', 'cancelled', false, 'the event was cancelled'),
+       (4, not exists (select from unnest(s.types) as p where rowbell.type_matches(p, t.type)), 'type', true,
            'its types are ' || array_to_string(s.types, ', ')),
-       (4, not s.routed, 'type', true,
+       (5, not s.routed, 'type', true,
            case when s.kind = 'sse' and t.published_id is not null then 'the stream is off'
                 else format('%s is not available to %s subscriptions', t.type, s.kind) end),
-       (5, not s.in_scope, 'scope', true, 'its scope is ' || s.scope),
-       (6, c.verdict in ('false', 'null'), 'condition', true, format('%s is %s', s.condition, c.verdict)),
-       (7, c.skip_reason is not null, 'ddl', true,
+       (6, not s.in_scope, 'scope', true, 'its scope is ' || s.scope),
+       (7, c.verdict in ('false', 'null'), 'condition', true, format('%s is %s', s.condition, c.verdict)),
+       (8, c.skip_reason is not null, 'ddl', true,
            concat(c.ddl, ', and ', case c.skip_reason when 'option' then 'it has the option skip_ddl'
                                                       when 'quiet' then 'only pages and indexes learn of that'
                                                       when 'columns' then 'it includes only other columns'
                                                       else 'its template needs a row' end)),
-       (8, c.via is not null, 'coalesced', true, format('it got event %s of the same subject instead', c.via)),
-       (9, c.ddl is not null and rowbell.condition_may_read_values(s.condition), 'ddl', true,
+       (9, c.via is not null, 'coalesced', true, format('it got event %s of the same subject instead', c.via)),
+       (10, c.ddl is not null and rowbell.condition_may_read_values(s.condition), 'ddl', true,
            format('%s, and %s is not true without a row', c.ddl, s.condition)),
-       (10, s.on_values, 'condition', true,
+       (11, s.on_values, 'condition', true,
            format('%s was probably not true; it uses row values, so this command cannot check it', s.condition)),
-       (11, s.condition is not null and c.verdict is distinct from 'true', 'unknown', true,
+       (12, s.condition is not null and c.verdict is distinct from 'true', 'unknown', true,
            'its condition cannot be evaluated now'),
-       (12, true, 'unknown', true, 'it matches now; its settings may have changed since the fan-out')
+       (13, true, 'unknown', true, 'it matches now; its settings may have changed since the fan-out')
      ) as v (priority, applies, reason, inferred, detail)
     where v.applies order by v.priority limit 1) r
  where e.seq = @seq

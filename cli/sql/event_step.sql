@@ -2,7 +2,7 @@
 -- Indexes: events_claim for pending events, events_set_aside_pkey for failed events, events_pkey for the others.
 \ir filter.sql
 , examined as not materialized (
-  (select e.seq as place, e.*
+  (select e.seq as place, e.*, case when f.search is not null then e end as event
      from filter f, rowbell.events e
     where (f.states <@ '{poisoned,retrying}') is not true
       and (f.states is distinct from '{pending}'
@@ -14,7 +14,7 @@
   union all
   (select a.event_seq, e.*
      from filter f, rowbell.events_set_aside a
-     left join lateral (select * from rowbell.events v where v.seq = a.event_seq limit 1) e on true
+     left join lateral (select v.*, v from rowbell.events v where v.seq = a.event_seq limit 1) e on true
     where f.states <@ '{poisoned,retrying}'
       and (f.after is null or a.event_seq < f.after[1])
       and (f.seqs is null or a.event_seq = any (f.seqs))
@@ -25,12 +25,13 @@ found as materialized (
     from filter f, examined e, lateral (
       select case when f.states = '{poisoned}' then e.poisoned_at else e.occurred_at end as at,
 \ir event_state.sql
-             as state) d
+             as state) d, lateral (select e.last_error as error, null as response_head) a
    where (f.states is null or d.state = any (f.states))
      and (f.since is null or d.at >= f.since)
      and (f.until is null or d.at < f.until)
      and (f.subscription_id is null or f.subscription_id = any (e.fanout))
-     and (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, e.last_error)), f.search) > 0)
+     and
+\ir filter_search.sql
      and (f.hidden_type_ids = '{}' or (e.type_id = any (f.hidden_type_ids)) is not true)
      and
 \ir filter_event.sql

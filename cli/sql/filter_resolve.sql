@@ -8,14 +8,18 @@
 --   @until          or NULL
 --   @hide_own       whether to hide Rowbell's own events
 --   @subject        if its seqs are wanted, or NULL
--- One row: @subscription_id to @highest_seq of filter.sql. Locks: none. Indexes: events_pkey, events_subject.
+--   @search         or NULL
+-- One row: @subscription_id to @highest_seq of filter.sql, and its @search. A search for an id becomes seqs.
+-- Locks: none. Indexes: events_pkey, events_subject.
 select (select s.id from rowbell.subscriptions s where s.name = @subscription::text) as subscription_id,
        case when @events::text[] is not null then array(
-         select distinct case when v ~ '^[0-9]+$' then v::bigint
-                              else (select e.seq from rowbell.events e
-                                     where e.seq = rowbell.event_seq(v::uuid)
-                                       and rowbell.event_id(e.occurred_at, e.seq) = v::uuid) end
-           from unnest(@events) as v)
+         select distinct n.seq from unnest(@events) as v cross join lateral (
+           select case when v ~ '^[0-9]+$' then v::bigint
+                       else (select e.seq from rowbell.events e
+                              where e.seq = rowbell.event_seq(v::uuid)
+                                and rowbell.event_id(e.occurred_at, e.seq) = v::uuid) end) as n (seq)
+          where searched is null or n.seq = any (searched))
+            when searched is not null then searched
             when right(@subject::text, 1) <> '*' then rowbell.subject_seqs(@subject) end as seqs,
        case when @type_patterns::text[] is not null then array(
          select t.id from rowbell.event_types t
@@ -27,5 +31,6 @@ select (select s.id from rowbell.subscriptions s where s.name = @subscription::t
        case when @since::timestamptz is not null
             then rowbell.seq_before(@since - interval '1 minute') end as lowest_seq,
        case when @until::timestamptz is not null
-            then rowbell.seq_before(@until + interval '1 minute') + 200 end as highest_seq
-  from rowbell.warn_unknown_types(@type_patterns, null);
+            then rowbell.seq_before(@until + interval '1 minute') + 200 end as highest_seq,
+       case when searched is null then @search::text end as search
+  from rowbell.warn_unknown_types(@type_patterns, null), rowbell.id_seqs(lower(rowbell.trimmed(@search))) as searched;

@@ -11,7 +11,7 @@
 -- Rows: by name. Locks: none.
 select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url,
        b.ready as open, b.oldest_due_seconds as oldest_seconds, b.waiting, b.held, b.poisoned,
-       b.failing_since, b.next_try_at, b.last_error, h.customer
+       h.stopped_at, b.failing_since, b.next_try_at, b.last_error, h.customer
   -- Sorted first, so that settings are read only until the page is full.
   from (select * from rowbell.subscription_backlog(100000) k
          where (@names::text[] is null or k.name = any (@names))
@@ -19,7 +19,7 @@ select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url
            and (@finding::text is null or k.name in (select rowbell.subscriptions_with_finding(@finding)))
            and (@after::text is null or k.name > @after)
          order by k.name offset 0) b
- cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.settings ->> 'url' as url
+ cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.stopped_at, k.settings ->> 'url' as url
                        from rowbell.subscription_health k where k.id = b.id limit 1) h
  where (@customer::text is null or h.customer = @customer)
    and (not @all_customers::boolean or h.customer is not null)

@@ -1,4 +1,40 @@
--- Finds the events of one subject without reading the others.
+-- Finds the events that a person names, and those of one subject without reading the others.
+
+-- INTERNAL for operator.
+-- True if a person means this event by a text in lower case: its subject, its key, or a beginning of its table's name
+-- and the key, as in `post 7` for posts/7.
+create or replace function rowbell.event_is_named(event rowbell.events, words text) returns boolean
+language plpgsql stable as $$
+declare
+  subject text := event.subject;
+  key     text;
+begin
+  if strpos(subject, '%') > 0 then
+    begin
+      subject := rowbell.percent_decode(subject);
+    exception when data_exception then   -- an application's own subject need not be encoded
+    end;
+  end if;
+  subject := lower(subject);
+  key := substr(subject, strpos(subject, '/') + 1);
+  return words in (subject, key, lower(event.subject), lower(event.key))
+      or right(words, length(key) + 1) in (' ' || key, '/' || key)
+         and subject ^@ nullif(rtrim(left(words, -length(key) - 1)), '');
+end $$;
+
+-- INTERNAL for operator.
+-- Returns the seq of the event that has this id in lower case, no seq if that event is gone, or NULL if the text is no
+-- id. The fourth group tells an event's id from a row's key that is a UUID: it holds the top bits of a counter.
+create or replace function rowbell.id_seqs(words text) returns bigint[]
+language plpgsql stable set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
+begin
+  if words collate "C" ~ '^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-8000-[0-9a-f]{12}$' then
+    return array(select e.seq from rowbell.events e
+                  where e.seq = rowbell.event_seq(words::uuid)
+                    and rowbell.event_id(e.occurred_at, e.seq) = words::uuid);
+  end if;
+  return null;
+end $$;
 
 -- INTERNAL for operator.
 -- True if the index events_subject can be used.

@@ -1,5 +1,6 @@
 -- Text as people type and paste it. common/base/typed.c has the same rules for flags, variables and files.
 
+-- INTERNAL for operator.
 -- Removes white space, line ends, byte order marks, no-break and zero-width spaces from both ends.
 create or replace function rowbell.trimmed(value text) returns text
 language plpgsql immutable strict parallel safe

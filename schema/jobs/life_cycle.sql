@@ -127,3 +127,16 @@ begin
                               jsonb_build_object('condition', slow.condition::text));
   return true;
 end $$;
+
+-- Notes when a subscription is paused or disabled, whichever statement does that.
+create or replace function rowbell.stop_of_subscription() returns trigger
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if new.state is distinct from old.state then
+    new.stopped_at := case when new.state <> 'active' then now() end;
+  end if;
+  return new;
+end $$;
+
+create or replace trigger stop_of_subscription before insert or update of state on rowbell.subscriptions
+  for each row execute function rowbell.stop_of_subscription();

@@ -1,5 +1,6 @@
 -- Why a job waits, and what ends the waits that a receiver's failures have caused.
 
+-- INTERNAL for operator.
 -- Returns why an open job has not been delivered yet, and until when if that is known. It returns no row for a job that
 -- is done, poisoned or cancelled.
 --   sending           an attempt is under way
@@ -7,7 +8,7 @@
 --   order             an earlier job of its subject is open
 --   retry_after       the receiver has asked for a pause
 --   retry             its last attempt has failed
---   pace              a replay has a rate
+--   pace              it has not failed, but is not due, as in a replay with a rate
 --   outage            the receiver is failing, so it gets few requests
 --   queue             it is ready, and has not had its turn
 --   poll, leased      a pull endpoint has not handed it out; or it has, and awaits the acknowledgement
@@ -30,7 +31,7 @@ begin atomic
                  when job.is_blocked then 'order' when h.not_before > greatest(now(), job.run_at) then 'retry_after'
                  when job.run_at > now() then case when job.has_failed then 'retry' else 'pace' end
                  when s.kind = 'pull' then 'poll'
-                 when h.failing_since is not null then 'outage' else 'queue' end) as r (reason);
+                 when h.failing_since is not null and s.kind <> 'worker' then 'outage' else 'queue' end) as r (reason);
 end;
 
 -- INTERNAL for dispatcher.

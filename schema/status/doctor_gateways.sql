@@ -2,19 +2,21 @@
 
 -- INTERNAL for operator.
 -- Returns a row for each running gateway that has a heartbeat. The counts are those of the last ten minutes.
+--   listen    the address at which it serves browsers
 --   state     turning away, behind or serving
 --   refused   clients whose credential was missing or not accepted
 --   deferred  clients that were asked to retry, because the gateway was full or could not check their credential
 create or replace function rowbell.gateway_reports()
 returns table (host text, pid int, state text, clients bigint, lag_seconds bigint, resets bigint, refused bigint,
-               deferred bigint, auth_failing_seconds bigint)
+               deferred bigint, auth_failing_seconds bigint, listen text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
   select p.host, p.pid,
          case when r.auth_failing_seconds > 0 then 'turning away'
               when r.lag_seconds > :STREAM_BEHIND_SECONDS then 'behind'
               else 'serving' end,
-         r.clients, r.lag_seconds, r.resets, r.refused, r.deferred, r.auth_failing_seconds
+         r.clients, r.lag_seconds, r.resets, r.refused, r.deferred, r.auth_failing_seconds,
+         substring(h.gauges, '(?n)^listen ([!-~]+)$')
     from rowbell.processes p join rowbell.heartbeats h using (program, host, pid, started_at)
    cross join jsonb_to_record((select coalesce(jsonb_object_agg(m[1], m[2]), '{}')
                                  from regexp_matches(h.gauges, '^([a-z_]+) ([0-9]{1,15})$', 'gn') m))

@@ -201,6 +201,7 @@ create view cases (statement, work, reads, arguments) as values
   ('cli/sql/job_body.sql', 1, 100, $$'busy', unit(2) + 1, 0$$),
   ('cli/sql/preview_body.sql', 1, 300, $$'busy', null, unit(2) + 1, null$$),
   ('cli/sql/history_merged.sql', 0, 11000, '604800000'),
+  ('cli/sql/job_waits.sql', 0, 300, $$jsonb_build_object('resumed', seqs(2))$$),
   ('cli/sql/job_list.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
   ('cli/sql/requeue_jobs.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
   ('cli/sql/requeue_jobs.sql', 1, 1000, step(6, 'poisoned', 'array[6, unit(2)]', true)),

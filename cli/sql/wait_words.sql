@@ -1,0 +1,12 @@
+-- An expression: the words for why.reason, which rowbell.job_wait returns.
+case why.reason when 'sending' then 'an attempt is under way'
+                when 'paused' then 'the subscription is paused'
+                when 'disabled' then 'the subscription is disabled'
+                when 'order' then 'an earlier event of the same subject must go first'
+                when 'retry_after' then 'the receiver has asked for a pause'
+                when 'retry' then 'its next attempt is not due yet'
+                when 'pace' then 'it is not due yet'
+                when 'outage' then 'the receiver is failing, so it gets few requests'
+                when 'poll' then 'its customer has not polled for it yet'
+                when 'leased' then 'its customer has got it, but has not acknowledged it yet'
+                when 'queue' then 'it has not had its turn yet' end
