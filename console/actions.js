@@ -2,12 +2,29 @@
 import { exists } from "./address.js";
 import { actionButton } from "./dialog.js";
 import { make } from "./dom.js";
-import { plural, state } from "./format.js";
+import { plural, state, when } from "./format.js";
 import { filter } from "./list.js";
 
+/**
+ * Says why jobs that a command has selected are not sent now.
+ * @param {{ waits?: { jobs: number, detail: string, wait_until: ?string }[] }} output
+ */
+export const waitNotices = ({ waits = [] }) => waits.map((it) => make("p", { className: "notice warn" },
+  `${plural(it.jobs, "job")} cannot be sent yet: ${it.detail}.`, it.wait_until && [" It ends ", when(it.wait_until), "."]));
+
 // Describes commands that print a count under `key`. For a single ID, some print the row instead.
-const total = (noun, key) => (outputs) => `${plural(outputs.reduce((sum, output) => sum + (output[key] ?? 1), 0), noun)} ${key}.`;
-const counted = (noun, key) => ({ preview: (output) => `${plural(output[key], noun)} would be ${key}.`, result: total(noun, key) });
+const total = (noun, key) => (outputs) => [
+  make("p", {}, `${plural(outputs.reduce((sum, output) => sum + (output[key] ?? 1), 0), noun)} ${key}.`),
+  outputs.map(waitNotices),
+];
+const counted = (noun, key) => ({
+  preview: (output) => [make("p", {}, `${plural(output[key], noun)} would be ${key}.`), waitNotices(output)],
+  wouldChange: (output) => output[key] > 0,
+  result: total(noun, key),
+});
+
+/** Warns before an action that queues jobs which will be held. @param {string} now its state */
+export const heldWarning = (now) => now !== "active" && `It is ${now}, so nothing is sent until it is resumed.`;
 
 const ids = (rows) => [...new Set(rows.map((row) => row.seq))].join(",");
 
@@ -20,9 +37,9 @@ function onJobs(rows, action) {
 
 export const sendNow = (rows) => onJobs(rows, {
   label: "Send now",
-  says: "Each event is sent now, even if it was delivered before.",
+  says: "Each event is queued to be sent now, even if it was delivered before.",
   command: "job retry",
-  result: total("job", "retried"),
+  result: (outputs) => total("job", "queued")(outputs.map((it) => ({ ...it, queued: it.retried }))),
 });
 
 export const cancelJobs = (rows) => onJobs(rows.filter((row) => !["delivered", "cancelled"].includes(row.state)), {
@@ -56,9 +73,10 @@ export function poisonedEventButtons(events) {
   ];
 }
 
-export const replay = (name) => actionButton({
+export const replay = ({ name, state: now }) => actionButton({
   label: "Replay",
   says: `Sends past events that ${name} never received. They are counted before anything is sent.`,
+  warning: heldWarning(now),
   command: "subscription replay",
   args: [name],
   fields: [

@@ -12,7 +12,7 @@ export function currentAddress() {
   try {
     return { path: path.split("/").map(decodeURIComponent), filters: Object.fromEntries(new URLSearchParams(query)) };
   } catch {
-    return { path: [""], filters: {} }; // invalid percent-encoding
+    return { path: [path], filters: {} }; // invalid percent-encoding
   }
 }
 

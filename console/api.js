@@ -4,10 +4,12 @@ import { element } from "./dom.js";
 const READ_TIMEOUT_MS = 70_000; // the server ends a read after 60 s, and says why
 
 let token = sessionStorage.getItem("token");
+let hasToken = token !== null; // also one that no header can carry
 let commands = null; // [{ command, options, allowed }]
 
 export function setToken(text) {
   token = /^[\x21-\x7e]+$/.test(text) ? text : null; // a header can carry nothing else
+  hasToken = true;
   commands = null;
 }
 
@@ -21,6 +23,7 @@ async function post(path, body, signal) {
     throw new Error("The console does not answer. Is rowbell console still running?");
   }
   if (response.status === 401) {
+    element("login-refused").hidden = !hasToken;
     if (!element("login").open) element("login").showModal();
     throw new Error("The token is missing or wrong.");
   }

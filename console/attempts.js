@@ -39,11 +39,17 @@ export const attemptList = listView("attempt", {
   columns: [["Event", eventLink], subscriptionColumn, ["Type", (row) => row.type], ...attemptColumns],
   name: (row) => `attempt ${row.attempt} of event ${row.seq} for ${row.subscription}`,
   buttons: (rows) => [sendNow(rows)],
+  hint: "An event that has not been tried yet is listed in Jobs.",
 });
 
 function failureColumns(filters) {
   const group = (row) => ({ subscription: row.subscription, class: row.class, code: row.code });
   const attempts = (row) => link(number(row.attempts), ["attempts"], { since: "1h", ...filters, ...group(row) });
+  // An outage also keeps back jobs that have had no attempt, and so no error.
+  const jobs = (row) => [
+    div("", link("Undelivered jobs", ["jobs"], { subscription: row.subscription })),
+    small(link("Only with this error", ["jobs"], group(row))),
+  ];
   return [
     ["Error", (row) => div("", code(row.code), small(row.error)), "text"],
     subscriptionColumn,
@@ -52,7 +58,7 @@ function failureColumns(filters) {
     ["First", (row) => when(row.first_at)],
     ["Last", (row) => when(row.last_at)],
     ["Last event", (row) => eventLink({ seq: row.last_seq })],
-    ["Jobs", (row) => exists(row.subscription) && link("Undelivered jobs", ["jobs"], group(row)), "buttons"],
+    ["Jobs", (row) => exists(row.subscription) && jobs(row), "buttons"],
   ];
 }
 

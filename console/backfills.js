@@ -1,4 +1,5 @@
 // The progress of backfills, and the buttons that start, pause, resume and cancel one.
+import { heldWarning } from "./actions.js";
 import { subscriptionLink } from "./address.js";
 import { actionButton } from "./dialog.js";
 import { div, make, section, small, table } from "./dom.js";
@@ -42,10 +43,11 @@ const columns = [
 const button = (verb, name, done, action) =>
   actionButton({ command: `backfill ${verb}`, args: [name], result: () => done, ...action });
 
-/** @param {string} name */
-export const startBackfill = (name) => button("start", name, "It is started.", {
+/** @param {{ name: string, state: string }} subscription */
+export const startBackfill = ({ name, state: now }) => button("start", name, "It is started.", {
   label: "Backfill",
   says: `Sends ${name} the existing rows of its tables. A table that is under way continues, at the new rate.`,
+  warning: heldWarning(now),
   options: { "no-wait": true },
   fields: [
     { name: "table", label: "Table", example: "all" },

@@ -6,7 +6,7 @@
 //   loadSlow(read)             optional: gets data that the view does not wait for; it must not fail
 //   tools(data, filters)       optional: buttons beside the heading
 //   draw(data, filters, slow)  its content; called again only if the data has changed. `slow` is undefined at first
-import { address, currentAddress } from "./address.js";
+import { address, currentAddress, link } from "./address.js";
 import { loadCommands, reader, setToken } from "./api.js";
 import { attemptList, failureList } from "./attempts.js";
 import { tableList, typeList } from "./catalog.js";
@@ -22,7 +22,14 @@ import { timerDetail, timerList } from "./timers.js";
 const REFRESH_MS = 3000;
 const LONGEST_REST_MS = 60_000;
 
+const notFound = {
+  title: () => "No such page",
+  load: () => null,
+  draw: () => make("p", { className: "empty" }, "The console has no page at this address. ", link("Open the overview", [""]), "."),
+};
+
 const views = new Map([
+  ["", overview],
   ["subscriptions", subscriptionList],
   ["subscriptions/*", subscriptionDetail],
   ["events", eventList],
@@ -37,7 +44,7 @@ const views = new Map([
   ["types", typeList],
 ]);
 
-let current = null; // { view, ids, filters, data, slow, drawn: the data on the screen, as JSON }
+let current = null; // { view, ids, filters, data, slow, loadedAt, drawn: the data on the screen, as JSON }
 let loading = new AbortController();
 let loadingSlow = new AbortController();
 let slowDueAt = 0; // by performance.now()
@@ -89,15 +96,29 @@ async function showSlow(background) {
   drawIfChanged(background);
 }
 
+function forgetSlow() {
+  loadingSlow.abort();
+  loadingSlow = new AbortController();
+  slowDueAt = 0;
+}
+
+/** The old data stays, marked as old. Findings do not, because an old all-clear would mislead. @param {Error} error */
+function showProblem({ message }) {
+  forgetSlow();
+  current.slow = undefined;
+  if (current.loadedAt) drawIfChanged(false);
+  document.querySelector(".loading")?.remove();
+  const text = current.loadedAt ? `${message}\nThis page shows the state of ${current.loadedAt.toLocaleTimeString()}.` : message;
+  if (element("problem").textContent !== text) element("problem").textContent = text;
+  element("problem").hidden = false;
+  indicate("bad", "Not up to date");
+}
+
 async function show({ background = false } = {}) {
   clearTimeout(timer);
   loading.abort();
   loading = new AbortController();
-  if (!background) { // after an action or in another view, a slow answer that is under way is out of date
-    loadingSlow.abort();
-    loadingSlow = new AbortController();
-    slowDueAt = 0;
-  }
+  if (!background) forgetSlow(); // after an action or in another view, an answer that is under way is out of date
   const { signal } = loading;
   const began = performance.now();
   try {
@@ -105,16 +126,14 @@ async function show({ background = false } = {}) {
     const data = await current.view.load(reader(signal), current.filters, current.ids);
     signal.throwIfAborted();
     current.data = data;
+    current.loadedAt = new Date();
     drawIfChanged(background);
     showSlow(background);
     element("problem").hidden = true;
     indicate(paused ? "" : "good", paused ? "Paused" : "Live");
   } catch (error) {
     if (signal.aborted) return;
-    document.querySelector(".loading")?.remove();
-    if (element("problem").textContent !== error.message) element("problem").textContent = error.message;
-    element("problem").hidden = false;
-    indicate("bad", "Not up to date");
+    showProblem(error);
   }
   timer = setTimeout(refresh, restMs(began));
 }
@@ -148,6 +167,9 @@ function drawFilters(path, viewChanged) {
   form.onchange = ({ target }) => {
     if (target.type !== "text") form.requestSubmit();
   };
+  form.oninput = ({ target }) => {
+    if (target.value === "" && current.filters[target.name]) form.requestSubmit(); // an empty field must not filter
+  };
 }
 
 function navigate() {
@@ -157,7 +179,7 @@ function navigate() {
     element("login").close();
   }
   const { path: [name, ...ids], filters } = currentAddress();
-  const view = views.get(name + "/*".repeat(ids.length)) ?? overview;
+  const view = views.get(name + "/*".repeat(ids.length)) ?? notFound;
   const previous = current?.view;
   current = { view, ids, filters, slow: view === previous ? current.slow : undefined };
 

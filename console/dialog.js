@@ -5,6 +5,7 @@
 //   fields, values   a form and its initial values; by default they become options
 //   calls(now, old)  optional: turns the present and initial values into { args, options } for each run of the command
 //   preview(output)  optional: describes a dry run, which must succeed before the real one
+//   wouldChange(output)  with preview: false if the real run would do nothing, which is then not offered
 //   result(outputs)  describes what was done
 import { isAllowed, run } from "./api.js";
 import { div, fill, make } from "./dom.js";
@@ -23,7 +24,7 @@ const notice = (tone, text) => make("p", { className: `notice ${tone}` }, text);
 class ActionDialog {
   constructor(action) {
     this.action = action;
-    this.warning = action.warning && notice("warn", action.warning);
+    this.warning = action.warning ? notice("warn", action.warning) : null;
     this.fields = fieldGrid(action.fields, action.values);
     this.initial = formValues(this.fields); // not action.values: an input drops line breaks, which would look like an edit
     this.lines = make("pre", { id: "confirm-command", tabIndex: 0 });
@@ -43,6 +44,8 @@ class ActionDialog {
     this.update();
     document.body.append(this.dialog);
     this.dialog.showModal();
+    // It belongs to the view that Back leaves. What a command has printed, such as a secret, must still be read.
+    addEventListener("hashchange", () => this.hasRun || this.dialog.close(), { once: true });
     if (this.action.fields) return;
     this.close.focus();
     if (this.needsPreview) this.submit.click();
@@ -55,6 +58,7 @@ class ActionDialog {
     this.needsPreview = Boolean(preview);
     this.lines.textContent = this.calls.map(commandLine).join("\n");
     this.submit.textContent = preview ? "Count" : label;
+    this.submit.hidden = false;
     fill(this.result);
   }
 
@@ -77,10 +81,12 @@ class ActionDialog {
     fill(this.result, this.action.preview(output));
     this.needsPreview = false;
     this.submit.textContent = this.action.label;
+    this.submit.hidden = !this.action.wouldChange(output);
   }
 
   // Stops at the first failure. If nothing was done, the form stays so that it can be corrected.
   async runAll() {
+    this.hasRun = true;
     const outputs = [];
     const notices = [];
     for (const call of this.calls) {
@@ -92,10 +98,10 @@ class ActionDialog {
         break;
       }
     }
-    const done = outputs.length > 0;
+    const done = this.hasRun = outputs.length > 0;
     fill(this.result, done && div("", this.action.result(outputs)), notices);
     this.submit.hidden = this.fields.hidden = done;
-    if (done) this.warning?.remove(); // the command has printed its own
+    if (done && notices.length > 0) this.warning?.remove(); // the command has printed its own
     if (!this.dialog.open && (notices.length > 0 || outputs[0].secret)) {
       document.body.append(this.dialog); // it was closed early, but the user must see this
       this.dialog.showModal();

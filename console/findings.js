@@ -1,6 +1,6 @@
 // The findings of `rowbell doctor`, worst first. Each remedy has a button that runs it, shows its view, or copies it.
-import { testSteps } from "./actions.js";
-import { address, link } from "./address.js";
+import { testSteps, waitNotices } from "./actions.js";
+import { address, link, subscriptionLink } from "./address.js";
 import { allowedCommands } from "./api.js";
 import { actionButton } from "./dialog.js";
 import { div, make, section, small, snippet } from "./dom.js";
@@ -23,7 +23,7 @@ const mended = ({ changed: count, failed }) => [
 function describe(output) {
   if (output.changed !== undefined) return mended(output);
   if (output.steps) return testSteps(output.steps);
-  return make("p", {}, output.requeued === undefined ? "Done." : `${output.requeued} requeued.`);
+  return [make("p", {}, output.requeued === undefined ? "Done." : `${output.requeued} requeued.`), waitNotices(output)];
 }
 
 // Returns null if the remedy needs a shell, SQL or a command that this console may not run.
@@ -54,12 +54,26 @@ function leftOut({ problem, subject_is_cut, detail_is_cut, omitted }) {
       : withCode("`rowbell doctor --json` prints all."));
 }
 
+/** For each kind of object that a finding can name, a link to its view. @type {Map<string, (name: string) => unknown>} */
+const links = new Map(Object.entries({
+  subscription: subscriptionLink,
+  table: (name) => link(name, ["tables"], { search: name.replaceAll('"', "") }),
+  type: (name) => link(name, ["types"], { search: name }),
+  timers: (owner) => link(`timers of ${owner}`, ["timers"], { owner }),
+  scope: (scope) => link(`events of ${scope}`, ["events"], { scope }),
+}));
+
+/** @param {{ kind?: string, first_names: string[] }} finding */
+const objectLinks = ({ kind, first_names: names }) =>
+  links.has(kind) && small("Open ", names.map((name, i) => [i > 0 && ", ", links.get(kind)(name)]));
+
 const finding = (it) => make("li", { className: "finding" },
   state(it.severity),
   div("",
     make("h3", {}, `${it.problem}: ${it.subject}`, it.subject_is_cut && " …"),
     it.detail,
     it.detail_is_cut && " …",
+    objectLinks(it),
     leftOut(it),
     small(withCode(it.advice)),
     it.remedy && snippet(it.remedy, remedyButton(it))));

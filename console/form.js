@@ -1,10 +1,11 @@
-// Form fields, for filters and dialogs. A field is { name, label, hint, example, required, choices, check, lines, group }.
+// Form fields, for filters and dialogs. A field is { name, label, hint, example, required, choices, check, lines, group },
+// and may have a `pattern` that its text must match. Blanks around a text are removed unless the field is `verbatim`.
 import { div, make } from "./dom.js";
 import { words } from "./format.js";
 
 let fieldCount = 0;
 
-export function field({ name, label, hint, example, required, choices, check, lines }, value = "") {
+export function field({ name, label, hint, example, required, choices, check, lines, pattern, verbatim }, value = "") {
   const id = `field-${fieldCount++}`;
   const caption = make("label", { htmlFor: id }, label);
   if (check) return div("field check", make("input", { id, name, type: "checkbox", checked: Boolean(value) }), caption);
@@ -12,7 +13,9 @@ export function field({ name, label, hint, example, required, choices, check, li
   const control = choices
     ? make("select", { id, name }, [...new Set(["", ...choices, value])].map(option))
     : make(lines ? "textarea" : "input",
-      { id, name, value, required, placeholder: example, spellcheck: false, autocomplete: "off", autocapitalize: "off" });
+      { id, name, value, required, pattern, title: pattern && `For example ${example}`,
+        placeholder: example, spellcheck: false, autocomplete: "off", autocapitalize: "off" });
+  control.toggleAttribute("data-verbatim", Boolean(verbatim));
   if (hint) control.setAttribute("aria-describedby", `${id}-hint`);
   return div(lines ? "field wide" : "field", caption, control, hint && make("small", { id: `${id}-hint` }, hint));
 }
@@ -32,7 +35,8 @@ export function fieldGrid(all = [], values = {}) {
 
 // Returns { name: text or true } for the fields that are filled in.
 export function formValues(form) {
-  const valueOf = (control) => (control.type === "checkbox" ? control.checked : control.value);
+  const valueOf = (control) => (control.type === "checkbox" ? control.checked
+    : control.hasAttribute("data-verbatim") ? control.value : control.value.trim());
   const entries = [...form.querySelectorAll("input, select, textarea")].map((control) => [control.name, valueOf(control)]);
   return Object.fromEntries(entries.filter(([, value]) => value));
 }

@@ -11,7 +11,7 @@ export const jobButtons = (jobs) => [sendNow(jobs), cancelJobs(jobs)];
 export const jobColumns = [
   ["State", (row) => state(row.state)],
   ["Attempts", (row) => row.attempts, "number"],
-  ["Due", (row) => when(row.run_at)],
+  ["Due", (row) => when(row.wait_until)],
   ["Last result", (row) => row.last_class && div("", state(row.last_class), row.error && small(row.error)), "text"],
 ];
 
@@ -34,10 +34,11 @@ export const jobList = listView("job", {
     ["Type", (row) => row.type],
     ["Subject", (row) => row.subject, "text"],
     ...jobColumns,
+    ["Waits because", (row) => row.detail, "text soft whole"],
   ],
   tools(filters) {
     const only = filters.state ?? "poisoned";
-    return !["ready", "running"].includes(only) && requeue(`Requeue all ${only}`, "job", { ...filters, state: only });
+    return ["waiting", "held", "poisoned", "cancelled"].includes(only) && requeue(`Requeue all ${only}`, "job", { ...filters, state: only });
   },
   name: (row) => `event ${row.seq} for ${row.subscription}`,
   buttons: jobButtons,
@@ -59,7 +60,7 @@ export const jobDetail = {
       ["Event", eventLink(job)],
       ["Type", job.type],
       ["Subject", job.subject],
-      ["Due", when(job.run_at)],
+      ["Due", when(job.wait_until)],
       ["Lease ends", when(job.lease_until)],
     ])),
     bodySection(job.body),

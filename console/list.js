@@ -5,7 +5,7 @@ import { attemptClasses } from "./rules.js";
 import { selectableTable } from "./selection.js";
 
 export const filter = {
-  search: { name: "search", label: "Search" },
+  search: { name: "search", label: "Search", example: "id or key" },
   subscription: { name: "subscription", label: "Subscription" },
   event: { name: "id", label: "Event", onlyIfSet: true },
   class: { name: "class", label: "Result", choices: Object.keys(attemptClasses) },
@@ -31,8 +31,9 @@ export function pageLinks(view, filters, next) {
 }
 
 // Returns a view. `noun` is "event", "job" or "attempt"; `name` and `buttons` are those of selectableTable.
+// `hint` is optional, and follows the text of an empty list.
 // `tabs` is optional: { load(read, filters), draw(data, filters) } for more choices above the list.
-export function listView(noun, { title, filters: fields, columns, tools, name, buttons, tabs }) {
+export function listView(noun, { title, filters: fields, columns, tools, name, buttons, tabs, hint = "" }) {
   const id = `${noun}s`;
   return {
     title: () => title,
@@ -44,7 +45,7 @@ export function listView(noun, { title, filters: fields, columns, tools, name, b
     tools: ({ rows }, filters) => rows.length > 0 && tools?.(criteria(filters)),
     draw({ rows, next, tabData }, filters) {
       // A search stops after a few seconds, so an empty page is not always the last one.
-      const empty = next ? "Nothing found yet. The next page continues the search." : `No ${id} match.`;
+      const empty = next ? "Nothing found yet. The next page continues the search." : `No ${id} match. ${hint}`.trim();
       return [
         div("above", tabs?.draw(tabData, filters), choices("Time range", [id], filters, "since", [[undefined, "Any time"], ...ranges])),
         section(null, selectableTable(id, rows, columns, { empty, name, buttons })),

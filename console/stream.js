@@ -1,16 +1,16 @@
 // The overview's panel for the stream: what each gateway reports.
-import { section, small, table } from "./dom.js";
+import { div, section, small, table } from "./dom.js";
 import { duration, number, state } from "./format.js";
 
 /**
  * A row of `rowbell status`.
- * @typedef {{ host: string, pid: number, state: string, clients: ?number, lag_seconds: ?number, resets: ?number,
+ * @typedef {{ host: string, pid: number, listen: ?string, state: string, clients: ?number, lag_seconds: ?number, resets: ?number,
  *   refused: ?number, deferred: ?number }} Gateway
  */
 
 /** @type {[string, (gateway: Gateway) => unknown, string?][]} */
 const columns = [
-  ["Gateway", (it) => `${it.host}, pid ${it.pid}`, "text"],
+  ["Gateway", (it) => div("", it.listen, small(`${it.host}, pid ${it.pid}`)), "text"],
   ["State", (it) => state(it.state)],
   ["Browsers", (it) => number(it.clients), "number"],
   ["Lag", (it) => duration(it.lag_seconds), "number"],

@@ -15,9 +15,11 @@ const WORST_FIRST = ["disabled", "failing", "paused", "ok"];
 const LATE_SECONDS = 60; // as doctor's finding "backlog"
 
 const isLate = (it) => it.health === "ok" && it.oldest_seconds > LATE_SECONDS;
-const outage = (it) => ["since ", when(it.failing_since), it.next_try_at && [", next try ", when(it.next_try_at)]];
-const health = (it) =>
-  div("", state(isLate(it) ? "late" : it.health), it.failing_since && [small(outage(it)), small(it.last_error)]);
+const outage = (it) => [it.health === "failing" ? "since " : "failing since ", when(it.failing_since), it.next_try_at && [", next try ", when(it.next_try_at)]];
+const health = (it) => div("",
+  state(isLate(it) ? "late" : it.health),
+  it.stopped_at && small("since ", when(it.stopped_at)),
+  it.failing_since && [small(outage(it)), small(it.last_error)]);
 
 function jobCount(it, key) {
   if (!it[key]) return make("span", { className: "soft none" }, count(it[key]));
@@ -106,7 +108,7 @@ export const subscriptionDetail = {
     it.poisoned > 0 && requeue("Requeue poisoned", "job", { subscription: it.name }),
     it.kind === "webhook" && [sendTest(it.name), changeSubscription(it), rotateSecret(it.name)],
     it.kind === "broker" && [sendTest(it.name), changeSubscription(it)],
-    kindOf(it.kind).replays && [replay(it.name), startBackfill(it.name)],
+    kindOf(it.kind).replays && [replay(it), startBackfill(it)],
     it.state === "active" ? pause(it.name) : resume(it.name),
   ],
   draw: ({ it, log, history, walks }, filters) => [

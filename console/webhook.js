@@ -15,13 +15,15 @@ function groupOf(kind, { key }) {
 
 // Check boxes come last.
 const formOf = (kind) => formFields[kind]
-  .map((field) => ({ ...field, check: field.holds === "boolean", lines: field.holds === "template", group: groupOf(kind, field) }))
+  .map((field) => ({ ...field, check: field.holds === "boolean", lines: field.holds === "template", group: groupOf(kind, field),
+    verbatim: /^(body|signature_prefix|signature_content)$/.test(field.key) }))
   .sort((a, b) => a.check - b.check);
 const fields = formOf("webhook");
 const [example, ...otherExamples] = brokers.map(({ name, scheme, port }) =>
   (name === "sqs" ? "the URL of an SQS queue" : `${scheme}://host:${port}`));
-const brokerFields = formOf("broker").map((field) =>
-  (field.key === "url" ? { ...field, example, hint: `Or ${otherExamples.join(", or ")}.` } : field));
+// The command line may leave out the scheme, but here only that says which broker is meant.
+const brokerUrl = { example, pattern: "\\s*[A-Za-z]+://.+", hint: `Or ${otherExamples.join(", or ")}.` };
+const brokerFields = formOf("broker").map((field) => (field.key === "url" ? { ...field, ...brokerUrl } : field));
 
 // The present value of a field, as its flag takes it.
 function stored(subscription, { key, holds }) {

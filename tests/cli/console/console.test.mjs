@@ -173,7 +173,7 @@ test('a job is sent again from the page, after its command line was shown', asyn
     await button('Send now').click();
     assert.equal(await shownCommand(), `rowbell job retry partner ${seq}`);
     assert.equal(received.length, 0);
-    await confirm('1 job retried.');
+    await confirm('1 job queued.');
     await page.goto(`${url}#/events/${seq}`);
     await page.waitForFunction(() => [...document.querySelectorAll('#fanout tr')].some((it) => /partner[\s\S]*delivered/.test(it.innerText)), null, TIME);
     assert.equal(received.length, 1);
@@ -386,7 +386,7 @@ test('failures are grouped by error, and only the selected jobs are cancelled', 
     await psqlWait(`select (${shopJobs('poisoned')}) = 3`);
     await open('failures?subscription=shop');
     assert.deepEqual(await page.locator('#failures code').allInnerTexts(), ['http_422']);
-    await page.getByRole('link', { name: 'Undelivered jobs' }).click();
+    await page.getByRole('link', { name: 'Only with this error' }).click();
     await page.getByLabel('Select all rows').check();
     await page.locator('tr', { hasText: 'refused/2' }).getByRole('checkbox').uncheck();
     await has('#selection', '2 of 3 selected');
@@ -684,12 +684,12 @@ test('what has the focus keeps it when the view is drawn again', async () => {
     assert.equal(await page.evaluate(() => document.activeElement.getAttribute('href')), '#/subscriptions/partner');
 });
 
-test('an invalid address shows the overview, and the page goes on', async () => {
+test('an unknown address is said to be so, and the page goes on', async () => {
     for (const hash of ['#/events/%', '#/constructor', '#/__proto__/x', '#token=']) {
         await open('attempts');
         await has('#attempts', 'delivered');
         await page.goto(url + hash);
-        await has('#tables', 'events');
+        await has('h1', 'No such page');
     }
 });
 
