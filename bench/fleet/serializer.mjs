@@ -67,11 +67,12 @@ async function change(count) {
 
 /** The milliseconds from each of the last changes to the event of this type. @param {string} type @returns {Promise<number[]>} */
 async function msUntilEvent(type) {
-    const timesOf = async (/** @type {string} */ name) => (await installation.query(`
-        select date_part('epoch', occurred_at) * 1000 as ms from rowbell.events
-         where type_id = (select id from rowbell.event_types where type = '${name}') order by seq desc limit ${commits}`));
-    const changes = await timesOf('orders.update');
-    return (await timesOf(type)).map((/** @type {{ms: number}} */ { ms }, /** @type {number} */ nth) => ms - changes[nth].ms);
+    /** @param {string} name @param {string} time */
+    const timesOf = (name, time) => installation.query(`select ${time} as ms from rowbell.events
+        where type_id = (select id from rowbell.event_types where type = '${name}') and data is not null order by seq desc limit ${commits}`);
+    const changes = await timesOf('order.updated', `(data ->> 'key')::float8 / 1e6`);
+    const events = await timesOf(type, `date_part('epoch', occurred_at) * 1000`);
+    return events.map((/** @type {{ms: number}} */ { ms }, /** @type {number} */ nth) => ms - changes[nth].ms);
 }
 
 const lone = [], bulk = [];
