@@ -47,7 +47,7 @@ for (const mode of ['with roles', 'without roles']) {
     await shop.sql('app', defaultsFor('analyst, web'));
     await shop.rowbell('admin', 'migrate');
     await shell(shop, 'backup', DUMP);
-    assert.deepEqual(await unread(shop, 'analyst'), ['event_values', 'join_steps', 'tracked_copies']);
+    assert.deepEqual(await unread(shop, 'analyst'), ['event_values', 'join_steps', 'serialized', 'tracked_copies']);
     for (const login of ['backup', 'analyst']) assert.deepEqual((await grantsOf(shop, login)).filter(grant => !grant.startsWith('SELECT')), []);
     assert.deepEqual(await grantsOf(shop, 'web'), ['SELECT events']);
   });
@@ -59,7 +59,7 @@ test('an upgrade opens the first tables of row values only to readers of their s
     grant select on all tables in schema public to backup`);
   await shop.rowbell('admin', 'migrate');
   await shell(shop, 'backup', DUMP);
-  assert.deepEqual(await unread(shop, 'analyst'), ['event_values', 'join_steps', 'tracked_copies']);
+  assert.deepEqual(await unread(shop, 'analyst'), ['event_values', 'join_steps', 'serialized', 'tracked_copies']);
 });
 
 test('doctor prints the statements that take wide grants back, and keeps a login in its groups', async t => {
