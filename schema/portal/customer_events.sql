@@ -72,20 +72,15 @@ begin
      where d.deliveries <> '{}');
 end $$;
 
--- Returns the seqs that a search names by the id of an event or a batch, or NULL if it is neither. The fourth group
--- tells an event's id from a row's key that is a UUID: it holds the top bits of a counter.
+-- Returns the seqs that a search names by the id of an event or a batch, or NULL if it is neither.
 create or replace function rowbell.search_seqs(endpoint_ids int[], words text) returns bigint[]
 language plpgsql stable set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
 begin
-  if words collate "C" ~ '^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-8000-[0-9a-f]{12}$' then
-    return array(select e.seq from rowbell.events e
-                  where e.seq = rowbell.event_seq(words::uuid)
-                    and rowbell.event_id(e.occurred_at, e.seq) = words::uuid);
-  elsif words collate "C" ~ '^batch_[0-9a-f]{32}$' then
+  if words collate "C" ~ '^batch_[0-9a-f]{32}$' then
     return array(select distinct unnest(b.seqs) from rowbell.endpoint_batches b
                   where b.subscription_id = any (endpoint_ids) and b.id = words order by 1 desc);
   end if;
-  return null;
+  return rowbell.id_seqs(words);
 end $$;
 
 -- Answers list_events. If the newest events do not fill the page, it looks at 10,000, so a page can be short or empty
