@@ -10,5 +10,6 @@ select j.token,
        j.id as "ROWBELL_EVENT_ID", j.type as "ROWBELL_EVENT_TYPE",
        j.subject as "ROWBELL_EVENT_SUBJECT", j.scope as "ROWBELL_EVENT_SCOPE",
        (select rowbell.source()) as "ROWBELL_EVENT_SOURCE", j.attempt as "ROWBELL_ATTEMPT",
+       rowbell.worker_is_last_attempt(j.token)::text as "ROWBELL_LAST_ATTEMPT",
        substring(j.data ->> 'traceparent', '^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$') as "TRACEPARENT"
   from rowbell.worker_fetch(@subscription, @job_limit::int, @lease_ms::bigint * interval '1 millisecond') j;

@@ -172,7 +172,7 @@ static const char *const foreign[] = {
     // Kubernetes sets these for each Service whose name starts with rowbell.
     "*_PORT", "*_PORT_[0-9]*", "*_SERVICE_HOST", "*_SERVICE_PORT_*",
     // `rowbell worker` sets these for its command, which may run one of our programs.
-    "ROWBELL_ATTEMPT", "ROWBELL_EVENT_*",
+    "ROWBELL_ATTEMPT", "ROWBELL_LAST_ATTEMPT", "ROWBELL_EVENT_*",
     // common/daemon/supervisor.h
     "ROWBELL_SUPERVISOR",
     // Those of docker-compose.yml, of the image and of the scripts in dev/.

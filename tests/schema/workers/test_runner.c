@@ -53,6 +53,18 @@ START_TEST(a_command_gets_the_event_and_none_of_our_secrets) {
 }
 END_TEST
 
+START_TEST(a_command_can_tell_its_last_attempt) {
+    set_up("{\"retry\": [3600000]}");
+    add_events(2, "n::text");
+    sql_run(admin, "update rowbell.jobs set attempts = 1 where event_seq = 2");
+    struct daemon *runner = START("echo \"last: $ROWBELL_LAST_ATTEMPT\" >&2; exit 1", "--concurrency", "2");
+    sql_wait(admin, HANG_MS, "select count(*) = 2 from rowbell.attempts");
+    stop(runner);
+    EXPECT(admin, "waiting poisoned", JOB_STATES);
+    EXPECT(admin, "last: false|last: true", "select string_agg(error, '|' order by event_seq) from rowbell.attempts");
+}
+END_TEST
+
 START_TEST(the_exit_status_decides_what_happens_to_the_job) {
     set_up("{}");
     add_events(7, "('{0,75,111,100,1,2,3}'::text[])[n]");
@@ -152,6 +164,7 @@ END_TEST
 void runner_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "runner", 600), *slow = suite_long_case(suite, "timers", 600);
     add_long_test(tcase, a_command_gets_the_event_and_none_of_our_secrets);
+    add_long_test(tcase, a_command_can_tell_its_last_attempt);
     tcase_add_loop_test(tcase, the_exit_status_decides_what_happens_to_the_job, 0, 2);
     add_long_test(tcase, a_command_that_cannot_run_stops_the_runner_and_poisons_nothing);
     tcase_add_test(slow, a_command_that_ignores_sigterm_is_killed_after_its_deadline);
