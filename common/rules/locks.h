@@ -33,5 +33,7 @@
 // Second key: a hash of a sealing key's id, times 1024, plus a lane's offset. Shared by the dispatchers that have that
 // key. Session.
 #define LOCK_SEALING_KEY 0x726f7773
+// Second key: rowbell.serializer_lock_key. Shared by a serializer's job. Trackers only look for it. Transaction.
+#define LOCK_SERIALIZING 0x726f7774
 // One bigint key, "rowbell" in ASCII. Held by the one migration that runs. Transaction.
 #define LOCK_MIGRATION 0x726f7762656c6c

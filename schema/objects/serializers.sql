@@ -37,16 +37,29 @@ begin
     having count(*) > 0);
 end $$;
 
+-- Returns the second key of the lock that a serializer holds while it is at work on a root. If two roots have the same
+-- key, one may be read once more.
+create or replace function rowbell.serializer_lock_key(worker_id int, key text) returns int
+language sql immutable
+return hashtext(key) # worker_id;
+
 -- Follows a read that has found these roots equal to their copies. A value may have changed and changed back, and a
 -- serializer that read the row in between has sent that value. So it must read a root again if it is at work on it, or
--- has ended a job of it since the root's first change. One snapshot sees a job either as leased or as ended.
+-- has ended a job of it since the root's first change. A job is seen in one of these ways, because the locks are read
+-- first, and a transaction releases its locks after its commit. No index could find the leased jobs in a backlog.
 create or replace function rowbell.serializers_repeat(plan rowbell.object_plan, roots rowbell.due_roots[]) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   tracker    constant int := (plan.declared).subscription_id;
   serializer record;
+  at_work    oid[];
 begin
   for serializer in select * from rowbell.serializers(tracker) loop
+    at_work := array(
+      select l.objid from pg_locks l
+       where l.locktype = 'advisory' and l.classid = :LOCK_SERIALIZING and l.objsubid = 2
+         and l.pid is distinct from pg_backend_pid()   -- an application's test runs both in one transaction
+         and l.database = (select d.oid from pg_database d where d.datname = current_database()));
     perform rowbell.serializer_ask(serializer.worker, serializer.type, (plan.root).name, array(
       select c.copy from unnest(roots) r
        cross join lateral (select k as copy from rowbell.tracked_copies k
@@ -54,8 +67,6 @@ begin
        where r.first_seq <= (select s.read_seq from rowbell.serialized s
                               where (s.tracker_id, s.key, s.worker_id, s.type_id)
                                     = (tracker, r.key, (serializer.worker).id, (serializer.declared).type_id))
-          or (plan.root).name || '/' || r.key in (
-               select (select e.subject from rowbell.events e where e.seq = j.event_seq) from rowbell.jobs j
-                where j.subscription_id = (serializer.worker).id and j.lease_until is not null)), null);
+          or rowbell.serializer_lock_key((serializer.worker).id, r.key)::oid = any (at_work)), null);
   end loop;
 end $$;

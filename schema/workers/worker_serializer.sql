@@ -55,6 +55,7 @@ declare
   parts constant text[] := array(select rowbell.percent_decode(p) from string_to_table(job.key, '/') as p);
 begin
   if job.type is not null and job.op <> 'delete' then
+    perform pg_try_advisory_xact_lock_shared(:LOCK_SERIALIZING, rowbell.serializer_lock_key(job.worker_id, job.key));
     return jsonb_build_array(case cardinality(parts) when 1 then to_jsonb(parts[1]) else to_jsonb(parts) end,
                              job.tenant);
   elsif job.receiver_id is null then   -- the last body no longer says what the tenant has

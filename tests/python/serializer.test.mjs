@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import pg from 'pg';
 import { HANG, numbers } from '../schema/workers/queue.mjs';
 import { openReceiver } from '../support/receiver.mjs';
-import { blocks, psql, root } from '../support/world.mjs';
+import { blocks, psql, root, until } from '../support/world.mjs';
 import { application } from './application.mjs';
 
 const PAGE = 'docs/delivery/serializer.md', BY_HAND = 'tests/python/serializer_by_hand.md';
@@ -101,6 +101,7 @@ async function openShop(t, language, page = PAGE) {
   return {
     ...q,
     url,
+    requests,
     delivered,
     startWorker: () => q.start(`exec ${command}`),
     // Commits a write, and waits until its jobs have reached the worker's queue.
@@ -327,6 +328,31 @@ test('serializer: what SQL decides for all languages', HANG, async t => {
     await expect('1 order.deleted 1', '2 order.deleted 2');
     assert.equal(await shop.value('select count(*)::int from rowbell.serialized'), 0);
     await assert.rejects(shop.rows(`select rowbell.set_worker('serializer', '{"ordered": false}')`), /serializer needs ordered/);
+  });
+});
+
+test('serializer: a backlog of one tenant', HANG, async t => {
+  const shop = await openShop(t, 'Node');
+  await shop.commit(`insert into shop_order select n, 1, 'imported' from generate_series(1, 5000) n`);
+
+  await t.test('is not read for a root that is unchanged', async () => {
+    psql(shop.superuserUrl, `do $$ declare plan rowbell.object_plan; begin
+      plan.declared := (select o from rowbell.object_types o);
+      plan.root := rowbell.published_named('orders');
+      perform rowbell.serializers_repeat(plan, array[rowbell.due_root('1', 1, 1)]);
+      assert (select seq_tup_read + idx_tup_fetch < 10 from pg_stat_xact_all_tables where relid = 'rowbell.jobs'::regclass);
+    end $$`);
+  });
+
+  await t.test("leaves another tenant's webhook among the first 100", async () => {
+    await shop.closeGate();
+    shop.startWorker();
+    await shop.untilIs(`select (${AT_GATE}) > 0`, true);
+    await shop.commit(`insert into shop_order values (5001, 2, 'single')`);
+    await shop.openGate();
+    const place = () => shop.requests.findIndex(({ path }) => path === '/2') + 1;
+    await until('the webhook of account 2', () => place() > 0);
+    assert.ok(place() <= 100, `it is at place ${place()}`);
   });
 });
 
