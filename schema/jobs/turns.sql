@@ -56,6 +56,7 @@ begin atomic
     from rowbell.turns t cross join lateral (
       select k.ctid from rowbell.jobs k where k.subscription_id = worker_id and k.event_seq = t.event_seq offset 0) j
    where t.subject between of_subject and of_subject and t.event_seq >= lowest
+     and t.subscription_id + 0 = worker_id   -- all subscriptions have the same number for an event without a subject
    order by t.subject, t.event_seq;
 end;
 

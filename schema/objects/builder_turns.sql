@@ -4,21 +4,22 @@
 -- behind, it gives its jobs turns itself (jobs/turns.sql), up to fair_queues.checked_seq. If one of the first turns is
 -- for a job beyond the oldest, that job overtakes. But at least every second batch has the oldest jobs.
 
--- Gives turns to the next 5,000 jobs. It stops at an event that waits for a relay, so the earlier jobs of a subject
--- have theirs. A change of a table without a scope may be that of a child, and its root may be in any tenant's backlog.
--- So it gets none, except in a tracker, which reads the present rows.
+-- Gives turns to the next 5,000 jobs. It stops at an event that waits for a relay. Only a change of a root with a scope
+-- gets one: a child's job does not name its root, which may have an earlier job. In a tracker, which reads the present
+-- rows, each job gets one.
 create or replace function rowbell.builder_give_turns(queue rowbell.fair_queues, oldest bigint) returns void
 language plpgsql as $$
 declare
   builder constant int := queue.subscription_id;
   lowest  constant bigint := greatest(queue.checked_seq + 1, oldest);
+  root    constant int := (
+    select p.id from rowbell.built_types() o cross join rowbell.published_named(o.source ->> 'from') p
+     where o.subscription_id = builder and p.scope is not null limit 1);
   next    record;
 begin
   select max(j.event_seq) as last, array_agg(j.event_seq) filter (where
            (select true from rowbell.trackers k where k.subscription_id = builder)
-           or (select e.scope is not null or (
-                 select (select p.scope is not null from rowbell.published p where p.id = t.published_id)
-                   from rowbell.event_types t where t.id = e.type_id)
+           or (select (select t.published_id = root from rowbell.event_types t where t.id = e.type_id)
                  from rowbell.events e where e.seq = j.event_seq)) as seqs
     into next
     from (select k.event_seq from rowbell.jobs k
@@ -37,6 +38,24 @@ begin
     select k.turn from unnest(seqs) as seq cross join rowbell.turns_of_job(builder, seq) k));
 end $$;
 
+-- Returns the first seq from which the root of a job must not overtake, if the jobs `going` do. Turns cannot tell: a job
+-- has none if it has come after builder_give_turns has passed its seq, as after a late commit or a retry. The index has
+-- a subject's whole history, so a root with very many events does not overtake at all.
+create or replace function rowbell.builder_barrier(builder int, job bigint, going bigint[]) returns bigint
+language plpgsql stable as $$
+declare
+  most constant int := 1000;
+  root constant text := (select e.subject from rowbell.events e where e.seq = job);
+begin
+  return (
+    select case when count(*) = most then 0 else min(h.seq) filter (where h.subject = root and (
+             select h.seq <> all (going) from rowbell.jobs j
+              where j.subscription_id = builder and j.event_seq = h.seq)) end
+      from (select e.seq, e.subject from rowbell.events e
+             where left(e.subject, 100) collate "C" = left(root, 100)
+               and e.fanned_out_at is not null and e.subject is not null limit most) h);
+end $$;
+
 -- INTERNAL for dispatcher.
 -- Locks and returns the jobs that overtake a builder's `oldest` ones, which the caller has locked, or NULL. As in
 -- builder_take, they are new, and follow all earlier jobs of their subjects.
@@ -46,10 +65,11 @@ returns bigint[]
 language plpgsql security definer set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan
 set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
 declare
-  most  constant int := cardinality(oldest);
-  queue rowbell.fair_queues;
-  front record;
-  jobs  record;
+  most       constant int := cardinality(oldest);
+  is_tracker constant boolean := exists (select from rowbell.trackers k where k.subscription_id = builder);
+  queue      rowbell.fair_queues;
+  front      record;
+  jobs       record;
 begin
   if (select rowbell.kind_of(s) = 'objects' from rowbell.subscriptions s where s.id = builder) is not true then
     return null;
@@ -57,7 +77,8 @@ begin
     perform rowbell.builder_forfeit_turns(builder, failed);
     return null;
   elsif not exists (select from rowbell.jobs j where j.subscription_id = builder and j.event_seq > oldest[most]
-                     order by j.event_seq offset 200) then
+                     order by j.event_seq offset 200)
+        or not (is_tracker or rowbell.has_subject_index()) then
     return null;
   end if;
   insert into rowbell.fair_queues (subscription_id)
@@ -80,7 +101,10 @@ begin
   perform rowbell.turns_delete(trim_array(front.stale, 1)) where front.stale is not null;   -- the last marks the lap
   with ahead as materialized (
     select seq, (select t.subject from rowbell.turns_of_job(builder, seq) t limit 1) as subject
-      from (select distinct unnest(front.seqs)) as f (seq) where seq > oldest[most]),
+      from (select distinct unnest(front.seqs)) as f (seq)
+     where seq > oldest[most]
+       and seq < coalesce((select p.event_seq from rowbell.queue_start(builder) as s (start)
+                            cross join rowbell.first_pending(s.start) p), 9223372036854775807)),
   fit as materialized (
     select a.seq from ahead a cross join lateral (
       select from rowbell.jobs k
@@ -88,8 +112,10 @@ begin
          and k.attempts | k.uncounted | k.lost = 0 for update skip locked) j
      where not rowbell.builder_job_is_behind(builder, a.seq)),
   subjects as materialized (   -- each with its first job that stays behind
-    select s.seqs, (select o.event_seq from rowbell.turns_of_subject(builder, s.subject, oldest[1]) o
-                     where o.event_seq not in (table fit) limit 1) as barrier
+    select s.seqs, case when is_tracker
+                        then (select o.event_seq from rowbell.turns_of_subject(builder, s.subject, oldest[1]) o
+                               where o.event_seq not in (table fit) limit 1)
+                        else rowbell.builder_barrier(builder, s.seqs[1], array(table fit)) end as barrier
       from (select a.subject, array_agg(a.seq) as seqs from ahead a group by a.subject) s)
   select array_agg(seq order by seq) filter (where (seq >= s.barrier) is not true) as taken,
          array_agg(seq) filter (where seq >= s.barrier) as hindered

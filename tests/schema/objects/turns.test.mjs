@@ -88,3 +88,42 @@ test(`G7: behind 5,000 changes of one tenant, a serializer sends another's webho
     where s.kind = 'webhook' having count(*) < 100`);
   assert.deepEqual([shop.deliveries.length, shop.deliveries.filter(({ path }) => path === 'b').length], [100, 1]);
 });
+
+/** No dispatcher runs. `build` takes one batch. `finish` takes the rest, and lists a root's events by their versions. */
+async function byHand(t, keys, tables = TABLES) {
+  const shop = await openTables(t, `${tables}; select rowbell.declare_type('order.saved');
+    select rowbell.set_type_source('order.saved', '${JSON.stringify({ from: 'orders', columns: ['total'], ...keys })}')`);
+  shop.start('relay');
+  const write = async (...transactions) => {
+    for (const transaction of transactions) await shop.sql(transaction);
+    await shop.untilNone('the relay is done', 'select from rowbell.events where fanned_out_at is null');
+  };
+  const build = async () => (await shop.sql('select b.built from rowbell.object_types o, rowbell.build_next(o.subscription_id, 100, 0) b'))[0].built;
+  const finish = async key => {
+    while (await build() > 0);
+    return (await shop.sql(`select concat_ws(' ', e.data ->> 'op', v.new[1] #> '{object,total}') as line
+      from rowbell.events e join rowbell.event_values v on v.event_seq = e.seq
+      where e.subject = 'orders/${key}' and e.data is not null order by v.new[1] ->> 'version'`)).map(({ line }) => line);
+  };
+  return { ...shop, write, build, finish };
+}
+
+test('a job overtakes no earlier one of its root that has committed late', async t => {
+  const shop = await byHand(t);
+  const late = await shop.connect();
+  await shop.write(IMPORT.replace('5000', '800'));
+  await late(`begin; insert into orders values (6000, 'b')`);
+  await shop.write(`insert into orders values (6001, 'a')`);
+  await shop.build();
+  await late('commit');
+  await shop.write('update orders set total = 2 where id = 6000');
+  assert.deepEqual(await shop.finish(6000), ['create 1', 'update 2']);
+});
+
+test('a child with a scope overtakes no change of its root', async t => {
+  const shop = await byHand(t, { join: ['lines.sku'] }, TABLES.replace('sku text', 'sku text, tenant text')
+    .replace('{"include": ["order_id"', '{"scope": "tenant", "include": ["order_id"'));
+  await shop.write(`insert into orders values (6000, 'b')`, IMPORT.replace('5000', '500'),
+    `insert into lines (order_id, sku, tenant) values (6000, 'x', 'b')`);
+  assert.deepEqual(await shop.finish(6000), ['create 1', 'update 1']);
+});

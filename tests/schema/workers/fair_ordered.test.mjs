@@ -148,3 +148,18 @@ for (const seed of [1, 2, 3]) {
     }
   });
 }
+
+test('a job without a subject has its turn, also if another subscription gets its event', async t => {
+  const q = await subjectQueue(t);
+  await q.rows(`select rowbell.add_worker('v', '{mail}', all_scopes => true, options => $1)`, [BOTH]);
+  const next = async (name, qty) => (await q.rows(
+    `select scope from rowbell.worker_fetch($1, $2) where rowbell.worker_complete(array[token]) = '{}'`, [name, qty])).join('');
+  await q.add(500, `'a'`);
+  for (const [ahead, behind] of ['wv', 'vw']) {
+    await next(ahead, 150);
+    await q.put(1, `'b'`, 'null');
+    assert.match(await next(ahead, 5), /b/, ahead);
+    assert.match(await next(behind, 5), /b/, behind);
+    await next(behind, 100);
+  }
+});
