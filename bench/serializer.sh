@@ -9,5 +9,6 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 # shellcheck source=bench/fleet/lib.sh
 . "$root/bench/fleet/lib.sh"
-packages_need test
+python_need
+export BENCH_PYTHON=$python_bin/python
 fleet_bench serializer "$@"

@@ -24,12 +24,10 @@ while [ $# -gt 0 ]; do
 done
 has_part() { [[ " ${parts[*]} " = *" $1 "* ]]; }
 if has_part python; then
-    packages_need node venv
+    packages_need node
     node=$(node_find)
-    python=$state/bench-python/bin/python
-    [ -x "$python" ] || python3 -m venv "$state/bench-python"
-    "$python" -m pip install --quiet --disable-pip-version-check procrastinate==3.10.0 'psycopg[binary]==3.3.11' ||
-        die 'cannot install Procrastinate; --only node leaves it out'
+    pip_need procrastinate 3.12.0 'psycopg[binary]==3.3.11'
+    python=$state/procrastinate/bin/python
 fi
 if has_part node || has_part fair; then bench_npm; fi
 peers=(graphile pgboss)

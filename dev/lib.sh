@@ -43,7 +43,7 @@ packages_for() {
         llhttp_installed || if package_known libllhttp-dev; then echo libllhttp-dev; else echo node-llhttp; fi # after lists_need
         ;;
     run) printf '%s\n' postgresql redis-server curl util-linux ;;
-    test) printf '%s\n' pgbouncer kcat nats-server openssl tinyproxy-bin faketime php-cli php-pgsql jq python3-psycopg ;;
+    test) printf '%s\n' pgbouncer kcat nats-server openssl tinyproxy-bin faketime php-cli php-pgsql jq ;;
     browser) printf '%s\n' nodejs npm chromium nginx-light ;;
     browsers) printf '%s\n' webkit2gtk-driver xvfb firefox-esr ;;
     fonts) printf '%s\n' fonts-inter ;; # the console's own: sizes in pixels depend on it
@@ -52,11 +52,11 @@ packages_for() {
     cluster) printf '%s\n' patroni python3-etcd etcd-server haproxy pgbouncer nftables iproute2 tini ;;
     rabbitmq) printf '%s\n' rabbitmq-server ;;
     node) printf '%s\n' nodejs npm ;;
-    frameworks) printf '%s\n' python3-django python3-psycopg2 alembic python3-pytest ruby-railties ruby-activerecord ruby-pg ruby-webrick default-jdk-headless maven ;;
+    frameworks) printf '%s\n' ruby-railties ruby-activerecord ruby-pg ruby-webrick default-jdk-headless maven ;;
     # With dbconfig-no-thanks, Redmine makes no database on the machine's own server.
-    applications) printf '%s\n' dbconfig-no-thanks redmine redmine-pgsql python3-dev iproute2 ;;
+    applications) printf '%s\n' dbconfig-no-thanks redmine redmine-pgsql iproute2 ;;
     gitea) printf '%s\n' iproute2 ;;
-    python) printf '%s\n' python3-django python3-psycopg2 python3-sqlalchemy python3-pytest python3-pip python3-wheel mypy git ;;
+    python) printf '%s\n' git ;;
     kafka) printf '%s\n' default-jdk-headless maven openssl ;;
     bench_instructions) printf '%s\n' valgrind ;;
     bench_webhook) printf '%s\n' nginx-light openssl ;;
@@ -76,9 +76,8 @@ packages_for() {
     postgresql-*) printf '%s\n' "$1" ;;
     stages) printf '%s\n' tini ;;
     lint) printf '%s\n' git clang clang-format-19 clang-tidy libclang-rt-dev cppcheck docker-compose ;;
-    checkers) printf '%s\n' shellcheck flake8 mypy python3-psycopg jq "postgresql-$(pg_bin_find | cut -d/ -f5)-plpgsql-check" ;;
+    checkers) printf '%s\n' shellcheck jq "postgresql-$(pg_bin_find | cut -d/ -f5)-plpgsql-check" ;;
     manual) printf '%s\n' mkdocs mkdocs-material ;;
-    venv) printf '%s\n' python3-venv ;;
     mutate) printf '%s\n' git ccache ;;
     fuzz) printf '%s\n' clang libclang-rt-dev ;;
     esac
@@ -186,18 +185,30 @@ packages_switches_back() {
     [ -z "$cluster_made" ] || rmdir --ignore-fail-on-non-empty "$cluster"
 }
 
-# pip_need PACKAGE VERSION [LIBRARY...]: installs a program from PyPI in the virtual environment .rowbell/PACKAGE, once for each version.
+# pip_need PACKAGE VERSION [LIBRARY...]: installs these from PyPI in the virtual environment .rowbell/PACKAGE, once for each such list.
+# Its Python is that of python/pyproject.toml: the machine's, or else conda-forge's.
 pip_need() {
-    packages_need venv
+    local version python
+    version=$(sed -n 's/^requires-python = ">=\(.*\)"/\1/p' "$root/python/pyproject.toml")
+    python=python$version
+    if ! "$python" -c '' 2>/dev/null; then
+        conda_need "$python" "python=$version" || die "$1 needs $python or micromamba on the PATH"
+        python=$state/$python/bin/python
+    fi
     mkdir -p "$state"
-    (flock 8 && pip_install "$@") 8>"$state/pip.lock" || die "pip could not install $1 $2: see $state/$1.log"
+    (flock 8 && pip_install "$python" "$@") 8>"$state/pip.lock" || die "pip could not install $1 $2: see $state/$1.log"
 }
 pip_install() {
-    local home=$state/$1
-    [ ! -e "$home/installed-$2" ] || return 0
-    say "installing $1 $2 from PyPI"
-    { /usr/bin/python3 -m venv --clear "$home" && "$home/bin/pip" install --no-compile "$1==$2" "${@:3}"; } >"$home.log" 2>&1 &&
-        touch "$home/installed-$2"
+    local home=$state/$2
+    [ "$(cat "$home/installed" 2>/dev/null)" != "$*" ] || return 0
+    say "installing $2 $3 from PyPI"
+    { "$1" -m venv --clear "$home" && "$home/bin/pip" install "$2==$3" "${@:4}"; } >"$home.log" 2>&1 && echo "$*" >"$home/installed"
+}
+# python_need: what the Python package is tested and checked with. Sets python_bin.
+python_need() {
+    pip_need django 6.1.4 'psycopg[binary]==3.3.11' psycopg2-binary==2.9.13 'sqlalchemy[asyncio]==2.1.11' alembic pytest==9.2.0 \
+        setuptools mypy==2.5.0 flake8==7.5.0 ruff==0.17.8 mkdocs
+    python_bin=$state/django/bin
 }
 
 # conda_need NAME PACKAGE: installs a server from conda-forge at .rowbell/NAME, once. Fails if micromamba is missing.
@@ -446,7 +457,7 @@ migrate() { "$build_directory/cli/rowbell" migrate --database-url "$@"; }
 # stream_on URL: for a run that expects the stream's jobs or log before a gateway has started.
 stream_on() { "$build_directory/cli/rowbell" stream on --database-url "$1" >/dev/null; }
 
-# node_find: Node 20 or newer. Debian 12 has 18, so npm brings one of its own (tests/package.json).
+# node_find: Node 26. Debian's is older, so npm brings one of its own (tests/package.json).
 node_find() {
     local node
     for node in "$root"/tests/node_modules/node-linux-*/bin/node; do

@@ -36,5 +36,5 @@ def on_files(files: Files, config: dict[str, Any]) -> Files:
         if path.endswith(".md"):
             targets = dict.fromkeys(target for _, target in links(path, (ROOT / path).read_text()))
             paths += [target for target in targets if target not in paths and (ROOT / target).is_file()]
-    theme = [file for file in files if not Path(file.abs_src_path).is_relative_to(ROOT / "docs")]
+    theme = [file for file in files if not Path(file.abs_src_path or "").is_relative_to(ROOT / "docs")]
     return Files(theme + [File(path, str(ROOT), config["site_dir"], config["use_directory_urls"]) for path in paths])

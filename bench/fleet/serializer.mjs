@@ -24,7 +24,7 @@ const beside = (path) => fileURLToPath(new URL(path, import.meta.url));
 /** @type {Record<string, string[]>} */
 const WORKERS = {
     node: [process.execPath, beside('serializer_worker.mjs')],
-    python: [process.env.ROWBELL_TEST_PYTHON ?? '/usr/bin/python3', '-B', beside('serializer_worker.py')],
+    python: [`${process.env.BENCH_PYTHON}`, '-B', beside('serializer_worker.py')],
 };
 const languages = values.only.split(',');
 if (!languages.every((language) => language in WORKERS)) {

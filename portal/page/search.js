@@ -19,7 +19,7 @@ const SEARCH_MS = 500, SEARCH_REQUESTS = 10;
 const EVENT_ID = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-8000-[0-9a-f]{12}$/i;
 const BATCH_ID = /^batch_[0-9a-f]{32}$/i;
 
-/** The latest search that took several requests. @type {?Found & { session: Session, address: string }} */
+/** The latest search that took several requests. @type {?(Found & { session: Session, address: string })} */
 let search = null;
 
 /** True if the page is not full, and there are older rows to look at. @param {Found} found */

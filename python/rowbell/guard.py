@@ -88,12 +88,6 @@ class _Guard:
         def before(_connection: Any, _cursor: Any, query: str, *_: Any) -> None:
             self.check(query)
 
-        def end(db: Any, ending: Ending, our_savepoint: Any) -> None:
-            if getattr(db, "future", True) or db.get_nested_transaction() is our_savepoint:
-                self.refuse(ending)
-            else:  # a Session of SQLAlchemy 1.4 ends only the handler's savepoint
-                getattr(db.get_nested_transaction(), ending)()
-
         def on_rollback(_connection: Any) -> None:
             self.note_escape()
             self.is_rolled_back = True
@@ -111,7 +105,7 @@ class _Guard:
             hooks.callback(event.remove, connection, name, listener)
         for db in {self.layers.db, connection}:
             for ending in "commit", "rollback":
-                hooks.enter_context(replacing(db, ending, partial(end, db, ending, db.get_nested_transaction())))
+                hooks.enter_context(replacing(db, ending, partial(self.refuse, ending)))
 
 
 @contextmanager

@@ -11,7 +11,7 @@ from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from functools import cached_property
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Literal
 
 from . import sessions
 from .connections import COMMIT, Pool
@@ -21,13 +21,12 @@ from .guard import ROLLED_BACK, guarding
 from .layers import Layers
 from .rehearsal import CHECK_DEFERRED, Rehearsal
 
-Data = TypeVar("Data", covariant=True)
 AbortCause = Literal["lease", "timeout", "stop"]
 
 # Django and SQLAlchemy send BEGIN only with the first statement. This one still allows SET TRANSACTION after it.
 NO_LIMITS = ["show transaction_isolation"]
 
-current_task: ContextVar["Task"] = ContextVar("rowbell_task")  # in an async handler
+current_task: ContextVar[Task] = ContextVar("rowbell_task")  # in an async handler
 
 
 def _refuse_event_loop() -> None:
@@ -133,7 +132,7 @@ class Task:
         self.completing = True
 
 
-class Job(Generic[Data]):
+class Job[Data]:
     """One attempt at an event. `rowbell generate python` writes the types for `Data`."""
 
     def __init__(

@@ -68,7 +68,7 @@ def awaits_commit(db: Any) -> bool:
         return db.info.transaction_status in OPEN and not db.autocommit and not getattr(db, "_num_transactions", 0)
     if hasattr(db, "in_atomic_block"):
         return not db.get_autocommit() and not (db.in_atomic_block and db.commit_on_exit)
-    origin = getattr(db.get_transaction(), "origin", None)  # only a Session of SQLAlchemy 2 tells it
+    origin = getattr(db.get_transaction(), "origin", None)  # only a Session tells it
     return bool(db.in_transaction()) and (origin is None or origin.name == "AUTOBEGIN")
 
 

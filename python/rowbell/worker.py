@@ -11,7 +11,7 @@ from contextlib import AbstractContextManager, closing, suppress
 from dataclasses import KW_ONLY, dataclass, field
 from functools import partial
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any
 
 from . import process, sessions
 from .connections import COMPLETE_STRICTLY, FAIL, NEXT, RELEASE, OwnConnection, Pool
@@ -26,8 +26,6 @@ from .urls import Url
 
 Handler = Callable[[Job[Any]], object]
 """Returning completes the job. Raising makes it follow its retry schedule. It may be an `async def`."""
-
-Decorated = TypeVar("Decorated", bound=Handler)
 
 
 @dataclass(eq=False)
@@ -77,7 +75,7 @@ class Worker:
         if self.on_error is not None and (not callable(self.on_error) or inspect.iscoroutinefunction(self.on_error)):
             raise TypeError("rowbell: on_error must be a plain function")
 
-    def handler(self, event_type: str, /, *more_types: str) -> Callable[[Decorated], Decorated]:
+    def handler[Decorated: Handler](self, event_type: str, /, *more_types: str) -> Callable[[Decorated], Decorated]:
         """A decorator that makes a function the handler of these event types. It returns the function unchanged."""
         types = event_type, *more_types
         if not all(isinstance(name, str) and name for name in types):

@@ -38,9 +38,9 @@ begin
     select k.turn from unnest(seqs) as seq cross join rowbell.turns_of_job(builder, seq) k));
 end $$;
 
--- Returns the first seq from which the root of a job must not overtake, if the jobs `going` do. Turns cannot tell: a job
--- has none if it has come after builder_give_turns has passed its seq, as after a late commit or a retry. The index has
--- a subject's whole history, so a root with very many events does not overtake at all.
+-- Returns the first seq from which the root of a job must not overtake, if the jobs `going` do. Turns cannot tell: a
+-- job has none if it has come after builder_give_turns has passed its seq, as after a late commit or a retry. The index
+-- has a subject's whole history, so a root with very many events does not overtake at all.
 create or replace function rowbell.builder_barrier(builder int, job bigint, going bigint[]) returns bigint
 language plpgsql stable as $$
 declare

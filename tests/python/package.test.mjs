@@ -22,7 +22,7 @@ test('python: handlers that hang, commit or fork', HANG, async t => {
 
 test('python: the worker of the manual runs and is tested, also async and with SQLAlchemy', HANG, async t => {
   const SQLALCHEMY = `import sqlalchemy, sqlalchemy.orm as orm
-Session = orm.sessionmaker(sqlalchemy.create_engine("postgresql+psycopg" + "2" * (sqlalchemy.__version__ < "2") + "://"))
+Session = orm.sessionmaker(sqlalchemy.create_engine("postgresql+psycopg://"))
 class Greeting(orm.declarative_base()):
     __tablename__, email = "greetings", sqlalchemy.Column(sqlalchemy.Text, primary_key=True)
 `;

@@ -13,7 +13,7 @@ import django.db.transaction
 import psycopg
 import pytest
 import sqlalchemy.orm
-from test_libraries import (ATTEMPTS, GREET, IS_SQLALCHEMY_2, LIBRARIES, SQLALCHEMY_URL, URL, add, column, each_library,
+from test_libraries import (ATTEMPTS, GREET, LIBRARIES, SQLALCHEMY_URL, URL, add, column, each_library,
                             empty, engine, observer, record, rolled_back, running, until)
 
 import rowbell
@@ -27,7 +27,7 @@ TIMEOUT = 3  # enough for a good job on a busy machine
 GREETINGS = "select email from greetings"
 LOCKS = """select pid from pg_locks join pg_database d on d.oid = database
             where datname = current_database() and relation = 'greetings'::regclass"""
-ASYNC_DRIVERS = [name for name in ("psycopg", "asyncpg") if IS_SQLALCHEMY_2 and importlib.util.find_spec(name)]
+ASYNC_DRIVERS = [name for name in ("psycopg", "asyncpg") if importlib.util.find_spec(name)]
 
 
 def quiet(handler, **options):
@@ -67,7 +67,6 @@ def test_a_timeout_ends_the_transaction_of_each_library():
     assert (column(ATTEMPTS), column(GREETINGS)) == (["failed"] * 8 + ["delivered"] * 4, ["good"] * 4)
 
 
-@pytest.mark.skipif(not ASYNC_DRIVERS, reason="needs SQLAlchemy 2")
 def test_an_async_session_is_cut_and_guarded_too():
     async def handle(job):
         from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
@@ -92,7 +91,7 @@ def test_an_async_session_is_cut_and_guarded_too():
 
 
 def test_a_connection_that_has_returned_to_its_pool_is_not_cut():
-    single = sqlalchemy.create_engine(SQLALCHEMY_URL, future=True, pool_size=1, max_overflow=0)
+    single = sqlalchemy.create_engine(SQLALCHEMY_URL, pool_size=1, max_overflow=0)
     returned, opened = threading.Event(), threading.Event()
 
     def handle(job):
@@ -188,7 +187,7 @@ def test_only_a_commit_of_the_driver_poisons_and_a_rollback_hides_no_error():
 
 
 def test_the_worker_stops_if_hung_handlers_hold_a_whole_pool(monkeypatch):
-    single, opened = sqlalchemy.create_engine(SQLALCHEMY_URL, future=True, pool_size=1, max_overflow=0), threading.Event()
+    single, opened = sqlalchemy.create_engine(SQLALCHEMY_URL, pool_size=1, max_overflow=0), threading.Event()
 
     def handle(job):
         with sqlalchemy.orm.Session(single) as db, job.transaction(db):

@@ -28,9 +28,8 @@ ATTEMPTS = "select coalesce(code, class) from rowbell.attempts order by event_se
 
 DATABASE = {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"], "CONN_MAX_AGE": None}
 settings.configure(DATABASES={"default": DATABASE})
-IS_SQLALCHEMY_2 = sqlalchemy.__version__ >= "2"
-SQLALCHEMY_URL = "postgresql+psycopg://" if IS_SQLALCHEMY_2 else "postgresql+psycopg2://"
-engine = sqlalchemy.create_engine(SQLALCHEMY_URL, future=True)
+SQLALCHEMY_URL = "postgresql+psycopg://"
+engine = sqlalchemy.create_engine(SQLALCHEMY_URL)
 observer = psycopg.connect(URL, autocommit=True)
 
 
@@ -42,7 +41,7 @@ def in_django():
 LIBRARIES = {
     "psycopg": lambda: psycopg.connect(URL, autocommit=True, row_factory=psycopg.rows.dict_row),
     "django": in_django,
-    "session": lambda: sqlalchemy.orm.Session(engine, future=True),
+    "session": lambda: sqlalchemy.orm.Session(engine),
     "connection": engine.connect,
 }
 each_library = pytest.mark.parametrize("connect", LIBRARIES.values(), ids=LIBRARIES.keys())
@@ -188,7 +187,7 @@ def async_session():
     return AsyncSession(create_async_engine(SQLALCHEMY_URL, poolclass=sqlalchemy.NullPool))
 
 
-@pytest.mark.parametrize("connect", [async_psycopg, *[async_session] * IS_SQLALCHEMY_2])
+@pytest.mark.parametrize("connect", [async_psycopg, async_session])
 def test_async_handlers_run_on_the_loop_of_the_caller(connect):
     async def main():
         loops, ended = [], asyncio.Event()

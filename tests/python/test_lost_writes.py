@@ -10,7 +10,7 @@ import django.db
 import psycopg
 import pytest
 import sqlalchemy.orm
-from test_libraries import GREET, IS_SQLALCHEMY_2, LIBRARIES, SQLALCHEMY_URL, URL, async_session, column, each_library, observer
+from test_libraries import GREET, LIBRARIES, SQLALCHEMY_URL, URL, async_session, column, each_library, observer
 
 import rowbell
 from rowbell import sessions
@@ -114,12 +114,10 @@ def test_a_session_and_its_connection_warn_for_each_other(end: str, warned: list
         getattr(session, end)()
     with LIBRARIES["connection"]() as connection:
         column("select 1", connection)
-        if IS_SQLALCHEMY_2:  # before, the session commits the connection's transaction
-            with sqlalchemy.orm.Session(connection) as session, rowbell.context(session):
-                sessions.execute(session, GREET, email="a")
+        with sqlalchemy.orm.Session(connection) as session, rowbell.context(session):
+            sessions.execute(session, GREET, email="a")
         getattr(connection, end)()
-    blocks = 1 + IS_SQLALCHEMY_2
-    assert (len(warned), len(column(EMAILS))) == (blocks * (end == "close"), blocks * (end == "commit"))
+    assert (len(warned), len(column(EMAILS))) == (2 * (end == "close"), 2 * (end == "commit"))
 
 
 def test_a_watched_connection_commits_through_its_last_reference(warned: list[Any]) -> None:
@@ -136,7 +134,7 @@ async def async_connect(library: str) -> Any:
     return async_session() if library == "session" else await create_async_engine(SQLALCHEMY_URL, poolclass=sqlalchemy.NullPool).connect()
 
 
-@pytest.mark.parametrize("library", ["psycopg", *["session", "connection"] * IS_SQLALCHEMY_2])
+@pytest.mark.parametrize("library", ["psycopg", "session", "connection"])
 def test_async_blocks_raise_and_warn(library: str, warned: list[Any]) -> None:
     async def main() -> None:
         for end in "commit", "close":

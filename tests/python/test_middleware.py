@@ -31,7 +31,7 @@ MIDDLEWARE = [f"{__name__}.SignIn", "rowbell.django.middleware.ContextMiddleware
 DATABASE = {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"]}
 settings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], SECRET_KEY="x", MIDDLEWARE=MIDDLEWARE, DATABASES={
     "default": {**DATABASE},
-    "binding": {**DATABASE, "OPTIONS": {"server_side_binding": True} if django.VERSION >= (4, 2) else {}},
+    "binding": {**DATABASE, "OPTIONS": {"server_side_binding": True}},
     "pooled": {**DATABASE, "PORT": os.environ["POOLER_PORT"], "DISABLE_SERVER_SIDE_CURSORS": True},
     "sqlite": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"},
 })

@@ -78,7 +78,7 @@ def _own_transaction(db: Any, settings: Mapping[str, object]) -> Iterator[None]:
             db.close()  # a signal has interrupted the driver; later writes must not join this transaction
 
 
-def _each_in_a_transaction(db: Any, settings: Mapping[str, object], rows: Iterable[Any]) -> Generator[Any, None, None]:
+def _each_in_a_transaction(db: Any, settings: Mapping[str, object], rows: Iterable[Any]) -> Generator[Any]:
     for row in rows:
         with _own_transaction(db, settings):
             yield row
@@ -164,7 +164,8 @@ class ContextMiddleware(MiddlewareMixin):
         return traceparent
 
     def __call__(self, request: Any) -> Any:
-        if type(getattr(request, "user", None)) is SimpleLazyObject:
+        is_lazy = type(getattr(request, "user", None)) is SimpleLazyObject
+        if is_lazy:
             request.user = SimpleLazyObject(partial(_loaded, request.user))
         state = _Request(lambda: settings_of(self.get_context(request), self.get_traceparent(request)))
         return self._async_respond(request, state) if self._is_async else self._respond(request, state)

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import Ajv from 'ajv';
-import yaml from 'js-yaml';
+import * as yaml from 'js-yaml';
 import { blocks } from '../../support/world.mjs';
 import { LONG } from '../../support/long.mjs';
 import { HANG, project, secret } from './project.mjs';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import yaml from 'js-yaml';
+import * as yaml from 'js-yaml';
 import { output, root } from './world.mjs';
 
 test('compose: one service builds each tag, it starts by default, and the others do not pull that tag', () => {

@@ -58,7 +58,8 @@ test('a job gets a turn in each way that makes it ready', LONG, async t => {
     return job;
   };
   const COMPLETE = 'select rowbell.worker_complete(array[$1::uuid])';
-  let [token, id] = await fetchSmall('fan-out');
+  const [first, id] = await fetchSmall('fan-out');
+  let token = first;
   for (const [way, [end, ...comeBack]] of Object.entries({
     retry: [`select rowbell.worker_fail($1, 'x')`, PROMOTE],
     requeue: [`select rowbell.worker_fail($1, 'x', final => true)`, `select rowbell.requeue_jobs('w')`],
@@ -73,7 +74,7 @@ test('a job gets a turn in each way that makes it ready', LONG, async t => {
     await q.rows(end, [token]);
     await q.tend(); // removes the former turn
     for (const statement of comeBack) await q.rows(statement);
-    [token, id] = await fetchSmall(way);
+    [token] = await fetchSmall(way);
   }
 });
 

@@ -11,7 +11,7 @@ export const ATTEMPTS = `select string_agg(coalesce(code, class), ' ' order by e
 export const ERRORS = `select error from rowbell.attempts where error is not null order by event_seq, attempt`;
 export const JOBS = `select string_agg(state || ' ' || attempts, ', ' order by event_seq) from rowbell.job_states`;
 
-export const PYTHON = process.env.ROWBELL_TEST_PYTHON ?? '/usr/bin/python3';
+export const PYTHON = process.env.ROWBELL_TEST_PYTHON;
 /** The environment in which Python finds the package of this checkout, and writes nothing beside it. */
 export const pythonEnv = ({ env }) => ({ ...env, PYTHONPATH: `${root}python`, PYTHONDONTWRITEBYTECODE: '1' });
 

@@ -17,7 +17,7 @@ START_TEST(encoding_base64_is_appended_and_read_back) {
         base64_encode(&text, "foobar", count);
         ck_assert_str_eq(text.bytes + 1, texts[count]);
         ck_assert_uint_eq(text.length, 1 + strlen(texts[count]));
-        unsigned char bytes[8] = "........";
+        unsigned char bytes[] = "........";
         size_t length;
         ck_assert(count == 0 || !base64_decode(text.bytes + 1, text.length - 1, bytes, count - 1, &length));
         ck_assert(base64_decode(text.bytes + 1, text.length - 1, bytes, count, &length));
