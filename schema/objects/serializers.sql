@@ -63,7 +63,7 @@ begin
     perform rowbell.serializer_ask(serializer.worker, serializer.type, (plan.root).name, array(
       select c.copy from unnest(roots) r
        cross join lateral (select k as copy from rowbell.tracked_copies k
-                            where k.subscription_id = tracker and k.key = r.key offset 0) c
+                            where k.subscription_id = tracker and k.key = r.key and k.object is not null offset 0) c
        where r.first_seq <= (select s.read_seq from rowbell.serialized s
                               where (s.tracker_id, s.key, s.worker_id, s.type_id)
                                     = (tracker, r.key, (serializer.worker).id, (serializer.declared).type_id))

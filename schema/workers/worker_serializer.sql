@@ -82,6 +82,16 @@ begin
      where k.name is not null);
 end $$;
 
+-- True if a tenant's updates of a type go to a subscription other than this one. The stream wants every type.
+create or replace function rowbell.serializer_has_others(type text, tenant text, receiver_id int) returns boolean
+language plpgsql stable as $$
+begin
+  return exists (
+    select from rowbell.event_types t cross join rowbell.routes_matching(t.id, tenant) r
+     where t.type = rowbell.serialized_type(serializer_has_others.type, 'update') and r.subscription_id <> receiver_id
+       and (select s.kind <> 'sse' from rowbell.subscriptions s where s.id = r.subscription_id));
+end $$;
+
 -- PUBLIC for record.
 -- Records a serializer's body, unless it equals the last one. `body` is NULL if the tenant does not have the row.
 create or replace function rowbell.serializer_end(
@@ -93,6 +103,7 @@ declare
   job     constant record := rowbell.serializer_job(rowbell.caller_of(ticket), token);
   present bytea;
   former  record;
+  shared  bytea;   -- the digest of the body that all receivers of the tenant then have
 begin
   if job.type is not null and body is not null then
     perform rowbell.record_check('rowbell.record', job.type, job.subject, body);   -- before the body becomes text
@@ -107,11 +118,16 @@ begin
   if not found then
     return;   -- the row is gone, and the job of its delete follows
   end if;
+  shared := case
+    when job.receiver_id is null then coalesce(present, former.digest)
+    when former.tenant is distinct from job.tenant or job.type is null then former.digest   -- nothing is sent
+    -- After a backfill of another body, or of none because the row was briefly away, the receivers differ.
+    when present = former.digest then present
+    when former.digest is null and not rowbell.serializer_has_others(job.type, job.tenant, job.receiver_id) then present
+    end;
   insert into rowbell.serialized (tracker_id, key, worker_id, type_id, read_seq, digest)
-    values (job.tracker_id, job.key, job.worker_id, job.type_id, pg_sequence_last_value('rowbell.events_seq_seq'),
-            case when body is null then former.digest
-                 -- After a backfill of another body, the tenant's receivers differ.
-                 when job.receiver_id is null or present = former.digest then present end)
+    values (job.tracker_id, job.key, job.worker_id, job.type_id,
+            pg_sequence_last_value('rowbell.events_seq_seq'), shared)
     on conflict on constraint serialized_pkey do update set read_seq = excluded.read_seq, digest = excluded.digest;
   if present is null then
     return;

@@ -331,6 +331,57 @@ test('serializer: what SQL decides for all languages', HANG, async t => {
   });
 });
 
+test('serializer: backfills and walks beside brief values', HANG, async t => {
+  const shop = await openShop(t, 'Node'), { commit, expect } = shop;
+  const untilWorkerIsDone = () => shop.untilIs(`select not exists (select from rowbell.job_states where ${OF_WORKER})`, true);
+  const bodiesFor = async account => {
+    await shop.untilIs('select count(*)::int from rowbell.backfills', 0);
+    return (await shop.delivered()).filter(({ path }) => path === `/${account}`).map(({ body }) => JSON.parse(body).order?.status).filter(Boolean);
+  };
+  const subscribe = (name, account) =>
+    shop.run(`rowbell subscription add webhook ${name} ${shop.url}/${name} --allow-http --scope ${account} --type 'order.*' --ordered --backfill`);
+  shop.startWorker();
+  await commit(`insert into shop_order values (1, 1, 'open'), (2, 2, 'open'), (3, 3, 'open'); insert into shop_line values (1, 1, 'anvil')`);
+  await expect('1 order.created 1 open anvil', '2 order.created 2 open');
+
+  await t.test("a tenant's first endpoint does not get the body of its backfill again", async () => {
+    await subscribe('3', 3);
+    assert.deepEqual(await bodiesFor(3), ['open']);
+    await commit('update shop_order set total = 5 where id = 3');
+    await expect();
+  });
+
+  await t.test('a backfill that finds the order briefly with another tenant', async () => {
+    await shop.closeGate();
+    await subscribe('4', 2);
+    await shop.untilAtGate(1);
+    await shop.run('rowbell subscription pause tracked.orders');
+    shop.sql('update shop_order set account_id = 9 where id = 2');
+    await shop.openGate();
+    await untilWorkerIsDone();
+    shop.sql('update shop_order set account_id = 2 where id = 2');
+    await shop.run('rowbell subscription resume tracked.orders');
+    await commit('select');
+    assert.deepEqual(await bodiesFor(4), ['open']);
+  });
+
+  // The walk leaves a resting root to its own time, and that root knows only of the second write.
+  await t.test('a bulk write sets a value, and a write of one row changes it back', async () => {
+    await shop.run(`sed -i 's/track: true/track: {settle: 2s}/' rowbell.yaml; rowbell apply`);
+    await shop.closeGate();
+    await commit('update shop_order set total = total + 1 where id = 1');
+    await shop.untilAtGate(1);
+    await shop.run('rowbell subscription pause tracked.orders');
+    shop.sql(`set local rowbell.capture = 'collection'; update shop_line set sku = 'brief'`);
+    await shop.openGate();
+    await untilWorkerIsDone();
+    await shop.run('rowbell subscription resume tracked.orders');
+    await shop.untilIs(`select walk_due_at < now() + '1.2 s' from rowbell.trackers`, true);
+    await commit(`update shop_line set sku = 'anvil'`);
+    await expect('1 order.updated 1 open brief', '1 order.updated 1 open anvil');
+  });
+});
+
 test('serializer: a backlog of one tenant', HANG, async t => {
   const shop = await openShop(t, 'Node');
   await shop.commit(`insert into shop_order select n, 1, 'imported' from generate_series(1, 5000) n`);
