@@ -6,7 +6,8 @@ const CAUSES_MAX = 5;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?[\d.]+/g;
 const PASSWORD = /(:\/\/[^\s:/]*:)(?!\d+\/)\S{1,4096}(?=@)|(password=)(?:'(?:\\.|[^'\\])*'|[^\s&"]+)/gi;
 // As HTTP, JSON or inspect has it. python/rowbell/urls.py has the same pattern.
-const SECRET_HEADER = /((?:authorization|cookie|api-?key|x-[\w-]{0,40}(?:token|secret))\\?["']?(?:: ?|, (?=["'])))(?:\\?"[^"]*"|'[^']*'|[^\r\n]*)/gi;
+const SECRET_HEADER =
+  /((?:authorization|cookie|(?:api-?|auth-|subscription-)key|private-token|x-[\w-]{0,40}(?:token|secret))\\?["']?(?: ?: ?| => |, (?=["'])))(?:\\"[^"]*"|"(?:\\.|[^"\\])*"|'[^']*'|[^\r\n]*)/gi;
 
 const KEYWORD = /commit|end|prepare|rollback|abort/i;
 // A line comment, the start of a block comment, or something in quotes.

@@ -33,8 +33,9 @@ PASSWORD = re.compile(
 )
 # As HTTP, JSON or a repr has it. client/worker_text.js has the same pattern.
 SECRET_HEADER = re.compile(
-    r"""((?:authorization|cookie|api-?key|x-[\w-]{0,40}(?:token|secret))\\?["']?(?:: ?|, (?=b?["'])))"""
-    r"""(?:b?\\?"[^"]*"|b?'[^']*'|[^\r\n]*)""",
+    r"""((?:authorization|cookie|(?:api-?|auth-|subscription-)key|private-token|x-[\w-]{0,40}(?:token|secret))"""
+    r"""\\?["']?(?: ?: ?| => |, (?=b?["'])))"""
+    r"""(?:b?\\"[^"]*"|b?"(?:\\.|[^"\\])*"|b?'[^']*'|[^\r\n]*)""",
     re.IGNORECASE,
 )
 

@@ -411,7 +411,8 @@ test('scenario: a handler can tell its last attempt, also with the option binary
 
 test('scenario: it neither prints nor stores the headers of a request', SLOW, async t => {
   const q = await queue(t);
-  await q.add(['request'], JSON.stringify(`{"Authorization":"Bearer Hidden", 'x-api-key': 'Hidden', kept}\nCookie: a=Hidden; b=Hidden`));
+  await q.add(['request'], JSON.stringify(`{"Authorization":"Bearer Hidden", 'x-api-key': 'Hidden', "Cookie":"a=\\"b\\"; c=Hidden", "Private-Token" : "Hidden",
+    'X-Auth-Key' => 'Hidden', "Ocp-Apim-Subscription-Key":"Hidden", kept}\nCookie: a=Hidden; b=Hidden`));
   const worker = work(q, { logs: true });
   await q.untilIs(ATTEMPTS, 'failed');
   await worker.stop();
