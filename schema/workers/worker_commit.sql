@@ -2,7 +2,8 @@
 --
 -- Above READ COMMITTED, that transaction cannot delete the job: an extension of the lease may have changed the row, and
 -- the jobs of a subscription share the rows of its health and its order. So it only logs the attempt as delivered. Each
--- way on which a leased job could run again looks for that attempt first, and ends the job (worker_settle).
+-- way on which a leased job could run again looks for that attempt first, and ends the job (worker_settle) or
+-- leaves it to the next fetch (jobs_set_aside).
 
 -- PUBLIC for subscribe, operator.
 -- Completes a job in a transaction of any isolation level. A stale token raises an error. Returns true if the caller
@@ -36,15 +37,10 @@ end $$;
 create or replace function rowbell.worker_settle(job rowbell.jobs) returns boolean
 language plpgsql as $$
 begin
-  delete from rowbell.jobs j
-   where j.subscription_id = job.subscription_id and j.event_seq = job.event_seq
-     and exists (select from rowbell.attempts_stored a
-                  where a.event_seq = job.event_seq and a.subscription_id = job.subscription_id
-                    and a.class = 'delivered' and a.batch_offsets is null
-                    and a.started_at = to_timestamp(job.lease_token / 1e6));
-  if not found then
+  if not rowbell.job_has_committed(job) then
     return false;
   end if;
+  delete from rowbell.jobs j where j.subscription_id = job.subscription_id and j.event_seq = job.event_seq;
   perform rowbell.jobs_unblock(s.id, array(select e.subject from rowbell.events e where e.seq = job.event_seq))
      from rowbell.subscriptions s where s.id = job.subscription_id and s.ordered;
   perform rowbell.subscription_note_health(job.subscription_id, null);

@@ -478,3 +478,14 @@ test('scenario: a strict transaction outlasts an extension, and commits once aft
   }
   assert.deepEqual([await q.value(ATTEMPTS), await q.value(JOBS)], ['delivered lost delivered', null]);
 });
+
+test('scenario: a cancel does not bring back a strict job whose worker has died after its commit', SLOW, async t => {
+  const q = await queue(t);
+  await q.add(['committed', 'lost']);
+  const [token] = await q.rows(`select token from rowbell.worker_fetch('w', 2)`);
+  await q.rows(`do $$ begin commit; set transaction isolation level serializable; perform rowbell.worker_commit('${token}'); end $$`);
+  await q.rows(EXPIRE);
+  await q.rows(`select rowbell.cancel_jobs('w', array(select event_seq from rowbell.job_states))`);
+  assert.deepEqual(await q.rows(`select subject from rowbell.worker_fetch('w', 10)`), []);
+  assert.deepEqual([await q.value(ATTEMPTS), await q.value(JOBS)], ['delivered', 'cancelled 1']);
+});
