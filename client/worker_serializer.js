@@ -11,18 +11,21 @@ export function serializer(load, serialize) {
     const task = Job.taskOf(job);
     task.begin = "begin isolation level read committed"; // the second load must see a move
     return job.transaction(async (client) => {
-      const [[wanted]] = await query(client, "select rowbell.serializer_begin($1)", [task.token]);
-      if (wanted === null) return;
-      const [key, tenant] = JSON.parse(wanted);
-      const row = await load(client, key, tenant);
-      let json = null;
-      if (row) {
-        const body = await serialize(client, row);
-        if (body === undefined || body === null) throw new TypeError(`rowbell: serialize has returned ${body}`);
-        // If the row has left the tenant meanwhile, the body may have data of the next one.
-        if (await load(client, key, tenant)) json = typeof body === "string" ? body : JSON.stringify(body);
+      for (;;) {
+        const [[wanted]] = await query(client, "select rowbell.serializer_begin($1)", [task.token]);
+        if (wanted === null) return;
+        const [key, tenant, since] = JSON.parse(wanted);
+        const row = await load(client, key, tenant);
+        let json = null;
+        if (row) {
+          const body = await serialize(client, row);
+          if (body === undefined || body === null) throw new TypeError(`rowbell: serialize has returned ${body}`);
+          // If the row has left the tenant meanwhile, the body may have data of the next one.
+          if (await load(client, key, tenant)) json = typeof body === "string" ? body : JSON.stringify(body);
+        }
+        const [[isDone]] = await query(client, "select rowbell.serializer_end($1, $2, $3)::text", [task.token, since, json]);
+        if (isDone === "true") return;
       }
-      await query(client, "select rowbell.serializer_end($1, $2)", [task.token, json]);
     });
   };
 }

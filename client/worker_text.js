@@ -7,7 +7,8 @@ const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?[\d.]+/g;
 const PASSWORD = /(:\/\/[^\s:/]*:)(?!\d+\/)\S{1,4096}(?=@)|(password=)(?:'(?:\\.|[^'\\])*'|[^\s&"]+)/gi;
 // As HTTP, JSON or inspect has it. python/rowbell/urls.py has the same pattern.
 const SECRET_HEADER =
-  /((?:authorization|cookie|(?:api-?|auth-|subscription-)key|private-token|x-[\w-]{0,40}(?:token|secret))\\?["']?(?: ?: ?| => |, (?=["'])))(?:\\"[^"]*"|"(?:\\.|[^"\\])*"|'[^']*'|[^\r\n]*)/gi;
+  /((?:authorization|cookie|(?:api[-_]?|auth-|subscription-)key|private-token|x-[\w-]{0,40}(?:token|secret))\\?["']?(?: ?: ?| => |, (?=["'])))(?:\\"[^"]*"|"(?:\\.|[^"\\])*"|'[^']*'|[^\r\n]*)/gi;
+const OF_REQUESTS = /header|^req|^res|config|options|auth|cause/i;
 
 const KEYWORD = /commit|end|prepare|rollback|abort/i;
 // A line comment, the start of a block comment, or something in quotes.
@@ -59,13 +60,21 @@ export function endingIn(text) {
 const withoutPasswords = (text) => text.replace(PASSWORD, "$1$2***").replace(SECRET_HEADER, "$1***");
 
 /**
- * Prints a value without the objects in it. The errors of HTTP clients have their request there, with its headers.
- * @param {unknown} value
+ * Copies the simple members of a value. The errors of HTTP clients have their request in the others, with its headers.
+ * @param {object} value @returns {object}
  */
+function simpleMembers(value, depth = 2) {
+  return Object.fromEntries(Object.entries(value).flatMap(([name, member]) => {
+    if (member === undefined || /^_|^stack$/.test(name)) return [];
+    if (Object(member) !== member) return [[name, member]];
+    return depth > 0 && member.constructor === Object && !OF_REQUESTS.test(name) ? [[name, simpleMembers(member, depth - 1)]] : [];
+  }));
+}
+
+/** @param {unknown} value */
 function flat(value) {
   if (typeof value !== "object" || value === null) return typeof value === "string" ? value : inspect(value);
-  const members = Object.entries(value).filter(([name, member]) => member !== undefined && Object(member) !== member && !/^_|^stack$/.test(name));
-  return inspect(Object.fromEntries(members), { breakLength: Infinity });
+  return inspect(simpleMembers(value), { breakLength: Infinity });
 }
 
 /** An error and its causes. "fetch failed" and an AggregateError say nothing without these. @param {unknown} thrown */

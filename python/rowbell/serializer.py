@@ -12,7 +12,8 @@ Load = Callable[[Any, Any, str | None], Any]
 Serialize = Callable[[Any, Any], object]
 
 BEGIN = "select rowbell.serializer_begin(cast(%(token)s as uuid))"
-END = "select rowbell.serializer_end(cast(%(token)s as uuid), cast(cast(%(body)s as text) as jsonb))"
+END = """select rowbell.serializer_end(cast(%(token)s as uuid), cast(cast(%(since)s as text) as bigint),
+                                     cast(cast(%(body)s as text) as jsonb))"""
 
 
 def _as_json(body: object) -> str:
@@ -34,13 +35,15 @@ def serializing(load: Load, serialize: Serialize) -> Callable[[Job[Any]], None]:
         if not task.rehearsal:  # the second load must see a move
             task.limits = ["set transaction isolation level read committed", *task.limits]
         with job.transaction() as db:
-            [(wanted,)] = sessions.execute(db, BEGIN, token=task.token)
-            if wanted is None:
-                return
-            key, tenant = json.loads(wanted)
-            body = _as_json(serialize(db, row)) if (row := load(db, key, tenant)) else None
-            if body and not load(db, key, tenant):
-                body = None  # the row has left the tenant meanwhile, so the body may have data of the next one
-            sessions.execute(db, END, token=task.token, body=body)
+            is_done = False
+            while not is_done:
+                [(wanted,)] = sessions.execute(db, BEGIN, token=task.token)
+                if wanted is None:
+                    return
+                key, tenant, since = json.loads(wanted)
+                body = _as_json(serialize(db, row)) if (row := load(db, key, tenant)) else None
+                if body and not load(db, key, tenant):
+                    body = None  # the row has left the tenant meanwhile, so the body may have data of the next one
+                [(is_done,)] = sessions.execute(db, END, token=task.token, since=since, body=body)
 
     return handle

@@ -33,7 +33,7 @@ PASSWORD = re.compile(
 )
 # As HTTP, JSON or a repr has it. client/worker_text.js has the same pattern.
 SECRET_HEADER = re.compile(
-    r"""((?:authorization|cookie|(?:api-?|auth-|subscription-)key|private-token|x-[\w-]{0,40}(?:token|secret))"""
+    r"""((?:authorization|cookie|(?:api[-_]?|auth-|subscription-)key|private-token|x-[\w-]{0,40}(?:token|secret))"""
     r"""\\?["']?(?: ?: ?| => |, (?=b?["'])))"""
     r"""(?:b?\\"[^"]*"|b?"(?:\\.|[^"\\])*"|b?'[^']*'|[^\r\n]*)""",
     re.IGNORECASE,

@@ -1,9 +1,11 @@
 -- What the serializers of the worker libraries share (docs/delivery/serializer.md). A job's transaction, at READ
 -- COMMITTED, calls serializer_begin. If that returns a key, it loads the row, serializes it, loads it again, and calls
--- serializer_end. The jobs of a row run one after the other, so each row of rowbell.serialized has one writer.
+-- serializer_end, which may ask for all that again. The jobs of a row run one after the other, so each row of
+-- rowbell.serialized has one writer.
 
 -- Describes the job of a token. Raises an error unless it is a serializer's.
---   op           create, update or delete; a read counts as an update
+--   op           create, update or delete; a read counts as an update, and so does a delete that is sent again by
+--                hand after its row has returned
 --   type         of the event to record; NULL if no receiver wants it
 --   receiver_id  the only receiver, in its backfill
 create or replace function rowbell.serializer_job(
@@ -32,6 +34,10 @@ begin
   elsif receiver_id is not null then
     type := rowbell.backfill_serialized_type(receiver_id, tracked, tenant);
     return;
+  elsif op = 'delete' and job.uncounted > job.lost then
+    op := coalesce((select 'update' from rowbell.tracked_copies c
+                     where c.subscription_id = tracker_id and c.key = serializer_job.key and c.object is not null
+                       and rowbell.scope_tenant(c.scope) is not distinct from tenant), op);
   end if;
   type := rowbell.serialized_type(tracked, op);
   -- The stream wants every type. A type that is not declared goes on to rowbell.record, which says so.
@@ -43,8 +49,8 @@ begin
 end $$;
 
 -- PUBLIC for record.
--- Begins a serializer's job. Returns what to load, as the JSON of a key and a tenant, or NULL if the job needs no body.
--- It records a delete itself. A key of several columns is a list.
+-- Begins a serializer's job. Returns what to load, as the JSON of a key, a tenant and the argument `since` of
+-- serializer_end, or NULL if the job needs no body. It records a delete itself. A key of several columns is a list.
 create or replace function rowbell.serializer_begin(
   token uuid, ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
 returns text
@@ -57,7 +63,7 @@ begin
   if job.type is not null and job.op <> 'delete' then
     perform pg_try_advisory_xact_lock_shared(:LOCK_SERIALIZING, rowbell.serializer_lock_key(job.worker_id, job.key));
     return jsonb_build_array(case cardinality(parts) when 1 then to_jsonb(parts[1]) else to_jsonb(parts) end,
-                             job.tenant);
+                             job.tenant, pg_sequence_last_value('rowbell.events_seq_seq')::text);
   elsif job.receiver_id is null then   -- the last body no longer says what the tenant has
     delete from rowbell.serialized s
      where (s.tracker_id, s.key, s.worker_id, s.type_id) = (job.tracker_id, job.key, job.worker_id, job.type_id);
@@ -92,11 +98,26 @@ begin
        and (select s.kind <> 'sse' from rowbell.subscriptions s where s.id = r.subscription_id));
 end $$;
 
+-- True if a transaction after this seq may have moved a row to this tenant: it has events of one subject in two scopes.
+-- A row that both loads have found may then have been another tenant's between them. Its return waits for the commit
+-- that took it away, so its events are after the seq of the first load.
+create or replace function rowbell.serializer_saw_move(tenant text, since bigint) returns boolean
+language plpgsql stable as $$
+begin
+  return exists (
+    select from rowbell.events e where e.seq > since and e.op is not null and e.scope is not null
+     group by e.xact, e.subject
+    having bool_or(e.scope = '*')
+        or bool_or(rowbell.scope_tenant(e.scope) = tenant) and bool_or(rowbell.scope_tenant(e.scope) <> tenant));
+end $$;
+
 -- PUBLIC for record.
 -- Records a serializer's body, unless it equals the last one. `body` is NULL if the tenant does not have the row.
+-- Returns false, and does nothing, if the row must be read again from serializer_begin on.
 create or replace function rowbell.serializer_end(
-  token uuid, body jsonb, ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
-returns void
+  token uuid, since bigint, body jsonb,
+  ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
@@ -106,6 +127,9 @@ declare
   shared  bytea;   -- the digest of the body that all receivers of the tenant then have
 begin
   if job.type is not null and body is not null then
+    if rowbell.serializer_saw_move(job.tenant, since) then
+      return false;
+    end if;
     perform rowbell.record_check('rowbell.record', job.type, job.subject, body);   -- before the body becomes text
     present := (select sha256(uuid_send(t.digest_key) || convert_to(jsonb_build_array(job.tenant, body)::text, 'UTF8'))
                   from rowbell.trackers t where t.subscription_id = job.tracker_id);
@@ -116,7 +140,7 @@ begin
     into former from rowbell.tracked_copies c where c.subscription_id = job.tracker_id and c.key = job.key
      for key share;
   if not found then
-    return;   -- the row is gone, and the job of its delete follows
+    return true;   -- the row is gone, and the job of its delete follows
   end if;
   shared := case
     when job.receiver_id is null then coalesce(present, former.digest)
@@ -130,11 +154,12 @@ begin
             pg_sequence_last_value('rowbell.events_seq_seq'), shared)
     on conflict on constraint serialized_pkey do update set read_seq = excluded.read_seq, digest = excluded.digest;
   if present is null then
-    return;
+    return true;
   elsif job.receiver_id is null then
     perform rowbell.record(job.type, job.subject, body, job.tenant, kept) where present is distinct from former.digest;
   elsif former.tenant is not distinct from job.tenant then   -- or else no delete would follow
     perform rowbell.backfill_send_body(job.receiver_id, job.type, job.subject, job.key, job.tenant, body);
     perform rowbell.lastval_put(kept);
   end if;
+  return true;
 end $$;

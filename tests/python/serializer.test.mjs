@@ -382,6 +382,35 @@ test('serializer: backfills and walks beside brief values', HANG, async t => {
   });
 });
 
+for (const language of ['Node', 'Python']) {
+  test(`serializer: a row that leaves its tenant and returns, in ${language}`, HANG, async t => {
+    const shop = await openShop(t, language), { commit, expect } = shop;
+    shop.startWorker();
+    await commit(`insert into shop_order values (1, 1, 'open')`);
+    await expect('1 order.created 1 open');
+
+    // Both loads find the row, but what was read between them may be the other tenant's.
+    await shop.closeGate();
+    await commit(`update shop_order set status = 'before'`);
+    await shop.untilAtGate(1);
+    await shop.run('rowbell subscription pause tracked.orders');
+    shop.sql('update shop_order set account_id = 2');
+    shop.sql(`update shop_order set account_id = 1, status = 'after'`);
+    await shop.openGate();
+    await shop.untilIs(`select not exists (select from rowbell.job_states where ${OF_WORKER})`, true);
+    await shop.run('rowbell subscription resume tracked.orders');
+    await commit('select');
+    await expect('1 order.updated 1 after');
+
+    // An operator retries the delete, although the row is back.
+    for (const account of [2, 1]) await commit(`update shop_order set account_id = ${account}`);
+    await shop.delivered();
+    await shop.untilIs(`select count(rowbell.retry_job('serializer', seq))::int from rowbell.events
+                         where data ->> 'op' = 'delete' and rowbell.scope_tenant(scope) = '1' and op is null`, 1);
+    await expect();
+  });
+}
+
 test('serializer: a backlog of one tenant', HANG, async t => {
   const shop = await openShop(t, 'Node');
   await shop.commit(`insert into shop_order select n, 1, 'imported' from generate_series(1, 5000) n`);

@@ -53,7 +53,7 @@ const ways = {
   last: job => Promise.reject(new Error(`last: ${job.isLastAttempt}`)),
   request: job => {
     const request = { _header: 'GET / HTTP/1.1\r\nX-Own: Hidden', headers: { 'x-own': 'Hidden' } }; // as axios has it
-    throw Object.assign(new Error(job.data, { cause: { status: 502, config: request } }), { code: 'ERR_BAD_RESPONSE', request });
+    throw Object.assign(new Error(job.data, { cause: { status: 502, config: request, error: { reason: 'nested' } } }), { code: 'ERR_BAD_RESPONSE', request });
   },
   fail,
   postpone: () => Promise.reject(new Postpone(7 * 86_400_000, 'not yet')),

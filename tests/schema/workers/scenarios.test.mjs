@@ -412,12 +412,12 @@ test('scenario: a handler can tell its last attempt, also with the option binary
 test('scenario: it neither prints nor stores the headers of a request', SLOW, async t => {
   const q = await queue(t);
   await q.add(['request'], JSON.stringify(`{"Authorization":"Bearer Hidden", 'x-api-key': 'Hidden', "Cookie":"a=\\"b\\"; c=Hidden", "Private-Token" : "Hidden",
-    'X-Auth-Key' => 'Hidden', "Ocp-Apim-Subscription-Key":"Hidden", kept}\nCookie: a=Hidden; b=Hidden`));
+    'X-Auth-Key' => 'Hidden', api_key: 'Hidden', "Ocp-Apim-Subscription-Key":"Hidden", kept}\nCookie: a=Hidden; b=Hidden`));
   const worker = work(q, { logs: true });
   await q.untilIs(ATTEMPTS, 'failed');
   await worker.stop();
   for (const text of [worker.child.output.replace(/^\{"job".*/m, ''), await q.value(ERRORS)]) {
-    assert.ok(text.includes('kept') && !text.includes('Hidden'), text);
+    assert.ok(text.includes('kept') && (isPython || text.includes('nested')) && !text.includes('Hidden'), text);
   }
 });
 
