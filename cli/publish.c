@@ -6,6 +6,7 @@
 #include "cli/line/output.h"
 #include "cli/line/parameters.h"
 #include "cli/line/progress.h"
+#include "cli/line/relation.h"
 #include "cli/sql.h"
 #include "cli/tracking.h"
 #include "common/base/config_parse.h"
@@ -16,53 +17,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-struct relation {
-    PGresult *row;    // owned
-    const char *oid;  // view
-    const char *name; // view; "public.posts"
-};
-
-// SQL folds BlogPost to blogpost, and looks only on the search_path.
-static bool no_table(struct cli *cli, struct error *ret_error) {
-    const char *name = cli->arguments[0], *dot = strrchr(name, '.');
-    PGresult *near;
-    if (!cli_query(cli, &sql_relation_near, DB_VALUES(dot ? dot + 1 : name, name), &near, ret_error)) {
-        return false;
-    }
-    struct buffer names = {0};
-    for (int row = 0; row < PQntuples(near); row++) {
-        const char *found = PQgetvalue(near, row, 0), *quote = strchr(found, '"') ? "'" : "";
-        buffer_format(&names, "%s%s%s%s", row > 0 ? " or " : "", quote, found, quote);
-    }
-    if (names.length > 0) {
-        error_set(ret_error, ERROR_SQL, "there is no table %s: did you mean %s?%s", name, names.bytes,
-                  strchr(names.bytes, '"') ? " A name with capitals or signs needs SQL's double quotes" : "");
-    } else {
-        error_set(ret_error, ERROR_SQL,
-                  "there is no table %s: check its name, and put its schema before it if it is not on the search_path",
-                  name);
-    }
-    buffer_free(&names);
-    PQclear(near);
-    return false;
-}
-
-static bool relation_find(struct cli *cli, struct relation *relation, struct error *ret_error) {
-    const char *values[] = {cli->arguments[0], cli->search_path};
-    bool ok = cli_query(cli, &sql_relation_find, 2, values, &relation->row, ret_error);
-    // 42601, 42602, 0A000: a malformed name, such as "a..b".
-    bool no_name = !ok && (strncmp(ret_error->sqlstate, "4260", 4) == 0 || strcmp(ret_error->sqlstate, "0A000") == 0);
-    if (!ok && !no_name) {
-        return false;
-    }
-    if (no_name || PQgetisnull(relation->row, 0, 0)) {
-        return no_table(cli, ret_error);
-    }
-    relation->oid = PQgetvalue(relation->row, 0, 0);
-    relation->name = PQgetvalue(relation->row, 0, 1);
-    return true;
-}
 
 static void print_published(const PGresult *published, const struct relation *relation, bool json) {
     bool readable = published && PQntuples(published) == 1;
@@ -212,7 +166,7 @@ static bool publish(struct cli *cli, const struct db_statement *statement, struc
     json_object *options = json_object_new_object();
     PGresult *published = NULL;
     bool ok = read_options(cli, options, ret_error) && cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) &&
-              relation_find(cli, &relation, ret_error) &&
+              relation_find(cli, cli->arguments[0], &relation, ret_error) &&
               cli_query(cli, statement,
                         DB_VALUES(relation.oid, json_object_to_json_string(options), tracking_allows_deletes(cli)),
                         NULL, ret_error);
@@ -372,7 +326,8 @@ bool run_published_set(struct cli *cli, struct error *ret_error) {
 bool run_unpublish(struct cli *cli, struct error *ret_error) {
     struct relation relation = {0};
     PGresult *result = NULL;
-    bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && relation_find(cli, &relation, ret_error);
+    bool ok =
+        cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && relation_find(cli, cli->arguments[0], &relation, ret_error);
     char *file = ok ? managed_file(cli, "table", relation.oid) : NULL;
     ok = ok && cli_query(cli, &sql_unpublish, 1, &relation.oid, &result, ret_error);
     if (ok) {

@@ -10,6 +10,7 @@
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
 #include "cli/line/result_json.h"
+#include "cli/migrate/migrate.h"
 #include "cli/sql.h"
 #include "cli/tracking.h"
 #include "common/base/clock.h"
@@ -30,6 +31,7 @@ struct applying {
     int changes;        // among them
     bool has_skipped;   // a broken entry or an edit was left out
     bool is_put_off;    // the whole file waits for --allow-deletes
+    bool is_on_trial;   // the schema is installed only for this plan
     bool holds_table;   // the open transaction has changed a table: others wait for it, so it must not wait long
 };
 
@@ -391,13 +393,21 @@ static bool migrate(const struct cli *cli, struct error *ret_error) {
     return ok;
 }
 
+static bool connect_to_schema(struct applying *applying, struct error *ret_error) {
+    if (cli_connect(applying->cli, CONNECT_FOR_APPLY, ret_error)) {
+        return true;
+    }
+    applying->is_on_trial = !applying->applies && ret_error->code == ERROR_SCHEMA;
+    return applying->is_on_trial && migrate_on_trial(applying->cli, ret_error);
+}
+
 static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
     struct applying *applying = arg;
     bool applies = applying->applies;
     json_object *steps = NULL;
     cli->checks_mark = applies && (option_given(cli, "check-environment") || variables_has("environment", 0));
     bool ok = cli_read_urls(cli, ret_error) && (!applies || !option_given(cli, "migrate") || migrate(cli, ret_error)) &&
-              cli_connect(cli, CONNECT_FOR_APPLY, ret_error) && environment_check_mark(cli, ret_error) &&
+              connect_to_schema(applying, ret_error) && environment_check_mark(cli, ret_error) &&
               (!applies || take_turn(cli, ret_error)) &&
               sealing_compare(&applying->sealing, cli, applying->file.document, ret_error) &&
               make_plan(applying, &steps, ret_error);
@@ -422,7 +432,8 @@ static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
         printf("%d change%s made%s\n", applying->changes, plural, ok ? "" : "; the next apply continues with the rest");
     }
     if (ok && !applies && applying->changes > 0) {
-        ok = error_set(ret_error, ERROR_PROBLEMS, "%d change%s to make: run rowbell apply", applying->changes, plural);
+        ok = error_set(ret_error, ERROR_PROBLEMS, "%d change%s to make: run rowbell apply%s", applying->changes, plural,
+                       applying->is_on_trial ? " --migrate" : "");
     }
     json_object_put(steps);
     return ok && (!applies || finish_tracking(applying, ret_error));
@@ -434,7 +445,7 @@ static bool tell_more_faults(struct cli *cli, void *arg, struct error *ret_error
     struct applying *applying = arg;
     struct error last = {0};
     json_object *steps = NULL;
-    if (cli_read_urls(cli, &last) && cli_connect(cli, CONNECT_FOR_APPLY, &last) &&
+    if (cli_read_urls(cli, &last) && connect_to_schema(applying, &last) &&
         ask(cli, &sql_plan, applying->file.document, option_given(cli, "prune"), "error", &steps, &last) &&
         !check_steps(applying, steps, &last)) {
         fprintf(stderr, "rowbell: %s\n", last.text);

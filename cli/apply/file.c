@@ -259,7 +259,7 @@ bool file_read(struct file *file, const char *path, struct error *ret_error) {
     *file = (struct file){0};
     FILE *input = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
     if (!input) {
-        return error_set(ret_error, ERROR_USAGE, "%s: %m: name the file with --file, or write one with rowbell export",
+        return error_set(ret_error, ERROR_USAGE, "%s: %m: name the file with --file, or write one with rowbell init",
                          path);
     }
     struct buffer text = {0};

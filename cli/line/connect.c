@@ -249,7 +249,7 @@ bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_er
     PQsetNoticeReceiver(cli->conn, print_notice, NULL);
     cli->transaction_sets = purpose == CONNECT_FOR_MIGRATE;
     return allow_idling(cli, ret_error) && read_search_path(cli, ret_error) &&
-           (purpose == CONNECT_FOR_MIGRATE || check_schema(cli, purpose, ret_error));
+           (purpose == CONNECT_FOR_MIGRATE || purpose == CONNECT_FOR_INIT || check_schema(cli, purpose, ret_error));
 }
 
 void cli_disconnect(struct cli *cli) {

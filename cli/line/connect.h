@@ -8,6 +8,7 @@ enum connect_for {
     CONNECT_FOR_PUBLISH, // the same, but needs no right to read our tables
     CONNECT_FOR_APPLY,   // as for publish, and --direct-database-url wins
     CONNECT_FOR_DOCTOR,  // the same, but accepts a damaged schema (common/db/schema_version.h)
+    CONNECT_FOR_INIT,    // any schema or none
     CONNECT_FOR_MIGRATE, // any schema or none, no statement limit, --direct-database-url wins
 };
 

@@ -7,6 +7,7 @@
 //
 // No statement names an object of the schema before verify.sql has passed, because another user's view or function
 // would run with the rights of the migrating login.
+#include "cli/migrate/migrate.h"
 #include "cli/environment.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
@@ -283,7 +284,7 @@ static void print_summary(const struct cli *cli, const struct migration_plan *pl
     }
 }
 
-static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles, struct error *ret_error) {
+static bool run_steps(struct cli *cli, const struct migration_plan *plan, bool roles, struct error *ret_error) {
     for (size_t i = 0; i < plan->count; i++) {
         const struct migration_step *step = &plan->steps[i];
         progress_show("step %zu of %zu: %s", i + 1, plan->count, step->name);
@@ -294,8 +295,13 @@ static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles
             return false;
         }
     }
+    return true;
+}
+
+static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles, struct error *ret_error) {
     PGresult *raised = NULL;
-    bool ok = cli_query(cli, &sql_raise_sequences, 0, NULL, &raised, ret_error) &&
+    bool ok = run_steps(cli, plan, roles, ret_error) &&
+              cli_query(cli, &sql_raise_sequences, 0, NULL, &raised, ret_error) &&
               cli_script(cli, sql_migration_note.sql, ret_error) && cli_script(cli, "commit", ret_error);
     progress_clear();
     for (int row = 0; ok && row < PQntuples(raised); row++) {
@@ -431,6 +437,20 @@ static bool migrate_once(struct cli *cli, struct error *ret_error) {
         }
     }
 done:
+    migration_plan_close(&plan);
+    database_close(&database);
+    return ok;
+}
+
+bool migrate_on_trial(const struct cli *cli, struct error *ret_error) {
+    struct cli trial = {.command = command_find("schema migrate"), .conn = cli->conn, .transaction_sets = true};
+    struct database database = {0};
+    struct migration_plan plan;
+    migration_plan_init(&plan, migration_files, migration_files_count, NULL, 0);
+    bool ok = begin(&trial, false, ret_error) && read_schema(&trial, &database, ret_error) && !database.exists &&
+              cli_script(&trial, "rollback", ret_error) && begin(&trial, true, ret_error) &&
+              verify(&trial, false, ret_error) && run_steps(&trial, &plan, false, ret_error);
+    progress_clear();
     migration_plan_close(&plan);
     database_close(&database);
     return ok;

@@ -15,6 +15,7 @@ const HANG = { timeout: 600_000 };
 // Pages, and blocks, that need more than a database: the test that covers each.
 const OTHER_PAGES = {
   'start.md': 'tests/docs/examples.test.mjs',
+  'init.md': 'tests/cli/apply/init.test.mjs',
   'frameworks.md': 'tests/release/frameworks',
   'customer-webhooks.md': 'tests/release/frameworks/paths.test.mjs',
   'jobs.md': 'tests/release/frameworks/paths.test.mjs',

@@ -26,10 +26,13 @@ test('apply: the guide\'s file installs everything, and then changes nothing', H
   const p = await project(t, `${TABLES}; create table schema_migrations (version text)`, { migrated: false });
   p.env.PARTNER_SECRET = secret('A');
   p.write(GUIDE);
-  assert.match((await p.exits(4, 'plan')).error, /rowbell migrate/);
+  assert.match((await p.exits(4, 'apply')).error, /rowbell migrate/);
+  const planned = await p.plan();
+  assert.equal(p.sql("select to_regnamespace('rowbell')"), '');
   const { out } = await p.exits(0, 'apply', '--migrate', '--json');
   assert.deepEqual(summary(JSON.parse(out)), ['add type order.paid', 'add table public.posts', 'add table public.users',
     'add subscription mail', 'add subscription partner', 'add subscription search']);
+  assert.deepEqual(summary(planned), summary(JSON.parse(out)));
   assert.equal(stored(p, 'secrets[1], settings -> \'retry\'', 'partner'), `plain:${secret('A')}|[5000, 300000, 3600000]`);
   addJob(p);
   assert.equal(p.sql('select scope from rowbell.events where subject = \'posts/1\''), 'a');

@@ -107,6 +107,7 @@ function differences(before, after) {
 
 test('Gitea: a request makes one event for each object that it changes', { skip: !GITEA && 'needs micromamba' }, async t => {
   const site = await openSite(t), api = await startGitea(site);
+  await site.expectProposal({ issue: 'repo_id?', repository: 'owner_id?' });
   await site.addRowbell(besideTests('gitea.yaml'), ['issue.*', 'comment.*'], await populate(api));
   await site.expectWebhooks({});
 

@@ -59,6 +59,7 @@ test('pretix: each organizer gets one order.paid, with the committed total and i
   const site = await openSite(t);
   configure(site);
   await makeEarlierSchema(site);
+  await site.expectProposal({ pretixbase_order: 'organizer_id', pretixbase_item: 'pretixbase_event.organizer_id' });
   await site.addRowbell(FILE, ['order.paid'], ORGANIZERS);
 
   // One of the later migrations rewrites the table of lines.

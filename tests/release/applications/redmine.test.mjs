@@ -27,6 +27,7 @@ const gone = (key, subject) => ({ type: 'issue.changed', key, op: 'delete', obje
 test('Redmine: each project gets its own issues, with their notes', async t => {
   const site = await openSite(t), ruby = configure(site);
   await site.run(...ruby, 'bin/rake', 'db:migrate', `VERSION=${EARLIER_MIGRATION}`);
+  await site.expectProposal({ issues: 'project_id?' });
   await site.addRowbell(FILE, ['issue.*'], { acme: 'acme', globex: 'globex' });
 
   // The later migrations add columns to projects, and drop published tables.

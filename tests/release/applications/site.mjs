@@ -43,6 +43,15 @@ export async function openSite(t) {
     return server;
   }
 
+  // `rowbell init` must say this of the tables' tenants, and plan must accept its file for them, and for all tables.
+  async function expectProposal(expected) {
+    const listed = JSON.parse(await run('rowbell', 'init', '--json'));
+    assert.deepEqual(Object.fromEntries(listed.filter(row => row.table in expected).map(row => [row.table, row.tenant])), expected);
+    for (const tables of [Object.keys(expected), listed.map(row => row.table)]) {
+      await run('bash', '-c', 'rowbell init --file - "$@" | rowbell plan --file -; [ $? = 5 ]', 'init', ...tables);
+    }
+  }
+
   // scopes: the scope of each customer, by its name.
   async function addRowbell(file, types, scopes) {
     await run('rowbell', 'migrate', '--no-roles');
@@ -97,5 +106,5 @@ export async function openSite(t) {
     }
   }
 
-  return { folder, env, sql, run, start, addRowbell, openApi, untilDelivered, expectWebhooks };
+  return { folder, env, sql, run, start, expectProposal, addRowbell, openApi, untilDelivered, expectWebhooks };
 }
