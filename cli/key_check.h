@@ -2,7 +2,7 @@
 // one asks here first. schema/secrets/key_check.sql has the rule.
 #pragma once
 #include "cli/line/command.h"
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 #include <json-c/json.h>
 
 // What a command is about to store. All are views.

@@ -3,7 +3,7 @@
 #include "cli/line/command.h"
 #include "common/base/buffer.h"
 #include "common/rules/kinds.h"
-#include "common/webhook/hidden.h"
+#include "common/secrets/hidden.h"
 #include <json-c/json.h>
 
 struct new_secret {

@@ -5,7 +5,7 @@
 #pragma once
 #include "common/base/buffer.h"
 #include "common/db/db_conn.h"
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 #include "dispatcher/lanes.h"
 
 struct key_watch {

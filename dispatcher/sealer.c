@@ -2,7 +2,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/db/db_row.h"
-#include "common/webhook/reseal.h"
+#include "common/secrets/reseal.h"
 #include "dispatcher/sql.h"
 
 enum {

@@ -6,7 +6,7 @@
 #pragma once
 #include "common/base/closing.h"
 #include "common/db/db_conn.h"
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 
 struct sealer {
     uv_timer_t timer;

@@ -4,7 +4,7 @@
 // then the document has them sealed for no subscription, with fingerprints by which a plan sees a change.
 #pragma once
 #include "cli/line/command.h"
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 #include <json-c/json.h>
 
 struct sealing {

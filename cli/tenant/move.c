@@ -10,7 +10,7 @@
 #include "common/base/variables.h"
 #include "common/db/db_array.h"
 #include "common/db/db_row.h"
-#include "common/webhook/reseal.h"
+#include "common/secrets/reseal.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include "common/http/http_target.h"
 #include "common/net/authorities.h"
 #include "common/rules/formats.h"
-#include "common/webhook/hidden.h"
+#include "common/secrets/hidden.h"
 #include "common/webhook/webhook_header.h"
 #include <assert.h>
 #include <json-c/json.h>

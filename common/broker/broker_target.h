@@ -7,7 +7,7 @@
 #include "common/net/egress.h"
 #include "common/rules/brokers.h"
 #include "common/rules/settings.h"
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 
 struct broker_url {
     enum broker_kind kind;

@@ -12,8 +12,8 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/http/retry_after.h"
+#include "common/secrets/seal.h"
 #include "common/webhook/oauth_token.h"
-#include "common/webhook/seal.h"
 #include "common/webhook/token_rule.h"
 #include <assert.h>
 #include <curl/curl.h>

@@ -2,7 +2,7 @@
 #include "common/base/json_read.h"
 #include "common/base/memory.h"
 #include "common/base/typed.h"
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>

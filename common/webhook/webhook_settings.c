@@ -2,7 +2,7 @@
 #include "common/base/memory.h"
 #include "common/base/typed.h"
 #include "common/rules/formats.h"
-#include "common/webhook/hidden.h"
+#include "common/secrets/hidden.h"
 #include "common/webhook/pem.h"
 #include "common/webhook/scope_text.h"
 #include <json-c/json.h>

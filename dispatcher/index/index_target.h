@@ -1,6 +1,6 @@
 // index_target: parses the settings of an index subscription and chooses its engine. It remembers checked mappings.
 #pragma once
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 #include "dispatcher/index/index_engine.h"
 #include "dispatcher/lane/sink.h"
 

@@ -1,4 +1,4 @@
--- Sealed secrets. A secret is sealed for one subscription and one purpose (common/webhook/seal.h), so a copy cannot be opened
+-- Sealed secrets. A secret is sealed for one subscription and one purpose (common/secrets/seal.h), so a copy cannot be opened
 -- elsewhere. Callers may therefore pass sealed secrets for an existing subscription. The older form sealed:1 opens anywhere, and is not
 -- accepted from callers. Stored secrets of that form stay until `rowbell secrets rekey` seals them again.
 

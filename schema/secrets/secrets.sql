@@ -8,7 +8,7 @@ begin
     when starts_with(secret, 'sealed:1:') then
       'the secret is sealed without a subscription, by an earlier version of rowbell: use this one, or give it unsealed'
     when secret ~ '^sealed:2:[0-9a-f]{16}:[A-Za-z0-9+/]+=*$' and length(secret) <= 16384 then null
-    -- The limit is what common/webhook/seal.h can seal.
+    -- The limit is what common/secrets/seal.h can seal.
     when signature = 'authorization' and secret ~ '^plain:.' then
       case when octet_length(convert_to(secret, 'UTF8')) > 8198
            then 'a password or an authorization has at most 8192 bytes' end

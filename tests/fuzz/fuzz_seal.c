@@ -1,5 +1,5 @@
 // A text as a stored secret, as keys, and as what is sealed: only what was sealed for a place opens there.
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 #include "tests/fuzz/fuzz.h"
 
 static const struct seal_place place = {"3f0c", SEAL_SIGNING};

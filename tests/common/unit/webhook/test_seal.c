@@ -1,5 +1,5 @@
 // seal: what is opened is what was sealed, and nothing else opens.
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 #include "tests/common/unit/tests.h"
 #include "tests/support/fixture.h"
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 // A subscription's own authority and client certificate.
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 #include "tests/dispatcher/webhook/sink/world.h"
 #include "tests/support/tls_server.h"
 #include <json-c/json.h>

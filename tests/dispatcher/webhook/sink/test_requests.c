@@ -1,5 +1,5 @@
 // The request that arrives: its body, headers and signatures.
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 #include "tests/dispatcher/webhook/sink/world.h"
 #include <openssl/evp.h>
 #include <openssl/hmac.h>

@@ -1,6 +1,6 @@
 #include "tests/dispatcher/webhook/sink/world.h"
 #include "common/base/buffer.h"
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 #include <stdarg.h>
 #include <stdio.h>
 

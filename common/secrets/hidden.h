@@ -9,7 +9,7 @@
 // a URL with a fragment. So no plain value looks like a sealed one.
 #pragma once
 #include "common/rules/settings.h"
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 
 // Replaces the sealed values of the settings with their texts. Appends the last word of each such header and a space to
 // ret_words, which may be NULL. The errors are those of seal_open.

@@ -1,4 +1,4 @@
-#include "common/webhook/reseal.h"
+#include "common/secrets/reseal.h"
 #include <json-c/json.h>
 #include <string.h>
 

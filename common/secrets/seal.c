@@ -1,4 +1,4 @@
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 #include "common/base/base64.h"
 #include "common/base/hex.h"
 #include <assert.h>

@@ -1,4 +1,4 @@
-#include "common/webhook/hidden.h"
+#include "common/secrets/hidden.h"
 #include "common/base/typed.h"
 #include <json-c/json.h>
 #include <string.h>

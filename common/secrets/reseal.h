@@ -1,7 +1,7 @@
 // reseal: seals the stored secrets of one subscription with another key. No I/O; schema/secrets/reseal.sql
 // reads and stores them.
 #pragma once
-#include "common/webhook/seal.h"
+#include "common/secrets/seal.h"
 
 enum reseal_choice {
     RESEAL_PLAIN, // leaves sealed secrets alone, whatever their key
