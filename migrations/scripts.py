@@ -17,9 +17,9 @@ def parts(*pieces: str | Part) -> list[Part]:
     return [Part("text", piece) if isinstance(piece, str) else piece for piece in pieces]
 
 
-SCHEMA = statement("cli/sql/migration_schema.sql")
-RENEWALS = statement("cli/sql/migration_renewals.sql")
-LAST_STEPS = f"{statement('cli/sql/migration_note.sql')};\n{statement('cli/sql/raise_sequences.sql')};\n"
+SCHEMA = statement("cli/migrate/sql/migration_schema.sql")
+RENEWALS = statement("cli/migrate/sql/migration_renewals.sql")
+LAST_STEPS = f"{statement('cli/migrate/sql/migration_note.sql')};\n{statement('cli/migrate/sql/raise_sequences.sql')};\n"
 HAS_ROLES = "current_setting('rowbell.no_roles') = 'off'"
 
 MODE = parts("set local rowbell.no_roles = ", Part("no_roles"), ";\n",
@@ -109,7 +109,7 @@ def for_psql(steps: list[Step]) -> list[Part]:
             script += parts(step.sql)
     # \gexec sends each row as one command, which commits the previous transaction and begins its own.
     renewals = f"select $begin$commit;\n{RENEWAL_BEGIN}$begin$ || r.statement from (\n{RENEWALS}) r \\gexec\n"
-    outdated = f"{statement('cli/sql/end_outdated_sessions.sql')};\n"
+    outdated = f"{statement('cli/migrate/sql/end_outdated_sessions.sql')};\n"
     return script + parts(LAST_STEPS, "commit;\n", RENEWAL_BEGIN, outdated, renewals, "commit;\n")
 
 

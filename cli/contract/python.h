@@ -5,5 +5,5 @@
 #include "common/base/error.h"
 #include <libpq-fe.h>
 
-// Appends a module for the rows of cli/sql/type_describe.sql.
+// Appends a module for the rows of cli/contract/sql/type_describe.sql.
 bool python_write(const PGresult *types, struct buffer *text, struct error *ret_error);

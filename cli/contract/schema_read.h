@@ -5,7 +5,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
-// The columns of cli/sql/type_describe.sql.
+// The columns of cli/contract/sql/type_describe.sql.
 enum { COLUMN_TYPE, COLUMN_KIND, COLUMN_DESCRIPTION, COLUMN_SCHEMA, COLUMN_BODY_SCHEMA };
 
 // Returns the value of a keyword, or NULL unless it has this JSON type.

@@ -23,7 +23,7 @@ bool parameter_event(const char *text, struct error *ret_error); // ERROR_USAGE 
 bool parameter_events(const struct cli *cli, const char *argument, struct buffer *buffer, const char **ret_array,
                       struct error *ret_error);
 
-// Reads a flag that takes a time or an age (cli/sql/time_parse.sql), and says on stderr how it was read. Needs a
+// Reads a flag that takes a time or an age (cli/line/sql/time_parse.sql), and says on stderr how it was read. Needs a
 // connection. *ret_time is owned, or NULL if the flag was not given. An invalid value is ERROR_USAGE.
 bool parameter_time(struct cli *cli, const char *flag, char **ret_time, struct error *ret_error);
 // The same for a given text, which may be NULL.

@@ -28,8 +28,8 @@ begin
 end $$;
 
 -- INTERNAL for relay, dispatcher, gateway.
--- Returns the sessions of processes for cli/sql/end_outdated_sessions.sql. One that began before `began_before` has not
--- seen the migration that refuses its process. if_idle: only its name shows it, and a pooler may lend it to the
+-- Returns the sessions of processes for cli/migrate/sql/end_outdated_sessions.sql. One that began before `began_before`
+-- has not seen the migration that refuses its process. if_idle: only its name shows it, and a pooler may lend it to the
 -- application when its transaction ends.
 create or replace function rowbell.outdated_sessions()
 returns table (pid int, began_before timestamptz, if_idle boolean)
@@ -57,7 +57,7 @@ declare
   silent int[];
 begin
   -- The login of the migration may have lacked the right to end these.
-\ir ../../cli/sql/end_outdated_sessions.sql
+\ir ../../cli/migrate/sql/end_outdated_sessions.sql
   ;
   -- The server knows when a statement began, but not when it ended. So a session must be waiting at two looks.
   for look in 1 .. 2 loop

@@ -1,5 +1,6 @@
--- After an upgrade, each table gets new capture functions in a transaction of its own (cli/sql/migration_renewals.sql).
--- Until then the functions of the earlier release capture its changes, and the table has no row in capture_made.
+-- After an upgrade, each table gets new capture functions in a transaction of its own
+-- (cli/migrate/sql/migration_renewals.sql). Until then the functions of the earlier release capture its changes, and
+-- the table has no row in capture_made.
 
 -- Writes the capture functions of one publication again, unless another session has done so. No writer waits for it.
 create or replace function rowbell.capture_renew(published_id int) returns void

@@ -44,7 +44,7 @@ test('common/rules/findings.def has the findings that the checks return', () => 
     .filter(text => /returns (setof rowbell.finding|table \(problem text,)/.test(text));
   const found = captures([...checks, read('cli/sql/doctor_schema.sql')].join('\n'), firstColumn)
     .flatMap(column => captures(column, /'([^']+)'/g));
-  found.push(...captures(sources(['cli/sql'], /\.sql$/), /'critical'(?: as severity)?, '([^']+)'/g));
+  found.push(...captures(sources(['cli'], /\.sql$/), /'critical'(?: as severity)?, '([^']+)'/g));
   assert.deepEqual(new Set(found), new Set(captures(read('common/rules/findings.def'), /^FINDING\("([^"]+)"/gm)));
 });
 

@@ -134,7 +134,7 @@ DATABASE_ROUTERS = [Router()]`);
   assert.match(await q.run('rowbell migrate'), new RegExp(`^nothing to do: the schema is at version ${version}`));
 
   asSuperuser(`insert into rowbell.migrations values ('9999_later', 9999, 1, repeat('0', 64))`);
-  await q.run(`psql -Xq ${q.superuserUrl} -f ${root}cli/sql/migration_note.sql
+  await q.run(`psql -Xq ${q.superuserUrl} -f ${root}cli/migrate/sql/migration_note.sql
 python manage.py sqlmigrate blog 0002 | psql -Xq -v ON_ERROR_STOP=1`);
   asSuperuser('alter table rowbell.migrations owner to postgres');
   assert.match(await q.run(`! (${again})`), /is not the table of the owner.*\n$/);

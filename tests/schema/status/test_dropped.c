@@ -92,8 +92,8 @@ START_TEST(reports_and_processes_do_not_mind_what_is_dropped_meanwhile) {
         source_file(SOURCE_ROOT "/cli/sql/status.sql"),
         source_file(SOURCE_ROOT "/cli/sql/published_list.sql"),
         source_file(SOURCE_ROOT "/cli/sql/doctor_schema.sql"),
-        source_file(SOURCE_ROOT "/cli/sql/migration_renewals.sql"),
-        source_file(SOURCE_ROOT "/cli/sql/uninstall_plan.sql"),
+        source_file(SOURCE_ROOT "/cli/migrate/sql/migration_renewals.sql"),
+        source_file(SOURCE_ROOT "/cli/migrate/sql/uninstall_plan.sql"),
         source_file(SOURCE_ROOT "/migrations/verify.sql"),
         source_file(SOURCE_ROOT "/portal/sql/login_check.sql"),
     };

@@ -1,6 +1,6 @@
 -- A case for every statement of the relay, the dispatcher and the gateway, on the database of fill.sql.
 --
---   statement   PROCESS_FILE, the path of a file in cli/sql, or a query
+--   statement   PROCESS_FILE, the path of a statement in cli/, or a query
 --   work        the rows that it must return or change at least, so that a case cannot pass by doing nothing
 --   reads       the rows and index entries that it may read at most. The limit on blocks follows from this
 --   arguments   for EXECUTE
@@ -25,7 +25,7 @@ create function lines_way() returns rowbell.child_way stable return rowbell.chil
 create function span(floor bigint, highest bigint) returns json
   return json_build_object('highest', highest, 'floors', json_build_object('1', floor));
 create function above_dead() returns json return span(unit(2), 9223372036854775807);
--- Those of cli/sql/filter.sql, for a step that examines 200 rows and selects 20.
+-- Those of cli/event/sql/filter.sql, for a step that examines 200 rows and selects 20.
 create function step(subscription int, state text, after text, dry_run boolean) returns text
   return format('20, 200, %L, %s array[%L], null, null, %s, %L', subscription, repeat('null, ', 10), state, after, dry_run);
 -- A forced erasure in one of its phases.
@@ -190,40 +190,40 @@ create view cases (statement, work, reads, arguments) as values
 
   -- Counts stop at 100,000 for each state.
   ('cli/sql/status.sql', 1, 800000 + 30 * subscriptions() + 12 * dead(), ''),
-  ('cli/sql/job_count.sql', 6, 1000 + 6 * dead(), 'null, 20'),
-  ('cli/sql/job_count.sql', 6, 1000 + 6 * dead(), $$'worker', 20$$),
+  ('cli/event/sql/job_count.sql', 6, 1000 + 6 * dead(), 'null, 20'),
+  ('cli/event/sql/job_count.sql', 6, 1000 + 6 * dead(), $$'worker', 20$$),
   ('cli/sql/status_trackers.sql', 0, 100, ''),
   ('cli/sql/apply_trackers.sql', 0, 100, $$'default', null, true$$),
-  ('cli/sql/database_claims.sql', 1, 100 + 4 * subscriptions(), ''),
-  ('cli/sql/event_body.sql', 1, 100, 'unit(2) + 1'),
-  ('cli/sql/event_unknown.sql', 1, 100, 'array[unit(2) + 1, 0]::text[]'),
-  ('cli/sql/event_fanout.sql', 5, 100, 'unit(7), null, 5'),
-  ('cli/sql/job_body.sql', 1, 100, $$'busy', unit(2) + 1, 0$$),
-  ('cli/sql/preview_body.sql', 1, 300, $$'busy', null, unit(2) + 1, null$$),
+  ('cli/line/sql/database_claims.sql', 1, 100 + 4 * subscriptions(), ''),
+  ('cli/event/sql/event_body.sql', 1, 100, 'unit(2) + 1'),
+  ('cli/event/sql/event_unknown.sql', 1, 100, 'array[unit(2) + 1, 0]::text[]'),
+  ('cli/event/sql/event_fanout.sql', 5, 100, 'unit(7), null, 5'),
+  ('cli/event/sql/job_body.sql', 1, 100, $$'busy', unit(2) + 1, 0$$),
+  ('cli/event/sql/preview_body.sql', 1, 300, $$'busy', null, unit(2) + 1, null$$),
   ('cli/sql/history_merged.sql', 0, 11000, '604800000'),
-  ('cli/sql/job_waits.sql', 0, 300, $$jsonb_build_object('resumed', seqs(2))$$),
-  ('cli/sql/job_list.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
-  ('cli/sql/requeue_jobs.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
-  ('cli/sql/requeue_jobs.sql', 1, 1000, step(6, 'poisoned', 'array[6, unit(2)]', true)),
-  ('cli/sql/requeue_matching.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
-  ('cli/sql/requeue_events.sql', 40, 1000, step(null, 'poisoned', 'array[unit(8)]', false)),
-  ('cli/sql/requeue_events.sql', 1, 1000, step(null, 'poisoned', 'array[unit(8)]', true)),
-  ('cli/sql/index_verify_keys.sql', 20, 300, $$'search', 'posts', null, 'rows', unit(2), null, 20$$),
-  ('cli/sql/index_verify_keys.sql', 20, 300, $$'search', 'posts', null, 'documents', '1', null, 20$$),
-  ('cli/sql/index_verify_compare.sql', 20, 25000 + dead(), $$'search', 'posts', null, 'rows', seqs(2), null, unit(10)$$),
-  ('cli/sql/index_verify_repair.sql', 40, 300, $$'search', 'posts', seqs(2)$$),
-  ('cli/sql/erase_step.sql', 1, 45000 + subscriptions(), erasure_at('count', '1')),
-  ('cli/sql/erase_step.sql', 400, 45000, erasure_at('events', '1')),
-  ('cli/sql/erase_step.sql', 1, 12000 + subscriptions(), erasure_at('captured', '1')),
-  ('cli/sql/erase_step.sql', 1, 12000 + subscriptions(), erasure_at('answers', '1')),
+  ('cli/event/sql/job_waits.sql', 0, 300, $$jsonb_build_object('resumed', seqs(2))$$),
+  ('cli/event/sql/job_list.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
+  ('cli/event/sql/requeue_jobs.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
+  ('cli/event/sql/requeue_jobs.sql', 1, 1000, step(6, 'poisoned', 'array[6, unit(2)]', true)),
+  ('cli/event/sql/requeue_matching.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
+  ('cli/event/sql/requeue_events.sql', 40, 1000, step(null, 'poisoned', 'array[unit(8)]', false)),
+  ('cli/event/sql/requeue_events.sql', 1, 1000, step(null, 'poisoned', 'array[unit(8)]', true)),
+  ('cli/subscription/sql/index_verify_keys.sql', 20, 300, $$'search', 'posts', null, 'rows', unit(2), null, 20$$),
+  ('cli/subscription/sql/index_verify_keys.sql', 20, 300, $$'search', 'posts', null, 'documents', '1', null, 20$$),
+  ('cli/subscription/sql/index_verify_compare.sql', 20, 25000 + dead(), $$'search', 'posts', null, 'rows', seqs(2), null, unit(10)$$),
+  ('cli/subscription/sql/index_verify_repair.sql', 40, 300, $$'search', 'posts', seqs(2)$$),
+  ('cli/event/sql/erase_step.sql', 1, 45000 + subscriptions(), erasure_at('count', '1')),
+  ('cli/event/sql/erase_step.sql', 400, 45000, erasure_at('events', '1')),
+  ('cli/event/sql/erase_step.sql', 1, 12000 + subscriptions(), erasure_at('captured', '1')),
+  ('cli/event/sql/erase_step.sql', 1, 12000 + subscriptions(), erasure_at('answers', '1')),
   ('cli/sql/timer_find.sql', 1, 20, $$'1', 'one', null$$),
-  ('cli/sql/tenant_timers.sql', 1, 2100 + dead(), $$'one'$$),
+  ('cli/tenant/sql/tenant_timers.sql', 1, 2100 + dead(), $$'one'$$),
   ($$select rowbell.timers_release(gen_random_uuid(), jsonb_object_agg(t.id, t.xmin::text))
        from (select id, xmin from rowbell.timers order by id limit 20) t$$, 21, 300, ''),
-  ('cli/sql/tenant_subscriptions.sql', 0, 500 + 2 * subscriptions(), $$'tenant9'$$),
+  ('cli/tenant/sql/tenant_subscriptions.sql', 0, 500 + 2 * subscriptions(), $$'tenant9'$$),
   ('cli/sql/timer_list.sql', 20, 200, $$20, null, null, null, null, '2001-01-01Z', false$$),
   ($$select rowbell.record_at(now(), 'due', 's', scope => 'one', key => '1'), rowbell.cancel_timer(key => '2', scope => 'one')$$, 2, 100, ''),
-  ('cli/sql/worker_fetch.sql', 40, 500, $$'worker', 20, 60000$$),
+  ('cli/worker/sql/worker_fetch.sql', 40, 500, $$'worker', 20, 60000$$),
 
   ($$select rowbell.heartbeat('rowbell-relay', 1, 'host', 1, '1', pg_backend_pid(), 0, '')$$, 2, 50, ''),
   ($$select rowbell.walk_save(7, 'posts', unit(10), 'sweep', '1', 0, '{}'), rowbell.index_walk_step(7, 1, 'posts', 20)$$, 3, 100, ''),

@@ -57,7 +57,7 @@ static const char *cli_statement(const char *file) {
     ck_assert_uint_lt(i + 1, sizeof known / sizeof *known);
     struct buffer sql = {0};
     char command[1000], line[1000];
-    snprintf(command, sizeof command, "cd '%s' && python3 common/base/embed.py print cli/sql/%s", SOURCE_ROOT, file);
+    snprintf(command, sizeof command, "cd '%s' && python3 common/base/embed.py print %s", SOURCE_ROOT, file);
     FILE *output = popen(command, "r");
     ck_assert_ptr_nonnull(output);
     while (fgets(line, sizeof line, output)) {
@@ -71,8 +71,7 @@ static const char *cli_statement(const char *file) {
 }
 
 static void prepare_case(PGconn *conn, const char *name) {
-    char file[100];
-    prepare_statement(conn, "it", sscanf(name, "cli/sql/%99s", file) == 1 ? cli_statement(file) : sql_of(name));
+    prepare_statement(conn, "it", strncmp(name, "cli/", 4) == 0 ? cli_statement(name) : sql_of(name));
 }
 
 // Rolls the case back. Returns how it broke its limits, or "" (owned by the fixture).
@@ -106,7 +105,7 @@ static int count_failures(const char *statistics) {
         snprintf(sql, sizeof sql, "set search_path = public; set plan_cache_mode = force_%s_plan", plans[i]);
         sql_run(conn, sql);
         for (int row = 0; row < PQntuples(cases); row++) {
-            if (i == 0 && strstr(db_text(cases, row, STATEMENT), "cli/sql/")) {
+            if (i == 0 && strncmp(db_text(cases, row, STATEMENT), "cli/", 4) == 0) {
                 continue; // the CLI prepares nothing, so its plans are never generic
             }
             // The first run may visit index entries that other cases rolled back. It marks them dead for the second.
@@ -280,7 +279,7 @@ START_TEST(a_report_reads_a_few_rows_for_each_endpoint) {
         {"cli/sql/status_failing.sql", "execute it(10)", 1},
         {"cli/sql/status_health.sql", "execute it", 5},
         {"cli/sql/status_worst.sql", "execute it(10)", 5},
-        {"cli/sql/subscription_find.sql", "execute it(null, null, 'ep', null, null, null, 10, false)", 5},
+        {"cli/subscription/sql/subscription_find.sql", "execute it(null, null, 'ep', null, null, null, 10, false)", 5},
     };
     enum { REPORTS = sizeof reports / sizeof *reports, FEW = 20, MANY = 200 };
     fixture_database();

@@ -10,7 +10,7 @@ catalog as materialized (
      and c.oid not in (select d.objid from pg_depend d where d.classid = 'pg_class'::regclass and d.deptype = 'e')),
 frameworks as materialized (
   select f.oid from (select array(select oid from catalog)) as every (relations), lateral (
-\ir framework_tables.sql
+\ir ../../sql/framework_tables.sql
   ) f
   union all
   select oid from catalog
