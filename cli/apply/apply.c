@@ -433,7 +433,7 @@ static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
     }
     if (ok && !applies && applying->changes > 0) {
         ok = error_set(ret_error, ERROR_PROBLEMS, "%d change%s to make: run rowbell apply%s", applying->changes, plural,
-                       applying->is_on_trial ? " --migrate" : "");
+                       applying->is_on_trial ? " --migrate, with --no-roles for a single login" : "");
     }
     json_object_put(steps);
     return ok && (!applies || finish_tracking(applying, ret_error));

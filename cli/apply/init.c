@@ -109,6 +109,9 @@ static void write_type(struct draft *draft, json_object *root) {
         append_path(&type, is_marked(child, "is_sure") || !is_needed ? "    - " : "    # - ", child, "[]",
                     text_at(child, "key"));
     }
+    if (count_of(children) > CHILDREN_MOST) {
+        buffer_format(&type, "    # Further tables refer to it, but a type can have only %d joins.\n", CHILDREN_MOST);
+    }
     for (char *rest, *line = strtok_r(type.bytes, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
         buffer_format(&draft->types, "  %s%s\n", is_needed ? "" : "# ", line);
     }
@@ -128,10 +131,9 @@ static void write_root(struct draft *draft, json_object *root) {
     }
     if (choices) {
         buffer_text(&draft->tables, "    # Does one of these columns say whose row it is? Then remove its #.\n");
-    } else if (is_marked(root, "has_tenants")) {
+    } else {
         buffer_text(&draft->tables,
-                    "    # Neither this table nor a parent has the tenant's column. If its rows belong "
-                    "to tenants,\n    # give it a tracked type, which reaches through several parents.\n");
+                    "    # No column was found that names a tenant. If there is one, see docs/start/init.md.\n");
     }
     for (size_t i = 0; i < count_of(choices); i++) {
         append_scalar(&draft->tables, "    # scope: ", json_object_get_string(json_object_array_get_idx(choices, i)),
@@ -193,18 +195,14 @@ static bool propose(struct cli *cli, const PGresult *rows, struct error *ret_err
     bool ok = true;
     for (int row = 0; ok && row < PQntuples(rows); row++) {
         if (PQgetisnull(rows, row, COLUMN_PROPOSAL)) {
-            ok = error_set(
-                ret_error, ERROR_USAGE,
-                "init cannot propose %s: it leaves out views, partitions, the tables of extensions, and names "
-                "with a control character, a comma, a quote or *",
-                cli->arguments[row]);
+            ok = error_set(ret_error, ERROR_USAGE,
+                           "init cannot propose %s: it leaves out views, partitions, the tables of extensions, "
+                           "deferrable primary keys, and names with a control character, a comma, a quote or *",
+                           cli->arguments[row]);
             break;
         }
         json_object *root = result_json_parse(PQgetvalue(rows, row, COLUMN_PROPOSAL), json_type_object, ret_error);
         ok = root && json_object_array_add(roots, root) == 0;
-    }
-    if (ok && option_given(cli, "scope") && !is_marked(json_object_array_get_idx(roots, 0), "has_tenants")) {
-        ok = error_set(ret_error, ERROR_USAGE, "no table has a column %s", option_value(cli, "scope"));
     }
     struct buffer text = {0};
     int questions = ok ? write_document(roots, &text) : 0;
@@ -215,7 +213,8 @@ static bool propose(struct cli *cli, const PGresult *rows, struct error *ret_err
         output_done(cli->json, FIELDS("file", path), "wrote %s%s", path,
                     questions > 0 ? "; it asks which column names the tenant" : "");
         fflush(stdout);
-        fprintf(stderr, "next, read the file, and try it: rowbell dev --apply %s --no-roles\n", path);
+        const char *quote = path[strspn(path, WORD "./-")] ? "'" : "";
+        fprintf(stderr, "next, read the file, and try it: rowbell dev --apply %s%s%s --no-roles\n", quote, path, quote);
     }
     buffer_free(&text);
     json_object_put(roots);
@@ -255,6 +254,9 @@ bool run_init(struct cli *cli, struct error *ret_error) {
          cli_query_after(cli, any_plan, &sql_init,
                          DB_VALUES(lists ? NULL : db_array_end(&roots), option_value(cli, "scope"), cli->search_path),
                          &rows, ret_error);
+    if (ok && option_given(cli, "scope") && PQntuples(rows) == 0) {
+        ok = error_set(ret_error, ERROR_USAGE, "no table has a column %s", option_value(cli, "scope"));
+    }
     if (ok && lists) {
         list_candidates(cli, rows);
     }

@@ -447,9 +447,16 @@ bool migrate_on_trial(const struct cli *cli, struct error *ret_error) {
     struct database database = {0};
     struct migration_plan plan;
     migration_plan_init(&plan, migration_files, migration_files_count, NULL, 0);
-    bool ok = begin(&trial, false, ret_error) && read_schema(&trial, &database, ret_error) && !database.exists &&
-              cli_script(&trial, "rollback", ret_error) && begin(&trial, true, ret_error) &&
-              verify(&trial, false, ret_error) && run_steps(&trial, &plan, false, ret_error);
+    struct error error = {0};
+    bool is_missing = begin(&trial, false, &error) && read_schema(&trial, &database, &error) && !database.exists;
+    bool ok = is_missing && cli_script(&trial, "rollback", &error) && begin(&trial, true, &error) &&
+              read_schema(&trial, &database, &error) &&
+              (!database.exists || error_set(&error, ERROR_SQL, "it has been installed meanwhile: run plan again")) &&
+              verify(&trial, false, &error) && run_steps(&trial, &plan, false, &error);
+    if (!ok && (is_missing || !database.exists)) {
+        *ret_error = error;
+        error_wrap(ret_error, "plan cannot install Rowbell on trial");
+    }
     progress_clear();
     migration_plan_close(&plan);
     database_close(&database);

@@ -4,16 +4,18 @@
 --   @scope        the tenant's column, or NULL
 --   @search_path
 -- Rows: one for each root, in their order. `proposal` is NULL in the list of all, and if the root is no such table.
--- Locks: none.
+-- There are none if no table has the column @scope. Locks: none.
 with recursive
 \ir init_links.sql
 \ir init_tenant.sql
 -- `by` is the column, or NULL if the foreign key has several. A column such as issue_id counts without a foreign key.
--- A table surely belongs to its parent if its name says so, or if it is a leaf that needs only that parent.
+-- A table surely belongs to its parent if its name says so, or if it is a leaf without a scope of its own
+-- that is deleted with that parent, or needs no other.
 ties as materialized (
   select f.child, f.parent, l.attname as by, f.is_required,
          f.is_required and (lower(c.relname) ^@ rtrim(lower(p.relname), 's')
                             or f.child not in (select parent from foreign_keys)
+                               and f.child not in (select oid from scopes)
                                and (f.cascades or count(*) filter (where f.is_required) over of_child = 1)) as is_sure,
          count(*) over (partition by least(f.child, f.parent), greatest(f.child, f.parent)) = 1 as is_only
     from foreign_keys f join tables c on c.oid = f.child join tables p on p.oid = f.parent
@@ -27,21 +29,23 @@ ties as materialized (
      and p.oid is distinct from (select parent from tenant)),
 joinable as materialized (
   select t.*, to_jsonb(c) as of_child, to_jsonb(p) || jsonb_build_object('scope', s.scope) as of_parent, s.scope,
-         c.entry as child_entry, p.entry as parent_entry
+         c.entry as child_entry, p.entry as parent_entry, p.relname ~* (select people from words) as is_person,
+         c.key ~* 'token|secret|key|code|hash|^sid$' or c.relname ~* 'token|secret|session|password' as has_secret_key
     from ties t join tables c on c.oid = t.child join tables p on p.oid = t.parent left join scopes s on s.oid = p.oid
-   where c.key is not null and p.key is not null and (t.by is not null or t.is_only)),
+   where c.is_joinable and p.is_joinable and (t.by is not null or t.is_only)),
 children as materialized (
   select j.parent as oid, string_agg(j.child_entry, ', ' order by j.child_entry) filter (where j.is_sure) as names,
          jsonb_agg(j.of_child || jsonb_build_object('by', j.by, 'is_sure', j.is_sure)
                    order by j.is_sure desc, j.child_entry) as list
     from (select distinct on (parent, child) * from joinable order by parent, child, is_sure desc, by) j
-   where j.child <> all (coalesce(@roots::oid[], '{}')) group by j.parent),
+   where not j.has_secret_key and j.child <> all (coalesce(@roots::oid[], '{}')) group by j.parent),
 parents as materialized (
   select distinct on (j.child) j.child as oid, j.of_parent || jsonb_build_object('by', j.by) as parent,
          j.parent_entry || '.' || j.scope as scope
     from joinable j
-   where j.is_required and j.scope is not null and j.child not in (select child from owners join tenant using (kind))
-   order by j.child, j.is_sure desc, j.by)
+   where j.is_required and j.scope is not null and j.child not in (select oid from scopes)
+     and not (j.is_person and j.child in (select oid from choices))
+   order by j.child, j.is_person, j.is_sure desc, j.by)
 select t.entry as table, coalesce(s.scope, p.scope, array_to_string(q.columns, '? ') || '?') as tenant,
        c.names as children,
        case when t.oid = any (@roots::oid[]) then to_jsonb(t) || jsonb_build_object(
@@ -51,4 +55,5 @@ select t.entry as table, coalesce(s.scope, p.scope, array_to_string(q.columns, '
          with ordinality as r (oid, place)
   left join tables t using (oid) left join scopes s using (oid) left join parents p using (oid)
   left join choices q using (oid) left join children c using (oid)
+ where @scope is null or exists (select from tenant)
  order by r.place;

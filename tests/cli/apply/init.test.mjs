@@ -75,7 +75,7 @@ test('init: apply accepts the file for all tables, also with each choice taken',
   const p = await project(t, SHOP, BARE), all = await proposal(p, ...Object.keys(await tenants(p)), 'orders');
   assert.deepEqual(load(all).types['addresses.changed'], { from: 'addresses', scope: 'customers(customer_id).organization_id', columns: 'id' });
   assert.match(all, /transfers:\n.*Does one of.*\n +# scope: giver\n +# scope: taker\n/);
-  assert.match(all, /address_notes:\n.*Neither this table nor a parent/);
+  assert.match(all, /address_notes:\n.*No column was found/);
   const some = withChildren(await proposal(p, 'organizations', 'orders', 'customers'));
   assert.deepEqual(Object.values(load(some).types).map(type => type.join), [['lines[order_id].id', 'invoices[order_id].id'], ['addresses[customer_id].id']]);
   await applies(p, some);
@@ -94,6 +94,44 @@ test('init: it proposes no tenant where there is none, and asks where a name is 
   assert.match((await p.exits(2, 'init', 'entries', '--scope', 'acount_id')).error, /no table has a column acount_id/);
   p.sql('alter table users add account_id int not null references accounts');
   assert.equal((await tenants(p)).posts, 'users.account_id');
+});
+
+const SAAS = `create table organizations (id int primary key, slug text unique); create table users (id int primary key);
+  create table memberships (id int primary key, user_id int not null references users, organization_id int not null references organizations);
+  create table projects (id int primary key, organization_id int not null references organizations);
+  create table tasks (id int primary key, author_id int not null references users, project_id int not null references projects);`;
+const OWN = 'organization_id', PARENTS = 'projects.organization_id';
+
+for (const [name, schema, expected] of [
+  ['a user\'s present organization', `${SAAS} alter table users add current_organization_id int not null references organizations`,
+    { users: 'current_organization_id?', tasks: PARENTS }],
+  ['an author and a project', `${SAAS} alter table users add organization_id int references organizations`, { users: OWN, tasks: PARENTS }],
+  ['a shared row', `${SAAS} create table shares (id int primary key, project_id int not null references projects, shared_with_org_id int references organizations)`,
+    { shares: PARENTS }],
+  ['slugs beside ids', `${SAAS} create table bills (organization_id text references organizations (slug)); create table logs (org_id int)`,
+    { projects: OWN, bills: `${OWN}?`, logs: 'org_id?' }],
+  ['forced row security', `${SAAS} alter table organizations force row level security`, { organizations: 'id', projects: OWN }],
+  ['Supabase', `${SAAS} create schema auth; create table auth.instances (); create table auth.identities ()`, { projects: OWN, 'auth.identities': undefined }],
+  ['a login\'s directory', `create table users (id int primary key, azure_tenant_id text not null);
+    create table posts (user_id int not null references users); create table likes (user_id int not null references users)`, { users: null, posts: null }],
+  ['one company\'s customers', `create table organizations (id int primary key); create table users (id int primary key);
+    create table deals (organization_id int not null references organizations); create table people (organization_id int not null references organizations)`,
+  { deals: `${OWN}?` }],
+]) {
+  test(`init: it is not misled by ${name}`, LONG_HANG, async t => {
+    const p = await project(t, schema, BARE), listed = await tenants(p);
+    assert.deepEqual(Object.fromEntries(Object.keys(expected).map(table => [table, listed[table]])), expected);
+    await proposal(p, ...Object.keys(listed));
+  });
+}
+
+test('init: it joins no secret key, and nothing that apply would refuse', LONG_HANG, async t => {
+  const p = await project(t, `create table users (id int primary key); create table user_resets (token text primary key, user_id int not null references users);
+    create type color as enum ('red'); create table paints (id color primary key);
+    create table paint_cans (id int primary key, paint_id color not null references paints); create table later (id int primary key deferrable)`, BARE);
+  assert.deepEqual(load(await proposal(p, 'users', 'paints')), { tables: { users: null, paints: null } });
+  assert.match((await p.exits(2, 'init', 'later')).error, /deferrable/);
+  assert.match((await p.exits(2, 'init', '--scope', 'nope')).error, /no table has a column nope/);
 });
 
 test('init: names stay names, and keys may have several columns', LONG_HANG, async t => {
@@ -119,7 +157,7 @@ test('plan: before the schema is installed, it finds mistakes and leaves nothing
   const state = () => p.sh('pg_dump | grep -v restrict; psql -XAtc "select rolname from pg_roles where rolname ~ \'^rowbell\' order by 1"'), before = state();
   await p.exits(0, 'init', 'orders');
   assert.deepEqual(summary(await p.plan()).sort(), ['add table public.lines', 'add table public.orders', 'add type orders.changed']);
-  assert.match((await p.exits(5, 'plan')).error, /run rowbell apply --migrate/);
+  assert.match((await p.exits(5, 'plan')).error, /run rowbell apply --migrate, with --no-roles/);
   p.write('tables: {orders: {scope: tenant}}');
   assert.match((await p.exits(2, 'plan')).error, /rowbell.yaml:1: .*column tenant .* does not exist/);
   assert.equal(state(), before);
