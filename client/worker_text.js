@@ -97,6 +97,7 @@ export function loggable(thrown) {
 function describe(thrown) {
   return withCauses(thrown)
     .map((error) => (error instanceof Error ? (error.message ? `${error.name}: ${error.message}` : error.name) : flat(error)))
+    .map(withoutPasswords) // each by itself, because a header is hidden to the end of its line
     .join("; caused by ");
 }
 
@@ -107,7 +108,7 @@ function describe(thrown) {
  */
 export function errorText(thrown) {
   try {
-    return withoutPasswords(describe(thrown)).slice(0, ERROR_LENGTH).replace(/\s+/g, " ").replace(/[\p{Cc}\p{Cs}]/gu, "?");
+    return describe(thrown).slice(0, ERROR_LENGTH).replace(/\s+/g, " ").replace(/[\p{Cc}\p{Cs}]/gu, "?");
   } catch {
     return "the handler threw a value that cannot be printed";
   }
