@@ -54,6 +54,6 @@ given as materialized (
     from unnest(relations) as r)
 select distinct g.oid, k.holds
   from given g join known k on k.name = g.name
- where (select array_agg(replace(lower(a.attname), '_', '')) @> k.columns
+ where (select coalesce(array_agg(replace(lower(a.attname), '_', '')), '{}') @> k.columns
                and (not k.has_no_others or count(*) = cardinality(k.columns))
           from pg_attribute a where a.attrelid = g.oid and a.attnum > 0 and not a.attisdropped)

@@ -33,7 +33,7 @@ test('dev/test: a path chooses the tests of a source folder, or of one file in a
   const programs = (...words) => [...new Set(devTest('--list', ...words).text.match(/^\S+/gm))].sort();
   assert.deepEqual(programs('relay/sql/claim.sql'), programs('tests/relay'));
   assert.deepEqual(programs('relay', '--suite', 'sim'), ['sim_relay-unit']);
-  assert.deepEqual(programs('console'), ['cli/console/console.test.mjs', 'console-e2e', 'shown-e2e']);
+  assert.deepEqual(programs('console'), ['cli/console/console.test.mjs', 'cli/console/outage.test.mjs', 'console-e2e', 'shown-e2e']);
   const kafka = program => program.includes('kafka');
   assert.ok(!programs('dispatcher/broker').some(kafka) && programs('tests/dispatcher/broker/kafka').some(kafka));
 

@@ -229,7 +229,7 @@ test('a line without types never gets all events in silence', HANG, async t => {
   assert.match(importFile(env, lines([], '{}', '[]', ['']), '--type', '*').stderr, /^(f:\d: types: the list is empty.*\n){4}.* 4 of 4\n$/);
 });
 
-// Version 2 of Svix's library needs a newer Node, so objects of its shape stand in for it. The next test runs version 1.
+// Objects stand in for both versions of Svix's library. The next test runs version 2 itself.
 test('docs/start/moving.md: the export from Svix widens no endpoint, with either version of its library', HANG, async t => {
   const { env, sql } = await world(t, TYPES);
   const script = blocks('docs/start/moving.md', 'js')[0].replace(/^import .*/, '');
@@ -319,10 +319,10 @@ test('docs/start/moving.md: receivers stay as they are, and get each event once'
     return [200];
   });
   const SVIX_URL = await serve(t, ({ url: path }) => [200, {
-    'event-type?limit=250&include_archived=true': { data: [{ name: 'invoice.paid' }, { name: 'invoice.sent' }], done: true },
+    'event-type?limit=250&include_archived=true&with_content=false': { data: [{ name: 'invoice.paid' }, { name: 'invoice.sent' }], done: true },
     'app?limit=250': { data: [], iterator: 'next', done: false },
     'app?limit=250&iterator=next': { data: [{ id: 'app_1', uid: 'initech' }], done: true },
-    'app/app_1/endpoint?limit=250': { data: [{ id: 'ep_1', url: svixReceiver, filterTypes: null }], done: true },
+    'app/app_1/endpoint?limit=250': { data: [{ id: 'ep_1', url: svixReceiver, eventTypes: null }], done: true },
     'app/app_1/endpoint/ep_1/secret': { key },
     'app/app_1/endpoint/ep_1/headers': { headers: {}, sensitive: [] },
   }[path.replace('/api/v1/', '')]]);

@@ -10,7 +10,7 @@ test('compose: one service builds each tag, it starts by default, and the others
     '-o', '-name', '*compose*.y*ml', '-print').split('\n');
   assert.ok(files.length >= 3);
   for (const file of files) {
-    const services = Object.entries(yaml.load(readFileSync(file, 'utf8')).services);
+    const services = Object.entries(yaml.load(readFileSync(file, 'utf8'), { schema: yaml.YAML11_SCHEMA }).services);
     for (const [name, { image, pull_policy: policy }] of services) {
       const builders = services.filter(([, other]) => other.build && other.image === image);
       if (builders.length === 0 && policy !== 'never') continue;
