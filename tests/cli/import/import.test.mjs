@@ -315,7 +315,8 @@ test('docs/start/moving.md: receivers stay as they are, and get each event once'
   const key = 'whsec_' + randomBytes(24).toString('base64'), invoices = new Map();
   const svixReceiver = await serve(t, ({ headers }, body) => {
     const named = ['svix-id', 'svix-timestamp', 'svix-signature'].map(name => [name, headers[name]]);
-    invoices.set(headers['svix-id'], new Webhook(key).verify(body, Object.fromEntries(named)));
+    new Webhook(key).verify(body, Object.fromEntries(named));
+    invoices.set(headers['svix-id'], JSON.parse(body));
     return [200];
   });
   const SVIX_URL = await serve(t, ({ url: path }) => [200, {
