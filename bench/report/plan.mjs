@@ -23,6 +23,8 @@ export const RUNS = {
     webhook: { command: 'webhook --only 0ms,100ms --jobs 8000', smoke: '--rounds 1 --jobs 300' },
     https: { command: 'webhook --only https,batched --jobs 10000', smoke: '--rounds 1 --jobs 300' },
     worker: { command: 'worker --jobs 40000', smoke: '--rounds 1 --jobs 2000' },
+    serializer: { command: 'serializer --rounds 2', smoke: '--rows 100 --commits 5 --rounds 1' },
+    portal: { command: 'portal --attempts 1000000 --seconds 2', smoke: '--attempts 100000 --rounds 1 --seconds 1' },
     kafka: { command: 'kafka --only writers,latency,drain,hot_key,values --events 400000', smoke: '--events 10000 --hot-events 200 --seconds 1' },
     sse_fanout: { command: 'sse_fanout --only one,burst --rounds 3 --seconds 2', smoke: '--rounds 1 --seconds 1 --connections 100' },
     sse_idle: { command: 'sse_idle --rounds 1', smoke: '--connections 1000' },
