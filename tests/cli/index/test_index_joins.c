@@ -273,7 +273,7 @@ END_TEST
 START_TEST(a_join_that_cannot_work_is_refused_with_its_remedy) {
     static const char *const refused[][3] = {
         {"select", "actors", "is not a path of one to five tables and then a column"},
-        {"select", "actors.*", "is not a path"},
+        {"select", "actors.*", "has whole rows"},
         {"select", "actor.name", "no table is published as actor"},
         {"select", "actors.nam", "table public.actors has no column nam"},
         {"select", "covers.countries.name", "connects covers and countries: write countries[COLUMN] if"},
