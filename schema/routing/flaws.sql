@@ -30,7 +30,8 @@ begin
 end $$;
 
 -- Finds the tables without a scope among those of a subscription that has one. A wide pattern such as * means the
--- tables that the tenant can get, so it is a flaw only if there are none.
+-- tables that the tenant can get, so it is a flaw only if there are none. issue.* may mean only the declared types
+-- of that name.
 create or replace function rowbell.scope_flaws(target rowbell.subscriptions, tables rowbell.published[])
 returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -40,7 +41,11 @@ begin
                 left(string_agg(p.name, ', ' order by p.name), 300))
     from unnest(tables) p
    where target.scope is not null and (p.scope, p.tenant) is null
-     and (target.types && array[p.name || '.*', p.name || '.create', p.name || '.update', p.name || '.delete']
+     and (target.types && array[p.name || '.create', p.name || '.update', p.name || '.delete']
+          or p.name || '.*' = any (target.types) and not exists (
+            select from rowbell.event_types t
+             where case when t.published_id is null and t.type ^@ (p.name || '.')
+                        then rowbell.route_wanted(target, t) end)
           or (select not exists (select from unnest(tables) o where o.scope is not null or o.tenant is not null)
                  and not exists (select from rowbell.published o where o.tenant is not null)
                  and not rowbell.gets_domain_events(target)))

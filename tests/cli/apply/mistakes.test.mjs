@@ -140,3 +140,15 @@ test('mistakes: a table that is made again with its rows keeps its soft delete, 
   p.sql('drop table posts; create table posts (id int primary key)');   // as the first migration after a reset does
   await p.exits(0, 'publish', 'posts');
 });
+
+test('mistakes: a pattern may mean the declared types that have the name of a table without a scope', HANG, async t => {
+  const p = await project(t, `create table repo (id int primary key, owner text);
+    create table issue (id int primary key, repo_id int references repo)`);
+  const file = (types, asked) => `tables: {repo: {scope: owner}, issue: }\ntypes: {${types}}
+subscriptions: {hook: {kind: webhook, url: 'https://a.example/', scope: acme, types: [${asked}]}}`;
+  const saved = 'issue.saved: {webhook: true, from: issue, scope: repo.owner, columns: [id]}';
+  await p.refuses(file('', 'issue.*'), /no change of a table without one: issue/);
+  await p.refuses(file(saved.replace('true', 'false'), 'issue.*'), /no change of a table without one: issue/);
+  await p.refuses(file(saved, 'issue.*, issue.update'), /no change of a table without one: issue/);
+  await p.apply(file(saved, 'issue.*'));
+});
