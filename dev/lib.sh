@@ -189,7 +189,7 @@ packages_switches_back() {
 # Its Python is that of python/pyproject.toml: the machine's, or else conda-forge's.
 pip_need() {
     local version python
-    version=$(sed -n 's/^requires-python = ">=\(.*\)"/\1/p' "$root/python/pyproject.toml")
+    version=${python_version:-$(sed -n 's/^requires-python = ">=\(.*\)"/\1/p' "$root/python/pyproject.toml")}
     python=python$version
     if ! "$python" -c '' 2>/dev/null; then
         conda_need "$python" "python=$version" || die "$1 needs $python or micromamba on the PATH"

@@ -63,7 +63,7 @@ test('webhooks for customers: Django', HANG, async t => {
   });
   app.env.PORTAL_URL = withPorts('http://127.0.0.1:8080/portal');
   for (const user of 'ab') {
-    const link = app.sh(`python manage.py shell -c 'from accounts.models import User; from django.test import Client
+    const link = app.sh(`python manage.py shell -v 0 -c 'from accounts.models import User; from django.test import Client
 client = Client(HTTP_HOST="localhost"); client.force_login(User.objects.get(username="${user}")); print(client.get("/webhooks").url)'`);
     const response = await fetch(new URL('api/v1/endpoints', link), { method: 'POST',
       headers: { authorization: `Bearer ${link.match(/rbp_\w+/)}`, connection: 'close' },
