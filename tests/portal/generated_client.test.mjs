@@ -30,7 +30,7 @@ after(async () => {
 });
 
 // Describes a call with the document's example, for generated_client.py.
-function callOf({ name, method, path, example }, host, token, status, ids = { endpoint: 'none', attempt: '1' }) {
+function callOf({ name, method, path, example }, host, token, status, ids = { endpoint: 'none', attempt: '1', event: FORMATS.uuid[0] }) {
   const given = Object.fromEntries(Object.entries(ids).filter(([key]) => path.includes(`{${key}}`)));
   if (example) {
     const model = document.paths[path][method.toLowerCase()].requestBody.content['application/json'].schema.$ref.split('/').at(-1);
@@ -68,13 +68,20 @@ test('the client reads the success and the errors of every route', async () => {
   const host = `${portal.url}/api/v1`, calls = [];
   for (const [customer, defaults] of [['acme', {}], ['globex', { body: '{"sum": "{{data.new.total}}"}' }]]) {
     const { token } = await link(customer, { types: ['orders.*', 'audit.*'],
-      options: { defaults: { ...defaults, statuses: { 400: 'reject' } } } });
+      options: { allow_pull: true, defaults: { ...defaults, statuses: { 400: 'reject' } } } });
     const endpoint = (await portal.request(token, 'POST', '/endpoints', { url: receiver.url, types: ['orders.*'] })).body.id;
     await sql('insert into orders (tenant) values ($1)', [customer]);
-    const attempt = await until('an attempt', async () => (await portal.request(token, 'GET', `/endpoints/${endpoint}/attempts`)).body.data[0]?.id);
+    const { id: attempt, event_id: event } =
+      await until('an attempt', async () => (await portal.request(token, 'GET', `/endpoints/${endpoint}/attempts`)).body.data[0]);
+    const pull = (await portal.request(token, 'POST', '/endpoints', { kind: 'pull', types: ['orders.*'] })).body;
+    await sql('insert into orders (tenant) values ($1)', [customer]);
     // The retry comes before the replay, which would queue its event, and the removal comes last.
     for (const operation of [...operations].reverse().sort((a, b) => (a.method === 'DELETE') - (b.method === 'DELETE'))) {
-      calls.push(callOf(operation, host, token, Number(Object.keys(operation.responses)[0]), { endpoint, attempt }));
+      if (operation.name === 'receive') {
+        calls.push(callOf(operation, host, pull.secret, 200, { endpoint: pull.id }));
+        continue;
+      }
+      calls.push(callOf(operation, host, token, Number(Object.keys(operation.responses)[0]), { endpoint, attempt, event }));
       if (operation.responses[404]) calls.push(callOf(operation, host, token, 404));
     }
   }
@@ -83,7 +90,7 @@ test('the client reads the success and the errors of every route', async () => {
 
 test('the client reads each form of answer that the document allows', async t => {
   // The mock gives the answer that the token describes.
-  const mock = createServer((request, response) => {
+  const mock = createServer({ maxHeaderSize: 1 << 24 }, (request, response) => {
     const { status, type, body } = JSON.parse(request.headers.authorization.slice('Bearer '.length));
     request.resume().on('end', () => response.writeHead(status, { 'content-type': type, connection: 'close' }).end(JSON.stringify(body)));
   });

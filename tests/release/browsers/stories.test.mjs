@@ -138,7 +138,7 @@ async function consoleStory(browser, name) {
   await page.sees(`rowbell job retry ${name}`, '#confirm-command');
   receiver.answer = () => [200, 'thanks'];
   await page.click('Send now');
-  await page.sees('1 job retried.');
+  await page.sees('1 job queued.');
   await page.press(KEYS.escape);
   await page.counts('dialog[open]', 0);
   await page.sees('No jobs match.');
