@@ -40,6 +40,11 @@ export const EXCEPTIONS = [
     operations: ['rowbell event list --since 365d --limit 1'],
   },
   {
+    reason: 'To find the oldest entry at its start, a gateway passes the index entries of the pruned ones, until vacuum removes these.',
+    tables: ['stream_log'],
+    operations: ['the start and the metrics of a gateway', 'a receipt at the gateway', 'a browser resumes', 'a browser resumes after a day'],
+  },
+  {
     reason: 'Each of its steps through the events also looks for failed jobs.',
     tables: ['jobs_waiting'],
     operations: ['portal replay of a year (quiet)'],
