@@ -106,9 +106,9 @@ end $$;
 
 -- True if a child's change needs no event: its root was read for one after its commit, or another job of its
 -- transaction is poisoned for it. That read does not count if a change of the root itself may be in between, because
--- its event undoes this one. `roots` has the keys of those in the batch.
+-- its event undoes this one. `root_seq` is the root's first change in the batch, if it has one.
 create or replace function rowbell.child_is_covered(
-  declared rowbell.object_types, child rowbell.object_change, seqs bigint[], roots text[])
+  declared rowbell.object_types, child rowbell.object_change, seqs bigint[], root_seq bigint)
 returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -121,7 +121,7 @@ begin
          and o.change = k.prefix || rowbell.object_change_name(child) offset 0) m
      where m.mark >= child.seq and (m.xact = writer or pg_visible_in_snapshot(writer, m.seen))
        and (k.prefix = '' or m.event_seq <> all (seqs))
-       and (m.xact = writer or child.key <> all (roots) and not exists (
+       and (m.xact = writer or (root_seq < child.seq) is not true and not exists (
               select from (select w.subscription_id, w.event_seq from rowbell.jobs_waiting w
                            union all
                            select j.subscription_id, j.event_seq from rowbell.jobs j where j.event_seq <> all (seqs)) k
@@ -149,13 +149,13 @@ declare
   root record;
 begin
   for root in
-      with own (keys) as materialized (
-        select array(select e.key from rowbell.object_causes(plan.declared, (plan.root).id, seqs) e
-                      where e.key is not null))
+      with own (firsts) as materialized (
+        select jsonb_object_agg(e.key, e.seq order by e.seq desc)
+          from rowbell.object_causes(plan.declared, (plan.root).id, seqs) e where e.key is not null)
       select max(c.seq) as seq, c.key, c.is_due
         from (select l.seq, k.key, rowbell.object_follows_children(plan.declared) and not rowbell.child_is_covered(
                        plan.declared, rowbell.object_change_of(null, l.seq, k.key, of_child => true), seqs,
-                       (select o.keys from own o)) as is_due
+                       ((select o.firsts from own o) -> k.key)::bigint) as is_due
                 from rowbell.job_links(plan, seqs, of_children => true) l
                cross join jsonb_array_elements_text(coalesce(
                  case when l.key is null then searched -> concat(l.node, l.link) end,

@@ -222,6 +222,30 @@ test('an order that its later lines have overtaken has its own, and the present 
   }
 });
 
+test('lines of one transaction make one event, also if a batch has the last of them with a later change of the order', HANG, async t => {
+  const p = await shop(t, {}, { from: 'orders', columns: ['total'], join: ['lines.sku'] });
+  const OWN = "subscription_id = (select id from rowbell.subscriptions where name = 'objects.orders')";
+  const relay = async write => {
+    p.sql(write);
+    const stopRelay = p.start(['relay']);
+    await until('the relay is done', () => p.sql('select count(*) from rowbell.events where fanned_out_at is null') === '0');
+    await stopRelay();
+  };
+  let stop = p.start();
+  await p.got(place(1));
+  await stop();
+  await relay("insert into lines values (13, 1, 'x'); insert into lines values (14, 1, 'y')");
+  const last = `${OWN} and event_seq = (select max(event_seq) from rowbell.jobs where ${OWN})`;
+  p.sql(`update rowbell.jobs set lease_until = now() + '1 hour', lease_token = 2, attempts = 1 where ${last}`);
+  stop = p.start();
+  await until('only the leased job is left', () => p.sql(`select count(*) from rowbell.jobs where ${OWN}`) === '1');
+  await stop();
+  p.sql(`update rowbell.jobs set lease_until = null, lease_token = null, attempts = 0 where ${last}`);
+  await relay('update orders set total = 2');
+  p.start();
+  assert.deepEqual((await p.got()).map(job => `${job.object.total} ${skus(job)}`), ['1 anvil rope x y', '2 anvil rope x y']);
+});
+
 test('a type whose turn ends while it notes a backlog builds nothing, also if another type goes on', HANG, async t => {
   const p = await open(t, TABLES, { tables: { orders: { scope: 'tenant' }, lines: {} }, types: { 'order.paid': PAID, 'order.billed': PAID } });
   [place(1), place(2), "update lines set sku = 'x'", BACKLOG.replace('400', '5500')].forEach(write => p.sql(write));
