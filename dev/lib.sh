@@ -186,7 +186,7 @@ packages_switches_back() {
 }
 
 # pip_need PACKAGE VERSION [LIBRARY...]: installs these from PyPI in the virtual environment .rowbell/PACKAGE, once for each such list.
-# Its Python is that of python/pyproject.toml: the machine's, or else conda-forge's.
+# Its Python is $python_version, or that of python/pyproject.toml: the machine's, or else conda-forge's.
 pip_need() {
     local version python
     version=${python_version:-$(sed -n 's/^requires-python = ">=\(.*\)"/\1/p' "$root/python/pyproject.toml")}

@@ -150,7 +150,7 @@ declare
 begin
   for root in
       with own (firsts) as materialized (
-        select jsonb_object_agg(e.key, e.seq order by e.seq desc)
+        select jsonb_object_agg(e.key, e.seq order by e.seq desc)   -- the last value of a key wins
           from rowbell.object_causes(plan.declared, (plan.root).id, seqs) e where e.key is not null)
       select max(c.seq) as seq, c.key, c.is_due
         from (select l.seq, k.key, rowbell.object_follows_children(plan.declared) and not rowbell.child_is_covered(
