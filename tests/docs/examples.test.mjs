@@ -1,16 +1,19 @@
-// Runs every sh and sql block of the guides, page by page and in order. A new page is included by itself.
+// Runs every sh, sql and yaml block of the guides, page by page and in order. A new page is included by itself.
+// Some pages alone: ROWBELL_TEST_PAGES='webhooks.md oauth.md' ./dev/test tests/docs/examples.test.mjs
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename } from 'node:path';
 import { test } from 'node:test';
 import { needs, testEachLogin } from './logins.mjs';
+import { steps } from '../support/declarations.mjs';
 import { GUIDES } from '../support/pages.mjs';
 import { blocks, freePort, psql, root, serverFor, until, world } from '../support/world.mjs';
 
 const HANG = { timeout: 600_000 };
+const isChosen = page => process.env.ROWBELL_TEST_PAGES?.split(' ').some(name => `/${page}`.endsWith(`/${name}`)) ?? true;
 
 // Pages, and blocks, that need more than a database: the test that covers each.
 const OTHER_PAGES = {
@@ -78,47 +81,61 @@ const ASSUMED = {
   'event-types.md': `${ORDERS}; rowbell subscription set partner --type 'orders.*'; echo '{"type": "object"}' >sent.json`,
   'fleet.md': `echo 'tables: {posts: {scope: tenant}}' >rowbell.yaml`,
   'net.md': `psql -c 'create table orders (id int primary key, status text, total numeric)'`,
+  'objects.md': `psql -c 'create table projects (id int primary key, account text);
+    create table issues (id int primary key, project_id int references projects, title text)'`,
   'templates.md': `psql -c 'create table orders (id int primary key, buyer text, status text, total numeric)'
     rowbell publish orders --include buyer,status,total --net`,
   'webhooks.md': ORDERS,
 };
 
-testEachLogin('docs: every example runs', async (t, login) => {
+// What a page says that its rowbell.yaml already has.
+const DECLARED = {
+};
+
+test('docs: each test that covers other examples exists', () => {
   for (const other of Object.values({ ...OTHER_PAGES, ...OTHER_BLOCKS })) assert.ok(existsSync(root + other), other);
+});
+
+const serversWithRoles = new Set();
+async function createRoles(login) {
   const { reader, superuser } = await serverFor(login);
+  if (serversWithRoles.has(reader)) return;
+  serversWithRoles.add(reader);
   for (const role of ['app', 'app_owner', 'alice', 'gateway_login']) psql(`${login.roles ? reader : superuser}/postgres`, `create role ${role}`);
+}
 
-  const failures = [];
-  for (const page of [...GUIDES, 'docs/reference/job-errors.md'].filter(guide => !OTHER_PAGES[guide] && !OTHER_PAGES[basename(guide)])) {
-    const text = readFileSync(root + page, 'utf8');
-    const examples = [...text.matchAll(/^```(sh|sql)\n(.*?)^```/gms)]
-      .filter(([block]) => !Object.keys(OTHER_BLOCKS).some(words => block.includes(words)))
-      .filter(([, , printed]) => login.roles || !needs(printed));
-    if (examples.length === 0) continue;
+for (const page of [...GUIDES, 'docs/reference/job-errors.md'].filter(guide => !OTHER_PAGES[guide] && !OTHER_PAGES[basename(guide)])) {
+  const examples = steps(page, ...[DECLARED[basename(page)] ?? []].flat())
+    .filter(({ printed }) => !Object.keys(OTHER_BLOCKS).some(words => printed.includes(words)));
+  if (examples.length === 0 || !isChosen(page)) continue;
 
+  testEachLogin(`${page}: every example runs`, async (t, login) => {
+    await createRoles(login);
     const { sh, url, superuserUrl } = await world(t, APPLICATION, [], login);
-    if (!text.includes('add webhook partner')) sh(`rowbell subscription add webhook partner https://partner.example/ --type 'posts.*'`);
+    if (!examples.some(({ input }) => /add webhook partner|^  partner:/m.test(input))) {
+      sh(`rowbell subscription add webhook partner https://partner.example/ --type 'posts.*'`);
+    }
     sh('rowbell-relay --once');
     const folder = mkdtempSync(`${tmpdir()}/rowbell-docs-`);
     t.after(() => rmSync(folder, { recursive: true }));
-    writeFileSync(`${folder}/rowbell.yaml`, blocks(page, 'yaml')[0] ?? '');
     writeFileSync(`${folder}/exported`, ''); // a reader stays in one shell, so variables last until the end of the page
     sh(`cd ${folder}\n${ASSUMED[basename(page)] ?? ''}`);
-    for (const [, language, printed] of examples) {
-      const input = REPLACEMENTS.reduce((script, pair) => script.replace(...pair), printed);
+    const failures = [];
+    for (const { language, printed, input: written } of examples.filter(example => login.roles || !needs(example.printed))) {
+      const input = language === 'yaml' ? written : REPLACEMENTS.reduce((script, pair) => script.replace(...pair), written);
       const database = needs(printed) === 'a superuser' ? superuserUrl : url;
       try {
-        if (language === 'sh') sh(`cd ${folder}; . ./exported; trap 'export -p >exported' EXIT; DATABASE_URL=${database}\n${input}`);
-        else execFileSync('psql', ['-qX', '-v', 'ON_ERROR_STOP=1', database], { input, stdio: 'pipe' });
+        if (language === 'sql') execFileSync('psql', ['-qX', '-v', 'ON_ERROR_STOP=1', database], { input, stdio: 'pipe' });
+        else sh(`cd ${folder}; . ./exported; trap 'export -p >exported' EXIT; DATABASE_URL=${database}\n${input}`);
       } catch (error) {
-        failures.push(`${page}:\n${printed}${error.stdout}${error.stderr}`);
+        failures.push(`${printed}${error.stdout}${error.stderr}`);
       }
     }
-  }
-  assert.ok(failures.length === 0, failures.join('\n'));
-});
+    assert.ok(failures.length === 0, failures.join('\n'));
+  });
+}
 
-test('docs/start/start.md: the tutorial shows what it promises', HANG, async t => {
+test('docs/start/start.md: the tutorial shows what it promises', { ...HANG, skip: !isChosen('docs/start/start.md') }, async t => {
   const terminals = [];
   t.after(() => Promise.all(terminals.map(close => close())));
   const { sh, sql, env, url } = await world(t, 'select', [], { migrated: false, roles: false });
