@@ -1,9 +1,11 @@
 // The commands that the documents print are run as they are printed: only addresses are put in.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { needs, testEachLogin } from './logins.mjs';
+import { applying } from '../support/declarations.mjs';
 import { PAGES } from '../support/pages.mjs';
 import { bin, blocks, freePort, path, psql, root, server, shellBlocks, until, world } from '../support/world.mjs';
 
@@ -78,18 +80,22 @@ testEachLogin('docs/search/indexing.md: a table is searchable, an engine is adde
   const { sh, sql } = await world(t, `create table posts (id int primary key, tenant text, title text, body text);
     insert into posts values (1, 'tenant-7', 'Animals', 'a quick fox'), (2, 'tenant-8', 'Others', 'a quick fox')`,
     [['rowbell-relay'], ['rowbell-dispatcher', '--lanes', 'index']], login);
-  const [first, change, verify, rebuild, ...others] = blocks('docs/search/indexing.md', 'sh');
-  assert.equal(others.length, 0, 'each block is run here');
-  const [engines] = blocks('docs/search/search-engines.md', 'sh'), [films] = blocks('docs/search/joined-tables.md', 'sh');
+  const [verify, rebuild, ...others] = blocks('docs/search/indexing.md', 'sh');
+  const [first, films, change, ...otherParts] = blocks('docs/search/indexing.md', 'yaml');
+  assert.deepEqual([...others, ...otherParts], [], 'each block is run here');
+  const [engines] = blocks('docs/search/search-engines.md', 'yaml');
   const [search, prefix, ...statements] = blocks('docs/search/indexing.md', 'sql').filter(block => login.roles || !needs(block));
-  sh(first);
+  const folder = mkdtempSync(`${tmpdir()}/rowbell-indexing-`);
+  t.after(() => rmSync(folder, { recursive: true }));
+  const apply = (...parts) => sh(`cd ${folder}\n${applying(...parts)}`);
+  apply(first);
   await until('what was there is found', () => sql(search) !== '');
   sql(`insert into posts values (3, 'tenant-7', 'The hare', 'runs')`);
   await until('what is new is found', () => sql(search).split('\n').length === 2);
   assert.match(sql(search), /^posts\|1\|.*<mark>quick<\/mark> <mark>fox<\/mark>/m);
   assert.match(sh('rowbell index status search'), /posts/);
   for (const statement of statements) sql(statement);
-  sh(`KEY=secret\n${engines}`);
+  apply(first, engines);
   assert.equal(sql(`select string_agg(name || ' ' || (settings ->> 'target'), ',' order by name) from rowbell.subscriptions where kind = 'index'`),
     'es elasticsearch,ms meilisearch,search postgres');
   sql(`delete from rowbell.search`);
@@ -97,14 +103,14 @@ testEachLogin('docs/search/indexing.md: a table is searchable, an engine is adde
   assert.equal(sql(search).split('\n').length, 2);
   assert.match(sh(verify), /^posts: 3 rows, 3 documents, 0 missing/m);
   assert.match(sql(prefix), /^1\|<mark>quick<\/mark> <mark>fox<\/mark> … Animals$/);
-  sh(films);
+  apply(first, engines, films);
   sql(`insert into films values (1, 'Alien'); insert into actors values (1, 'Sigourney Weaver'); insert into film_actors values (1, 1)`);
   const cast = name => sql(`select document from rowbell.search_documents('${name}', all_scopes => true)`);
   await until('a film is found by its actor', () => cast('weaver') !== '');
-  assert.deepEqual(JSON.parse(cast('weaver')), JSON.parse(blocks('docs/search/joined-tables.md', 'json')[0]));
+  assert.deepEqual(JSON.parse(cast('weaver')), JSON.parse(blocks('docs/search/indexing.md', 'json')[0]));
   sql(`update actors set name = 'Tom Skerritt'`);
   await until('the film follows its actor', () => cast('skerritt') !== '');
-  sh(change);
+  apply(first, engines, films, change);
   await until('the body is no longer searched', () => sql(prefix) === '');
 });
 

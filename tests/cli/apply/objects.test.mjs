@@ -7,7 +7,7 @@ import { HANG, project, summary } from './project.mjs';
 
 const SLOW = { ...HANG, ...LONG };
 const GUIDE = 'docs/events/objects.md';
-const [SHOP] = blocks(GUIDE, 'sql'), [SHORT, BY_PARENT] = blocks(GUIDE, 'yaml');
+const [SHOP] = blocks(GUIDE, 'sql'), [WITH_WEBHOOK, , BY_PARENT] = blocks(GUIDE, 'yaml'), [SHORT] = WITH_WEBHOOK.split('subscriptions:');
 // The guide's file with all options written out, as 0.5.0 needed it.
 const FILE = `tables:
   orders: {scope: tenant, include: [status, total, customer_id], net: true}

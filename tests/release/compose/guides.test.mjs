@@ -160,7 +160,7 @@ step("a poisoned event is requeued by the README's commands", async () => {
 });
 
 step('a computed type', async () => {
-    await follow(ORDERS.replaceAll('(7', '(17'), blocks('docs/reference/compute.md', 'yaml')[0] + webhookFor('order.paid'));
+    await follow(ORDERS.replaceAll('(7', '(17'), blocks('docs/reference/objects.md', 'yaml')[0] + webhookFor('order.paid'));
     await stack.application('update orders set state = 1 where id = 17');
     assert.deepEqual((await arrives('order.paid', 'orders/17')).object,
         { total: 42.5, id: 'ord_x', state: 'paid', previous_total: 42.5, lines: [{ sku: 'anvil' }] });

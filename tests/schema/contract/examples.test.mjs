@@ -1,4 +1,4 @@
-// The schema and the example of an object type (docs/reference/type-keys.md): what a receiver is shown is true.
+// The schema and the example of an object type (docs/reference/objects.md): what a receiver is shown is true.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import pg from 'pg';
