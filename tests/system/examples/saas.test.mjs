@@ -131,7 +131,7 @@ test('examples/saas/README.md: a tenant gets only its own webhooks, results and 
   await refuses('api nobody /stream-access', /error: 401/);
   await refuses(asApplication("select search_tasks('order')"), /no tenant is set/);
   await refuses(asApplication(`select rowbell.add_webhook('w', 'https://127.0.0.1:${ports[4000]}/', '{tasks.*}', 'acme',
-    jsonb_build_object('include', array['title']))`), /see docs\/setup\/row-security\.md/);
+    jsonb_build_object('include', array['title']))`), /see docs\/setup\/security\.md#tables-with-row-security/);
 
   // A stream keeps its order, so a page that has these last changes would also have any earlier, foreign one.
   await run(`psql "$DATABASE_URL" -c 'delete from tasks'`);
