@@ -2,7 +2,7 @@
 #pragma once
 #include "cli/line/command.h"
 
-// Returns --allow-deletes as the parameter of a statement (schema/objects/track_edits.sql).
+// Returns --allow-deletes as the parameter of a statement (schema/tracking/track_edits.sql).
 const char *tracking_allows_deletes(const struct cli *cli);
 
 // Waits until the types of a file, or one type, have begun; the other name is NULL. While no dispatcher makes progress,

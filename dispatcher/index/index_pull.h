@@ -1,4 +1,4 @@
-// index_pull: does the next jobs of a builder, in a turn of its owner (schema/objects/builder_jobs.sql).
+// index_pull: does the next jobs of a builder, in a turn of its owner (schema/builders/builder_jobs.sql).
 #pragma once
 #include "dispatcher/index/index_queue.h"
 

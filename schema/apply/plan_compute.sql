@@ -1,4 +1,4 @@
--- What a plan does for computed members (objects/compute_function.sql). Its rehearsal has the rights of Rowbell's
+-- What a plan does for computed members (compute/compute_function.sql). Its rehearsal has the rights of Rowbell's
 -- owner, so it only writes their probes. The caller then examines these with its own rights.
 
 -- True if a type's entry has SQL expressions.

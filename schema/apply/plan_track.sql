@@ -40,7 +40,7 @@ begin
   return step;
 end $$;
 
--- Returns a step with an edit that can send many deletes (objects/track_edits.sql), and with its entry as it would be
+-- Returns a step with an edit that can send many deletes (tracking/track_edits.sql), and with its entry as it would be
 -- without that edit.
 create or replace function rowbell.plan_with_deletes(step rowbell.plan_step, edit text, former jsonb)
 returns rowbell.plan_step

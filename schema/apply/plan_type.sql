@@ -231,7 +231,7 @@ begin
       or rowbell.compute_fault(stored) is not null or rowbell.plan_calls_replaced(stored);
 end $$;
 
--- Returns the step that sets a source, with the `owner` who takes the type over (objects/type_takeover.sql).
+-- Returns the step that sets a source, with the `owner` who takes the type over (builders/type_takeover.sql).
 create or replace function rowbell.plan_type_heir(step rowbell.plan_step) returns rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare

@@ -13,7 +13,7 @@
 --   many          the field is an array
 --   through       a join table: the array has the values of its only child
 --   whole         all columns of its rows count, also at the root (whole_rows.sql)
---   derived       no path has asked for it (objects/track_links.sql)
+--   derived       no path has asked for it (tracking/track_links.sql)
 
 -- Returns the name of the root table, or NULL if the index has no joins.
 create or replace function rowbell.join_root(settings jsonb) returns text
@@ -184,7 +184,7 @@ begin
 end $$;
 
 -- Writes the rows that a child had at an earlier commit: the `present` ones that have not changed, and the former ones
--- that the tree's `call` returns, unless its `guard` is false (objects/former_children.sql). Both lack their last
+-- that the tree's `call` returns, unless its `guard` is false (builders/former_children.sql). Both lack their last
 -- arguments. Only a key and links get their types, which are built in.
 create or replace function rowbell.join_former_sql(
   reading rowbell.reading, sources rowbell.published[], node int, matches text, present text, mark text)

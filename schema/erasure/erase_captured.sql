@@ -55,7 +55,7 @@ begin
 end $$;
 
 -- Returns those of these changes of children that the unbuilt event of a root may have to undo
--- (objects/former_children.sql). Where the link is not the root's key, any earlier root counts.
+-- (builders/former_children.sql). Where the link is not the root's key, any earlier root counts.
 create or replace function rowbell.children_awaited(seqs bigint[]) returns setof bigint
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare

@@ -1,5 +1,5 @@
 -- Finds the events of a child table by their link, so that a builder can undo the changes that followed a root's commit
--- (former_children.sql). This reads only Rowbell's tables.
+-- (builders/former_children.sql). This reads only Rowbell's tables.
 --
 -- Usually few events follow a root's, and the builder just reads them. In a backlog that would be quadratic. So it then
 -- reads each event once, and writes a *note* for each link that the event has. The application's writers do nothing.
@@ -162,7 +162,7 @@ end $$;
 create or replace function rowbell.most_unnoted() returns int language sql immutable return 300;
 
 -- Writes the notes of the next events after a seq. Returns true if none are left. It forgets which events are noted up
--- to that seq, except those after the `oldest_job`, which others may have overtaken (builder_turns.sql).
+-- to that seq, except those after the `oldest_job`, which others may have overtaken (builders/builder_turns.sql).
 create or replace function rowbell.child_notes_write(
   way rowbell.child_way, after_seq bigint, oldest_job bigint default null)
 returns boolean

@@ -2,6 +2,16 @@
 -- read later, when it may belong to another tenant. But the parent has net changes, so each scope that it leaves has a
 -- delete in rowbell.steps. The tenant is certain if these deletes and the present row name only one.
 
+-- True if a link to the root is spelled as the root's key, so that no table need be searched for it.
+create or replace function rowbell.link_is_key(root rowbell.published, columns text[]) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return columns = root.key::text[] and cardinality(columns) = (
+    select count(*) from pg_attribute a
+     where a.attrelid = root.relation and a.attname = any (root.key)
+       and a.atttypid in ('int2'::regtype, 'int4'::regtype, 'int8'::regtype, 'uuid'::regtype));
+end $$;
+
 -- Returns a link without the type that a polymorphic one ends with. A link of another type leads nowhere.
 create or replace function rowbell.link_of_type(link jsonb, type text) returns jsonb
 language sql immutable

@@ -4,7 +4,7 @@
 -- migration may have made it, and must not stop a deploy. Doctor reports it. So each check compares two lists:
 --
 --   subscribe/subscription_mistakes.sql  a subscription, before and after its change
---   objects/object_mistakes.sql          a type and its readers, before and after a change of its source or its tables
+--   builders/object_mistakes.sql          a type and its readers, before and after a change of its source or its tables
 --   apply/plan_mistakes.sql              all entries of a document, before and after all its steps
 
 -- Returns the mistakes that were not known before a change.

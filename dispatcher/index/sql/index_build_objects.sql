@@ -1,4 +1,4 @@
--- Records the object events for some jobs of a builder (schema/objects/README.md).
+-- Records the object events for some jobs of a builder (schema/builders/README.md).
 -- Parameters:
 --   @subscription_id
 --   @seqs

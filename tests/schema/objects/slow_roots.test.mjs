@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { psql, world } from '../../support/world.mjs';
 import { openTables } from './warm_shop.mjs';
-import { declare } from './tracking/forum.mjs';
+import { declare } from '../tracking/forum.mjs';
 
 // Without an index, each of the cards of a big board scans all notes.
 const TABLES = `create table boards (id int primary key, tenant text, title text, n int default 1);

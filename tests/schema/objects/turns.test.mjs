@@ -1,4 +1,4 @@
-// Other tenants overtake a backlog in a builder or a tracker (schema/objects/builder_turns.sql).
+// Other tenants overtake a backlog in a builder or a tracker (schema/builders/builder_turns.sql).
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { openTables } from './warm_shop.mjs';

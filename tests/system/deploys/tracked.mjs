@@ -1,13 +1,13 @@
 // The checks of a story whose orders are the root of two tracked types with one copy (G11).
 import assert from 'node:assert/strict';
-import { auditCopy, auditSteps } from '../../schema/objects/tracking/audit.mjs';
+import { auditCopy, auditSteps } from '../../schema/tracking/audit.mjs';
 import { UNCOMMITTED } from './objects.mjs';
 
 export const TRACKED_TYPES = ['purchase.saved', 'purchase.removed'];
 
 /**
  * No migration changes how a member is spelled, so each of its changes must arrive as a difference.
- * @param {import('../../schema/objects/tracking/audit.mjs').Body[]} bodies
+ * @param {import('../../schema/tracking/audit.mjs').Body[]} bodies
  * @param {{ id: number, status: string, total: number, customer: number | null, name: string }[]} rows of the receiver's tenant
  */
 export function checkTracked(bodies, rows) {

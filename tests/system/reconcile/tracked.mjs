@@ -3,7 +3,7 @@
 // A failover loses events together with their copies, so the events that survive must fit together without a repair. A real
 // receiver cannot tell which were lost. It keeps them, and must be right after the backfill that the manual prescribes.
 import { isDeepStrictEqual as equal } from 'node:util';
-import { auditCopy, auditSteps, BACKFILL_DONE } from '../../schema/objects/tracking/audit.mjs';
+import { auditCopy, auditSteps, BACKFILL_DONE } from '../../schema/tracking/audit.mjs';
 import { webhookAdd } from './load.mjs';
 import { Receiver } from './receiver.mjs';
 

@@ -1,7 +1,7 @@
 // The main path of a tracked type: from the file to its receiver.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { HANG } from '../../../cli/apply/project.mjs';
+import { HANG } from '../../cli/apply/project.mjs';
 import { FILE, repository } from './repository.mjs';
 
 test('deploy: apply takes the first walk, and deliver waits for the differences', HANG, async t => {

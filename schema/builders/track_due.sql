@@ -1,11 +1,5 @@
 -- Turns the jobs of a tracker into due roots, and lets tenants take turns among these. It reads only Rowbell's tables.
 
--- Makes a due root that is not stored yet. Its tenant is a guess, which only decides whose turn it takes.
-create or replace function rowbell.due_root(key text, first_seq bigint, last_seq bigint, tenant text default '')
-returns rowbell.due_roots
-language sql immutable
-return row(null, key, tenant, first_seq, last_seq, null, null)::rowbell.due_roots;
-
 -- Returns where a due root is stored. Unlike =, `between` keeps the key in the sort order, which only one index has
 -- (docs/internals/decisions/0006-plans.md). The planner inlines it.
 create or replace function rowbell.due_root_stored(tracker int, root_key text) returns table (at tid)

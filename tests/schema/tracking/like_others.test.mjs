@@ -1,8 +1,8 @@
 // A tracked type is a type like any other: for contracts, subscriptions, receipts, moves and dumps.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compile, fits, readAsyncapi, readOpenapi } from '../../contract/validators.mjs';
-import { world } from '../../../support/world.mjs';
+import { compile, fits, readAsyncapi, readOpenapi } from '../contract/validators.mjs';
+import { world } from '../../support/world.mjs';
 import { declare, openForum } from './forum.mjs';
 
 /** @param {any[]} events */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import pg from 'pg';
-import { byWebhook, openShop } from './warm_shop.mjs';
+import { byWebhook, openShop } from '../objects/warm_shop.mjs';
 
 /** @typedef {Awaited<ReturnType<typeof openShop>>} Shop */
 

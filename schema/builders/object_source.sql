@@ -85,7 +85,8 @@ language sql stable
 return array(select c::text from unnest((rowbell.published_written(root)).include) as c
               where rowbell.included_column(root, c) is not null);
 
--- Returns settings with the links that a tracked type derives (track_links.sql), and with what follows from their tree.
+-- Returns settings with the links that a tracked type derives (tracking/track_links.sql), and with what follows from
+-- their tree.
 create or replace function rowbell.object_settings_linked(
   source jsonb, settings jsonb, root rowbell.published, planned rowbell.published[])
 returns jsonb
@@ -106,7 +107,7 @@ begin
     select b.id from below b where b.id > 1 order by 1));
 end $$;
 
--- Returns the settings for a source, by today's tables and foreign keys (object_types.sql). `planned` is as in
+-- Returns the settings for a source, by today's tables and foreign keys (objects/object_types.sql). `planned` is as in
 -- published_planned.
 create or replace function rowbell.object_settings(source jsonb, root rowbell.published, planned rowbell.published[])
 returns jsonb
@@ -167,6 +168,59 @@ begin
                      join rowbell.event_types t on t.id = o.type_id and t.owner = builder_of.owner
                     where rowbell.object_root_id(o) = root.id and not o.source ? 'track'),
                   rowbell.builder_add('objects.', root, owner));
+end $$;
+
+-- Returns the tracker for a type without `of`, and adds one if there is none. `was` is its row until now, or NULL.
+create or replace function rowbell.tracker_of(
+  declared rowbell.event_types, was rowbell.object_types, wanted rowbell.object_types, root rowbell.published)
+returns int
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  former  constant int := case when was.source ? 'track' and rowbell.object_root_id(was) = root.id
+                               then was.subscription_id end;
+  is_lost constant boolean := exists (select from rowbell.dumped_sources d
+                                       where d.type = declared.type and d.source ? 'track');
+  tracker int;
+begin
+  select min(o.subscription_id) into tracker from rowbell.built_types() o
+   where o.subscription_id = coalesce(former, o.subscription_id)
+     and rowbell.source_definition(o.source) = rowbell.source_definition(wanted.source)
+     and (o.settings -> 'fields', o.settings -> 'joined') = (wanted.settings -> 'fields', wanted.settings -> 'joined')
+     and (rowbell.object_head(o)).owner = declared.owner
+     and (not o.settings ? 'until_seq' or former is null and o.subscription_id in (
+            select d.subscription_id from rowbell.ended_types d where d.ended_by = pg_current_xact_id()
+            except select l.subscription_id from rowbell.object_types l));
+  if tracker is not null or former is not null and not exists (
+       select from rowbell.object_types o
+        where o.subscription_id = former and o.type_id <> declared.id
+          and o.source ->> 'of' is distinct from declared.type) then
+    return coalesce(tracker, former);
+  end if;
+  tracker := rowbell.builder_add('tracked.', root, declared.owner);
+  -- A table that has never had a row needs no first walk, unless its data is about to be restored.
+  insert into rowbell.trackers (subscription_id, begun_at)
+    select tracker, case when not is_lost and not bool_or(rowbell.may_have_had_rows(t)) then clock_timestamp() end
+      from rowbell.table_tree(root.relation) as t;
+  insert into rowbell.tracked_copies (subscription_id, key) values (tracker, rowbell.track_witness());
+  perform rowbell.tracker_fork(former, tracker) where former is not null;
+  perform rowbell.track_alert(tracker, declared.type, 'baseline', 'it comes from a dump without its copies')
+    where is_lost and not rowbell.is_rehearsal();
+  return tracker;
+end $$;
+
+-- Gives the types that are `of` a type its new definition. If it has none for them, they keep the former as their own.
+create or replace function rowbell.track_followers_store(caller name, leader text) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  stored constant rowbell.object_types := rowbell.object_type_named(leader);
+begin
+  if stored.source ? 'track' and not stored.source ? 'of' then
+    perform rowbell.object_type_store(caller, (select t from rowbell.event_types t where t.id = o.type_id), o,
+                                      rowbell.source_written(o.source), is_following => true)
+       from rowbell.object_types o where o.source ->> 'of' = leader;
+  else
+    update rowbell.object_types o set source = o.source - 'of' where o.source ->> 'of' = leader;
+  end if;
 end $$;
 
 -- Subscribes a builder to the tables that its types need, or removes it if it has no type. Events under a table's

@@ -5,7 +5,7 @@
 -- settings.computed describes it:
 --   schema, function  where it is
 --   members           the results of compute_parse, each with its `name`
---   owner             of the function, if the type has been taken over since (type_takeover.sql)
+--   owner             of the function, if the type has been taken over since (builders/type_takeover.sql)
 --   columns, tables   what all members read
 --   types             of these columns; with those in `tables`, they tell apply that it must examine the members again
 

@@ -25,6 +25,12 @@ begin
   return array(select p.name from rowbell.published_tables() p where p.relation = any (relations) and p.tenant is null);
 end $$;
 
+-- Returns the names of all tables that a type reads.
+create or replace function rowbell.object_tables(declared rowbell.object_types) returns text[]
+language sql stable
+return array(select node ->> 'name' from jsonb_array_elements((declared).settings -> 'joined') as node)
+       || case when (declared).settings ? 'computed' then rowbell.compute_published((declared).settings) end;
+
 -- Returns why a role may not read these tables, or NULL if it may. An expression can use a whole row, so all columns
 -- count.
 create or replace function rowbell.compute_denied(role name, tables jsonb) returns text

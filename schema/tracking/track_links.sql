@@ -1,4 +1,4 @@
--- How a tracked type follows the rows that its expressions read. An item (compute_reads.sql) is followed if its
+-- How a tracked type follows the rows that its expressions read. An item (compute/compute_reads.sql) is followed if its
 -- equalities show that a join leads to all its rows. Where they are those of a foreign key, that join is derived: its
 -- node has `derived`, and is not sent. For other items, the type needs a join with the member's name.
 

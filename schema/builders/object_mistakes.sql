@@ -1,4 +1,4 @@
--- The mistakes of an object type (routing/mistakes.sql). A type with a fault (object_faults.sql) makes no events. One
+-- The mistakes of an object type (routing/mistakes.sql). A type with a fault (type_faults.sql) makes no events. One
 -- with a mistake works, but sends wrong events or too few.
 
 -- Returns the mistake if a tracked type's `becomes` waits for a state that can pass between two reads, or else NULL.

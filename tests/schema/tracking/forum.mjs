@@ -1,7 +1,7 @@
 // A forum whose comments are two tables from their tenant, have files, and share their authors. The tables, the types,
 // the webhooks and each process have a role of their own (../warm_shop.mjs).
 import pg from 'pg';
-import { openTables } from '../warm_shop.mjs';
+import { openTables } from '../objects/warm_shop.mjs';
 
 export const TABLES = `create table boards (id int primary key, tenant text, deleted_at timestamptz, views int);
   create table cards (id int primary key, board_id int, views int); create index on cards (board_id);

@@ -16,25 +16,6 @@ begin
    where o.ctid = d.ctid and x.nodes <> d.settings -> 'joined';
 end $$;
 
--- Returns the until_seq of a definition that goes on until its successor has begun.
-create or replace function rowbell.ended_later() returns bigint
-language sql immutable
-return 9223372036854775807;
-
--- Ends the definitions that have waited for this tracker, or with NULL those that wait for none. Raises 55P03 if one is
--- storing events, whose versions must not be above its end.
-create or replace function rowbell.ended_types_hand_over(tracker int) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  waiting constant tid[] := array(
-    select d.ctid from rowbell.ended_types d
-     where d.successor is not distinct from tracker and d.until_seq = rowbell.ended_later() for update nowait);
-begin
-  update rowbell.ended_types d
-     set until_seq = coalesce(pg_sequence_last_value('rowbell.events_seq_seq'), 0), writers_below = null
-   where d.ctid = any (waiting);
-end $$;
-
 -- Keeps the definition that a type has had until now. `tracker` goes on with the same roots, and may have yet to begin.
 create or replace function rowbell.object_type_end(was rowbell.object_types, tracker int default null) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$

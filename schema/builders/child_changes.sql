@@ -1,15 +1,5 @@
 -- Turns the changes of children into changes of their roots. This reads only Rowbell's tables.
 
--- True if a link to the root is spelled as the root's key, so that no table need be searched for it.
-create or replace function rowbell.link_is_key(root rowbell.published, columns text[]) returns boolean
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return columns = root.key::text[] and cardinality(columns) = (
-    select count(*) from pg_attribute a
-     where a.attrelid = root.relation and a.attname = any (root.key)
-       and a.atttypid in ('int2'::regtype, 'int4'::regtype, 'int8'::regtype, 'uuid'::regtype));
-end $$;
-
 -- True if the root of some child of a type must be searched.
 create or replace function rowbell.object_needs_search(plan rowbell.object_plan) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -66,6 +56,40 @@ begin
   return query select * from rowbell.job_links(plan, seqs, of_children);
 end $$;
 
+-- Returns what builder_changes needs to know of the application's tables for a type, as an object with these members:
+--   roots    the keys that each link of a changed child leads to, if it must be searched
+--   parents  the present scope of each parent, for parent_scope
+--   problem  why they are not known
+create or replace function rowbell.object_lookups(plan rowbell.object_plan, seqs bigint[], streams boolean)
+returns jsonb
+language plpgsql strict set search_path = pg_catalog, pg_temp as $$
+declare
+  linked  record;
+  sources rowbell.published[];
+  roots   jsonb := '{}'::jsonb;
+  parents record;
+begin
+  if (streams or rowbell.object_follows_children(plan.declared)) and rowbell.object_needs_search(plan) then
+    for linked in select distinct l.node, l.link from rowbell.object_links(plan, seqs, of_children => true) l
+                   where l.key is null and l.link is not null loop
+      sources := coalesce(sources, rowbell.join_lock(plan.reading, plan.root));
+      roots := roots || jsonb_build_object(concat(linked.node, linked.link), coalesce(to_jsonb((rowbell.join_parents(
+        (plan.reading).tree, sources, linked.node, array[linked.link], null, null)).keys), '[null]'));
+    end loop;
+  end if;
+  if (plan.reading).scope_node is null then
+    return jsonb_build_object('roots', roots);
+  end if;
+  parents := rowbell.object_scopes(plan, true, array(
+    select l.key from rowbell.object_links(plan, seqs, of_children => false) l where l.key is not null));
+  return jsonb_build_object('roots', roots, 'parents', parents.scopes, 'problem', parents.problem);
+exception when others then
+  if rowbell.error_passes(sqlstate) then
+    raise;
+  end if;
+  return jsonb_build_object('problem', rowbell.index_problem(sqlstate, sqlerrm, plan.root));
+end $$;
+
 -- True if a root has changed in the transaction of a child's event, so that its own event stands for both. After a
 -- restore, transactions' ids come again; an event that was fanned out long before the child's is of the former one.
 create or replace function rowbell.root_has_event(root_subject text, child_seq bigint) returns boolean
@@ -79,11 +103,6 @@ begin
        and (select e.fanned_out_at < least(child.occurred_at, child.fanned_out_at) - interval '1 minute'
               from rowbell.events e where e.seq = s.seq) is not true);
 end $$;
-
--- Returns the name under which rowbell.objects_made knows a change within its transaction.
-create or replace function rowbell.object_change_name(change rowbell.object_change) returns text
-language sql stable
-return case when (change).of_child then 'child ' || (change).key else concat((change).op, ' ', (change).seq) end;
 
 -- Returns the note of the last read of a root for a change of its children.
 create or replace function rowbell.children_last_read(declared rowbell.object_types, key text)

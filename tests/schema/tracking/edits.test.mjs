@@ -1,9 +1,9 @@
 // What a type sends around a deploy or a migration that changes how its objects are read.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { HANG } from '../../../cli/apply/project.mjs';
+import { HANG } from '../../cli/apply/project.mjs';
 import { declare, openForum } from './forum.mjs';
-import { openShop, openTables, source } from '../warm_shop.mjs';
+import { openShop, openTables, source } from '../objects/warm_shop.mjs';
 
 const BULK = "set local rowbell.capture = 'collection';";
 /** Returns the keys of a type whose `files` has this value for each file. @param {string} value */

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
-import { HANG } from '../../../cli/apply/project.mjs';
-import { psql, until } from '../../../support/world.mjs';
+import { HANG } from '../../cli/apply/project.mjs';
+import { psql, until } from '../../support/world.mjs';
 import { FILE as SETTLING, repository } from './repository.mjs';
 
 const FILE = SETTLING.replace(', settle: 1s', '');

@@ -1,8 +1,8 @@
 // A private tracked type that follows whole rows (schema/documents/whole_rows.sql).
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { project } from '../../../cli/apply/project.mjs';
-import { openTables } from '../warm_shop.mjs';
+import { project } from '../../cli/apply/project.mjs';
+import { openTables } from '../objects/warm_shop.mjs';
 
 const TABLES = `create type mood as enum ('calm', 'cross');
   create table users (id int primary key, password text, mood mood);

@@ -1,8 +1,8 @@
 // A tracked type follows the rows and columns that its expressions read, and says so where it cannot.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { project } from '../../../cli/apply/project.mjs';
-import { openTables } from '../warm_shop.mjs';
+import { project } from '../../cli/apply/project.mjs';
+import { openTables } from '../objects/warm_shop.mjs';
 import { declare } from './forum.mjs';
 
 const TABLES = `create table teams (id int primary key, name text);

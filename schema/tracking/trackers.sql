@@ -3,6 +3,12 @@
 --
 -- Dispatchers come only for jobs. So while a tracker has work of its own, it has one job for that, the *tick*.
 
+-- Makes a due root that is not stored yet. Its tenant is a guess, which only decides whose turn it takes.
+create or replace function rowbell.due_root(key text, first_seq bigint, last_seq bigint, tenant text default '')
+returns rowbell.due_roots
+language sql immutable
+return row(null, key, tenant, first_seq, last_seq, null, null)::rowbell.due_roots;
+
 -- Returns the key of the one row that a tracker always has among its copies. If it is gone, they were lost. No root has
 -- this key, because a key's % is encoded.
 create or replace function rowbell.track_witness() returns text
@@ -129,6 +135,20 @@ begin
     perform rowbell.track_walk_ask(tracker, 0, '0');
     perform rowbell.tracker_wake(tracker);
   end loop;
+end $$;
+
+-- Ends the definitions that have waited for this tracker, or with NULL those that wait for none. Raises 55P03 if one is
+-- storing events, whose versions must not be above its end.
+create or replace function rowbell.ended_types_hand_over(tracker int) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  waiting constant tid[] := array(
+    select d.ctid from rowbell.ended_types d
+     where d.successor is not distinct from tracker and d.until_seq = rowbell.ended_later() for update nowait);
+begin
+  update rowbell.ended_types d
+     set until_seq = coalesce(pg_sequence_last_value('rowbell.events_seq_seq'), 0), writers_below = null
+   where d.ctid = any (waiting);
 end $$;
 
 -- Lets a tracker begin. The former builders of its types end here: see rowbell.object_version.

@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isDeepStrictEqual as equal } from 'node:util';
-import { openTables } from '../warm_shop.mjs';
-import { Dice } from '../../../support/dice.mjs';
+import { openTables } from '../objects/warm_shop.mjs';
+import { Dice } from '../../support/dice.mjs';
 import { auditCopy, auditSteps } from './audit.mjs';
 import { SOURCE, TABLES, declare } from './forum.mjs';
 
@@ -195,7 +195,7 @@ async function play(t, seed) {
   async function check(what, redefined) {
     const faults = await model.audit(redefined);
     assert.ok(faults.length === 0, `${what} fails; `
-      + `dev/test tests/schema/objects/tracking/model.test.mjs --seed ${seed} plays it again.\n${faults.slice(0, 10).join('\n')}`);
+      + `dev/test tests/schema/tracking/model.test.mjs --seed ${seed} plays it again.\n${faults.slice(0, 10).join('\n')}`);
   }
   for (const statement of [ROWS, ...writes(dice).map(([, write]) => write)]) {
     await model.transact(writers[0], [statement]);

@@ -1,6 +1,6 @@
 // A team's rowbell.yaml with tracked comments, and a receiver. No process runs, except those of `rowbell deliver`.
-import { project } from '../../../cli/apply/project.mjs';
-import { openReceiver } from '../../../support/receiver.mjs';
+import { project } from '../../cli/apply/project.mjs';
+import { openReceiver } from '../../support/receiver.mjs';
 
 const TABLES = `create table boards (id int primary key, tenant text, team text, deleted_at timestamptz);
   create table cards (id int primary key, board_id int references boards, title text); create index on cards (board_id);
