@@ -48,9 +48,18 @@ test('every page and section that a source file cites exists', () => {
   assert.deepEqual(cited.filter(([, page, anchor]) => !exists(page, anchor)).map(parts => parts.join(' ')), []);
 });
 
-test('the index of docs/ links every page', () => {
+const INTERNALS = PAGES.filter(page => page.startsWith('docs/internals/'));
+const FOR_USERS = PAGES.filter(page => !INTERNALS.includes(page));
+
+test('the index of docs/ links every page for users', () => {
   const index = prose('docs/README.md').split('## All pages')[1];
-  assert.deepEqual(PAGES.filter(page => page !== 'docs/README.md' && !index.includes(`](${relative('docs', page)})`)), []);
+  assert.deepEqual(FOR_USERS.filter(page => page !== 'docs/README.md' && !index.includes(`](${relative('docs', page)})`)), []);
+});
+
+test('CONTRIBUTING.md links every page of the internals, and no page for users does', () => {
+  assert.ok(INTERNALS.length > 0);
+  assert.deepEqual(INTERNALS.filter(page => !prose('CONTRIBUTING.md').includes(`](${page}`)), []);
+  assert.deepEqual(['README.md', 'CHANGELOG.md', ...FOR_USERS].filter(page => /\]\([^):]*\binternals\//.test(prose(page))), []);
 });
 
 test('the map of tests/ names every folder, and no other', () => {
