@@ -1,17 +1,20 @@
 // The commands that the documents print are run as they are printed: only addresses are put in.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { needs, testEachLogin } from './logins.mjs';
 import { applying } from '../support/declarations.mjs';
-import { PAGES } from '../support/pages.mjs';
+import { PAGES, blocksOf } from '../support/pages.mjs';
 import { bin, blocks, freePort, path, psql, root, server, shellBlocks, until, world } from '../support/world.mjs';
 
 test('docs/setup/installing.md: the processes, started by hand', { timeout: 300_000 }, async t => {
   const section = readFileSync(`${root}docs/setup/installing.md`, 'utf8').split('\n## By hand\n')[1];
-  const [commands] = shellBlocks(section);
+  const [commands] = shellBlocks(section), [file] = blocksOf(section, 'yaml');
+  const folder = mkdtempSync(`${tmpdir()}/rowbell-by-hand-`);
+  t.after(() => rmSync(folder, { recursive: true }));
+  writeFileSync(`${folder}/rowbell.yaml`, file);
   const name = `t_docs_${process.pid}`;
   const url = `${server}/${name}`;
   psql(`${server}/postgres`, `create database ${name}`);
@@ -25,10 +28,11 @@ test('docs/setup/installing.md: the processes, started by hand', { timeout: 300_
     assert.ok(script.includes(printed), `the page prints ${printed}`);
     script = script.replace(printed, here);
   }
+  script = script.replace(/^export PARTNER_SECRET=.*/m, line => `${line}; printf %s "$PARTNER_SECRET" >secret`);
   // The update is for a gateway that is up: a person types slower than the processes start.
   script = script.replace(/^psql /m, `until curl -sf --noproxy '*' -o /dev/null http://127.0.0.1:${port}/readyz; do sleep 0.1; done\n$&`);
   const shell = spawn('bash', ['-e', '-c', `${script}\nwait`],
-    { env: { ...process.env, PATH: path }, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
+    { cwd: folder, env: { ...process.env, PATH: path }, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '', errors = '';
   shell.stdout.on('data', bytes => { output += bytes; });
   shell.stderr.on('data', bytes => { errors += bytes; });
@@ -43,7 +47,9 @@ test('docs/setup/installing.md: the processes, started by hand', { timeout: 300_
     assert.equal(shell.exitCode, null, `${output}${errors}`);
     return /schema version/.test(output);
   });
-  assert.match(output, /whsec_/, 'the secret is printed');
+  const secret = readFileSync(`${folder}/secret`, 'utf8');
+  assert.match(secret, /^whsec_/);
+  assert.ok(psql(url, `select secrets[1] from rowbell.subscriptions where name = 'partner'`).endsWith(secret), 'the reader has the secret');
   // The update is in the stream, for the gateway's clients, and queued for the partner, which is offline.
   await until('the change is in the log', () => psql(url, `select count(*) from rowbell.stream_log where name = 'posts'`) === '1');
   const before = psql(url, `select prev from rowbell.stream_log where name = 'posts'`);

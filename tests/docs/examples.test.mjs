@@ -1,8 +1,7 @@
 // Runs every sh, sql and yaml block of the guides, page by page and in order. A new page is included by itself.
 // Some pages alone: ROWBELL_TEST_PAGES='webhooks.md oauth.md' ./dev/test tests/docs/examples.test.mjs
 import assert from 'node:assert/strict';
-import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename } from 'node:path';
@@ -10,14 +9,13 @@ import { test } from 'node:test';
 import { needs, testEachLogin } from './logins.mjs';
 import { steps } from '../support/declarations.mjs';
 import { GUIDES } from '../support/pages.mjs';
-import { blocks, freePort, psql, root, serverFor, until, world } from '../support/world.mjs';
+import { psql, root, serverFor, world } from '../support/world.mjs';
 
-const HANG = { timeout: 600_000 };
 const isChosen = page => process.env.ROWBELL_TEST_PAGES?.split(' ').some(name => `/${page}`.endsWith(`/${name}`)) ?? true;
 
 // Pages, and blocks, that need more than a database: the test that covers each.
 const OTHER_PAGES = {
-  'start.md': 'tests/docs/examples.test.mjs',
+  'start.md': 'tests/docs/tutorial.test.mjs',
   'init.md': 'tests/cli/apply/init.test.mjs',
   'frameworks.md': 'tests/release/frameworks',
   'customer-webhooks.md': 'tests/release/frameworks/paths.test.mjs',
@@ -78,14 +76,16 @@ const APPLICATION = `
 // What a page says that its examples assume.
 const ORDERS = `psql -c 'create table orders (id int primary key, status text)'; rowbell publish orders --include id,status`;
 const ASSUMED = {
-  'event-types.md': `${ORDERS}; rowbell subscription set partner --type 'orders.*'; echo '{"type": "object"}' >sent.json`,
+  'copies.md': `psql -c "select rowbell.unpublish('posts')"`,
+  'event-types.md': `${ORDERS}; rowbell subscription set partner --type 'orders.*'`,
   'fleet.md': `echo 'tables: {posts: {scope: tenant}}' >rowbell.yaml`,
   'net.md': `psql -c 'create table orders (id int primary key, status text, total numeric)'`,
   'objects.md': `psql -c 'create table projects (id int primary key, account text);
     create table issues (id int primary key, project_id int references projects, title text)'`,
-  'templates.md': `psql -c 'create table orders (id int primary key, buyer text, status text, total numeric)'
-    rowbell publish orders --include buyer,status,total --net`,
-  'webhooks.md': ORDERS,
+  'rows.md': `psql -c 'create table docs (id int primary key, tenant text, team text)'`,
+  'schema-changes.md': `psql -c 'create table invoices (id int primary key, status text, total numeric)'`,
+  'templates.md': `psql -c 'create table orders (id int primary key, buyer text, status text, total numeric)'`,
+  'webhooks.md': `psql -c 'create table orders (id int primary key, status text)'`,
 };
 
 // What a page says that its rowbell.yaml already has.
@@ -134,32 +134,3 @@ for (const page of [...GUIDES, 'docs/reference/job-errors.md'].filter(guide => !
     assert.ok(failures.length === 0, failures.join('\n'));
   });
 }
-
-test('docs/start/start.md: the tutorial shows what it promises', { ...HANG, skip: !isChosen('docs/start/start.md') }, async t => {
-  const terminals = [];
-  t.after(() => Promise.all(terminals.map(close => close())));
-  const { sh, sql, env, url } = await world(t, 'select', [], { migrated: false, roles: false });
-  const terminal = command => {
-    const child = spawn('bash', ['-c', `exec ${command}`], { env: { ...env, no_proxy: '*' }, stdio: ['ignore', 'pipe', 'pipe'] });
-    const ended = once(child, 'exit');
-    terminals.push(() => child.kill() && ended);
-    let output = '';
-    for (const stream of [child.stdout, child.stderr]) stream.on('data', bytes => { output += bytes; });
-    return text => until(text, () => output.includes(text)).catch(() => assert.fail(`no ${text} in:\n${output}`));
-  };
-  const port = await freePort();
-  const [publish, insert, dev, curl, update, search] = blocks('docs/start/start.md', 'sh')
-    .map(block => block.replace('postgres://you@host/app', url).replace(':8080', `:${port}`));
-
-  sh(publish);
-  assert.deepEqual(sh(insert).match(/notes\/\d/g), ['notes/1']);
-  await terminal(dev)('"subject":"notes/1"');
-  await until('the gateway serves', () => fetch(`http://127.0.0.1:${port}/readyz`).then(({ ok }) => ok, () => false));
-  const curlPrints = terminal(curl);
-  await curlPrints('retry:');
-  sh(update);
-  await curlPrints('data: {"table":"notes","key":"1","op":"update"}');
-  assert.match(sh(search), /bell <mark>rings<\/mark>/);
-  assert.equal(sql('select rolsuper, rolcreaterole from pg_roles where rolname = current_user'), 'f|f');
-  assert.equal(sql(`select count(*) from pg_roles where rolname like 'rowbell%'`), '0');
-});
