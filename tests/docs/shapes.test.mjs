@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { merged } from '../support/declarations.mjs';
 import { openReceiver } from '../support/receiver.mjs';
 import { blocks, root, until, world } from '../support/world.mjs';
 
@@ -30,6 +31,7 @@ test('docs/reference/events.md: each example is what a receiver gets', { timeout
   sh(`rowbell subscription add webhook partner ${receiver.url}/partner --allow-http --type '*,rowbell.job.poisoned' --status 400=reject
       rowbell subscription add webhook copy ${receiver.url}/copy --allow-http --type 'orders.*' --include status`);
   sql('grant select on orders to public');
+  sh(`rowbell apply --file - <<'END'\n${merged(...blocks(PAGE, 'yaml'))}END`);
 
   for (const statements of blocks(PAGE, 'sql')) {
     sql(statements);

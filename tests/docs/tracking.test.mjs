@@ -1,9 +1,10 @@
 // The file and the commands of docs/events/tracking.md, with a real receiver.
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { Receiver } from '../system/reconcile/receiver.mjs';
+import { applying, merged, writing } from '../support/declarations.mjs';
 import { blocks, until, world } from '../support/world.mjs';
 
 const GUIDE = 'docs/events/tracking.md';
@@ -19,12 +20,11 @@ test('docs/events/tracking.md: each step sends what the guide says', async t => 
   t.after(() => rmSync(folder, { recursive: true }));
   t.after(() => receiver.close());
   receiver.trust(SECRET);
-  writeFileSync(`${folder}/secret`, SECRET);
 
   /** Runs commands. Returns the events that they cause, by type. @param {string} commands */
   async function eventsOf(commands) {
     receiver.channel.deliveries.clear();
-    sh(`cd ${folder}\n${commands.replace(/https:\S+/, `${url} --allow-http --secret-file secret`)}`);
+    sh(`cd ${folder}; export ACME_SECRET=${SECRET} GLOBEX_SECRET=${SECRET}\n${commands}`);
     await until('all is delivered', () => sql(IDLE) === 't');
     return [...receiver.channel.deliveries.values()].map(({ body }) => JSON.parse(body))
       .sort((one, other) => one.type.localeCompare(other.type));
@@ -32,19 +32,20 @@ test('docs/events/tracking.md: each step sends what the guide says', async t => 
   /** @param {string} commands */
   const summaryOf = async commands => (await eventsOf(commands)).map(({ type, data }) => [type, data.op, data.object]);
 
-  const [subscribe, retitle, comment, backfill, ...others] = blocks(GUIDE, 'sh'), parts = blocks(GUIDE, 'yaml');
-  assert.deepEqual(others, [], 'each block is run here');
-  writeFileSync(`${folder}/rowbell.yaml`, parts[0]);
-  assert.deepEqual(await eventsOf(subscribe), []);
+  const [apply, retitle, comment, ...others] = blocks(GUIDE, 'sh');
+  const [first, followers, comments, backfill, ...otherParts] = blocks(GUIDE, 'yaml')
+    .map(part => part.replace(/https:\S+/, `${url}\n    allow_http: true`));
+  assert.deepEqual([...others, ...otherParts], [], 'each block is run here');
+  assert.deepEqual(await eventsOf(writing(first) + apply), []);
   const printed = JSON.parse(blocks(GUIDE, 'json')[0]);
   assert.deepEqual((await eventsOf(retitle)).map(({ data }) => ({ ...data, version: printed.version })), [printed]);
 
-  writeFileSync(`${folder}/rowbell.yaml`, parts.join(''));
+  await eventsOf(writing(merged(first, followers, comments)));
   const seen = { body: 'Seen twice' }, closed = { ...printed.object, state: 'closed' };
   assert.deepEqual(await summaryOf(comment), [['comment.changed', 'create', seen]]);
   assert.deepEqual(await summaryOf('psql -c "update comments set hidden = true; update issues set state = \'closed\' where id = 7"'),
     [['comment.changed', 'delete', seen], ['issue.closed', 'update', closed], ['issue.updated', 'update', closed]]);
 
-  const read = (await eventsOf(backfill)).filter(({ data }) => data.op === 'read');
+  const read = (await eventsOf(applying(first, followers, comments, backfill))).filter(({ data }) => data.op === 'read');
   assert.deepEqual(read.map(({ data }) => data.object), [{ title: 'Leak', state: 'open', labels: [] }]);
 });

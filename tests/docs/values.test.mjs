@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { HTTP } from 'cloudevents';
 import { Webhook } from 'standardwebhooks';
+import { applying, inNewFolder, steps, toReceiver } from '../support/declarations.mjs';
 import { openReceiver } from '../support/receiver.mjs';
 import { testEachLogin } from './logins.mjs';
 import { blocks, until, world } from '../support/world.mjs';
@@ -12,6 +13,7 @@ import { blocks, until, world } from '../support/world.mjs';
 const ORDERS = `create table orders (id int primary key, status text, total numeric); insert into orders values (7, 'open', 5), (8, 'open', 6)`;
 const PROGRAMS = [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']];
 const IDLE = 'select not exists (select from rowbell.job_states) and not exists (select from rowbell.events where fanned_out_at is null)';
+const SECRET = `whsec_${'a'.repeat(42)}A=`;
 const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
 
 /**
@@ -20,19 +22,32 @@ const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
  */
 async function receiver(t) {
   const { url, requests } = await openReceiver(t);
-  return { requests, here: (/** @type {string} */ script) => script.replace(/https:\/\/[a-z.]+(\/\w+)/g, `${url}$1 --allow-http`) };
+  return { requests, url, here: (/** @type {string} */ script) => script.replace(/https:\/\/[a-z.]+(\/\w+)/g, `${url}$1 --allow-http`) };
+}
+
+/**
+ * Returns a function for each block of a page, which runs that block. The page's webhook gets the address of `url`.
+ * @param {import('node:test').TestContext} t
+ * @param {string} page
+ * @param {{sh: (script: string) => string, sql: (statements: string) => string}} database
+ * @param {string} url
+ */
+function runnersOf(t, page, { sh, sql }, url) {
+  const enter = inNewFolder(t, '');
+  return steps(page).map(({ language, input }) => () => language === 'sql' ? sql(input) : sh(enter + toReceiver(input, url)));
 }
 
 testEachLogin('docs/events/row-values.md: a webhook only when an order becomes paid, and who did it', async (t, login) => {
   const { sh, sql } = await world(t, ORDERS, PROGRAMS, login);
-  const { requests, here } = await receiver(t);
-  const [wish, context, ...others] = blocks('docs/events/row-values.md', 'sh');
+  const { requests, url } = await openReceiver(t);
+  const [wish, addContext, write, ...others] = runnersOf(t, 'docs/events/row-values.md', { sh, sql }, url);
   assert.equal(others.length, 0, 'each block is run here');
-  assert.ok(wish.trim().split('\n').length < 10);
-  sh(here(wish));
+  assert.ok(blocks('docs/events/row-values.md', 'yaml')[0].trim().split('\n').length < 10);
+  wish();
   sql(`update orders set total = 9; update orders set status = 'paid' where id = 7; update orders set total = 10`);
   await until('the order is sent', () => requests.length === 1 && sql(IDLE) === 't');
-  sh(context);
+  addContext();
+  write();
   await until('the second order is sent', () => requests.length >= 2 && sql(IDLE) === 't');
 
   assert.equal(requests.length, 2);
@@ -45,32 +60,35 @@ testEachLogin('docs/events/row-values.md: a webhook only when an order becomes p
 });
 
 test('docs/events/schema-changes.md: what a receiver gets after each migration', { timeout: 300_000 }, async t => {
-  const { sh, sql, env } = await world(t, 'select', [], { roles: false });
-  const { requests, here } = await receiver(t);
-  const [rename, keepName, newName, add, fill, drop, retype, ...others] = blocks('docs/events/schema-changes.md', 'sh');
+  const { sh, sql, env } = await world(t, 'create table invoices (id int primary key, status text, total numeric)', [], { roles: false });
+  const { requests, url } = await openReceiver(t);
+  const [declare, rename, keepName, newName, add, include, fill, exclude, drop, retype, , ...others] =
+    runnersOf(t, 'docs/events/schema-changes.md', { sh, sql }, url); // examples.test.mjs runs the block for a superuser
   assert.equal(others.length, 0, 'each block is run here');
   const delivered = async () => {
     await promisify(execFile)('rowbell', ['deliver'], { env });
     return requests.splice(0).map(request => JSON.parse(request.body).data);
   };
 
-  sh(here(rename));
+  declare();
+  rename();
   assert.deepEqual((await delivered()).map(data => data.new), [{ status: 'open', total: 5 }]);
-  for (const [commands, values] of [[keepName, { total: 6 }], [newName, { amount: 7 }], [add, { amount: 8, note: null }],
-    [fill, { amount: 9, note: 'invoice 1' }], [drop, { amount: 10 }]]) {
-    sh(commands);
+  for (const [runners, values] of [[[keepName], { total: 6 }], [[newName], { amount: 7 }], [[add, include], { amount: 8, note: null }],
+    [[fill], { amount: 9, note: 'invoice 1' }], [[exclude, drop], { amount: 10 }]]) {
+    for (const run of runners) run();
     sql('update invoices set amount = amount + 1');
-    assert.deepEqual((await delivered()).map(data => data.new), [{ status: 'open', ...values }], commands);
+    assert.deepEqual((await delivered()).map(data => data.new), [{ status: 'open', ...values }]);
   }
-  sh(retype);
+  retype();
   assert.deepEqual((await delivered()).map(data => [data.key, data.op]), [['', 'update']]);
 });
 
 test('docs/delivery/webhooks.md: the SDK of CloudEvents reads that format', { timeout: 300_000 }, async t => {
   const { sh, sql } = await world(t, ORDERS, PROGRAMS);
-  const { requests, here } = await receiver(t);
-  const [secret] = sh(`rowbell publish orders --include id,status --context
-    ${here(blocks('docs/delivery/webhooks.md', 'sh').find(block => block.includes('--format')) ?? '')}`).match(/whsec_\S+/) ?? [''];
+  const { requests, here, url } = await receiver(t), secret = SECRET;
+  const bus = blocks('docs/delivery/webhooks.md', 'yaml').find(block => block.includes('format:')) ?? '';
+  sh(inNewFolder(t, `export BUS_SECRET=${secret}\n${applying(toReceiver(bus, url), 'tables: {orders: {context: true}}')}`));
+  sh(here(`rowbell subscription add webhook edge https://edge.example/hook --type 'orders.*' --format supabase --include id,status`));
   sql(`select rowbell.declare_type('ping', webhook => true)`);
   sh(here(`rowbell subscription add webhook all https://bus.example/all --type '*' --format cloudevents --include status --context`));
   sql(`set local rowbell.traceparent = '${TRACE}'; update orders set status = 'paid' where id = 7; select rowbell.record('ping', '', '[1]')`);

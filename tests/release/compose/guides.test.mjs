@@ -169,7 +169,7 @@ step('a computed type', async () => {
 
 step('a tracked type', async () => {
     const guide = 'docs/events/tracking.md';
-    await follow(blocks(guide, 'sql')[0], blocks(guide, 'yaml')[0] + webhookFor('issue.updated'));
+    await follow(blocks(guide, 'sql')[0], blocks(guide, 'yaml')[0].split('subscriptions:')[0] + webhookFor('issue.updated'));
     await stack.application("update issues set title = 'Crash at start' where id = 7");
     assert.deepEqual((await arrives('issue.updated', 'issues/7')).previous, { title: 'Crash' });
     assert.equal(await granted(), 'issues labels projects');

@@ -6,6 +6,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { HANG, project } from '../../cli/apply/project.mjs';
 import { blocks, freePort, root, until } from '../../support/world.mjs';
+import { merged } from '../../support/declarations.mjs';
 import { LONG } from '../../support/long.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
 import { SCHEMAS } from './schemas.mjs';
@@ -246,10 +247,9 @@ test('the page works, TypeScript checks its worker, and odd names stay text', SL
   const page = language => blocks('docs/events/event-types.md', language);
   site.addWebhook('partner', { include });
   site.addWebhook('own', { body: '{"at": "{{timestamp|unix}}", "blocks": [{"text": "Is {{type}}"}, "{{type}}"]}' });
-  site.sql(page('sql').join(''));
-  site.write(page('yaml')[0]);
+  await site.apply(merged(...page('yaml')));
   assert.deepEqual(await site.plan(), []);
-  site.write('{"type": "object"}', 'sent.json');
+  assert.deepEqual(site.describe()['invoice.paid'].example, { cents: 4200 });
   site.sh(`cd ${site.folder}\n${page('sh').filter(block => !block.includes('subscription test')).join('')}`);
 
   const odd = '"\\`${x}é~/#%';
