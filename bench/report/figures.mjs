@@ -218,7 +218,7 @@ export const TABLES = {
         ['objects', "a writer's CPU time for an update with `net`, against without", exactFactor('net_writer')],
         ['objects', "PostgreSQL's CPU time for an order whose lines are computed, against joined", exactFactor('compute_cpu')],
         ['objects', "PostgreSQL's CPU time for a change of a tracked type, against an untracked one", exactFactor('track_cpu')],
-        ['objects', 'the same for a commit that changes no member of the object', exactFactor('track_touch')],
+        ['objects', 'the same for a commit that changes no field of the object', exactFactor('track_touch')],
         ['objects', "time of a tracked type's first walk over 100,000 orders", cell('long', 1, unit(' s'))],
         ['objects', 'time to write and deliver a transaction of a million rows', cell('large', 1, unit(' s'))],
     ],

@@ -42,7 +42,7 @@ static void read_object(json_object *line, const struct json_value *object, cons
         if (!column) {
             import_line_refuse(line, UNKNOWN_COLUMN, member->name);
         } else if (json_object_object_get(line, column) && strcmp(column, "state") != 0) {
-            import_line_refuse(line, "two members give the %s: skip one with --ignore", column);
+            import_line_refuse(line, "two fields give the %s: skip one with --ignore", column);
         } else {
             import_line_set_json(line, column, member);
         }

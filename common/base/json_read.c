@@ -248,10 +248,10 @@ static bool read_object(struct json_document *document, struct json_value *objec
             return false;
         }
         if (json_member(object, name)) {
-            return fail(document, "a duplicate member: the object has this name twice");
+            return fail(document, "a duplicate field: the object has this name twice");
         }
         if (object->count == JSON_MEMBERS_MAX) {
-            return fail(document, "too many members: an object may have 256");
+            return fail(document, "too many fields: an object may have 256");
         }
         skip_space(document);
         if (!take(document, ':')) {

@@ -129,7 +129,7 @@ begin
     end if;
     if present.is_cut then
       perform rowbell.track_alert(tracker, plan.name, 'omitted', format(
-        '%s/%s is too large, so changes of its omitted members make no event', (plan.root).name, root.key));
+        '%s/%s is too large, so changes of its omitted fields make no event', (plan.root).name, root.key));
     end if;
   end loop;
   if root.due_at is not null or nth < cardinality(roots) then

@@ -72,7 +72,7 @@ create or replace function rowbell.object_source_faults(wanted rowbell.object_ty
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    select format('a change has no member %s: write the root''s columns as $.new.NAME or $.old.NAME', m[1])
+    select format('a change has no field %s: write the root''s columns as $.new.NAME or $.old.NAME', m[1])
       from regexp_matches(wanted.source ->> 'condition', '(?:^|[ (])[$][.]"([^"]*)"', 'g') as m
      where m[1] <> all ('{table,key,op,version,old,new,changed,omitted,context,traceparent}'::text[]);
   return query select unnest(rowbell.object_fault_list(wanted));

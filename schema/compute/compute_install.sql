@@ -59,7 +59,7 @@ exception
     get stacked diagnostics hint = pg_exception_hint;
     problem := concat_ws(': ', sqlerrm, case
       when sqlstate in ('42883', '42704') then 'check the types, and write what is not built in with its schema'
-      when sqlstate = '42P16' then 'a member is one value: put several in jsonb_build_object'
+      when sqlstate = '42P16' then 'a field is one value: put several in jsonb_build_object'
       when sqlerrm like 'relation % does not exist' then 'write a table''s name in the database, not its published name'
       when hint <> '' then hint
       when sqlstate in ('42702', '42703')

@@ -64,9 +64,9 @@ declare
   most_members constant int := 100;
 begin
   if jsonb_typeof(compute) <> 'object' then
-    return 'compute must map the names of members to SQL expressions, as in {"cents": "new.total * 100"}';
+    return 'compute must map the names of fields to SQL expressions, as in {"cents": "new.total * 100"}';
   elsif (select count(*) from jsonb_object_keys(compute)) > most_members then
-    return format('compute has more than %s members', most_members);
+    return format('compute has more than %s fields', most_members);
   end if;
   return (select min(format('compute %s: ', left(m.key, 63)) || case
             when octet_length(m.key) not between 1 and 63 or m.key ^@ 'rowbell_'

@@ -253,7 +253,7 @@ declare
   found_wrong constant text := rowbell.object_contradictions(declared);
 begin
   if found_wrong is not null then
-    raise warning 'rowbell: type %: %. Catalogs and test events leave that out: correct it by the members %',
+    raise warning 'rowbell: type %: %. Catalogs and test events leave that out: correct it by the fields %',
       (rowbell.object_head(declared)).name, found_wrong,
       left(array_to_string(rowbell.object_all_members(declared), ', '), 300);
   end if;

@@ -150,7 +150,7 @@ begin
       schema := jsonb_set(schema, array['properties', name], below.schema);
       faults := faults || below.faults;
     elsif core -> 'additionalProperties' = 'false' then
-      faults := faults || format('%s lacks %s, and allows no other members', at, name);
+      faults := faults || format('%s lacks %s, and allows no other fields', at, name);
     end if;
   end loop;
 end $$;
@@ -171,7 +171,7 @@ declare
 begin
   if top ?| '{allOf,anyOf,oneOf}' then
     schema := own;
-    faults := '{"schema must list the members under properties, without allOf, anyOf or oneOf around them"}'::text[];
+    faults := '{"schema must list the fields under properties, without allOf, anyOf or oneOf around them"}'::text[];
     return;
   end if;
   select rowbell.schema_with_definitions(r.schema, flat), r.faults into schema, faults

@@ -72,7 +72,7 @@ begin
       then '. The context needs the option context'
     when steps[2] in ('old', 'new') and (target.settings -> 'include' ? steps[3]) is not true
       then '. A column must be in the option include, of the subscription and of its table'
-    when steps[2] = 'previous' then '. Only the updates of a tracked type have previous, with members of its object'
+    when steps[2] = 'previous' then '. Only the updates of a tracked type have previous, with fields of its object'
     when steps[2] = 'object' then '. An object has only the columns and joins of its type' end);
 end $$;
 

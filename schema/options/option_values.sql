@@ -168,7 +168,7 @@ begin
       expected := coalesce('one of ' || array_to_string(rowbell.call_texts(rule, 'choices'), ', '), 'a text');
     end if;
   when 'template' then
-    expected := case when json_type <> 'string' then 'JSON within a text, because jsonb would reorder its members' end;
+    expected := case when json_type <> 'string' then 'JSON within a text, because jsonb would reorder its fields' end;
   when 'templates' then
     if json_type <> 'object' or value @? 'strict $.* ? (@.type() != "string")' then
       expected := 'an object with a template, as JSON within a text, for each type or pattern';

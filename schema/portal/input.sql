@@ -13,7 +13,7 @@ begin
   perform rowbell.portal_refuse('malformed', 'The body must be a JSON object.')
     where jsonb_typeof(given) is distinct from 'object';
   perform rowbell.portal_refuse('invalid', case
-            when not shape ? m.key then format('The member %s cannot be set here.', to_json(left(m.key, 60)))
+            when not shape ? m.key then format('The field %s cannot be set here.', to_json(left(m.key, 60)))
             when jsonb_typeof(m.value) not in ('null', shape ->> m.key)
               or m.value @? 'strict $.**{1} ? (@.type() != "string")'
               then format('%s must be %s.', m.key, words ->> (shape ->> m.key)) end, left(m.key, 60))

@@ -121,10 +121,10 @@ create or replace function rowbell.track_choice_fault(declared rowbell.object_ty
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return coalesce(
-    (select format('a difference has no member %s: it has key, op, old, new and changed', m[1])
+    (select format('a difference has no field %s: it has key, op, old, new and changed', m[1])
        from regexp_match(declared.source ->> 'condition',
                          '(?:^|[ (])[$][.]"(table|version|omitted|context|traceparent)"') as m where m is not null),
-    (select format('the object has no member %I, which `condition` or `becomes` needs: add it to `columns`. '
+    (select format('the object has no field %I, which `condition` or `becomes` needs: add it to `columns`. '
                    'To send only some rows, use the `where` of `track`', r.name)
        from rowbell.condition_reads(rowbell.object_condition(declared)) r
       where r.name <> all (rowbell.object_all_members(declared)) and r.name is not null limit 1));

@@ -98,7 +98,7 @@ begin
     if inside is null then
       return format('{{%s has no closing }}', left(split_part(piece, '"', 1), 60));
     elsif piece ~ $re$^([^"\\]|\\.)*"\s*:$re$ then
-      return format('{{%s}} is in the name of a member, but only values can have placeholders', left(inside, 100));
+      return format('{{%s}} is in the name of a field, but only values can have placeholders', left(inside, 100));
     end if;
     inside := concat('"', inside, '"')::jsonb #>> '{}';
     filter := rowbell.template_filter(inside);

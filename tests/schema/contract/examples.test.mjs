@@ -150,7 +150,7 @@ test('what contradicts the type is named and left out', SLOW, async t => {
     [{ properties: { total: { type: 'string' } } }, /schema.total is a JSON number, and no string/],
     [{ properties: { lines: { items: { properties: { sku: { enum: [1] } } } } } }, /schema.lines\[0\].sku is a JSON string/],
     [{ additionalProperties: false }, /schema lacks cents.*and 4 more/], [{ type: 'array' }, /schema is a JSON object/],
-    [{ anyOf: [SCHEMA.$defs.Item] }, /schema must list the members/],
+    [{ anyOf: [SCHEMA.$defs.Item] }, /schema must list the fields/],
   ])) {
     assert.match((await p.apply(file({ ...source, example, schema }))).error, warning);
     assert.deepEqual(described(p).schema, own);

@@ -368,7 +368,7 @@ static const char *const refusals[][2] = {
     {SOURCE("\"columns\": [\"note\"]"), "run rowbell table set public.orders --include status,total,shop_id,note"},
     {SOURCE("\"condition\": \"$.new.note == 1\""), "--include status,total,shop_id,note"},
     {SOURCE("\"columns\": [\"totl\"]"), "has no column totl"},
-    {SOURCE("\"condition\": \"$.object.total > 1\""), "a change has no member object"},
+    {SOURCE("\"condition\": \"$.object.total > 1\""), "a change has no field object"},
     {"select rowbell.set_published('lines', '{\"net\": true}'), rowbell.set_published('orders', '{\"soft_delete\": \"note\"}');" SOURCE(
          "\"from\": \"lines\", \"columns\": [], \"join\": [], \"scope\": \"orders.tenant\""),
      "--unset soft-delete"},

@@ -179,7 +179,7 @@ test('what could change without an event is refused', async t => {
     [{ track: { settle: 2 } }, /with its unit/], [{ track: { settle: '2h' } }, /at most 1h/], [{ track: { wait: 1 } }, /no key 'wait'/],
     [{ track: false }, /only a type with `track`/], [{ scope: 'cards(card_id).views' }, /not the scope/],
     [{ scope: 'boards.tenant' }, /: scope boards.tenant: no foreign key .* the tables between/],
-    [{ scope: 'files[comment_id].name' }, /from a parent/], [{ becomes: { views: 1 } }, /no member views/],
+    [{ scope: 'files[comment_id].name' }, /from a parent/], [{ becomes: { views: 1 } }, /no field views/],
     [{ columns: ['nobody'] }, /no column nobody/], [{ of: 'comment.saved' }, /takes only operations/]]) {
     await assert.rejects(forum.set(keys), message, JSON.stringify(keys));
   }

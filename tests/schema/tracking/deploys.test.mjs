@@ -22,7 +22,7 @@ test('deploy: a plan names the costs and all faults, and an export has what was 
   assert.doesNotMatch(out, /shared join (files|boards)/);
   p.write((await p.exits(0, 'export')).out);
   assert.deepEqual(await p.plan(), []);
-  await p.refuses(DONE.replace('body, state', 'body'), /comment.changed: the object has no member state/);
+  await p.refuses(DONE.replace('body, state', 'body'), /comment.changed: the object has no field state/);
   await p.refuses(DONE.replace('  comment.created:', '  comment.made:'), /of: comment.created is no longer in the file/, '--prune');
   await p.refuses(DONE.replace(/track: .*\n.*/, 'track: no'), /of: comment.created is not a tracked type/);
   await p.refuses(DONE.replace('body,', 'bod,').replace('new.hidden', 'new.hidden > 1, settle: 2'),

@@ -56,7 +56,7 @@ test('like others: subscribers of a tracked type', async t => {
     /** @type {(flags: string, then?: string) => string} */
     const warnings = (flags, then = '') => cli(`subscription set picky ${flags} 2>&1 >/dev/null ${then}`);
     for (const wrong of ['$.changed[*] == "bodi"', '$.previous.bodi == 1', '$.previous.n == "1"']) {
-      assert.match(warnings(`--condition '${wrong}'`, '|| echo refused'), /type comment.saved (has no such member|never has such a value).*refused/s, wrong);
+      assert.match(warnings(`--condition '${wrong}'`, '|| echo refused'), /type comment.saved (has no such field|never has such a value).*refused/s, wrong);
     }
     assert.equal(warnings(`--condition '$.op == "read" || $.changed[*] == "body" && $.previous.body == "hi"'`), '');
     assert.equal(warnings(`--body '{"data": ["{{data.changed}}", "{{data.previous.body}}", "{{data.object.files}}"]}'`), '');

@@ -112,7 +112,7 @@ START_TEST(an_error_names_its_line_and_cause) {
         {"{\n\"a\": \"b,\n\"c\": 1}", "line 2: a string is not closed"},
         {"{\n\"a\": \"\\d\"}", "line 2: an unknown escape"},
         {"{\n\"a\": \"\xe9\"}", "line 2: not UTF-8"},
-        {"{\"a\": 1,\n\"a\": 2}", "line 2: a duplicate member"},
+        {"{\"a\": 1,\n\"a\": 2}", "line 2: a duplicate field"},
         {"{\n\"a\": [1]\n", "line 2: it ends before its last }"},
         {"", "it is empty"},
     };
