@@ -21,6 +21,8 @@ const kinds = new Map([
   ["sse", { repairs: false, replays: false }],
   ["worker", { repairs: true, replays: true }],
   ["pull", { repairs: true, replays: true }],
+  ["builder", { repairs: true, replays: false }],
+  ["tracker", { repairs: true, replays: false }],
 ]);
 // end
 

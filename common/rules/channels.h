@@ -5,8 +5,8 @@
 
 // From writers to sleeping relays. The payload is empty, or a relay's probe of its own LISTEN.
 #define CHANNEL_EVENTS "rowbell_events"
-// To dispatchers and workers: "KIND SHARD LOWEST_SEQ" of new ready jobs, "requeue ID" for the jobs of one subscription,
-// or "requeue" for jobs anywhere.
+// To dispatchers and workers: "LANE SHARD LOWEST_SEQ" of new ready jobs, "requeue ID" for the jobs of one subscription,
+// or "requeue" for jobs anywhere. LANE is rowbell.kind_lane of their kind.
 #define CHANNEL_JOBS "rowbell_jobs"
 // To gateways that wait for a receipt: the seqs of events that were fanned out.
 #define CHANNEL_FANNED "rowbell_fanned"

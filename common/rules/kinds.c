@@ -14,3 +14,7 @@ const struct kind *kind_find(const char *name) {
     }
     return NULL;
 }
+
+const struct kind *kind_lane(const struct kind *kind) {
+    return kind->lane ? kind_find(kind->lane) : kind;
+}

@@ -18,6 +18,7 @@ enum kind_secret { KIND_SECRET_NONE, KIND_SECRET_SIGNING, KIND_SECRET_AUTHORIZAT
 
 struct kind {
     const char *name;
+    const char *lane; // the SINK that serves it, if that is another kind; else NULL
     enum kind_events events;
     enum kind_secret secret;
     bool repairs; // it logs attempts, and an operator can retry, cancel and requeue its jobs
@@ -31,5 +32,6 @@ struct kind {
     int lock_offset; // its own multiple of KIND_LOCK_SPAN. It never changes, because releases run side by side
 };
 
-extern const struct kind kind_table[];          // in the order of the rows; ends with name NULL
-const struct kind *kind_find(const char *name); // NULL for a kind of a newer release
+extern const struct kind kind_table[];                 // in the order of the rows; ends with name NULL
+const struct kind *kind_find(const char *name);        // NULL for a kind of a newer release
+const struct kind *kind_lane(const struct kind *kind); // the kind that `lane` names, or else `kind` itself

@@ -124,8 +124,7 @@ bool settings_init(struct settings *settings, const char *json, struct error *re
             return error_wrap(ret_error, "%s", field->key);
         }
     }
-    // A builder has keys of its own, which only SQL reads.
-    return json_object_object_get(settings->json, "objects") || check_keys(settings->json, ret_error);
+    return check_keys(settings->json, ret_error);
 }
 
 void settings_close(struct settings *settings) {

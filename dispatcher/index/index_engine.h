@@ -94,7 +94,7 @@ struct index_target {
     char *authorization; // header line; NULL: none
     bool allow_http;
     struct index_checked *checked; // owned: the tables whose mapping was checked
-    bool builds_objects;           // the setting `objects`
+    bool builds_objects;           // it is a builder or a tracker
     struct json_object *unindexed; // owned; the setting of that name, or NULL
 };
 void index_target_name(const struct index_target *target, const char *table, struct buffer *name); // appends

@@ -107,10 +107,10 @@ static bool read_settings(struct index_target *target, struct json_object *setti
     if (!json_object_is_type(settings, json_type_object)) {
         return error_set(ret_error, ERROR_USAGE, "settings: not a JSON object");
     }
-    if (!read_engine(target, text_setting(settings, "target"), ret_error)) {
+    target->builds_objects = strcmp(subscription->kind, "index") != 0;
+    if (!read_engine(target, target->builds_objects ? "postgres" : text_setting(settings, "target"), ret_error)) {
         return false;
     }
-    target->builds_objects = json_object_get_boolean(json_object_object_get(settings, "objects"));
     target->unindexed = json_object_get(json_object_object_get(settings, "unindexed"));
     if (target->engine->in_database) {
         return true;
@@ -154,7 +154,7 @@ bool index_target_has_documents(const struct index_target *target, const char *t
             return false;
         }
     }
-    return true;
+    return !target->builds_objects;
 }
 
 struct index_target *index_target_ref(struct index_target *target) {

@@ -2,9 +2,9 @@
 -- Locks: none.
 -- Reads at most 10,000 rows of each state, and the first jobs of each subscription that has some
 -- (schema/jobs/backlog.sql), and the state of each customer's endpoint (schema/jobs/trouble.sql).
-with backlog as materialized (select * from rowbell.trouble_rows(10000))
+with backlog as materialized (select t.*, rowbell.kind_lane(t.kind) as lane from rowbell.trouble_rows(10000) t)
 -- Each of these gauges has a twin rowbell_own_..., in which customers' own trouble counts as 0.
-select p.prefix || g.name as metric, b.kind as lane, g.label,
+select p.prefix || g.name as metric, b.lane, g.label,
        case g.name when 'oldest_due_age_seconds' then max(v.value) else sum(v.value) end::float8 as value
   from backlog b
  cross join (values ('rowbell_', true), ('rowbell_own_', false)) p (prefix, with_customers)
@@ -16,10 +16,10 @@ select p.prefix || g.name as metric, b.kind as lane, g.label,
                             ('subscriptions_unhealthy', 'failing', (b.health = 'failing')::int),
                             ('subscriptions_unhealthy', 'disabled', (b.health = 'disabled')::int)) g(name, label, value)
  cross join lateral (select coalesce(case when p.with_customers or not b.of_customer then g.value end, 0)) v (value)
- group by p.prefix, g.name, b.kind, g.label
+ group by p.prefix, g.name, b.lane, g.label
 union all
-select 'rowbell_backlog_due_jobs', b.kind, null, coalesce(sum(b.ready) filter (where b.health = 'ok'), 0)
-  from backlog b group by b.kind
+select 'rowbell_backlog_due_jobs', b.lane, null, coalesce(sum(b.ready) filter (where b.health = 'ok'), 0)
+  from backlog b group by b.lane
 union all
 select g.metric, g.label, null, g.value
   from rowbell.customers_outage((select jsonb_object_agg(b.id, b.stuck_since) from backlog b)) o

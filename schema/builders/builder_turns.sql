@@ -71,7 +71,7 @@ declare
   front      record;
   jobs       record;
 begin
-  if (select rowbell.kind_of(s) = 'objects' from rowbell.subscriptions s where s.id = builder) is not true then
+  if (select s.kind in ('builder', 'tracker') from rowbell.subscriptions s where s.id = builder) is not true then
     return null;
   elsif failed is not null then
     perform rowbell.builder_forfeit_turns(builder, failed);

@@ -68,7 +68,7 @@ begin
   return query
     with alike as materialized (   -- there may be thousands of equal endpoints
       select array_agg(s.id) as ids from rowbell.subscriptions s
-       where (s.kind = 'index' or s.condition is not null) and not rowbell.is_internal(s)
+       where (s.kind = 'index' or s.condition is not null)
          and (rowbell.scope_of(publication.tenant::text) <> s.scope) is not true
        group by rowbell.flaws_options(s), s.settings -> 'kept_columns', rowbell.condition_outline(s.condition))
     select 'subscription', s.name, s.owner, c

@@ -136,21 +136,22 @@ begin
   return rowbell.object_settings_linked(source, settings, root, planned);
 end $$;
 
--- Adds a builder whose name is the prefix and that of its root, and returns its id.
-create or replace function rowbell.builder_add(prefix text, root rowbell.published, owner name) returns int
+-- Adds a builder or a tracker that is named after its root, and returns its id. It has the retries and the limit of
+-- jobs in flight that an index has by default.
+create or replace function rowbell.builder_add(kind text, root rowbell.published, owner name) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
-  stem    constant text := prefix || left(regexp_replace(root.name, '[^A-Za-z0-9._-]', '_', 'g'), 80);
+  stem    constant text := case kind when 'tracker' then 'tracked.' else 'objects.' end
+                           || left(regexp_replace(root.name, '[^A-Za-z0-9._-]', '_', 'g'), 80);
   builder int;
   nth     int := 0;
 begin
   while builder is null loop
     nth := nth + 1;
     insert into rowbell.subscriptions as s (name, kind, owner, types, ordered, settings)
-      select concat_ws('-', stem, nullif(nth, 1)), 'index', owner, array[root.name || '.update'], true,
-             '{"target": "postgres", "objects": true}'
-               || jsonb_object_agg(key, rowbell.option_rules() #> array['index', key, 'default'])
+      select concat_ws('-', stem, nullif(nth, 1)), kind, owner, array[root.name || '.update'], true,
+             jsonb_object_agg(key, rowbell.option_rules() #> array['index', key, 'default'])
         from unnest(rowbell.option_keys('default_stored', 'index')) as key where key <> 'index'
       on conflict do nothing
       returning s.id into builder;
@@ -167,7 +168,7 @@ begin
   return coalesce((select min(o.subscription_id) from rowbell.built_types() o
                      join rowbell.event_types t on t.id = o.type_id and t.owner = builder_of.owner
                     where rowbell.object_root_id(o) = root.id and not o.source ? 'track'),
-                  rowbell.builder_add('objects.', root, owner));
+                  rowbell.builder_add('builder', root, owner));
 end $$;
 
 -- Returns the tracker for a type without `of`, and adds one if there is none. `was` is its row until now, or NULL.
@@ -196,7 +197,7 @@ begin
           and o.source ->> 'of' is distinct from declared.type) then
     return coalesce(tracker, former);
   end if;
-  tracker := rowbell.builder_add('tracked.', root, declared.owner);
+  tracker := rowbell.builder_add('tracker', root, declared.owner);
   -- A table that has never had a row needs no first walk, unless its data is about to be restored.
   insert into rowbell.trackers (subscription_id, begun_at)
     select tracker, case when not is_lost and not bool_or(rowbell.may_have_had_rows(t)) then clock_timestamp() end
@@ -238,18 +239,11 @@ declare
        and case when table_name = o.source ->> 'from' or o.source ? 'track' or rowbell.object_follows_children(o)
                 then true else rowbell.stream_has_routes() end
      order by 1);
-  computes constant boolean :=   -- dispatchers then limit the time of its statements
-    exists (select from rowbell.built_types() o where o.subscription_id = builder and o.settings ? 'computed');
 begin
   if wanted = '{}' then
     delete from rowbell.subscriptions s where s.id = builder;   -- rowbell.prune_orphans deletes its jobs
   else
-    update rowbell.subscriptions s
-       set types = wanted,
-           settings = s.settings || jsonb_build_object(
-             'unindexed', array(select distinct left(type, -length('.update')) from unnest(wanted) as type),
-             'computes', computes)
-     where s.id = builder and (s.types <> wanted or s.settings @> '{"computes": true}' <> computes);
+    update rowbell.subscriptions s set types = wanted where s.id = builder and s.types <> wanted;
   end if;
 end $$;
 

@@ -15,7 +15,7 @@ declare
     select o from rowbell.built_types() o where publication.name = any (rowbell.object_tables(o)));
   readers     constant rowbell.subscriptions[] := array(
     select s from rowbell.routes_matching(event_type, case when has_scope then '*' end) r
-      join rowbell.subscriptions s on s.id = r.subscription_id where s.kind || '' not in ('index', 'sse'));
+      join rowbell.subscriptions s on s.id = r.subscription_id where rowbell.kind_events(s.kind) <> 'rows');
   names       constant text[] := array(
     (select unnest((rowbell.published_written(publication)).include::text[])
      except
@@ -116,7 +116,8 @@ begin
            and (select s.fanned_out_at is null from rowbell.events s where s.seq = c.fanout_via[1]) is not true
            and not exists (select from unnest(c.fanout) as taker
                             where rowbell.job_exists(taker, c.seq)
-                              and (select s.kind = 'index' from rowbell.subscriptions s where s.id = taker))
+                              and (select rowbell.kind_lane(s.kind) = 'index' from rowbell.subscriptions s
+                                    where s.id = taker))
       from wanted w cross join captured c cross join array_position(w.labels, c.label) as nth
      cross join lateral (
        select rowbell.values_reduced(c.stored, w.places[nth]::int[], w.contexts[nth]) offset 0) as r (reduced)

@@ -5,9 +5,7 @@
 create or replace function rowbell.erasure_spared(erasure rowbell.erasure) returns int[]
 language sql stable
 return array(select s.id from rowbell.subscriptions s
-              where s.kind || '' in ('sse', 'index') and s.id <> all ((erasure).abandoned)
-                and (rowbell.kind_of(s) <> 'objects'
-                     or exists (select from rowbell.trackers t where t.subscription_id = s.id)));
+              where s.kind || '' in ('sse', 'index', 'tracker') and s.id <> all ((erasure).abandoned));
 
 -- Returns the jobs of these events that are not spared. An event that is not fanned out has a `pending` job for each of
 -- its routes.
@@ -100,7 +98,7 @@ begin
                  from rowbell.erasure_jobs(seqs, spared) j group by (j.target).id loop
     update rowbell.jobs j set lease_until = null, lease_token = null
      where j.subscription_id = (queue.target).id and j.event_seq = any (queue.seqs) and j.lease_until is not null
-       and rowbell.kind_of(queue.target) <> 'objects';
+       and (queue.target).kind not in ('builder', 'tracker');
     perform rowbell.cancel_seqs(queue.target, queue.seqs);
     update rowbell.jobs_waiting w set last_class = 'erased'
      where w.subscription_id = (queue.target).id and w.event_seq = any (queue.seqs) and w.state || '' = 'cancelled';

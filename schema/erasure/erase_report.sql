@@ -39,7 +39,7 @@ begin
             else 'These tracked types have copies of rows that still exist. Delete the rows, and erase again.' end),
       ('documents',
        array(select s.name from rowbell.subscriptions s
-              where s.kind || '' = 'index' and rowbell.kind_of(s) = 'index' and (s.scope <> erasure.scope) is not true
+              where s.kind || '' = 'index' and (s.scope <> erasure.scope) is not true
               order by 1),
        'These indexes keep the document of a row until its delete is delivered.'),
       ('timers',

@@ -19,7 +19,6 @@ begin
     raise exception 'rowbell: a standby can be behind the index'
       using errcode = 'object_not_in_prerequisite_state', hint = 'Connect to the primary.';
   end if;
-  perform rowbell.refuse_builder('rowbell', target);
   return target;
 end $$;
 

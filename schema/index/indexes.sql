@@ -96,7 +96,6 @@ begin
   if target.kind <> 'index' then
     raise exception 'rowbell.rebuild_index: % is not an index', quote_literal(subscription) using errcode = 'undefined_object';
   end if;
-  perform rowbell.refuse_builder('rowbell.rebuild_index', target);
   perform rowbell.raise_versions(target);
   return query select * from rowbell.queue_walks(target);
   perform rowbell.lastval_put(kept);

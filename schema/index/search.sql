@@ -10,7 +10,7 @@ begin
   -- The team is only computed if another role has an index.
   with left_out as materialized (
     select s.name, s.owner from rowbell.subscriptions s
-     where rowbell.kind_of(s) = 'index' and s.settings ->> 'target' = 'postgres'
+     where s.kind = 'index' and s.settings ->> 'target' = 'postgres'
        and (s.scope = rowbell.scope_of(search_warn.scope)) is not false
        and not pg_has_role(caller, to_regrole(quote_ident(s.owner))::oid, 'member'))
   select i.name, i.owner into missed from left_out i
@@ -70,7 +70,7 @@ begin
     -- Operators can list every index, so this reveals nothing.
     select min(format('index %s belongs to %I, and %I is not a member of that role', s.name, s.owner, caller)) into denied
       from rowbell.subscriptions s
-     where rowbell.kind_of(s) = 'index' and s.settings ->> 'target' = 'postgres' and rowbell.is_operator(caller)
+     where s.kind = 'index' and s.settings ->> 'target' = 'postgres' and rowbell.is_operator(caller)
        and pg_has_role(caller, to_regrole(quote_ident(s.owner))::oid, 'member') is not true;
   end if;
   if denied is not null and (ids is null or hides) then

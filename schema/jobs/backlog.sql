@@ -209,19 +209,20 @@ begin atomic
 end;
 
 -- INTERNAL for dispatcher, operator.
--- One row for each kind of subscription in use. `due` (ready jobs) and oldest_due_seconds cover only healthy subscriptions: that is the
+-- One row for each rowbell.kind_lane in use. `due` (ready jobs) and oldest_due_seconds cover only healthy subscriptions: that is the
 -- work which more dispatchers could do. failing and disabled count subscriptions.
 create or replace function rowbell.lane_backlog(most int)
 returns table (lane text, ready bigint, waiting bigint, held bigint, poisoned bigint, due bigint, oldest_due_seconds bigint,
                failing bigint, disabled bigint)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
-  select b.kind, sum(b.ready)::bigint, sum(b.waiting)::bigint, sum(b.held)::bigint, sum(b.poisoned)::bigint,
+  select rowbell.kind_lane(b.kind), sum(b.ready)::bigint, sum(b.waiting)::bigint,
+         sum(b.held)::bigint, sum(b.poisoned)::bigint,
          coalesce(sum(b.ready) filter (where b.health = 'ok'), 0)::bigint,
          coalesce(max(b.oldest_due_seconds) filter (where b.health = 'ok'), 0),
          count(*) filter (where b.health = 'failing'),
          count(*) filter (where b.health = 'disabled')
     from rowbell.backlog_rows(most, with_idle => false) b
-   group by b.kind
-   order by b.kind;
+   group by 1
+   order by 1;
 end;

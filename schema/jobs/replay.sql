@@ -57,8 +57,10 @@ begin
   if target.kind = 'sse' then
     raise exception 'rowbell.replay: the stream has its own replay'
       using errcode = 'invalid_parameter_value', hint = 'Clients send Last-Event-ID.';
+  elsif target.kind in ('builder', 'tracker') then
+    raise exception 'rowbell.replay: % builds object events, each only once', quote_literal(target.name)
+      using errcode = 'feature_not_supported', hint = 'Replay them to a subscription that gets its types.';
   end if;
-  perform rowbell.refuse_builder('rowbell.replay', target);
   perform rowbell.refuse('rowbell.replay', 'since and most must be given') where since is null or coalesce(most, 0) < 1;
   if rate is not null and target.state <> 'active' then
     raise exception 'rowbell.replay: % is %, so its jobs would be held and lose their pace',

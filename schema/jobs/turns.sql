@@ -283,7 +283,7 @@ begin
     if (select s.takes_turns from rowbell.subscriptions s where s.id = after_id) then
       perform rowbell.turns_raise_start(queue);
       perform rowbell.turns_check(queue, deadline);
-    elsif (select rowbell.kind_of(s) = 'objects' from rowbell.subscriptions s where s.id = after_id)
+    elsif (select s.kind in ('builder', 'tracker') from rowbell.subscriptions s where s.id = after_id)
           and exists (select from rowbell.jobs j where j.subscription_id = after_id
                          and j.event_seq between rowbell.queue_start(after_id) and queue.checked_seq) then
       perform rowbell.turns_raise_start(queue);   -- a builder that is behind gives its turns itself

@@ -33,4 +33,4 @@ return exists (
   select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
    where t.published_id = (publication).id and (r.scope is null or (publication).scope is not null)
      and t.type in ((publication).name || '.create', (publication).name || '.update', (publication).name || '.delete')
-     and (select s.kind not in ('index', 'sse') from rowbell.subscriptions s where s.id = r.subscription_id));
+     and (select rowbell.kind_events(s.kind) <> 'rows' from rowbell.subscriptions s where s.id = r.subscription_id));

@@ -38,7 +38,7 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   builder constant int := new.subscription_id;
 begin
-  if (select rowbell.kind_of(s) from rowbell.subscriptions s where s.id = builder) is distinct from 'objects' then
+  if (select s.kind in ('builder', 'tracker') from rowbell.subscriptions s where s.id = builder) is not true then
     return null;
   elsif new.state = 'poisoned' then
     perform rowbell.strand(builder, new.event_seq || array(

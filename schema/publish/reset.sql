@@ -10,7 +10,7 @@ begin
   if exists (select from rowbell.published)
      and (select t.id from rowbell.published_tables() t where t.relation is not null order by t.id limit 1) is null then
     insert into rowbell.left_over (subscription_id)
-      select s.id from rowbell.subscriptions s where rowbell.kind_of(s) in ('worker', 'index')
+      select s.id from rowbell.subscriptions s where s.kind in ('worker', 'index')
       on conflict do nothing;
   end if;
 end $$;

@@ -109,7 +109,7 @@ begin
   return query select unnest(n.columns) from rowbell.join_nodes(target.settings) n where n.name = publication.name;
   if 'update' <> all (rowbell.subscribed_ops(target, publication)) then
     return;
-  elsif rowbell.kind_of(target) <> 'index' then
+  elsif target.kind <> 'index' then
     return query select rowbell.included_column(publication, name)::text
                    from rowbell.condition_follows(target.condition) as name
                   where name = any (rowbell.included_names(publication));

@@ -1,6 +1,6 @@
 -- When a table gets another name or is unpublished, its types are retired. Their last events may still be ahead of the
 -- relays, or in an open transaction. So a subscription keeps their routes when its types change. An index does not: it
--- reads the rows again.
+-- reads the rows again. Nor does a builder, whose types list the former names.
 --
 -- The same holds for an object type whose source is ended by the same transaction, until its last events are built.
 
@@ -10,7 +10,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return array(
     select t.id from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
-     where r.subscription_id = target.id and target.kind <> 'index'
+     where r.subscription_id = target.id and rowbell.kind_lane(target.kind) <> 'index'
        and case when t.published_id is not null
                 then not exists (select from rowbell.published p where p.name = left(t.type, -7))
                 else t.id in (select d.type_id from rowbell.ended_types d where d.ended_by = pg_current_xact_id()
@@ -24,7 +24,8 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   delete from rowbell.routes r using rowbell.event_types t, rowbell.subscriptions s
    where t.type = any (type_names)
-     and r.type_id = t.id and s.id = r.subscription_id and s.kind <> 'index' and not rowbell.route_wanted(s, t);
+     and r.type_id = t.id and s.id = r.subscription_id and rowbell.kind_lane(s.kind) <> 'index'
+     and not rowbell.route_wanted(s, t);
 end $$;
 
 -- The same, because a table has this name again.
@@ -34,5 +35,6 @@ begin
   -- With an array as its parameter, the plan would read the types of all tables.
   delete from rowbell.routes r using rowbell.event_types t, rowbell.subscriptions s
    where t.type in (table_name || '.create', table_name || '.update', table_name || '.delete')
-     and r.type_id = t.id and s.id = r.subscription_id and s.kind <> 'index' and not rowbell.route_wanted(s, t);
+     and r.type_id = t.id and s.id = r.subscription_id and rowbell.kind_lane(s.kind) <> 'index'
+     and not rowbell.route_wanted(s, t);
 end $$;

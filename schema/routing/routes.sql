@@ -104,7 +104,7 @@ return case rowbell.kind_events(s.kind)
          when 'granted' then rowbell.worker_may_get(s.chosen_by, t)
          when 'rows' then t.published_id is not null
        end
-       and (s.kind <> 'index' or t.published_id <> 0)   -- see shared_names.sql
+       and (rowbell.kind_lane(s.kind) <> 'index' or t.published_id <> 0)   -- see shared_names.sql
        and s.own_alerts is not true;   -- rowbell.announce makes its jobs
 
 -- Whether a subscription is a worker that gets this type for its owner's subscriptions only: for those of its scope, or
@@ -141,7 +141,7 @@ begin
     return null;
   end if;
   insert into rowbell.routes (type_id, subscription_id, scope, joined)
-    select t.id, new.id, new.scope, rowbell.kind_of(new) = 'objects'
+    select t.id, new.id, new.scope, new.kind in ('builder', 'tracker')
       from unnest(new.types) p join rowbell.event_types t on rowbell.type_matches(p, t.type)
      where rowbell.route_allowed(new, t)
     union select unnest(retired), new.id, new.scope, false;
@@ -167,7 +167,7 @@ begin
   is_streamed := new.published_id is not null and rowbell.stream_has_routes();
   delete from rowbell.routes r where r.type_id = new.id;
   insert into rowbell.routes (type_id, subscription_id, scope, joined)
-    select new.id, s.id, s.scope, rowbell.kind_of(s) = 'objects' from rowbell.subscriptions s
+    select new.id, s.id, s.scope, s.kind in ('builder', 'tracker') from rowbell.subscriptions s
      where exists (select from unnest(s.types) p where rowbell.type_matches(p, new.type)) and rowbell.route_allowed(s, new)
        and (s.kind <> 'sse' or is_streamed);
   perform rowbell.join_routes(s) from rowbell.subscriptions s where new.published_id <> 0 and s.kind = 'index' and s.settings ? 'joined';

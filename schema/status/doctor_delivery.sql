@@ -246,7 +246,7 @@ begin atomic
   select 'index is not read', 'subscription', s.name, denied,
          rowbell.remedy_of(command => array['index', 'status', s.name])
     from rowbell.subscriptions s cross join rowbell.dispatchers_denied(rowbell.subscription_tables_read(s)) as denied
-   where s.kind = 'index' and not rowbell.is_internal(s) and denied is not null
+   where s.kind = 'index' and denied is not null
      and exists (select from rowbell.dispatcher_logins() d where not d.is_guess)
   union all
   (select distinct on (f.subscription, f.relation) 'index is not read', 'subscription', f.subscription,

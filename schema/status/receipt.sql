@@ -178,7 +178,8 @@ begin
      cross join unnest((select e.fanout from rowbell.events e where e.seq = v.seq)) as f(subscription_id)
      where (select s."coalesce" from rowbell.subscriptions s where s.id = f.subscription_id)),
   jobs as materialized (
-    select m.*, (select s.kind from rowbell.subscriptions s where s.id = m.subscription_id) as kind from made m),
+    select m.*, (select rowbell.kind_lane(s.kind) from rowbell.subscriptions s where s.id = m.subscription_id) as kind
+      from made m),
   -- Each lane has its own limit, or open webhooks could hide the index jobs.
   open as materialized (
     select lane.kind

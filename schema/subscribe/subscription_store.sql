@@ -146,7 +146,10 @@ declare
   caller constant name := rowbell.caller_of(ticket);
   was    rowbell.subscriptions;
 begin
-  kind := coalesce(kind, rowbell.kind_set_as(nullif((rowbell.subscription_find(caller, name)).kind, 'sse')));
+  if kind is null then
+    was := rowbell.subscription_find(caller, name);
+    kind := case when not rowbell.is_internal(was) then rowbell.kind_set_as(was.kind) end;
+  end if;
   if kind is null then
     return false;
   end if;

@@ -22,8 +22,10 @@ begin
   if found_row.id is null then
     return false;
   end if;
-  perform rowbell.refuse_builder('rowbell.remove_subscription', found_row);
-  if exists (select from rowbell.streams st where st.subscription_id = found_row.id) then
+  if found_row.kind in ('builder', 'tracker') then
+    raise exception 'rowbell.remove_subscription: % builds object events', quote_literal(found_row.name)
+      using errcode = 'feature_not_supported', hint = 'It goes with its last type: remove the sources of its types.';
+  elsif exists (select from rowbell.streams st where st.subscription_id = found_row.id) then
     raise exception 'rowbell.remove_subscription: % feeds the stream', quote_literal(found_row.name)
       using errcode = 'object_in_use', hint = 'Pause it instead, or run: rowbell stream off';
   end if;
@@ -132,8 +134,9 @@ begin
   if found_row.id is null then
     return false;
   end if;
-  if found_row.kind = 'index' then
-    perform rowbell.acts_as_check('rowbell.set_subscription_owner', caller, new_owner, 'the index will read');
+  if rowbell.kind_lane(found_row.kind) = 'index' then
+    perform rowbell.acts_as_check('rowbell.set_subscription_owner', caller, new_owner,
+                                  format('the %s will read', found_row.kind));
   end if;
   if found_row.owner <> new_owner then
     perform rowbell.owner_limit_check(new_owner);

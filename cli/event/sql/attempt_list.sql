@@ -35,10 +35,10 @@ found as materialized (
     left join lateral (select v.*, v as event from rowbell.events v where v.seq = a.event_seq limit 1) e on true
    where
 \ir filter_search.sql
-     -- The successes of builders are Rowbell's own too. No other index is ordered, and operators cannot read settings.
+     -- The successes of builders are Rowbell's own too.
      and (a.class <> 'delivered' or f.hidden_type_ids = '{}'
           or (e.type_id = any (f.hidden_type_ids)) is not true
-             and (select s.kind = 'index' and s.ordered from rowbell.subscriptions s
+             and (select s.kind in ('builder', 'tracker') from rowbell.subscriptions s
                    where s.id = a.subscription_id) is not true)
      and
 \ir filter_event.sql

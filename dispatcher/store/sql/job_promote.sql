@@ -29,10 +29,11 @@ moved as materialized (
 select (select count(*) from due),
        (select coalesce(array_agg(distinct m.subscription_id), '{}') from moved m)::text,
        -- Another process may own their shards.
-       (select count(rowbell.notify(:CHANNEL_JOBS, n.kind || ' ' || n.shard || ' ' || n.lowest
+       (select count(rowbell.notify(:CHANNEL_JOBS, n.lane || ' ' || n.shard || ' ' || n.lowest
                                                    || ' /' || n.ids))
-          -- A subquery finds the kind, because a join may read all subscriptions.
-          from (select (select s.kind from rowbell.subscriptions s where s.id = m.subscription_id) as kind,
+          -- A subquery finds the lane, because a join may read all subscriptions.
+          from (select (select rowbell.kind_lane(s.kind) from rowbell.subscriptions s
+                         where s.id = m.subscription_id) as lane,
                        m.subscription_id % :SHARD_COUNT as shard, min(m.event_seq) as lowest,
                        string_agg(distinct m.subscription_id::text, ',') as ids
                   from moved m group by 1, 2) n),

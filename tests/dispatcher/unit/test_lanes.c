@@ -57,6 +57,11 @@ START_TEST(the_rows_of_kinds_fit_together) {
         ck_assert_uint_eq(strspn(kind->name, "abcdefghijklmnopqrstuvwxyz"), strlen(kind->name));
         ck_assert_msg(kind->concurrency >= 1 && kind->concurrency <= kind->most && kind->why_most, "%s", kind->name);
     }
+    for (const struct kind *kind = kind_table; kind->name; kind++) {
+        const struct kind *lane = kind_lane(kind);
+        ck_assert_msg(!kind->lane || (kind >= kind_table + LANE_COUNT && lane && lane < kind_table + LEASED_LANES),
+                      "%s must name a sink, and have no lane of its own", kind->name);
+    }
     for (const struct kind *sink = kind_table; sink < kind_table + LEASED_LANES; sink++) {
         ck_assert_int_ge(sink->jobs_each, 1);
         ck_assert_int_eq(sink->lock_offset % KIND_LOCK_SPAN, 0);

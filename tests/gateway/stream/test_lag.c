@@ -117,7 +117,7 @@ START_TEST(lag_counts_builders_with_joined_tables) {
     sql_run(conn, "select rowbell.set_type_source('post.saved',"
                   " '{\"from\": \"posts\", \"columns\": [\"id\"], \"join\": [\"notes.body\"]}')");
     ck_assert(lags(conn));
-    sql_run(conn, "update rowbell.subscriptions set state = 'paused' where settings ? 'objects';"
+    sql_run(conn, "update rowbell.subscriptions set state = 'paused' where kind = 'builder';"
                   "select rowbell.hold_jobs(subscription_id) from rowbell.object_types");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 0);
     ck_assert_msg(lags(conn), "a paused builder");
@@ -125,7 +125,7 @@ START_TEST(lag_counts_builders_with_joined_tables) {
     sql_wait(conn, SOON_MS, FOUND_BEHIND("rowbell subscription resume "));
 
     sql_run(conn, "update rowbell.jobs_waiting set state = 'waiting', run_at = now() + interval '1 hour';"
-                  "update rowbell.subscriptions set state = 'active' where settings ? 'objects'");
+                  "update rowbell.subscriptions set state = 'active' where kind = 'builder'");
     ck_assert_msg(lags(conn), "a job that waits");
     sql_wait(conn, SOON_MS, FOUND_BEHIND("rowbell job list "));
     sql_run(conn, "insert into rowbell.trackers (subscription_id, tick_seq)"

@@ -6,7 +6,8 @@ import { until } from '../../support/world.mjs';
 
 export const IDLE = `select not exists (select from rowbell.events where fanned_out_at is null)
   and not exists (select from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
-                   where s.kind = 'index' and j.state <> 'poisoned') and not exists (select from rowbell.due_roots)`;
+                   where s.kind in ('index', 'builder', 'tracker') and j.state <> 'poisoned')
+  and not exists (select from rowbell.due_roots)`;
 
 // Returns the project with a worker for all types of the file. `got` commits each write, and returns the new jobs.
 export async function open(t, tables, file, worker = {}) {

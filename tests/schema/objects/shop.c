@@ -56,13 +56,13 @@ void shop_settle(void) {
 
 void shop_commit(const char *const *transactions) {
     sql_run(admin, "select rowbell.set_subscription_state(name, 'paused') from rowbell.subscriptions "
-                   "where kind = 'index'");
+                   "where kind = 'builder'");
     for (; *transactions; transactions++) {
         sql_run(conn, *transactions);
     }
     sql_wait(admin, HANG_MS, "select count(*) = 0 from rowbell.events where fanned_out_at is null");
     sql_run(admin, "select rowbell.set_subscription_state(name, 'active') from rowbell.subscriptions "
-                   "where kind = 'index'");
+                   "where kind = 'builder'");
     shop_settle();
 }
 
@@ -98,5 +98,5 @@ const char *shop_poison(void) {
 
 void shop_await_no_builder(void) {
     sql_wait(admin, HANG_MS,
-             "select rowbell.prune_orphans() >= 0 and count(*) = 0 from rowbell.subscriptions where kind = 'index'");
+             "select rowbell.prune_orphans() >= 0 and count(*) = 0 from rowbell.subscriptions where kind = 'builder'");
 }

@@ -186,7 +186,7 @@ START_TEST(a_short_turn_ends_its_first_job_and_postpones_all_from_some_other) {
     ck_assert_str_eq(sql_text(conn,
                               "select string_agg(b.state, ' ') from rowbell.subscriptions s, rowbell.build_objects("
                               "  rowbell.index_turn_begin(s.id, 0), array(select seq from rowbell.events)) b "
-                              "where s.kind = 'index'"),
+                              "where s.kind = 'builder'"),
                      "later later");
     ck_assert_str_eq(shop_events(), "changed a 1 update 5 []; changed a 2 update 5 [rope, rope]");
 }
@@ -385,8 +385,10 @@ static const char *const refusals[][2] = {
      "table lines is private"},
     {"select rowbell.record('paid', 'orders/1')", "is an object type"},
     {"select rowbell.remove_subscription('objects.orders')", "builds object events"},
-    {"select rowbell.set_index('objects.orders', '{}')", "builds object events"},
-    {"select rowbell.rebuild_index('objects.orders')", "builds object events"},
+    {"select rowbell.rebuild_index('objects.orders')", "is not an index"},
+    {"select rowbell.subscription_add_as('builder', 'mine', '{\"types\": [\"orders.*\"], \"all_scopes\": true}')",
+     "permission denied"},
+    {"select rowbell.subscription_set_as('builder', 'objects.orders', '{}')", "permission denied"},
     {"select rowbell.replay('objects.orders', now())", "builds object events"},
 };
 
@@ -396,6 +398,9 @@ START_TEST(a_mistake_is_refused_with_its_remedy) {
         sql_error(conn, refusals[i][0]);
         assert_has(PQerrorMessage(conn), refusals[i][1]);
     }
+    ck_assert_str_eq(sql_text(conn, "select rowbell.set_index('objects.orders', '{}') "
+                                    "or rowbell.subscription_set_as(null, 'objects.orders', '{}')"),
+                     "f");
     ck_assert_str_eq(
         sql_text(conn, "select string_agg(problem, ', ') from rowbell.doctor() where subject ~ 'objects|paid'"), "");
     sql_run(conn, "select rowbell.set_type_source('paid', null), rowbell.set_type_source('changed', null),"

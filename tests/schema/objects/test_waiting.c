@@ -155,7 +155,7 @@ END_TEST
 START_TEST(only_a_failed_build_needs_a_lease_and_each_has_an_attempt) {
     static const char attempts[] =
         "select string_agg(a.class, ' ' order by a.event_seq, a.attempt) from rowbell.attempts a"
-        "  join rowbell.subscriptions s on s.id = a.subscription_id where s.kind = 'index'";
+        "  join rowbell.subscriptions s on s.id = a.subscription_id where s.kind = 'builder'";
     PGconn *conn = shop_open(BY_COLUMN), *admin = fixture_admin();
     sql_run(admin,
             "create function fail() returns trigger language plpgsql as 'begin raise ''broken''; end';"

@@ -202,7 +202,7 @@ async function play(t, seed) {
     await check(statement);
   }
   const setTrackers = (/** @type {string} */ state) =>
-    forum.sql(`select rowbell.set_subscription_state(name, '${state}') from rowbell.subscriptions where kind = 'index'`);
+    forum.sql(`select rowbell.set_subscription_state(name, '${state}') from rowbell.subscriptions where kind = 'tracker'`);
   for (const [member, [statement, expression]] of Object.entries(EDITS)) {
     await setTrackers('paused');
     await model.transact(writers[0], [statement]);

@@ -51,7 +51,7 @@ begin
   for job in
       delete from rowbell.jobs j using rowbell.subscriptions s, rowbell.events e
        where s.id = j.subscription_id and e.seq = j.event_seq
-         and s.settings ->> 'target' = 'postgres' and s.state = 'active' and not s.settings ? 'objects'
+         and s.settings ->> 'target' = 'postgres' and s.state = 'active'
       returning s.id, e.seq, e.key, e.subject loop
     begin
       if job.key is not null then
@@ -77,7 +77,8 @@ begin
   perform harness.fan_out();
   for job in
       delete from rowbell.jobs j using rowbell.subscriptions s
-       where s.id = j.subscription_id and s.settings ? 'objects' and s.state = 'active' returning s.id, j.event_seq loop
+       where s.id = j.subscription_id and s.kind in ('builder', 'tracker') and s.state = 'active'
+      returning s.id, j.event_seq loop
     select b.problem into problem from rowbell.build_objects(job.id, array[job.event_seq]) b;
     update rowbell.subscription_state set last_error = problem where subscription_id = job.id and problem is not null;
   end loop;
