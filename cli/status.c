@@ -64,7 +64,9 @@ static bool report_read(struct report *report, struct cli *cli, struct error *re
         return false;
     }
     report->is_cut = is_brief && count_subscriptions(lists[HEALTH]) > MANY;
-    const char *worst = DB_INT(WORST), *limit = report->is_cut ? worst : NULL, *any_customer = NULL;
+    const char *worst = DB_INT(WORST), *limit = report->is_cut ? worst : NULL;
+    const char *all = option_given(cli, "all") ? "true" : "false";
+    const char *all_trackers = cli->json ? "true" : all; // scripts wait there for the end of a first walk
     return cli_query(cli, &sql_status, 0, NULL, &report->totals, ret_error) &&
            cli_query(cli, &sql_status_failing, 1, &limit, &lists[FAILING], ret_error) &&
            cli_query(cli, &sql_status_backlog, 0, NULL, &lists[BACKLOG], ret_error) &&
@@ -72,10 +74,10 @@ static bool report_read(struct report *report, struct cli *cli, struct error *re
            cli_query(cli, &sql_status_gateways, 0, NULL, &lists[GATEWAYS], ret_error) &&
            (report->is_cut || option_given(cli, "brief")
                 ? cli_query(cli, &sql_status_worst, 1, &limit, &lists[SUBSCRIPTIONS], ret_error)
-                : cli_query(cli, &sql_subscription_list, 1, &any_customer, &lists[SUBSCRIPTIONS], ret_error)) &&
+                : cli_query(cli, &sql_subscription_list, DB_VALUES(NULL, all), &lists[SUBSCRIPTIONS], ret_error)) &&
            cli_query(cli, &sql_status_tables, 0, NULL, &lists[TABLES], ret_error) &&
            cli_query(cli, &sql_status_backfills, 0, NULL, &lists[BACKFILLS], ret_error) &&
-           cli_query(cli, &sql_status_trackers, 0, NULL, &lists[TRACKERS], ret_error);
+           cli_query(cli, &sql_status_trackers, 1, &all_trackers, &lists[TRACKERS], ret_error);
 }
 
 static void print_json(const struct report *report) {

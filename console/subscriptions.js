@@ -56,10 +56,11 @@ export const subscriptionList = {
     { name: "customer", label: "Customer (whole name)", onlyIfSet: true },
     { name: "finding", label: "Finding", onlyIfSet: true },
     { name: "health", label: "Health", choices: WORST_FIRST },
+    { name: "all", label: "All builders and trackers", check: true },
     filter.limit,
   ],
-  load(read, { search, customer, finding, health, limit, after }) {
-    const options = { search: search?.trim(), customer, finding, health, limit, after, page: true };
+  load(read, { search, customer, finding, health, all, limit, after }) {
+    const options = { search: search?.trim(), customer, finding, health, all: Boolean(all), limit, after, page: true };
     return read("subscription list", [], Object.fromEntries(Object.entries(options).filter(([, value]) => value)));
   },
   tools: () => [addBroker(), addWebhook()],

@@ -11,5 +11,5 @@ bool selection_has_facts(const struct cli *cli);
 // `after` is a name and `limit` a number; each may be NULL.
 bool selection_read(struct cli *cli, const char *after, const char *limit, PGresult **ret_rows,
                     struct error *ret_error);
-// The same for a command whose --search looks at jobs.
+// The same for a command whose --search looks at jobs. Lists of jobs have those of builders, so it hides none.
 bool selection_read_for_jobs(struct cli *cli, PGresult **ret_rows, struct error *ret_error);

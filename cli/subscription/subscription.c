@@ -35,16 +35,19 @@ static bool list_selected(struct cli *cli, struct error *ret_error) {
 }
 
 bool run_subscription_list(struct cli *cli, struct error *ret_error) {
-    // Scripts rely on the columns of the list that has no flag, or only --customer. So the customer comes last, and
-    // only if there is one.
+    // Scripts rely on the columns of the list that has no flag, or only --customer or --all. So the customer comes
+    // last, and only if there is one.
     for (const struct command_option *option = command_find("subscription list")->options; option->flag; option++) {
-        if (strcmp(option->flag, "customer") != 0 && option_given(cli, option->flag)) {
+        if (strcmp(option->flag, "customer") != 0 && strcmp(option->flag, "all") != 0 &&
+            option_given(cli, option->flag)) {
             return list_selected(cli, ret_error);
         }
     }
     PGresult *rows = NULL;
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, &sql_subscription_list, DB_VALUES(option_value(cli, "customer")), &rows, ret_error)) {
+        !cli_query(cli, &sql_subscription_list,
+                   DB_VALUES(option_value(cli, "customer"), option_given(cli, "all") ? "true" : "false"), &rows,
+                   ret_error)) {
         return false;
     }
     if (cli->json) {

@@ -208,6 +208,14 @@ begin atomic
     from rowbell.backlog_rows(most, with_idle => true) b;
 end;
 
+-- INTERNAL for operator.
+-- True if lists have a row of backlog_rows without a request for all. Nobody has declared a builder or a tracker, so
+-- these are listed only if they are unhealthy, have poisoned jobs, or are late.
+create or replace function rowbell.is_listed(kind text, health text, poisoned bigint, oldest_due_seconds bigint)
+returns boolean
+language sql immutable
+return (kind not in ('builder', 'tracker') or health <> 'ok' or poisoned > 0 or oldest_due_seconds > 60) is true;
+
 -- INTERNAL for dispatcher, operator.
 -- One row for each rowbell.kind_lane in use. `due` (ready jobs) and oldest_due_seconds cover only healthy subscriptions: that is the
 -- work which more dispatchers could do. failing and disabled count subscriptions.

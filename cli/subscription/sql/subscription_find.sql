@@ -8,6 +8,7 @@
 --   @after      the last name of the page before
 --   @row_limit
 --   @all_customers  true for only those that have a customer
+--   @all        also the builders and trackers that have no problem, which @names and @finding include too
 -- Rows: by name. Locks: none.
 select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url,
        b.ready as open, b.oldest_due_seconds as oldest_seconds, b.waiting, b.held, b.poisoned,
@@ -17,6 +18,8 @@ select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url
          where (@names::text[] is null or k.name = any (@names))
            and (@healths::text[] is null or k.health = any (@healths))
            and (@finding::text is null or k.name in (select rowbell.subscriptions_with_finding(@finding)))
+           and (@all::boolean or @names is not null or @finding is not null
+                or rowbell.is_listed(k.kind, k.health, k.poisoned, k.oldest_due_seconds))
            and (@after::text is null or k.name > @after)
          order by k.name offset 0) b
  cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.stopped_at, k.settings ->> 'url' as url

@@ -475,6 +475,14 @@ test('the overview shows the first walk of a tracked type', async () => {
     await open('');
     await has('#trackers', 'note.saved');
     await has('#trackers', '0 of about 2 read');
+
+    // The list has the tracker while it is paused, and otherwise on request.
+    await open('subscriptions');
+    await has('#subscriptions', 'tracked.notes');
+    await psql(`select rowbell.set_subscription_state('tracked.notes', 'active')`);
+    await page.locator('#subscriptions', { hasText: 'partner', hasNotText: 'tracked.notes' }).waitFor();
+    await page.getByLabel('All builders and trackers').check();
+    await has('#subscriptions', 'tracked.notes');
     await psql(`delete from rowbell.event_types where type = 'note.saved';
                 select rowbell.unpublish('notes'), rowbell.prune_orphans(); drop table notes`);
 });

@@ -192,7 +192,7 @@ create view cases (statement, work, reads, arguments) as values
   ('cli/sql/status.sql', 1, 800000 + 30 * subscriptions() + 12 * dead(), ''),
   ('cli/event/sql/job_count.sql', 6, 1000 + 6 * dead(), 'null, 20'),
   ('cli/event/sql/job_count.sql', 6, 1000 + 6 * dead(), $$'worker', 20$$),
-  ('cli/sql/status_trackers.sql', 0, 100, ''),
+  ('cli/sql/status_trackers.sql', 0, 100, 'false'),
   ('cli/sql/apply_trackers.sql', 0, 100, $$'default', null, true$$),
   ('cli/line/sql/database_claims.sql', 1, 100 + 4 * subscriptions(), ''),
   ('cli/event/sql/event_body.sql', 1, 100, 'unit(2) + 1'),

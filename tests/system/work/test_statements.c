@@ -279,7 +279,8 @@ START_TEST(a_report_reads_a_few_rows_for_each_endpoint) {
         {"cli/sql/status_failing.sql", "execute it(10)", 1},
         {"cli/sql/status_health.sql", "execute it", 5},
         {"cli/sql/status_worst.sql", "execute it(10)", 5},
-        {"cli/subscription/sql/subscription_find.sql", "execute it(null, null, 'ep', null, null, null, 10, false)", 5},
+        {"cli/subscription/sql/subscription_find.sql",
+         "execute it(null, null, 'ep', null, null, null, 10, false, false)", 5},
     };
     enum { REPORTS = sizeof reports / sizeof *reports, FEW = 20, MANY = 200 };
     fixture_database();
