@@ -1,7 +1,8 @@
-// The commands of docs/delivery/backfill.md, with a real receiver.
+// The examples of docs/delivery/backfill.md, with a real receiver.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
+import { applying, inNewFolder, steps, toReceiver } from '../support/declarations.mjs';
 import { openReceiver } from '../support/receiver.mjs';
 import { testEachLogin } from './logins.mjs';
 import { blocks, until, world } from '../support/world.mjs';
@@ -14,10 +15,10 @@ testEachLogin('docs/delivery/backfill.md: existing rows for a new subscriber', a
   const events = [];
   const receiver = await openReceiver(t, ({ body }) => void events.push(JSON.parse(body)));
 
-  const [wish, commands, ...others] = blocks('docs/delivery/backfill.md', 'sh');
-  assert.equal(others.length, 0, 'each block is run here');
+  const [wish] = blocks('docs/delivery/backfill.md', 'yaml'), [commands] = blocks('docs/delivery/backfill.md', 'sh');
+  assert.equal(steps('docs/delivery/backfill.md').length, 2, 'each block is run here');
   assert.ok(wish.trim().split('\n').length < 10);
-  sh(wish.replace('https://example.com/hook', `${receiver.url}/hook --allow-http`));
+  sh(inNewFolder(t, applying(toReceiver(wish, receiver.url))));
   await until('two rows and the end', () => events.length === 3);
   const [row, end] = blocks('docs/delivery/backfill.md', 'json').map(block => JSON.parse(block));
   assert.deepEqual(events.map(event => event.type), ['rowbell.backfill.read', 'rowbell.backfill.read', 'rowbell.backfill.done']);

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
+import { applying } from '../support/declarations.mjs';
 import { openReceiver } from '../support/receiver.mjs';
 import { blocks, root, until, world } from '../support/world.mjs';
 
@@ -12,7 +13,7 @@ const PAGE = 'docs/delivery/endpoints.md';
 const PROGRAMS = [['rowbell-relay'], ['rowbell-dispatcher', '--allow-customer-egress', '127.0.0.1']];
 
 test(`${PAGE}: a customer hears that its endpoint is disabled`, { timeout: 300_000 }, async t => {
-  const { sh, sql, env } = await world(t, blocks(PAGE, 'sql')[0], PROGRAMS, { roles: false });
+  const { sh, sql, env } = await world(t, 'select', PROGRAMS, { roles: false });
   const receiver = await openReceiver(t, () => [410]);
   const cwd = mkdtempSync(`${tmpdir()}/rowbell-endpoints-`);
   t.after(() => rmSync(cwd, { recursive: true }));
@@ -21,6 +22,7 @@ test(`${PAGE}: a customer hears that its endpoint is disabled`, { timeout: 300_0
   writeFileSync(`${cwd}/mail.js`, 'export const mailCustomer = (customer, text) => console.log(`${customer}: ${text}`);');
   writeFileSync(`${cwd}/tell.js`, blocks(PAGE, 'js')[0]);
   writeFileSync(`${cwd}/endpoints.csv`, `customer,url,secret\nacme,${receiver.url}/,whsec_${'a'.repeat(32)}\n`);
+  sh(`cd ${cwd}\n${applying(...blocks(PAGE, 'yaml'))}`);
   sh(`rowbell type declare order.paid --webhook; rowbell endpoint import ${cwd}/endpoints.csv --type order.paid --allow-http`);
 
   const worker = spawn(process.execPath, ['tell.js'], { cwd, env });

@@ -5,11 +5,13 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { blocks, freePort, psql, until, world } from '../support/world.mjs';
+import { inNewFolder, writing } from '../support/declarations.mjs';
 import { openReceiver } from '../support/receiver.mjs';
 
 const ports = { 3000: await freePort(), 8090: await freePort() };
 const withPorts = text => text.replace(/\b(3000|8090)\b/g, port => ports[port]);
-const [FIVE, API, PULL, LIST, REMOVE, SERVE, ...OTHER_SHELL] = blocks('docs/delivery/portal.md', 'sh').map(withPorts);
+const [FILE] = blocks('docs/delivery/portal.md', 'yaml');
+const [START, API, PULL, LIST, REMOVE, SERVE, ...OTHER_SHELL] = blocks('docs/delivery/portal.md', 'sh').map(withPorts);
 const [WRITE, VIEW, OWN_BODY, GIVE, REVOKE, ...OTHER_SQL] = blocks('docs/delivery/portal.md', 'sql');
 const [LOGIN] = blocks('docs/setup/production.md', 'sql').filter(block => block.includes('create role portal '));
 
@@ -32,12 +34,13 @@ async function serve(t, env, script, ...patterns) {
 
 test('docs/delivery/portal.md leads from an empty database to a link, and on to production', { timeout: 600_000 }, async t => {
   assert.deepEqual([...OTHER_SHELL, ...OTHER_SQL], [], 'each block is run here');
-  assert.equal(FIVE.match(/^\S/gm).length, 5);
+  assert.equal(START.match(/^\S/gm).length, 4);
   const { env, sh, sql, url, superuserUrl } = await world(t, 'select', [], { migrated: false, roles: false });
   const received = [];
   await openReceiver(null, ({ body }) => void received.push(JSON.parse(body).data.new), { port: ports[3000] });
 
-  const dev = await serve(t, env, FIVE.replace('rowbell dev', '$& --listen 127.0.0.1:0'), /#token=/, /customer portal: http/);
+  const start = inNewFolder(t, writing(FILE) + START.replace('rowbell dev', '$& --listen 127.0.0.1:0'));
+  const dev = await serve(t, env, start, /#token=/, /customer portal: http/);
   const [link] = dev.output.match(/http\S+#token=\w+/);
   assert.match(await (await fetch(link)).text(), /portal\.js/);
   const hooks = { url: withPorts('http://127.0.0.1:3000/hooks'), types: ['orders.*'], include: ['total'] };

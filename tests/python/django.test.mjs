@@ -6,8 +6,10 @@ import { blocks, psql, root, until } from '../support/world.mjs';
 import { ATTEMPTS, HANG, poolerStart } from '../schema/workers/queue.mjs';
 import { PYTEST, application } from './application.mjs';
 
-const [migration, jobs, tests, applying, middleware, subclass] = blocks('docs/delivery/django.md', 'python');
-const [testing, migrating, working] = blocks('docs/delivery/django.md', 'sh')[0].split('\n');
+const [jobs, applying, tests, middleware, subclass, migration] = blocks('docs/delivery/django.md', 'python');
+const [file] = blocks('docs/delivery/django.md', 'yaml');
+const [migrating, applyingFile, working] = blocks('docs/delivery/django.md', 'sh')[0].split('\n');
+const testing = 'python manage.py test';
 const VERSION = 'select max(version) from rowbell.migrations';
 
 async function project(t, files, settings = '') {
@@ -27,7 +29,7 @@ INSTALLED_APPS += ["rowbell.django", "blog", "shop"]
 DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"]}}
 ${middleware}${settings}`);
   await q.run('python manage.py makemigrations blog');
-  q.write({ 'blog/migrations/0002_rowbell.py': migration, 'blog/jobs.py': jobs, ...files });
+  q.write({ 'rowbell.yaml': file, 'blog/jobs.py': jobs, ...files });
   return q;
 }
 
@@ -40,7 +42,7 @@ test('django: the middleware leaves transactions as they are, also through a poo
 test('django: the guide runs as printed, finds its handlers and reloads them', HANG, async t => {
   assert.ok((jobs + tests).match(/.\n/g).length < 20);
   const q = await project(t, {
-    'blog/tests.py': tests,
+    'blog/tests.py': applying + tests,
     'blog/middleware.py': subclass,
     'shop/jobs.py': `from blog.jobs import worker
 @worker.handler("orders.create", "orders.update")
@@ -49,7 +51,7 @@ def ship(job): pass`,
 from django.urls import path
 from blog.models import Post
 urlpatterns = [path("", lambda request: HttpResponse(Post.objects.create(author=request.user).pk))]`,
-    'blog/test_more.py': `from django.conf import settings
+    'blog/test_more.py': `${applying}from django.conf import settings
 from django.contrib.auth.models import User
 from django.db import connection
 from django.test import TestCase
@@ -76,7 +78,7 @@ class MoreTest(TestCase):
             self.assertEqual(self.context(), {"actor": 7, "path": "/"})`,
   });
   assert.match(await q.run(testing), /Ran 5 tests/);
-  await q.run(migrating);
+  await q.run(`${migrating}\n${applyingFile}`);
   const post = () => q.run(`psql -Xqc "insert into posts (title) values ('Hello')"; rowbell-relay --once`);
   await post();
   const worker = q.start(`exec ${working}`);
@@ -142,9 +144,9 @@ python manage.py sqlmigrate blog 0002 | psql -Xq -v ON_ERROR_STOP=1`);
     /rowbell\.django\.operations\.InstallSchema\(\s+trust=/);
 });
 
-test('django: tests get rowbell.yaml, and no other database does', HANG, async t => {
+test('django: tests get rowbell.yaml, also after InstallSchema, and no other database does', HANG, async t => {
   const q = await project(t, {
-    'rowbell.yaml': 'tables: {posts: {}}\nsubscriptions: {announce: {kind: worker, types: posts.create}}\n',
+    'blog/migrations/0002_rowbell.py': migration,
     'blog/tests.py': `${tests}${applying}
 from unittest import mock
 from django.db import connection, transaction
@@ -160,7 +162,7 @@ class MoreTest(TestCase):
         with mock.patch.dict(connection.settings_dict, NAME="contest"):
             self.assertRaisesRegex(RuntimeError, "word test", apply_file)`,
   });
-  const output = await q.run(`rm blog/migrations/0002_rowbell.py; DIRECT_DATABASE_URL=$DATABASE_URL ROWBELL_DATABASE_URL=$DATABASE_URL ${testing} --parallel 2`);
+  const output = await q.run(`DIRECT_DATABASE_URL=$DATABASE_URL ROWBELL_DATABASE_URL=$DATABASE_URL ${testing} --parallel 2`);
   assert.match(output, /Ran 3 tests/);
   assert.match(await q.run(`echo 'tables: {missing: {}}' >rowbell.yaml; ! ${testing}`), /was not applied to .*missing/s);
 });

@@ -1,6 +1,7 @@
 // Runs a page as a reader does: its sh, sql and yaml blocks in order. Each block of rowbell.yaml is added to the page's file, which is
 // then applied. So a later block shows only the entries and keys that it adds or changes.
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dump, load } from 'js-yaml';
 
 const SECTIONS = ['tables', 'types', 'subscriptions', 'schedules'];
@@ -32,6 +33,16 @@ export function writing(file) {
 
 /** A script that writes a file with these blocks, and applies it. */
 export const applying = (...parts) => `${writing(merged(...parts))}rowbell apply\n`;
+
+/** Points the webhooks of a block at a test's receiver. Their paths stay. */
+export const toReceiver = (block, origin) => block.replace(/^( +)url: https:\/\/[^/\s]+/gm, `$1allow_http: true\n$1url: ${origin}`);
+
+/** The script, in a new folder that is removed after the test. */
+export function inNewFolder(t, script) {
+  const folder = mkdtempSync(`${tmpdir()}/rowbell-page-`);
+  t.after(() => rmSync(folder, { recursive: true }));
+  return `cd ${folder}\n${script}`;
+}
 
 /**
  * The blocks of a page that a reader runs. `input` is for psql if the language is sql, and otherwise for a shell in the page's folder.

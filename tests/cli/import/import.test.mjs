@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import pg from 'pg';
 import { Webhook } from 'svix';
 import { blocks, psql, root, until, world } from '../../support/world.mjs';
+import { writing } from '../../support/declarations.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
 
 const HANG = { timeout: 600_000 };
@@ -297,7 +298,7 @@ test('docs/start/moving.md: receivers stay as they are, and get each event once'
   await queue(app, 1);
   assert.deepEqual(await poll(), [1]);
   await queue(app, 2);
-  await sh(OWN);
+  await sh(writing(blocks('docs/start/moving.md', 'yaml')[0]) + OWN);
   await app.query(PAY); // a new instance beside an old one
   await queue(app, 3);
   await slow.query('begin');
@@ -331,7 +332,8 @@ test('docs/start/moving.md: receivers stay as they are, and get each event once'
   writeFileSync(`${folder}/svix-export.mjs`, blocks('docs/start/moving.md', 'js')[0]);
   await sh(SVIX, { SVIX_URL, SVIX_TOKEN: 'token' });
   await app.query(INVOICE);
-  await sh('rowbell publish orders --scope tenant');
+  await sh(`rowbell publish orders --scope tenant
+    echo '  invoice.voided: {webhook: true}' >>svix.yaml; rowbell apply --file svix.yaml`);
   await app.query(`insert into orders values (99, 'initech'); ${LATER_TYPE} ${LATER_TYPE}`);
   assert.equal(sql(`select types from rowbell.subscriptions where customer = 'initech'`), '{invoice.paid,invoice.sent,invoice.voided}');
 

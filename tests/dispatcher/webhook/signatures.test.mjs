@@ -68,9 +68,11 @@ test('receivers of other senders verify the requests, also during a rotation', a
   await s.row('select rowbell.declare_type($1, webhook => true)', TYPE);
   const manual = readFileSync(`${root}docs/delivery/signatures.md`, 'utf8').split('\n');
   const senders = Object.keys(RECEIVERS);
-  senders.forEach((name, i) =>
-    s.sh(`echo ${SECRET} | rowbell subscription add webhook s${i} ${url}/s${i} --type '${TYPE}' \
-    --allow-http --secret-file - ${manual.find(line => line.startsWith(`| ${name} |`))?.match(/`(--.*)`/)?.[1]}`));
+  const keysOf = (/** @type {string} */ name) =>
+    manual.find(line => line.startsWith(`| ${name} |`))?.split('|')[2].replaceAll('`', '');
+  s.write(SECRET, 'secret');
+  await s.apply('subscriptions:\n' + senders.map((name, i) => `  s${i}: {kind: webhook, url: '${url}/s${i}',
+    types: ['${TYPE}'], allow_http: true, secret_file: secret, ${keysOf(name)}}\n`).join(''));
   await add('both-svix', { signature_header: 'svix-signature', id_header: 'svix-id',
     timestamp_header: 'svix-timestamp', standard_headers: true });
   await add('both-stripe', { signature: 'timestamp', signature_header: 'Stripe-Signature', standard_headers: true });

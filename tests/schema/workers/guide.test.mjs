@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileS
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { testEachLogin } from '../../docs/logins.mjs';
+import { writing } from '../../support/declarations.mjs';
 import { blocks, root, until } from '../../support/world.mjs';
 import { ATTEMPTS, ERRORS, HANG, numbers, queue } from './queue.mjs';
 
@@ -30,7 +31,7 @@ testEachLogin('documented_workers: each example works, and survives a closed con
     q.sh('rowbell-relay --once');
   };
   const GOOD = '{"email": "b@example.com"}';
-  q.sh(setUp);
+  q.sh(`cd ${cwd}\n${writing(examples('yaml')[0])}${setUp}`);
   q.sh('rowbell-relay --once');
 
   const once = replaced(node, /^const worker = .*\n/m, () => exactlyOnce);

@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import pg from 'pg';
 import { blocks, until, world } from '../../../support/world.mjs';
+import { applying } from '../../../support/declarations.mjs';
 import { Dice } from '../../../support/dice.mjs';
 import { openReceiver } from '../../../support/receiver.mjs';
 import { damaged, ENVELOPE, randomTemplate } from './random_templates.mjs';
@@ -85,8 +86,11 @@ test('templates', async t => {
     await play();
   });
 
-  await check('a paid order reaches Slack with the command of the manual, and its tests pass', async () => {
-    const command = blocks('docs/delivery/templates.md', 'sh')[0].replace(/https:\S+/, `${base}/slack --allow-http`);
+  await check('a paid order reaches Slack with the file of the manual, and its tests pass', async () => {
+    // The other tests need the table as SCHEMA has published it.
+    const file = blocks('docs/delivery/templates.md', 'yaml')[0].replace(/^tables:\n.*\n/, '');
+    const here = `subscriptions: {slack: {url: '${base}/slack', allow_http: true}}`;
+    const command = applying(file, here);
     assert.equal((await run('bash', '-ec', command)).status, 0);
     await query(`insert into orders values (1, 'acme', $1, 'open', 19.90)`, BUYER);
     await query(`update orders set status = 'paid'`);
