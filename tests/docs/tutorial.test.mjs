@@ -10,12 +10,16 @@ import { blocks, freePort, until, world } from '../support/world.mjs';
 const PAGE = 'docs/start/start.md';
 
 test(`${PAGE}: the tutorial shows what it promises`, { timeout: 600_000 }, async t => {
+  /** @type {(() => unknown)[]} */
   const terminals = [];
   t.after(() => Promise.all(terminals.map(close => close())));
   const { sh, sql, env, url } = await world(t, 'select', [], { migrated: false, roles: false });
   const folder = mkdtempSync(`${tmpdir()}/rowbell-tutorial-`);
   t.after(() => rmSync(folder, { recursive: true }));
-  /** Starts a script whose last command keeps running, and returns a function that waits for a text in its output. */
+  /**
+   * Starts a script whose last command keeps running, and returns a function that waits for a text in its output.
+   * @type {(script: string) => (text: string) => Promise<unknown>}
+   */
   const terminal = script => {
     const child = spawn('bash', ['-e', '-c', script.trim().replace(/.*$/, 'exec $&')],
       { cwd: folder, env: { ...env, no_proxy: '*' }, stdio: ['ignore', 'pipe', 'pipe'] });
