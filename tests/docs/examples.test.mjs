@@ -112,7 +112,7 @@ for (const page of [...GUIDES, 'docs/reference/job-errors.md'].filter(guide => !
   testEachLogin(`${page}: every example runs`, async (t, login) => {
     await createRoles(login);
     const { sh, url, superuserUrl } = await world(t, APPLICATION, [], login);
-    if (!examples.some(({ input }) => /add webhook partner|^  partner:/m.test(input))) {
+    if (!examples.some(({ input }) => /add webhook partner|^ {2}partner:/m.test(input))) {
       sh(`rowbell subscription add webhook partner https://partner.example/ --type 'posts.*'`);
     }
     sh('rowbell-relay --once');
