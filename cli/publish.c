@@ -305,7 +305,7 @@ bool run_publish(struct cli *cli, struct error *ret_error) {
     }
     bool many = cli->argument_count > 1 || option_given(cli, "schema") || option_given(cli, "exclude") ||
                 is_pattern(cli->arguments[0]);
-    return many ? publish_many(cli, ret_error) : publish(cli, &sql_publish, ret_error);
+    return many ? publish_many(cli, ret_error) : publish(cli, &sql_publish_or_set, ret_error);
 }
 
 bool run_published_list(struct cli *cli, struct error *ret_error) {

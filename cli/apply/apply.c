@@ -81,6 +81,10 @@ static void show(struct applying *applying, json_object *step) {
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         json_object_object_add(shown, fields[i], json_object_get(json_object_object_get(step, fields[i])));
     }
+    json_object *derived = option_given(applying->cli, "all") ? json_object_object_get(step, "derived") : NULL;
+    if (derived) {
+        json_object_object_add(shown, "derived", json_object_get(derived));
+    }
     json_object_array_add(applying->shown, shown);
     applying->changes += !is_action(step, "keep");
     if (!applying->cli->json) {
@@ -89,6 +93,12 @@ static void show(struct applying *applying, json_object *step) {
         output_text(text_at(step, "name"));
         putchar('\n');
         show_lines(json_object_object_get(step, "changes"), "    ");
+        if (derived && json_object_object_length(derived) > 0) {
+            fputs("    derived: ", stdout);
+            output_text(
+                json_object_to_json_string_ext(derived, JSON_C_TO_STRING_SPACED | JSON_C_TO_STRING_NOSLASHESCAPE));
+            putchar('\n');
+        }
         show_lines(json_object_object_get(step, "effects"), "  ! ");
     }
 }

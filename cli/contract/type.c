@@ -147,11 +147,12 @@ static bool read_source_flags(const struct cli *cli, struct source_changes *chan
 }
 
 // Changes the source, if a flag asks for that. It is a statement of its own, so a plain type needs no right to it.
-static bool change_source(struct cli *cli, json_object *changes, struct error *ret_error) {
+// *ret_begun is owned, and stays NULL if there is no change.
+static bool change_source(struct cli *cli, json_object *changes, PGresult **ret_begun, struct error *ret_error) {
     return json_object_object_length(changes) == 0 ||
            cli_query(cli, &sql_type_source,
                      DB_VALUES(cli->arguments[0], json_object_to_json_string(changes), tracking_allows_deletes(cli)),
-                     NULL, ret_error);
+                     ret_begun, ret_error);
 }
 
 bool run_type_declare(struct cli *cli, struct error *ret_error) {
@@ -162,6 +163,7 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
     const char *webhook = option_given(cli, "webhook") ? "true" : option_given(cli, "no-webhook") ? "false" : NULL;
     struct buffer schema = {0}, example = {0}, body = {0};
     struct source_changes changes = {json_object_new_object(), ret_error};
+    PGresult *begun = NULL;
     bool ok = read_json_flag(cli, "schema", &schema, ret_error) && read_json_flag(cli, "body", &body, ret_error) &&
               read_json_flag(cli, "example", &example, ret_error) && read_source_flags(cli, &changes) &&
               cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
@@ -171,10 +173,11 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
     ok = ok && cli_script(cli, begin, ret_error) &&
          cli_query(cli, &sql_type_declare, DB_VALUES(name, option_value(cli, "description"), webhook), NULL,
                    ret_error) &&
-         change_source(cli, changes.json, ret_error) &&
-         (!(schema.bytes || example.bytes || json_object_object_length(changes.json) > 0) ||
+         change_source(cli, changes.json, &begun, ret_error) &&
+         (!(schema.bytes || example.bytes || begun) ||
           cli_query(cli, &sql_type_schema, DB_VALUES(name, schema.bytes, example.bytes), NULL, ret_error)) &&
          (!body.bytes || cli_query(cli, &sql_type_body, DB_VALUES(name, body.bytes), NULL, ret_error)) &&
+         (!begun || cli_query(cli, &sql_type_source_end, DB_VALUES(PQgetvalue(begun, 0, 0)), NULL, ret_error)) &&
          cli_script(cli, "commit", ret_error);
     if (ok) {
         output_done(cli->json, FIELDS("declared", name), "declared %s", name);
@@ -184,6 +187,7 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
         ret_error->code = ERROR_USAGE;
     }
     free(file);
+    PQclear(begun);
     json_object_put(changes.json);
     buffer_free(&schema);
     buffer_free(&example);

@@ -1,9 +1,8 @@
 -- Changes the given options of a published table.
--- Parameters:
---   @table
---   @changes
---   @allows_deletes
--- One row.
--- Locks: as publish.sql, if triggers must change.
-select rowbell.set_published(@table::oid::regclass, @changes::jsonb)
-  from pg_catalog.set_config('rowbell.allows_deletes', @allows_deletes, true);
+-- Parameters: as in publish_or_set.sql
+-- One row. Locks: as publish_or_set.sql.
+select
+\ir command_end.sql
+  from (select begun, rowbell.set_published(@table::oid::regclass, begun -> 'changes')
+          from pg_catalog.set_config('rowbell.allows_deletes', @allows_deletes, true),
+               rowbell.command_begin_as('table', @table::oid::text, @options::jsonb) as begun offset 0) c;

@@ -100,6 +100,7 @@ static void print_added(const struct cli *cli, unsigned kind, const PGresult *ad
     json_object *json = cli->json ? output_json_row(added, 0) : NULL;
     if (json) {
         json_object_object_del(json, "secret");
+        json_object_object_del(json, "republished");
     } else if (kind == FOR_WEBHOOK) {
         printf("subscription %s was added\n", name);
     } else if (kind == FOR_WORKER) {

@@ -22,7 +22,6 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   caller constant name := rowbell.caller_of(ticket, 'rowbell.apply');
   stored rowbell.subscriptions;
-  before jsonb;
 begin
   if step.action = 'keep' and step.deletes is not null then
     perform rowbell.apply_alert_kept(caller, step);
@@ -31,11 +30,9 @@ begin
       raise exception 'rowbell.apply: must be owner of table %', step.relation::regclass
         using errcode = 'insufficient_privilege';
     end if;
-    before := rowbell.published_derived(rowbell.published_of(step.relation));
-    insert into rowbell.managed (file, published_id, derived)
-      values (step.file, (rowbell.published_of(step.relation)).id, coalesce(step.derived, before))
-      on conflict (published_id) do update set file = excluded.file, derived = excluded.derived;
-    perform rowbell.structure_note() where step.derived <> before and not rowbell.is_rehearsal();
+    insert into rowbell.managed (file, published_id) values (step.file, (rowbell.published_of(step.relation)).id)
+      on conflict (published_id) do update set file = excluded.file;
+    perform rowbell.derived_store(step.relation, step.derived);
   elsif step.object = 'type' then
     perform rowbell.type_take_over(caller, step.name) where step.owner is not null;
     update rowbell.object_types o set file = step.file from rowbell.event_types t

@@ -29,7 +29,8 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   section   constant jsonb := document -> 'tables';
   types     constant rowbell.object_types[] := rowbell.plan_object_types(document, schemas);
-  followers constant rowbell.subscriptions[] := array(select f from rowbell.plan_followers(document, schemas) f);
+  followers constant rowbell.subscriptions[] := array(
+    select f from rowbell.plan_followers(document, schemas) f where document @? '$.tables.*.watch');
   chosen    record;
   step      rowbell.plan_step;
 begin

@@ -1,9 +1,9 @@
 -- Derives the options include, net and watch of a document's tables from what its object types need (object_needs.sql).
 -- watch also gets each column that an index, a condition or an object follows.
 --
--- A table's step has the result as `derived`, and rowbell.managed keeps it, so that exports and types without `columns`
--- can leave it out. The CLI applies each table as a document of its own, without the types. So it passes the result on,
--- as the key `derived` of the entry.
+-- A table's step has the result as `derived`, and rowbell.derived_options keeps it, so that exports and types without
+-- `columns` can leave it out. The CLI applies each table as a document of its own, without the types. So it passes the
+-- result on, as the key `derived` of the entry.
 
 -- Returns the publication that a table's entry asks for, or NULL if the entry is wrong, which its step reports.
 create or replace function rowbell.plan_written(relation oid, given jsonb) returns rowbell.published
@@ -171,7 +171,7 @@ declare
   wanted  rowbell.subscriptions;
 begin
   for entry in select e.key as name, e.value as given from jsonb_each(document -> 'subscriptions') e
-                where document @? '$.tables.*.watch' and (e.value ->> 'kind' = 'index' or e.value ? 'condition') loop
+                where e.value ->> 'kind' = 'index' or e.value ? 'condition' loop
     begin
       wanted.kind := entry.given ->> 'kind';
       wanted.types := rowbell.call_texts(entry.given, 'types');
@@ -271,4 +271,18 @@ begin
   return jsonb_strip_nulls(jsonb_build_object(
     'include', (select array_agg(distinct c collate "C" order by c collate "C") from unnest(columns) as c),
     'net', nullif(net, false), 'watch', watch));
+end $$;
+
+-- Notes which options of a published table are derived. NULL keeps the note.
+create or replace function rowbell.derived_store(relation oid, derived jsonb) returns void
+language plpgsql strict set search_path = pg_catalog, pg_temp as $$
+declare
+  publication constant rowbell.published := rowbell.published_of(relation);
+begin
+  if derived <> rowbell.published_derived(publication) then
+    perform rowbell.derived_check(derived);
+    insert into rowbell.derived_options values (publication.id, derived)
+      on conflict (published_id) do update set options = excluded.options;
+    perform rowbell.structure_note() where not rowbell.is_rehearsal();
+  end if;
 end $$;

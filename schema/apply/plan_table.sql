@@ -102,17 +102,58 @@ begin
   end loop;
 end $$;
 
--- Compares a table's stored publication `was` with the one that its entry asks for. Returns a line for each difference,
--- and whether the table needs new triggers.
-create or replace function rowbell.plan_table_changes(
-  was rowbell.published, wanted rowbell.published, out changes text[], out locks boolean)
+-- Refuses derived options of another form. They can come from the caller.
+create or replace function rowbell.derived_check(derived jsonb) returns void
+language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.plan_check_keys(derived, '{"include": "array", "net": "boolean", "watch": "array"}')
+    where derived <> '{}';
+end $$;
+
+-- Returns all that publish gets for an entry. publish keeps limits on access that are left out, but an entry says
+-- everything.
+create or replace function rowbell.plan_table_options(given jsonb, derived jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return '{"scope": "*", "subscope": [], "schema_scope": false}' || jsonb_strip_nulls(jsonb_build_object(
+           'webhook', rowbell.webhook_default(),
+           'net', case when coalesce(rowbell.call_texts(given, 'include'), '{}') = '{}' and derived ? 'include'
+                       then false end))   -- only a written include implies net
+      || jsonb_strip_nulls(given) || derived || jsonb_strip_nulls(jsonb_build_object(
+           'include', rowbell.call_texts(given, 'include') || rowbell.call_texts(derived, 'include'),
+           'watch', rowbell.call_texts(given, 'watch') || rowbell.call_texts(derived, 'watch')));
+end $$;
+
+-- Returns the options that a plan shows of a publication: those that its entry has written.
+create or replace function rowbell.plan_options_shown(publication rowbell.published, derived jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  noted constant text[] := '{function_oid,shape,former_names}'::text[];   -- publish stores these beside the options
+  written rowbell.published := rowbell.published_written(publication, derived);
 begin
-  changes := case when to_jsonb(was) - noted = to_jsonb(wanted) - noted then '{}'
-                  else rowbell.plan_changes(case when was.id is not null then rowbell.published_options(was) end,
-                                            rowbell.published_options(wanted)) end;
+  if derived ? 'net' then
+    written.net := rowbell.published_can_be_net(written);
+  end if;
+  return rowbell.published_options(written);
+end $$;
+
+-- Compares a table's stored publication `was` with the one that its entry asks for, of which a part is `derived`.
+-- Returns a line for each difference, and whether the table needs new triggers.
+create or replace function rowbell.plan_table_changes(
+  was rowbell.published, wanted rowbell.published, derived jsonb, out changes text[], out locks boolean)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  noted  constant text[] := '{function_oid,shape,former_names}'::text[];   -- publish stores these beside the options
+  before constant jsonb := rowbell.published_derived(was);
+begin
+  changes := '{}'::text[];
+  if (to_jsonb(was) - noted, before) is distinct from (to_jsonb(wanted) - noted, derived) then
+    changes := rowbell.plan_changes(case when was.id is not null then rowbell.plan_options_shown(was, before) end,
+                                    rowbell.plan_options_shown(wanted, derived));
+    if changes = '{}' and was.id is not null
+       and (derived <> before or rowbell.published_options(was) <> rowbell.published_options(wanted)) then
+      changes := array['it captures what its types and subscriptions need'];
+    end if;
+  end if;
   if changes = '{}' and was.sources is distinct from wanted.sources then   -- the file takes note of a rename
     changes := rowbell.plan_changes(jsonb_build_object('include', rowbell.published_include(was, true)),
                                     jsonb_build_object('include', rowbell.published_include(wanted, true)));
@@ -189,7 +230,6 @@ declare
   was      constant rowbell.published := rowbell.published_of(step.relation);
   is_owner constant boolean := rowbell.owns(step.caller, step.relation);
   manager  constant text := (select m.file from rowbell.managed m where m.published_id = was.id);
-  derived  constant jsonb := rowbell.published_derived(was);
   wanted   rowbell.published;
   written  rowbell.published;
 begin
@@ -203,28 +243,14 @@ begin
 
   perform rowbell.publish_check_json('rowbell', given);
   perform rowbell.plan_refuse('scope must be a column: leave it out for none') where given -> 'scope' = 'null';
-  -- publish keeps limits on access that are left out, but a file says everything.
-  step.options := '{"scope": "*", "subscope": [], "schema_scope": false}'
-                  || jsonb_build_object('webhook', rowbell.webhook_default()) || jsonb_strip_nulls(given);
-  perform rowbell.plan_check_keys(step.derived, '{"include": "array", "net": "boolean", "watch": "array"}')
-    where step.derived <> '{}';
-  step.options := step.options || step.derived || jsonb_strip_nulls(jsonb_build_object(
-    'include', rowbell.call_texts(given, 'include') || rowbell.call_texts(step.derived, 'include'),
-    'watch', rowbell.call_texts(given, 'watch') || rowbell.call_texts(step.derived, 'watch')));
-  if coalesce(rowbell.call_texts(given, 'include'), '{}') = '{}' and step.derived ? 'include' then
-    step.options := '{"net": false}' || step.options;   -- only a written include implies net
-  end if;
+  perform rowbell.derived_check(step.derived);
+  step.options := rowbell.plan_table_options(given, step.derived);
   wanted := rowbell.publish_wanted(class, step.options);
   wanted.id := was.id;
   written := rowbell.published_written(wanted, step.derived);
   -- Unchanged options can name a column that a migration has taken away.
   perform rowbell.publish_check_columns(wanted) where was.renamed <> '{}';
-  select * into step.changes, step.locks from rowbell.plan_table_changes(was, wanted);
-  if step.derived <> derived then
-    step.changes := step.changes || ('derived from the types: ' || coalesce(nullif(concat_ws(
-      ', ', 'include ' || (step.derived ->> 'include'), case when step.derived ? 'net' then 'net' end,
-      'watch ' || (step.derived ->> 'watch')), ''), 'nothing'));
-  end if;
+  select * into step.changes, step.locks from rowbell.plan_table_changes(was, wanted, step.derived);
   if was.id is not null and step.changes = '{}' then
     return rowbell.plan_table_unchanged(step, was, manager);
   end if;

@@ -1,9 +1,9 @@
--- Which of a table's options apply has derived from the needs of its types (apply/plan_derived.sql).
+-- Which of a table's options are derived from the needs of its types (apply/plan_derived.sql).
 
--- Returns the options that apply has derived for a table, such as {"include": ["status"], "net": true}.
+-- Returns the options that are derived for a table, such as {"include": ["status"], "net": true}.
 create or replace function rowbell.published_derived(publication rowbell.published) returns jsonb
 language sql stable
-return coalesce((select m.derived from rowbell.managed m where m.published_id = (publication).id), '{}');
+return coalesce((select d.options from rowbell.derived_options d where d.published_id = (publication).id), '{}');
 
 -- Returns a publication without its derived options: as its entry has written it.
 create or replace function rowbell.published_written(publication rowbell.published, derived jsonb default null)

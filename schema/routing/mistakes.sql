@@ -6,6 +6,7 @@
 --   subscribe/subscription_mistakes.sql  a subscription, before and after its change
 --   builders/object_mistakes.sql          a type and its readers, before and after a change of its source or its tables
 --   apply/plan_mistakes.sql              all entries of a document, before and after all its steps
+--   apply/commands.sql                   the same for the entries that depend on the one of a command
 
 -- Returns the mistakes that were not known before a change.
 create or replace function rowbell.mistakes_new(present text[], known text[]) returns setof text
@@ -36,4 +37,4 @@ end $$;
 -- True during a plan or an apply. A later step may then mend what one step breaks in another entry.
 create or replace function rowbell.is_applying() returns boolean
 language sql stable
-return coalesce(current_setting('rowbell.applying', true), '') <> '';
+return coalesce(current_setting('rowbell.applying', true), '') in ('document', 'step');

@@ -1,7 +1,7 @@
 -- The mistakes of a subscription (routing/mistakes.sql).
 --
--- A mistake is *early* if a later table or type can mend it, as for a type that the next migration declares. A command
--- only warns of it: no event is lost, because none exists before its type. A document has no later step, so it refuses.
+-- A mistake is *early* if a later table or type can mend it, as for a type that the next migration declares. An SQL
+-- function only warns of it: no event is lost, because none exists before its type. A document or a command refuses it.
 
 -- Returns the mistakes in a subscription's patterns, and in the names that its condition uses. `problem` is doctor's
 -- name for the mistake.
@@ -69,6 +69,9 @@ declare
 begin
   select array_agg(m.mistake) filter (where not m.is_early), array_agg(m.mistake) filter (where m.is_early)
     into certain, early from rowbell.subscription_mistakes(stored.id, caller) m;
+  if current_setting('rowbell.applying', true) = 'command' then
+    certain := certain || early;
+  end if;
   perform rowbell.mistakes_refuse(
     case when rowbell.is_applying() then 'rowbell' else 'rowbell: subscription ' || stored.name end, certain, known);
   for mistake in select rowbell.mistakes_new(early, known) where not rowbell.is_applying() loop

@@ -2,5 +2,8 @@
 -- Parameters:
 --   @name
 --   @changes
--- One row: whether it was found. Locks: its row.
-select rowbell.subscription_set_as(null, @name, @changes::jsonb) as found;
+-- One row: whether it was found. Locks: its row, and those of command_end.sql.
+select c.found,
+\ir ../../sql/command_end.sql
+  from (select begun, rowbell.subscription_set_as(null, @name, @changes::jsonb) as found
+          from rowbell.command_begin_as('subscription', @name, @changes::jsonb) as begun offset 0) c;

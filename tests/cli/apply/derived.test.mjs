@@ -42,10 +42,11 @@ async function converge(p, text) {
   assert.deepEqual(await p.plan('--prune', '--file', 'export.yaml'), []);
 }
 
-test('plan shows what is derived, export leaves it out, and it follows the types', HANG, async t => {
+test('plan shows what is derived on request, export leaves it out, and it follows the types', HANG, async t => {
   const p = await shop(t);
   p.write(file({ 'order.paid': PAID }));
-  assert.match((await p.exits(5, 'plan')).out, /derived from the types: include \["status", "total"\], net/);
+  assert.doesNotMatch((await p.exits(5, 'plan')).out, /include|net/);
+  assert.match((await p.exits(5, 'plan', '--all')).out, /derived: { "net": true, "include": \[ "status", "total" \] }/);
   await converge(p, file({ 'order.paid': PAID }));
   assert.equal(captured(p), 'lines{order_id,sku}, orders{status,total} net');
   const { tables, types } = JSON.parse((await p.exits(0, 'export', '--json')).out);
@@ -65,8 +66,8 @@ test('watch gets the links of types and the columns of becomes, for as long as t
   const watched = () => p.sql(`select string_agg(concat(name, watch), ', ' order by name) from rowbell.published`);
   const paid = { ...PAID, scope: 'shops.account' };
   p.write(file({ 'order.paid': paid }, tables));
-  const planned = await p.exits(5, 'plan');
-  assert.match(planned.out, /derived from the types: .*, watch \["shop_id", "status"\]/);
+  const planned = await p.exits(5, 'plan', '--all');
+  assert.match(planned.out, /derived: .*"watch": \[ "shop_id", "status" \]/);
   assert.doesNotMatch(planned.error, /watch/);
   await converge(p, file({ 'order.paid': paid }, tables));
   assert.equal(watched(), 'lines{sku,order_id}, orders{total,shop_id,status}, shops');
@@ -74,7 +75,7 @@ test('watch gets the links of types and the columns of becomes, for as long as t
   p.sql('insert into orders (id) values (1)');
   assert.deepEqual(jobsOf(p, `update orders set status = 'paid'`).map(job => job.type), ['order.paid']);
 
-  assert.match((await p.exits(1, 'table', 'set', 'orders', '--watch', 'total,shop_id')).error, /does not watch status.*type order.paid/);
+  assert.throws(() => p.sql(`select rowbell.set_published('orders', '{"watch": ["total", "shop_id"]}')`), /does not watch status.*type order.paid/);
   psql(p.superuserUrl, asEarlierRelease(`select rowbell.set_published('orders', '{"watch": ["total", "shop_id"]}')`));
   assert.match((await p.exits(5, 'doctor')).out, /object type misses its change[^]*does not watch status/);
   await converge(p, file({ 'order.paid': { ...paid, operations: ['create'] } }, tables));

@@ -95,11 +95,12 @@ test('mistakes: a file is judged by its result', HANG, async t => {
   await p.apply(file());
 });
 
-test('mistakes: a type may come later for a command, and for a file that awaits its tables', HANG, async t => {
+test('mistakes: a type may come later for an SQL function, and for a file that awaits its tables', HANG, async t => {
   const p = await shop(t), hook = { types: ['invoices.*'] };
   await p.refuses(file({ hook }), /:9: subscription hook: no known event type matches 'invoices.\*'/);
   await p.apply(file({ hook, tables: { 't*.invoices': { schema_scope: true } } }));
-  assert.match((await p.exits(0, 'subscription', 'add', 'worker', 'early', '--type', 'order.shipped')).error, /no known event type/);
+  assert.match((await p.exits(2, 'subscription', 'add', 'worker', 'early', '--type', 'order.shipped')).error, /no known event type/);
+  assert.match(p.sh(`psql -c "select rowbell.add_worker('early', '{order.shipped}', all_scopes => true)" 2>&1`), /WARNING.*no known event type/);
   assert.equal(p.sql(`select count(*) from rowbell.doctor() where problem = 'type never arrives'`), '0');
 });
 

@@ -92,10 +92,9 @@ export async function useObjects(shop) {
 
 // After the upgrade, before the processes start.
 export async function continueObjects(shop) {
-  assert.deepEqual(JSON.parse(await withFile(shop, 'plan --json', shop.receiver.origins)).map(({ name, changes }) => [name, ...changes]), [
-    ['public.items', 'include: ["deal_id"] -> ["deal_id", "sku"]', 'net: false -> true', 'derived from the types: include ["sku"]'],
-    ['public.photos', 'include: ["owner_type", "owner_id"] -> ["owner_type", "owner_id", "path"]', 'net: false -> true',
-      'derived from the types: include ["path"]']]);
+  assert.deepEqual(JSON.parse(await withFile(shop, 'plan --json --all', shop.receiver.origins))
+    .map(({ name, derived, changes }) => [name, derived, ...changes]), [
+    ['public.items', { include: ['sku'] }, 'net: false -> true'], ['public.photos', { include: ['path'] }, 'net: false -> true']]);
   await shop.rowbell('operator', 'job requeue --subscription saved --state waiting');
   for (const write of [winDeal(7), fileClaim(3), `update deals set status = 'lost' where id = 3`]) await shop.sql('app', write);
 }

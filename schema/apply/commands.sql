@@ -1,0 +1,247 @@
+-- A command that declares a table, a type's source or a subscription stands for a document: the command's entry, and
+-- the caller's stored entries that depend on it. It derives options (plan_derived.sql) and refuses mistakes
+-- (plan_mistakes.sql) as apply would for that document. But it makes no file manage anything.
+--
+-- The CLI calls command_begin_as, makes its change, and calls command_end_as, all in one transaction. The first only
+-- adds derived options, and the second removes those that nothing needs any more. Triggers are made last, so that
+-- writers wait only for them.
+
+-- Returns the entry of a publication with some changes, and without its derived options.
+create or replace function rowbell.command_table_entry(was rowbell.published, changes jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  written constant rowbell.published := rowbell.published_written(was);
+  stored  jsonb := '{}'::jsonb;
+begin
+  if was.id is not null then
+    stored := rowbell.published_options(written)
+              || jsonb_build_object('include', rowbell.published_include(written, as_given => true));
+  end if;
+  if written.net and changes ?| '{include,capture,key}' then   -- it is the default, wherever it can be
+    stored := stored - 'net';
+  end if;
+  return jsonb_strip_nulls(stored || changes);
+end $$;
+
+-- Returns a document with the caller's object types that read one of these tables.
+create or replace function rowbell.command_types(caller name, tables text[]) returns jsonb
+language sql stable
+return (select jsonb_build_object('tables', '{}'::jsonb, 'types',
+                                  coalesce(jsonb_object_agg(h.name, rowbell.source_written(o.source)), '{}'))
+          from rowbell.object_types o cross join rowbell.object_head(o) h
+         where rowbell.object_tables(o) && tables and rowbell.may_manage(caller, h.owner));
+
+-- Returns what apply would derive for a table with the entry `given`, and the options that it would publish. `asked` is
+-- a document with a type or a subscription that is not stored yet.
+create or replace function rowbell.command_derived(
+  caller name, was rowbell.published, given jsonb, asked jsonb, out derived jsonb, out options jsonb)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  stored constant jsonb := rowbell.command_types(caller, array[coalesce(
+    given ->> 'name', (select c.relname::text from pg_class c where c.oid = was.relation))]);
+begin
+  derived := rowbell.plan_derived(
+    was.relation, given, rowbell.plan_object_types(stored, '{}') || rowbell.plan_object_types(asked, '{}'),
+    array(select f from rowbell.plan_followers(asked, '{}') f), stored, prune => false);
+  options := rowbell.plan_table_options(given, derived);
+end $$;
+
+-- True if a role may change the options of a table.
+create or replace function rowbell.may_publish(caller name, relation oid) returns boolean
+language sql stable
+return rowbell.owns(caller, relation)
+       and has_function_privilege(caller, 'rowbell.publish'::text::regproc::oid, 'execute');
+
+-- Returns the caller's tables among these whose derived options must change, with all their options.
+create or replace function rowbell.command_steps(caller name, tables oid[], asked jsonb)
+returns table (relation oid, derived jsonb, options jsonb)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select t, d.derived, d.options
+      from (select u from unnest(tables) as u where rowbell.may_publish(caller, u) offset 0) as o (t)
+     cross join rowbell.published_of(t) was
+     cross join rowbell.command_derived(caller, was, rowbell.command_table_entry(was, '{}'), asked) d
+     cross join rowbell.plan_written(t, d.options) wanted
+     where was.id is not null
+       and (d.derived <> rowbell.published_derived(was)
+            or d.derived <> '{}'   -- an SQL function may have taken one away
+               and (was.include, was.net, was.watch) is distinct from (wanted.include, wanted.net, wanted.watch));
+end $$;
+
+-- Returns the tables whose derived options can depend on the entry of a type or a subscription, now or after a change.
+create or replace function rowbell.command_tables(object text, name text, asked jsonb) returns oid[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_variable
+begin
+  if object = 'type' then
+    return array(select distinct p.relation::oid
+                   from unnest(rowbell.plan_object_types(asked, '{}') || rowbell.object_type_named(name)) o
+                  cross join unnest(rowbell.object_tables(o)) as t cross join rowbell.published_named(t) p
+                  where p.relation is not null);
+  end if;
+  return array(select distinct p.relation::oid
+                 from (select f from rowbell.plan_followers(asked, '{}') f
+                       union all select s from rowbell.subscriptions s where s.name = name) as r (reader)
+                 join rowbell.published w on w.watch is not null
+                cross join lateral (select * from rowbell.published_tables() t where t.id = w.id offset 0) p
+                where p.relation is not null and exists (select from rowbell.columns_followed(r.reader, p)));
+end $$;
+
+-- Returns the section `subscriptions` for the caller's own among these, with one of each group that is alike.
+create or replace function rowbell.command_readers(caller name, ids int[]) returns jsonb
+language sql stable
+return (select jsonb_build_object('subscriptions', coalesce(jsonb_object_agg(alike.name, '{}'::jsonb), '{}'))
+          from (select min(s.name) from rowbell.subscriptions s
+                 where s.id = any (ids) and s.customer is null and rowbell.may_manage(caller, s.owner)
+                   and not rowbell.subscription_is_customers(caller, s)
+                 group by rowbell.mistakes_basis(s)) as alike (name));
+
+-- Returns the mistakes of a document's stored entries, and why its types cannot work. `key` tells whether one is new.
+create or replace function rowbell.command_mistakes(caller name, document jsonb)
+returns table (mistake text, key text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select format('type %s: %s', h.name, f.fault), concat(f.key, ' ', o.type_id)
+      from jsonb_object_keys(document -> 'types') as t cross join rowbell.object_type_named(t) o
+     cross join rowbell.object_head(o) h
+     cross join lateral (
+       -- A file would make such a type follow its table. A command changes only the entry that it names.
+       select 'columns', format('it has no `columns`, so its objects would still have %s', string_agg(c, ', '))
+         from unnest(rowbell.call_texts(o.settings, 'fields')) as c
+        where not o.source ? 'columns' and (rowbell.published_named(o.source ->> 'from')).relation is not null
+          and c <> all (rowbell.object_default_fields(rowbell.published_named(o.source ->> 'from')))
+       having count(*) > 0
+       union all
+       select 'fault', rowbell.object_fault(o) where o.source is not null) as f (key, fault)
+     where f.fault is not null and rowbell.may_manage(caller, h.owner);
+  return query select format('%s %s: %s', m.object, m.name, m.mistake), m.key
+                 from rowbell.document_mistakes(caller, document || '{"name": ""}', '{}') m where m.is_named;
+end $$;
+
+-- Begins the command for a table. `changes` has the given options, and gets the derived ones.
+create or replace function rowbell.command_begin_table(caller name, relation oid, changes jsonb) returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  was      rowbell.published := rowbell.published_of(relation);
+  document jsonb;
+  planned  record;
+  wanted   rowbell.published;
+begin
+  if rowbell.may_publish(caller, relation) is not true then
+    return jsonb_build_object('changes', changes);   -- publish says why
+  end if;
+  perform rowbell.publish_check_json('rowbell.publish', changes);
+  if was.id is null then
+    was := rowbell.published_abandoned(
+      coalesce(changes ->> 'name', (select c.relname from pg_class c where c.oid = relation)), relation);
+  else
+    document := rowbell.command_types(caller, array[was.name]) || rowbell.command_readers(
+      caller, rowbell.published_subscribers(was) || array(select j.id from rowbell.join_indexes(was.name) j));
+  end if;
+  planned := rowbell.command_derived(caller, was, rowbell.command_table_entry(was, changes), '{}');
+  if planned.derived <> '{}' or rowbell.published_derived(was) <> '{}' then
+    wanted := rowbell.plan_written(relation, planned.options);
+    changes := changes || jsonb_build_object('include', coalesce(planned.options -> 'include', '[]'),
+                                             'watch', planned.options -> 'watch', 'net', wanted.net);
+  end if;
+  return jsonb_build_object('changes', changes, 'relation', relation, 'derived', planned.derived,
+                            'document', document);
+end $$;
+
+-- Begins the command for a type or a subscription: its tables get what it will need, except for their triggers.
+create or replace function rowbell.command_begin_reader(caller name, object text, name text, entry jsonb) returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  asked    constant jsonb := jsonb_build_object('tables', '{}'::jsonb, object || 's', jsonb_build_object(name, entry));
+  tables   constant oid[] := rowbell.command_tables(object, name, asked);
+  -- A broken type may be mended next, so publish must not warn of it.
+  followed constant jsonb := jsonb_build_object('followers', jsonb_build_array(jsonb_build_object(object, name)));
+  changed  oid[] := '{}'::oid[];
+  step     record;
+begin
+  if exists (select from rowbell.command_steps(caller, tables, asked)) then
+    perform rowbell.lock_gently('{}', 'share row exclusive');   -- or we could undo a concurrent change
+    for step in select * from rowbell.command_steps(caller, tables, asked) loop
+      perform rowbell.derived_store(step.relation, step.derived);
+      perform rowbell.publish_as(step.relation, step.options || followed, dry_run => false,
+                                 ticket => rowbell.ticket_of(caller));
+      changed := changed || step.relation;
+    end loop;
+  end if;
+  return jsonb_build_object('tables', tables, 'changed', changed);
+end $$;
+
+-- INTERNAL for everybody. It checks its caller's rights itself.
+-- Begins a command, and returns what command_end_as needs. For a table, `changes` in the result are those to publish.
+--   object  table, type or subscription
+--   name    for a table, its oid
+--   entry   the given options of a table or a subscription, or the whole source of a type
+create or replace function rowbell.command_begin_as(
+  object text, name text, entry jsonb, ticket text default rowbell.caller_ticket())
+returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
+#variable_conflict use_variable
+declare
+  caller constant name := rowbell.caller_of(ticket);
+  begun  jsonb := '{}'::jsonb;
+begin
+  perform set_config('rowbell.applying', 'command', true);
+  if object = 'table' then
+    begun := rowbell.command_begin_table(caller, name::oid, entry);
+  elsif object = 'type' then
+    perform rowbell.caller_granted(caller, 'rowbell.set_type_source');
+    begun := rowbell.command_begin_reader(caller, object, name, coalesce(entry, '{}')) || jsonb_build_object(
+      'document', rowbell.command_readers(caller, array(
+        select r.subscription_id from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
+         where t.type = name)));
+  elsif entry ?| '{types,condition,columns,join}'
+        and exists (select from rowbell.published p where p.watch is not null) then
+    begun := rowbell.command_begin_reader(caller, 'subscription', name, jsonb_strip_nulls(coalesce(
+      (select rowbell.subscription_declared(s) from rowbell.subscription_find(caller, name) s where s.id is not null),
+      '{}') || entry));
+  end if;
+  if begun ->> 'document' is not null then
+    begun := begun || jsonb_build_object(
+      'known', array(select m.key from rowbell.command_mistakes(caller, begun -> 'document') m));
+  end if;
+  return begun;
+end $$;
+
+-- INTERNAL for everybody. It checks its caller's rights itself.
+-- Ends a command: refuses the mistakes that it has made. Returns the tables that the caller must then publish with
+-- these options, by publish_exactly.
+create or replace function rowbell.command_end_as(begun jsonb, ticket text default rowbell.caller_ticket())
+returns table (relation oid, options jsonb)
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
+declare
+  caller  constant name := rowbell.caller_of(ticket);
+  tables  constant oid[] := rowbell.call_texts(begun, 'tables')::oid[];
+  changed oid[] := rowbell.call_texts(begun, 'changed')::oid[];
+  mistake text;
+  step    record;
+begin
+  perform rowbell.derived_store(t, begun -> 'derived') from cast(begun ->> 'relation' as oid) as t
+    where t is not null and rowbell.may_publish(caller, t);
+  if begun ->> 'document' is not null then
+    for mistake in select m.mistake from rowbell.command_mistakes(caller, begun -> 'document') m
+                    cross join rowbell.mistakes_new(array[m.key], rowbell.call_texts(begun, 'known')) loop
+      raise exception 'rowbell: nothing was changed, because that would break %', mistake
+        using errcode = 'invalid_parameter_value', hint = 'Change that first, or change both in one rowbell.yaml.';
+    end loop;
+  end if;
+  if tables <> '{}' and exists (select from rowbell.command_steps(caller, tables, '{}')) then
+    perform rowbell.lock_gently('{}', 'share row exclusive');
+    for step in select * from rowbell.command_steps(caller, tables, '{}') loop
+      perform rowbell.derived_store(step.relation, step.derived);
+      changed := array_remove(changed, step.relation);
+      return query select step.relation, step.options;
+    end loop;
+  end if;
+  return query
+    select t, rowbell.plan_table_options(rowbell.command_table_entry(p, '{}'), rowbell.published_derived(p))
+      from unnest(changed) as t cross join rowbell.published_of(t) p where rowbell.may_publish(caller, t);
+end $$;
