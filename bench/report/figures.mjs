@@ -159,11 +159,7 @@ export const COLUMNS = {
 /** @type {Record<string, Figure[]>} */
 export const TABLES = {
     order: [
-        ['quiet', 'from commit to webhook, median', ...quietAndBusy(7, time)],
-        ['quiet', 'from commit to webhook, p99', ...quietAndBusy(8, time)],
-        ['quiet', "PostgreSQL's CPU time for an order", ...quietAndBusy(1, microTime)],
-        ['quiet', "the part of it in the application's own transaction", ...quietAndBusy(2, microTime)],
-        ['quiet', "the sender's CPU time for an order", ...quietAndBusy(5, microTime)],
+        ['quiet', "CPU time of the application's own transaction", ...quietAndBusy(2, microTime)],
         ['quiet', 'WAL for an order', ...quietAndBusy(6, unit(' bytes'))],
     ],
     lone_orders: [
@@ -228,7 +224,7 @@ export const TABLES = {
         ['https', 'webhooks in batches of 100 against single requests, if the receiver needs 20 ms', factor('webhook_batched')],
         ['worker', '`rowbell/worker` with prefetch', cell('rowbell 500', 0, unit(' jobs/s'))],
         ['worker', '`rowbell/worker` without prefetch', cell('rowbell 1', 0, unit(' jobs/s'))],
-        ['worker', 'the drain of 1,000 tenants with `--fair`, against without', exactFactor('worker_fair')],
+        ['worker', 'the drain of 1,000 tenants with `fair`, against without', exactFactor('worker_fair')],
         ['serializer', 'from a commit to the webhook of a serializer in Node', cell('ratio serializer_node_ms', 0, time)],
         ['serializer', 'the same in Python', cell('ratio serializer_python_ms', 0, time)],
         ['serializer', 'a serializer in Node, after an update of 5,000 rows', cell('ratio serializer_node_per_second', 0, unit(' rows/s'))],

@@ -7,7 +7,7 @@ import { parseTable } from './table.mjs';
 /** @typedef {import('./records.mjs').Results} Results */
 /** @typedef {'cpu' | 'postgres' | 'median' | 'p99' | 'rate'} Figure Times are in milliseconds, and `cpu` includes `postgres`. */
 /** @typedef {Record<Figure, number>[] | undefined} Pair Rowbell's figures and the peer's, if the load is recorded. */
-/** @typedef {'steady' | 'busy' | 'full'} Load */
+/** @typedef {'quiet' | 'busy' | 'full'} Load */
 /**
  * @typedef {object} Use
  * @property {string} what
@@ -28,9 +28,9 @@ const pairOf = (rows, sender, rate) => (rows.length < 2 ? undefined : rows.map((
 
 /** A kind of order in bench/quiet, which prints Rowbell before its peer. @type {(kind: string) => Pick<Use, 'loads' | 'read'>} */
 const shop = (kind) => ({
-    loads: { steady: '20/s', busy: '200/s', full: 'full speed' },
+    loads: { quiet: '20/s', busy: '200/s', full: 'full speed' },
     read(output, load) {
-        const part = kind + { steady: '', busy: '_busy', full: '_rate' }[load];
+        const part = kind + { quiet: '', busy: '_busy', full: '_rate' }[load];
         return pairOf(parseTable(output, 'for an order').filter((row) => row['for an order'] === part), 'processes µs', 'orders/s');
     },
 });
@@ -40,7 +40,7 @@ const KAFKA = {
     what: 'Kafka',
     peer: 'Debezium',
     run: 'kafka',
-    loads: { steady: '1,000/s, both tuned', full: 'a backlog' },
+    loads: { busy: '1,000/s, both tuned', full: 'a backlog' },
     read: (output, load) => (load === 'full'
         ? pairOf(parseTable(output, 'drain'), 'connector µs', 'events/s')
         : pairOf(parseTable(output, 'latency').filter((row) => row.latency.endsWith('tuned')), 'connector µs', 'commits/s')),
@@ -74,24 +74,11 @@ const table = (heading, alignment, rows) =>
 /** @param {Use[]} uses */
 const namesOf = (uses) => uses.map(({ what }) => what).join(', ');
 
-/** The range of Rowbell's figure divided by the peer's. @type {(pairs: NonNullable<Pair>[], figure: Figure) => string} */
-function multiples(pairs, figure) {
-    const ratios = pairs.map(([ours, theirs]) => ours[figure] / theirs[figure]);
-    return `${[...new Set([Math.min(...ratios), Math.max(...ratios)].map(round))].join(' to ')}×`;
-}
-
-/** The loads that the README's table has no room for. @param {Results} results */
-function otherLoads(results) {
-    const uses = USES.filter((use) => recorded(results, use, 'busy'));
-    const busy = uses.map((use) => /** @type {NonNullable<Pair>} */ (recorded(results, use, 'busy')));
-    const which = uses.length < USES.filter(({ loads }) => loads.busy).length ? ` (${namesOf(uses)})` : '';
+/** The CPU time at Kafka's full speed, for which the README's table has no room. @param {Results} results */
+function backlogCost(results) {
     const backlog = recorded(results, KAFKA, 'full');
-    /** @param {NonNullable<Pair>[]} pairs */
-    const cpu = (pairs) => `the CPU time is ${multiples(pairs, 'cpu')} the peer's (PostgreSQL alone: ${multiples(pairs, 'postgres')})`;
-    return [
-        busy.length > 0 && `At 200/s in place of 20/s${which}, ${cpu(busy)}, and the median latency is ${multiples(busy, 'median')}.`,
-        backlog && `Kafka's full speed is that of a backlog, for which ${cpu([backlog])}.`,
-    ];
+    return backlog && `Kafka's full speed is that of a backlog. An event then takes ${cell(backlog, 'cpu')} of CPU time, `
+        + `and ${cell(backlog, 'postgres')} in PostgreSQL alone.`;
 }
 
 /** @type {(results: Results, uses: Use[]) => string[]} */
@@ -106,15 +93,15 @@ function settings(results, uses) {
 
 /** One row for each use. @param {Results} results */
 export function headline(results) {
-    const uses = USES.filter((use) => recorded(results, use, 'steady'));
+    const uses = USES.filter((use) => recorded(results, use, 'busy'));
     const missing = USES.filter((use) => !uses.includes(use));
     const rows = uses.map((use) => {
-        const steady = recorded(results, use, 'steady');
-        return [`${use.what}, ${use.loads.steady}`, use.peer, cell(steady, 'cpu'), cell(steady, 'postgres'), cell(steady, 'median'),
+        const busy = recorded(results, use, 'busy');
+        return [`${use.what}, ${use.loads.busy}`, use.peer, cell(busy, 'cpu'), cell(busy, 'postgres'), cell(busy, 'median'),
             cell(recorded(results, use, 'full'), 'rate')];
     });
     const heading = ['use and load', 'peer', 'CPU time: PostgreSQL and sender', 'PostgreSQL alone', 'median latency', 'events/s at full speed'];
-    const sentences = [...otherLoads(results), ...settings(results, uses), missing.length > 0 && `Not measured: ${namesOf(missing)}.`];
+    const sentences = [backlogCost(results), ...settings(results, uses), missing.length > 0 && `Not measured: ${namesOf(missing)}.`];
     return `${table(heading, '|---|---|---:|---:|---:|---:|', rows)}\n\n${sentences.filter(Boolean).join('\n')}`;
 }
 
