@@ -173,7 +173,9 @@ static bool publish(struct cli *cli, const struct db_statement *statement, struc
     if (!ok) {
         goto done;
     }
-    managed_note_change(cli, "table", relation.oid, relation.name);
+    if (json_object_object_length(options) > 0) { // without options, it only publishes the table again
+        managed_note_change(cli, "table", relation.oid, relation.name);
+    }
     // A table's owner may lack the right to read our tables. The output is shorter then.
     struct error unreadable = {0};
     const char *shown[] = {relation.oid, relation.name};

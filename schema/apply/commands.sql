@@ -146,8 +146,9 @@ begin
     changes := changes || jsonb_build_object('include', coalesce(planned.options -> 'include', '[]'),
                                              'watch', planned.options -> 'watch', 'net', wanted.net);
   end if;
+  -- No lock is held yet. With `tables`, the end derives again, and so for a type that was declared meanwhile.
   return jsonb_build_object('changes', changes, 'relation', relation, 'derived', planned.derived,
-                            'document', document);
+                            'document', document, 'tables', array[relation]);
 end $$;
 
 -- Begins the command for a type or a subscription: its tables get what it will need, except for their triggers.

@@ -99,6 +99,7 @@ test('commands: what they derive outlasts the file of the table, and only its ow
   const p = await project(t, SHOP, { roles: false }), file = 'tables: {orders: {scope: tenant}, lines: {}}';
   await p.apply(file);
   await p.exits(0, ...PAID);
+  assert.equal((await p.exits(0, 'table', 'set', 'orders')).error, '');
   assert.deepEqual(await p.plan('--prune'), []);
   assert.equal(captured(p), 'lines{order_id,sku}, orders{status,total} net');
 

@@ -124,7 +124,7 @@ test('mistakes: watch gets what indexes, conditions and objects follow, and lose
   const addIndex = `select rowbell.add_index('mine', '{orders.*}', 'a', '{"target": "postgres", "columns": ["views"]}')`;
   assert.throws(() => p.sql(addIndex), /does not watch views/);
   p.sql(`select rowbell.set_published('orders', '{"watch": ["due", "views"]}'); ${addIndex}`);
-  assert.match((await p.exits(1, 'table', 'set', 'orders', '--watch', 'due')).error, /does not watch views.*subscription mine/);
+  assert.throws(() => p.sql(`select rowbell.set_published('orders', '{"watch": ["due"]}')`), /does not watch views.*subscription mine/);
   await p.apply(file({ tables, type: { track: true, compute: { twice: 'new.total * 2' } } }));
   assert.equal(watched(), 'lines{order_id,sku} orders{due,status,total,views}');
 });

@@ -29,7 +29,7 @@ test('deploy: a plan names the costs and all faults, and an export has what was 
     /settle must be a time[^]*no column bod[^]*where: operator does not exist/);
   p.write(DONE.replace('comments: {}', 'comments: {watch: [body]}'));
   assert.match((await p.exits(5, 'plan', '--all')).out, /derived: .*"watch": .*"hidden", "state"/);
-  assert.match((await p.run('table', 'set', 'comments', '--watch', 'body')).error, /comment.created would stop/);
+  assert.throws(() => p.sql(`select rowbell.set_published('comments', '{"watch": ["body"]}')`), /comment.created would stop/);
   await p.apply('{name: other, types: {comment.gone: {of: comment.created, operations: delete}}}');
   await p.apply(FILE.replace('body, state', 'body').replace('comments: {}', 'comments: {watch: [body, hidden, card_id]}'));
   assert.deepEqual(await p.plan(), []);
@@ -97,7 +97,7 @@ subscriptions: {all: {kind: webhook, url: "\${RECEIVER}", allow_http: true, type
   await p.exits(0, 'apply');
   p.sql("update comments set body = 'tracked' where id = 2");
   assert.deepEqual(await p.delivered(), ['saved update 1', 'saved update 2 body']);
-  assert.match((await p.exits(0, 'apply', '--all')).out, /^change table public.comments\n    it captures what its types and subscriptions need\n1 change/);
+  assert.match((await p.exits(0, 'apply', '--all')).out, /^change table public.comments\n    it captures what its types and subscriptions need\n(?! +derived)/);
   p.sql("update comments set body = 'still tracked' where id = 1");
   await p.apply(file(false));
   p.sql("update comments set body = 'untracked' where id = 2");
