@@ -23,7 +23,7 @@ begin
                from rowbell.object_types o cross join rowbell.join_nodes(o.settings) n
               where o.source ->> 'from' = table_name and n.name <> table_name order by 1),
        'The events of other subjects have these objects or values, which may be personal. Erase by text too.'),
-      ('members', erasure.keyed,
+      ('fields', erasure.keyed,
        'Events of these types have a text only in the name of a field, or inside a longer name or address, so they '
        'stay. If they are the person''s, erase their subjects.'),
       ('copies',

@@ -88,11 +88,11 @@ async function erasedOf(shop, lines, all) {
 test('the name of a member selects nothing, and the report names the type that has a text there', async t => {
   const shop = await openNotes(t), hers = [{ to: 'ann@x.de' }, { to: ['ann@x.de'], by: { 'ann@x.de': 1 } }, { body: '{"a": {"b": "ann@x.de"}}' }, { n: 4930123 }];
   const { result, erased } = await erasedOf(shop, 'ann@x.de\n4930123\nstreet', [...hers, { n: 49301234 }]);
-  assert.deepEqual([erased, result.texts, namesOf(result).members], [hers, [3, 1, 0], undefined]);
+  assert.deepEqual([erased, result.texts, namesOf(result).fields], [hers, [3, 1, 0], undefined]);
   for (const data of [{ street: 'Elm Row' }, { body: '{"street": "Elm Row"}' }, { by: { 'ann@x.de': 1 } }, { body: '{"ann@x.de": 1}' },
     { file: 'invoice-Ann Lee.pdf' }, { note: '客户王伟已付款' }]) {
     const near = await erasedOf(shop, 'ann@x.de\nstreet\nAnn Lee\n王伟', [data]);
-    assert.deepEqual([near.erased, namesOf(near.result).members], [[], ['note.made']]);
+    assert.deepEqual([near.erased, namesOf(near.result).fields], [[], ['note.made']]);
   }
 });
 
