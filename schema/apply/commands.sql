@@ -136,9 +136,13 @@ begin
   if was.id is null then
     was := rowbell.published_abandoned(
       coalesce(changes ->> 'name', (select c.relname from pg_class c where c.oid = relation)), relation);
-  else
-    document := rowbell.command_types(caller, array[was.name]) || rowbell.command_readers(
-      caller, rowbell.published_subscribers(was) || array(select j.id from rowbell.join_indexes(was.name) j));
+  elsif not (was.webhook and changes @> '{"webhook": false}') then   -- no reader may delay the end of a leak
+    document := rowbell.command_types(caller, array[was.name]);
+    -- If a migration has dropped a column, the command only takes note of what the subscriptions have lost already.
+    if not was.scope_lost and rowbell.published_settings(was) -> 'lost' = 'null' then
+      document := document || rowbell.command_readers(
+        caller, rowbell.published_subscribers(was) || array(select j.id from rowbell.join_indexes(was.name) j));
+    end if;
   end if;
   planned := rowbell.command_derived(caller, was, rowbell.command_table_entry(was, changes), '{}');
   if planned.derived <> '{}' or rowbell.published_derived(was) <> '{}' then

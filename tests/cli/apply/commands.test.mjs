@@ -84,6 +84,9 @@ test('commands: a mistake is refused, also in an entry that depends on the chang
   await refused(p, /type order.saved: it has no `columns`, so its objects would still have email/, 'table', 'set', 'orders', '--include', 'status');
   await refused(p, /type order.saved: table orders has no net changes/, 'table', 'set', 'orders', '--no-net');
 
+  await declare(p, 'subscription', 'add', 'webhook', 'hook', 'https://127.0.0.1:1/', '--type', 'lines.*');
+  assert.match((await p.exits(0, 'table', 'set', 'lines', '--no-webhook')).error, /get no more events of table public.lines: hook/);
+
   // What a migration has broken stops no other change.
   p.sql('alter table orders drop column email');
   await p.exits(0, 'table', 'set', 'orders', '--context');

@@ -4,7 +4,8 @@
 static void index_all(const char *tables) {
     set_up();
     sql_run(conn, tables);
-    expect_status(RUN("subscription", "add", "index", "i", "--target", "postgres", "--type", "t.*"), 0);
+    sql_run(conn,
+            "select rowbell.add_index('i', '{t.*}', options => '{\"target\": \"postgres\"}', all_scopes => true)");
     daemon_start("rowbell-relay", (const char *const[]){NULL});
     daemon_start("rowbell-dispatcher", (const char *const[]){NULL});
 }
@@ -75,7 +76,9 @@ START_TEST(a_key_that_is_equal_but_spelt_differently_leaves_no_document) {
 END_TEST
 
 START_TEST(a_key_that_cannot_use_its_index_is_warned_of) {
-    index_all("create type mood as enum ('a'); create table t (id mood primary key); select rowbell.publish('t')");
+    set_up();
+    sql_run(conn, "create type mood as enum ('a'); create table t (id mood primary key); select rowbell.publish('t')");
+    expect_status(RUN("subscription", "add", "index", "i", "--target", "postgres", "--type", "t.*"), 0);
     expect_text(err, "the key column id of table public.t has the type public.mood, so it cannot use its index");
 }
 END_TEST
