@@ -41,7 +41,8 @@ test('archive: what root builds belongs to the owner of the checkout, also after
 
 // ---- TLS
 
-const tested = (kind, words) => `rowbell subscription add ${kind} NAME ${words} --type a.b; exec rowbell subscription test NAME`;
+const tested = (kind, words) => `(rowbell type declare a.b --webhook && rowbell subscription add ${kind} NAME ${words} --type a.b)
+  exec rowbell subscription test NAME`;
 const CLIENTS = {
   webhook: tested('webhook', 'https://ADDRESS/'),
   oauth: `echo x | ${tested('webhook', 'https://127.0.0.1:1/ --oauth-token-url https://ADDRESS/ --oauth-client-id a --oauth-client-secret-file -')}`,
@@ -120,8 +121,8 @@ test('archive: no library, OpenSSL configuration or SASL plugin of the system is
 
 test('archive: the command of a worker gets none of its libraries, and no variable for them', HANG, async t => {
   const { sql, run, start } = worldIn(t, debianRoot(archive), { migrated: true });
-  run('rowbell subscription add worker jobs --type a.b');
-  sql("select rowbell.declare_type('a.b', 'a job'); select rowbell.record('a.b', 'a/1', '{}')");
+  run('rowbell type declare a.b; rowbell subscription add worker jobs --type a.b');
+  sql("select rowbell.record('a.b', 'a/1', '{}')");
   run('rowbell-relay --once');
   const worker = start(`env -i PATH="$PATH" DATABASE_URL="$DATABASE_URL" OPENSSL_CONF=/mine \
     rowbell worker jobs -- sh -c 'env; ldd /usr/bin/openssl; echo finished'`);
