@@ -210,11 +210,12 @@ end;
 
 -- INTERNAL for operator.
 -- True if lists have a row of backlog_rows without a request for all. Nobody has declared a builder or a tracker, so
--- these are listed only if they are unhealthy, have poisoned jobs, or are late.
-create or replace function rowbell.is_listed(kind text, health text, poisoned bigint, oldest_due_seconds bigint)
+-- these are listed only if they are unhealthy, have poisoned jobs, are late, or have stopped.
+create or replace function rowbell.is_listed(id int, kind text, health text, poisoned bigint, oldest_due_seconds bigint)
 returns boolean
-language sql immutable
-return (kind not in ('builder', 'tracker') or health <> 'ok' or poisoned > 0 or oldest_due_seconds > 60) is true;
+language sql stable
+return (kind not in ('builder', 'tracker') or health <> 'ok' or poisoned > 0 or oldest_due_seconds > 60
+        or (select t.problem is not null from rowbell.trackers t where t.subscription_id = id)) is true;
 
 -- INTERNAL for dispatcher, operator.
 -- One row for each rowbell.kind_lane in use. `due` (ready jobs) and oldest_due_seconds cover only healthy subscriptions: that is the

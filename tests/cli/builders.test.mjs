@@ -63,7 +63,9 @@ test('a builder or a tracker with a problem is listed', HANG, async t => {
     await p.shows([...DECLARED, 'tracked.orders']);
     assert.match((await p.exits(0, 'status')).out, /^trackers:\n.*\ntracked\.orders /m);
   }
-  p.sql(`select rowbell.set_subscription_state('tracked.orders', 'active')`);
+  p.sql(`select rowbell.set_subscription_state('tracked.orders', 'active'); update rowbell.trackers set problem = 'stopped'`);
+  await p.shows([...DECLARED, 'tracked.orders']);
+  p.sql('update rowbell.trackers set problem = null');
   p.order();
   p.sql(`delete from rowbell.jobs where subscription_id <> ${BUILDER}`);
   await p.shows(DECLARED);
