@@ -93,7 +93,7 @@ static void show(struct applying *applying, json_object *step) {
         output_text(text_at(step, "name"));
         putchar('\n');
         show_lines(json_object_object_get(step, "changes"), "    ");
-        if (derived && json_object_object_length(derived) > 0) {
+        if (derived) {
             fputs("    derived: ", stdout);
             output_text(
                 json_object_to_json_string_ext(derived, JSON_C_TO_STRING_SPACED | JSON_C_TO_STRING_NOSLASHESCAPE));

@@ -88,17 +88,22 @@ begin
                 where p.relation is not null and exists (select from rowbell.columns_followed(r.reader, p)));
 end $$;
 
--- Returns the section `subscriptions` for the caller's own among these, with one of each group that is alike.
-create or replace function rowbell.command_readers(caller name, ids int[]) returns jsonb
+-- Returns a document with the caller's subscriptions that get its types, and with those among `others`. It has one of
+-- each group that is alike.
+create or replace function rowbell.command_readers(caller name, document jsonb, others int[]) returns jsonb
 language sql stable
-return (select jsonb_build_object('subscriptions', coalesce(jsonb_object_agg(alike.name, '{}'::jsonb), '{}'))
+return (select jsonb_set(document, '{subscriptions}', coalesce(jsonb_object_agg(alike.name, '{}'::jsonb), '{}'))
           from (select min(s.name) from rowbell.subscriptions s
-                 where s.id = any (ids) and s.customer is null and rowbell.may_manage(caller, s.owner)
+                 where s.id = any (others || array(
+                         select r.subscription_id from jsonb_object_keys(document -> 'types') as k
+                           join rowbell.event_types t on t.type = k join rowbell.routes r on r.type_id = t.id))
+                   and s.customer is null and rowbell.may_manage(caller, s.owner)
                    and not rowbell.subscription_is_customers(caller, s)
                  group by rowbell.mistakes_basis(s)) as alike (name));
 
 -- Returns the mistakes of a document's stored entries, and why its types cannot work. `key` tells whether one is new.
-create or replace function rowbell.command_mistakes(caller name, document jsonb)
+-- `changed` is the table of the command, or NULL.
+create or replace function rowbell.command_mistakes(caller name, document jsonb, changed oid)
 returns table (mistake text, key text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -118,6 +123,12 @@ begin
      where f.fault is not null and rowbell.may_manage(caller, h.owner);
   return query select format('%s %s: %s', m.object, m.name, m.mistake), m.key
                  from rowbell.document_mistakes(caller, document || '{"name": ""}', '{}') m where m.is_named;
+  -- The tables of tenants change one after the other, so the rule for all tables would stop only the last.
+  return query
+    select format('subscription %s: its condition reads the column %s', s.name, c), concat(s.id, ' reads ', c)
+      from rowbell.published_of(changed) p cross join jsonb_object_keys(document -> 'subscriptions') as k
+      join rowbell.subscriptions s on s.name = k cross join unnest(s.condition_columns) as c
+     where p.tenant is not null and c <> all (rowbell.included_names(p)) and rowbell.may_manage(caller, s.owner);
 end $$;
 
 -- Begins the command for a table. `changes` has the given options, and gets the derived ones.
@@ -136,12 +147,12 @@ begin
   if was.id is null then
     was := rowbell.published_abandoned(
       coalesce(changes ->> 'name', (select c.relname from pg_class c where c.oid = relation)), relation);
-  elsif not (was.webhook and changes @> '{"webhook": false}') then   -- no reader may delay the end of a leak
+  elsif changes <> '{"webhook": false}' then   -- no reader may delay the end of a leak
     document := rowbell.command_types(caller, array[was.name]);
     -- If a migration has dropped a column, the command only takes note of what the subscriptions have lost already.
     if not was.scope_lost and rowbell.published_settings(was) -> 'lost' = 'null' then
-      document := document || rowbell.command_readers(
-        caller, rowbell.published_subscribers(was) || array(select j.id from rowbell.join_indexes(was.name) j));
+      document := rowbell.command_readers(caller, document, rowbell.published_subscribers(was) || array(
+        select j.id from rowbell.join_indexes(was.name) j));
     end if;
   end if;
   planned := rowbell.command_derived(caller, was, rowbell.command_table_entry(was, changes), '{}');
@@ -155,27 +166,33 @@ begin
                             'document', document, 'tables', array[relation]);
 end $$;
 
--- Begins the command for a type or a subscription: its tables get what it will need, except for their triggers.
-create or replace function rowbell.command_begin_reader(caller name, object text, name text, entry jsonb) returns jsonb
+-- Publishes the tables of command_steps, except for their triggers, and returns them.
+create or replace function rowbell.command_publish(caller name, tables oid[], asked jsonb) returns oid[]
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  asked    constant jsonb := jsonb_build_object('tables', '{}'::jsonb, object || 's', jsonb_build_object(name, entry));
-  tables   constant oid[] := rowbell.command_tables(object, name, asked);
-  -- A broken type may be mended next, so publish must not warn of it.
-  followed constant jsonb := jsonb_build_object('followers', jsonb_build_array(jsonb_build_object(object, name)));
-  changed  oid[] := '{}'::oid[];
-  step     record;
+  changed oid[] := '{}'::oid[];
+  step    record;
 begin
   if exists (select from rowbell.command_steps(caller, tables, asked)) then
     perform rowbell.lock_gently('{}', 'share row exclusive');   -- or we could undo a concurrent change
     for step in select * from rowbell.command_steps(caller, tables, asked) loop
       perform rowbell.derived_store(step.relation, step.derived);
-      perform rowbell.publish_as(step.relation, step.options || followed, dry_run => false,
-                                 ticket => rowbell.ticket_of(caller));
+      perform rowbell.publish_as(step.relation, step.options, dry_run => false, ticket => rowbell.ticket_of(caller));
       changed := changed || step.relation;
     end loop;
   end if;
-  return jsonb_build_object('tables', tables, 'changed', changed);
+  return changed;
+end $$;
+
+-- Begins the command for a type or a subscription: its tables get what it will need. A warning would be about the
+-- entry that is still to be changed.
+create or replace function rowbell.command_begin_reader(caller name, object text, name text, entry jsonb) returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp set client_min_messages = error as $$
+declare
+  asked  constant jsonb := jsonb_build_object('tables', '{}'::jsonb, object || 's', jsonb_build_object(name, entry));
+  tables constant oid[] := rowbell.command_tables(object, name, asked);
+begin
+  return jsonb_build_object('tables', tables, 'changed', rowbell.command_publish(caller, tables, asked));
 end $$;
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
@@ -192,16 +209,18 @@ set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan 
 declare
   caller constant name := rowbell.caller_of(ticket);
   begun  jsonb := '{}'::jsonb;
+  types  jsonb;   -- the type and its followers
 begin
   perform set_config('rowbell.applying', 'command', true);
   if object = 'table' then
     begun := rowbell.command_begin_table(caller, name::oid, entry);
   elsif object = 'type' then
     perform rowbell.caller_granted(caller, 'rowbell.set_type_source');
+    select coalesce(jsonb_object_agg(t.type, '{}'::jsonb), '{}') into types from rowbell.event_types t
+     where t.type = name
+        or t.id = any (array(select o.type_id from rowbell.object_types o where o.source ->> 'of' = name));
     begun := rowbell.command_begin_reader(caller, object, name, coalesce(entry, '{}')) || jsonb_build_object(
-      'document', rowbell.command_readers(caller, array(
-        select r.subscription_id from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-         where t.type = name)));
+      'document', rowbell.command_readers(caller, jsonb_build_object('types', types), '{}'));
   elsif entry ?| '{types,condition,columns,join}'
         and exists (select from rowbell.published p where p.watch is not null) then
     begun := rowbell.command_begin_reader(caller, 'subscription', name, jsonb_strip_nulls(coalesce(
@@ -209,44 +228,48 @@ begin
       '{}') || entry));
   end if;
   if begun ->> 'document' is not null then
-    begun := begun || jsonb_build_object(
-      'known', array(select m.key from rowbell.command_mistakes(caller, begun -> 'document') m));
+    begun := begun || jsonb_build_object('known', array(
+      select m.key from rowbell.command_mistakes(caller, begun -> 'document', (begun ->> 'relation')::oid) m));
   end if;
   return begun;
 end $$;
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
--- Ends a command: refuses the mistakes that it has made. Returns the tables that the caller must then publish with
--- these options, by publish_exactly.
+-- Ends a command: refuses the mistakes that it has made. Returns the tables that the caller must then give their
+-- triggers, by publish_exactly with these options. Each row has the `locks` that all of them need: if they were taken
+-- one by one, the writers of the first table would wait for as long as another is busy.
 create or replace function rowbell.command_end_as(begun jsonb, ticket text default rowbell.caller_ticket())
-returns table (relation oid, options jsonb)
+returns table (relation oid, options jsonb, locks oid[])
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
 declare
   caller  constant name := rowbell.caller_of(ticket);
-  tables  constant oid[] := rowbell.call_texts(begun, 'tables')::oid[];
-  changed oid[] := rowbell.call_texts(begun, 'changed')::oid[];
+  own     constant oid := (select t from cast(begun ->> 'relation' as oid) as t where rowbell.may_publish(caller, t));
+  tables  oid[];
+  changed rowbell.published[];
   mistake text;
-  step    record;
 begin
-  perform rowbell.derived_store(t, begun -> 'derived') from cast(begun ->> 'relation' as oid) as t
-    where t is not null and rowbell.may_publish(caller, t);
-  if begun ->> 'document' is not null then
-    for mistake in select m.mistake from rowbell.command_mistakes(caller, begun -> 'document') m
-                    cross join rowbell.mistakes_new(array[m.key], rowbell.call_texts(begun, 'known')) loop
-      raise exception 'rowbell: nothing was changed, because that would break %', mistake
-        using errcode = 'invalid_parameter_value', hint = 'Change that first, or change both in one rowbell.yaml.';
-    end loop;
-  end if;
-  if tables <> '{}' and exists (select from rowbell.command_steps(caller, tables, '{}')) then
-    perform rowbell.lock_gently('{}', 'share row exclusive');
-    for step in select * from rowbell.command_steps(caller, tables, '{}') loop
-      perform rowbell.derived_store(step.relation, step.derived);
-      changed := array_remove(changed, step.relation);
-      return query select step.relation, step.options;
-    end loop;
-  end if;
+  perform rowbell.derived_store(own, begun -> 'derived');
+  for mistake in select m.mistake from rowbell.command_mistakes(caller, begun -> 'document', own) m
+                  cross join rowbell.mistakes_new(array[m.key], rowbell.call_texts(begun, 'known'))
+                  where begun ->> 'document' is not null loop
+    raise exception 'rowbell: nothing was changed, because that would break %', rtrim(mistake, '.')
+      using errcode = 'invalid_parameter_value', hint = 'Change that first, or change both in one rowbell.yaml.';
+  end loop;
+  perform rowbell.object_warn(caller, f.type, f.owner, f.fault)
+     from rowbell.object_faults((rowbell.published_of(own)).name) f
+    where own is not null and rowbell.may_manage(caller, f.owner) order by f.type;
+
+  tables := rowbell.command_publish(caller, rowbell.call_texts(begun, 'tables')::oid[], '{}')
+            || rowbell.call_texts(begun, 'changed')::oid[];
+  changed := array(select rowbell.published_of(t) from (select distinct unnest(tables)) as c (t)
+                    where rowbell.may_publish(caller, t));
+  locks := array(
+    select rowbell.publish_relations(p.relation) from unnest(changed) p
+     where exists (select from rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include),
+                                                        p.lastval) t where not t.is_there));
   return query
-    select t, rowbell.plan_table_options(rowbell.command_table_entry(p, '{}'), rowbell.published_derived(p))
-      from unnest(changed) as t cross join rowbell.published_of(t) p where rowbell.may_publish(caller, t);
+    select p.relation::oid,
+           rowbell.plan_table_options(rowbell.command_table_entry(p, '{}'), rowbell.published_derived(p)), locks
+      from unnest(changed) p;
 end $$;

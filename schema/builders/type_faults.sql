@@ -120,5 +120,8 @@ returns void
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 begin
   perform rowbell.object_warn(caller, f.type, f.owner, f.fault) from rowbell.object_faults(table_name) f
-    where not followers @> jsonb_build_array(jsonb_build_object('type', f.type)) order by f.type;
+    where not followers @> jsonb_build_array(jsonb_build_object('type', f.type))
+      -- A command refuses or warns at its end (apply/commands.sql).
+      and (current_setting('rowbell.applying', true) = 'command' and rowbell.may_manage(caller, f.owner)) is not true
+    order by f.type;
 end $$;

@@ -18,11 +18,14 @@ declare
     select min(c) from unnest(columns) as c where rowbell.included_column(publication, c) is null);
   lacks    constant text[] := array(
     select unnest(columns) except select unnest(rowbell.included_names(publication)) order by 1);
+  is_net   constant boolean := rowbell.published_is_net(publication);
   -- Net changes need the values of at least one column.
   included constant text[] := case
     when lacks <> '{}' then rowbell.published_include(rowbell.published_written(publication), false) || lacks
-    when publication.include is null then publication.key::text[] end;
-  is_net   constant boolean := rowbell.published_is_net(publication);
+    when publication.include is null then publication.key::text[]
+    -- What a command has derived is rolled back with it.
+    when not is_net and current_setting('rowbell.applying', true) = 'command'
+         and (rowbell.published_written(publication)).include is null then publication.key::text[] end;
 begin
   return case
     when publication.relation is null and exists (select from rowbell.published p

@@ -1,8 +1,9 @@
 // The commands that declare derive the options that apply derives, and refuse the mistakes that it refuses.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import pg from 'pg';
 import { LONG } from '../../support/long.mjs';
-import { psql } from '../../support/world.mjs';
+import { psql, until } from '../../support/world.mjs';
 import { HANG, project } from './project.mjs';
 
 const SHOP = `create table orders (id int primary key, tenant text default 'acme', status text, total int, email text, views int);
@@ -37,6 +38,7 @@ async function refused(p, message, ...words) {
   assert.notEqual(status, 0);
   assert.match(error, message);
   assert.deepEqual(await state(), before);
+  return error;
 }
 
 test('commands: a type gets what it needs of its tables, for as long as it needs it', HANG, async t => {
@@ -82,7 +84,8 @@ test('commands: a mistake is refused, also in an entry that depends on the chang
 
   await declare(p, 'type', 'declare', 'order.saved', '--from', 'orders');
   await refused(p, /type order.saved: it has no `columns`, so its objects would still have email/, 'table', 'set', 'orders', '--include', 'status');
-  await refused(p, /type order.saved: table orders has no net changes/, 'table', 'set', 'orders', '--no-net');
+  await refused(p, /^[^\n]*type order.saved: table orders has no net changes/, 'table', 'set', 'orders', '--no-net');
+  await refused(p, /subscription mail: it has a scope/, 'table', 'set', 'orders', '--no-webhook', '--unset', 'scope');
 
   await declare(p, 'subscription', 'add', 'webhook', 'hook', 'https://127.0.0.1:1/', '--type', 'lines.*');
   assert.match((await p.exits(0, 'table', 'set', 'lines', '--no-webhook')).error, /get no more events of table public.lines: hook/);
@@ -95,7 +98,9 @@ test('commands: a mistake is refused, also in an entry that depends on the chang
 test('commands: net is not derived behind the receivers of row events', { ...HANG, ...LONG }, async t => {
   const p = await shop(t);
   await declare(p, 'subscription', 'add', 'worker', 'rows', '--type', 'orders.*');
-  await refused(p, /has no net changes. With them, the subscriptions of its row events/, ...PAID);
+  const error = await refused(p, /has no net changes. With them, the subscriptions of its row events/, ...PAID);
+  p.sh(/run (rowbell .*)/.exec(error)?.[1]);
+  await declare(p, ...PAID);
 });
 
 test('commands: what they derive outlasts the file of the table, and only its owner derives', { ...HANG, ...LONG }, async t => {
@@ -111,4 +116,49 @@ test('commands: what they derive outlasts the file of the table, and only its ow
   assert.notEqual(status, 0);
   assert.match(error, /table orders does not include email/);
   assert.equal(captured(p), 'lines{order_id,sku}, orders{status,total} net');
+});
+
+test('commands: the followers of a tracked type, and the subscribers of types, count too', { ...HANG, ...LONG }, async t => {
+  const p = await shop(t);
+  await declare(p, 'type', 'declare', 'order.saved', '--from', 'orders', '--track', 'true', '--columns', 'total,email,status');
+  await declare(p, 'type', 'declare', 'order.named', '--of', 'order.saved', '--becomes', '{"email": {"not": null}}');
+  await declare(p, 'subscription', 'add', 'worker', 'mail', '--type', 'order.named', '--scope', 'acme', '--condition', '$.object.total > 5');
+  await refused(p, /type order.named: .*no field email/, 'type', 'declare', 'order.saved', '--columns', 'total');
+  await refused(p, /subscription mail: /, 'type', 'declare', 'order.saved', '--columns', 'email');
+  await refused(p, /subscription mail: /, 'table', 'set', 'orders', '--unset', 'scope', '--allow-deletes');
+  await declare(p, 'type', 'declare', 'order.saved', '--columns', 'total,email');
+});
+
+test('commands: no tenant loses a column that a condition reads', { ...HANG, ...LONG }, async t => {
+  const p = await project(t, `create schema t1; create schema t2; create table t1.posts (id int primary key, a text, b text);
+    create table t2.posts (like t1.posts including all)`, { roles: false });
+  await p.exits(0, 'publish', 't*.posts', '--schema-scope', '--include', 'a,b');
+  await p.exits(0, 'subscription', 'add', 'worker', 'mail', '--type', 'posts.create', '--condition', '$.new.b == "x"');
+  await refused(p, /subscription mail: .* the column b/, 'publish', 't*.posts', '--include', 'a');
+});
+
+test('commands: a repair does not warn of what it repairs', { ...HANG, ...LONG }, async t => {
+  const p = await shop(t);
+  await declare(p, ...PAID);
+  p.sql('alter table orders rename total to amount');
+  assert.equal((await p.exits(0, 'type', 'declare', 'order.paid', '--columns', 'amount')).error, '');
+  p.sql('drop table lines; create table lines (id int primary key, order_id int references orders, sku text)');
+  assert.match((await p.exits(0, 'publish', 'orders', '--context')).error, /type order.paid makes no events/);
+  assert.doesNotMatch((await p.exits(0, 'publish', 'lines')).error, /makes no events/);
+});
+
+test('G8 commands: no table stays locked while another is busy', { ...HANG, ...LONG }, async t => {
+  for (const [busy, other] of [['lines', 'orders'], ['orders', 'lines']]) {
+    const p = await shop(t), writer = new pg.Client(p.url);
+    await writer.connect();
+    await writer.query(`begin; lock table ${busy} in row exclusive mode`);
+    const command = p.run(...PAID);
+    await until('the command waits for the table', async () => (await writer.query(
+      `select from pg_locks where relation = '${busy}'::regclass and not granted
+          and database = (select oid from pg_database where datname = current_database())`)).rowCount);
+    await writer.query(`insert into ${other} (id) values (1); commit`);   // it would wait for the command, which would give up
+    await writer.end();
+    assert.equal((await command).status, 0);
+    assert.equal(captured(p), 'lines{order_id,sku}, orders{status,total} net');
+  }
 });

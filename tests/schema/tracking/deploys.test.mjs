@@ -97,7 +97,7 @@ subscriptions: {all: {kind: webhook, url: "\${RECEIVER}", allow_http: true, type
   await p.exits(0, 'apply');
   p.sql("update comments set body = 'tracked' where id = 2");
   assert.deepEqual(await p.delivered(), ['saved update 1', 'saved update 2 body']);
-  assert.match((await p.exits(0, 'apply', '--all')).out, /^change table public.comments\n    it captures what its types and subscriptions need\n(?! +derived)/);
+  assert.match((await p.exits(0, 'apply', '--all')).out, /^change table public.comments\n +it captures what its types and subscriptions need\n +derived: { }/);
   p.sql("update comments set body = 'still tracked' where id = 1");
   await p.apply(file(false));
   p.sql("update comments set body = 'untracked' where id = 2");
