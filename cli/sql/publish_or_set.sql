@@ -9,4 +9,4 @@ select c.result,
 \ir command_end.sql
   from (select begun, rowbell.publish_or_set(@table::oid::regclass, begun -> 'changes') as result
           from pg_catalog.set_config('rowbell.allows_deletes', @allows_deletes, true),
-               rowbell.command_begin_as('table', @table::oid::text, @options::jsonb) as begun offset 0) c;
+               rowbell.command_begin('table', @table::oid::text, @options::jsonb) as begun offset 0) c;

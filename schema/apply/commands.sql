@@ -2,7 +2,7 @@
 -- the caller's stored entries that depend on it. It derives options (plan_derived.sql) and refuses mistakes
 -- (plan_mistakes.sql) as apply would for that document. But it makes no file manage anything.
 --
--- The CLI calls command_begin_as, makes its change, and calls command_end_as, all in one transaction. The first only
+-- The CLI calls command_begin, makes its change, and calls command_end, all in one transaction. The first only
 -- adds derived options, and the second removes those that nothing needs any more. Triggers are made last, so that
 -- writers wait only for them.
 
@@ -196,11 +196,11 @@ begin
 end $$;
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
--- Begins a command, and returns what command_end_as needs. For a table, `changes` in the result are those to publish.
+-- Begins a command, and returns what command_end needs. For a table, `changes` in the result are those to publish.
 --   object  table, type or subscription
 --   name    for a table, its oid
 --   entry   the given options of a table or a subscription, or the whole source of a type
-create or replace function rowbell.command_begin_as(
+create or replace function rowbell.command_begin(
   object text, name text, entry jsonb, ticket text default rowbell.caller_ticket())
 returns jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp
@@ -238,7 +238,7 @@ end $$;
 -- Ends a command: refuses the mistakes that it has made. Returns the tables that the caller must then give their
 -- triggers, by publish_exactly with these options. Each row has the `locks` that all of them need: if they were taken
 -- one by one, the writers of the first table would wait for as long as another is busy.
-create or replace function rowbell.command_end_as(begun jsonb, ticket text default rowbell.caller_ticket())
+create or replace function rowbell.command_end(begun jsonb, ticket text default rowbell.caller_ticket())
 returns table (relation oid, options jsonb, locks oid[])
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$

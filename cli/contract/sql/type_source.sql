@@ -17,5 +17,5 @@ select begun, rowbell.compute_install(rowbell.set_type_source_as(@type, wanted.s
        lateral (select jsonb_object_agg(o.key, o.value)
                   from jsonb_each(coalesce(kept.source, '{}') || @changes::jsonb) o
                  where o.value <> 'null') as wanted (source),
-       rowbell.command_begin_as('type', @type, wanted.source) as begun,
+       rowbell.command_begin('type', @type, wanted.source) as begun,
        pg_catalog.set_config('rowbell.allows_deletes', @allows_deletes, true);

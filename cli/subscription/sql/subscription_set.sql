@@ -6,4 +6,4 @@
 select c.found,
 \ir ../../sql/command_end.sql
   from (select begun, rowbell.subscription_set_as(null, @name, @changes::jsonb) as found
-          from rowbell.command_begin_as('subscription', @name, @changes::jsonb) as begun offset 0) c;
+          from rowbell.command_begin('subscription', @name, @changes::jsonb) as begun offset 0) c;
