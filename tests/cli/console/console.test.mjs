@@ -289,6 +289,7 @@ test('a webhook is added after a mistake is corrected, and its secret is rotated
 });
 
 test('a broker is added by its URL, and changed', async () => {
+    await psql(`select rowbell.declare_type('unsent.ever', 'x', true)`);
     await open('subscriptions');
     await button('Add broker').click();
     await input('Name').fill('bus');

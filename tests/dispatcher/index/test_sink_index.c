@@ -23,6 +23,7 @@ START_TEST(a_job_waits_for_the_first_try_to_connect) {
     struct subscription subscription = {
         .id = (int)sql_int(conn, "select rowbell.add_index('i', '{posts.*}', null, '{\"target\": \"postgres\"}')"),
         .name = "i",
+        .kind = "index",
         .owner = "app",
         .settings = "{\"target\": \"postgres\"}"};
     sql_run(conn, "insert into posts values (1)");
@@ -79,6 +80,7 @@ START_TEST(an_owner_with_many_indexes_goes_before_another_only_once) {
     for (int i = 0; i < COUNT; i++) {
         subscriptions[i] = (struct subscription){.id = 100 + i,
                                                  .name = "i",
+                                                 .kind = "index",
                                                  .owner = i < COUNT - 1 ? "many" : "one",
                                                  .settings = "{\"target\": \"postgres\"}"};
         deliveries[i] = (struct delivery){.subscription = &subscriptions[i], .event_seq = 1, .data = "{}"};
