@@ -1,6 +1,6 @@
 // No write is missed in silence (docs/events/schema-changes.md). The login is that of the README, which owns all.
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import pg from 'pg';
 import { LONG } from '../../support/long.mjs';
@@ -31,8 +31,10 @@ async function shop(t, { runs = false, roles = false } = {}) {
   const alerts = () => site.sql(`select string_agg(e.subject || ' ' || (e.data ->> 'problem'), ', ' order by e.seq)
     from rowbell.events e join rowbell.event_types t on t.id = e.type_id where t.type = 'rowbell.capture.problem'`);
   const finds = word => site.sql(`select count(*) from rowbell.search_documents('${word}', 'acme')`) === '1';
-  const jobs = () => site.sql(`begin; select string_agg(concat_ws(' ', type, data ->> 'key', data #>> '{old,status}',
-    data #>> '{new,status}'), ', ') from rowbell.worker_fetch('w', 100); rollback`);
+  // Before version 15, psql prints only the last result of one -c.
+  const jobs = () => execFileSync('psql', ['-qXAt', '-v', 'ON_ERROR_STOP=1', site.url], { encoding: 'utf8',
+    input: `begin; select string_agg(concat_ws(' ', type, data ->> 'key', data #>> '{old,status}', data #>> '{new,status}'), ', ')
+              from rowbell.worker_fetch('w', 100); rollback` }).trim();
   const problems = () => site.sql(`select string_agg(problem, ', ') from rowbell.doctor() where subject ~ '^(public.)?(orders|parts)'`);
   const said = statements => spawnSync('psql', ['-qX', site.superuserUrl, '-c', statements], { encoding: 'utf8' }).stderr;
   if (runs) await until('the index is built', () => finds('open'));
@@ -87,8 +89,8 @@ test('missed writes: only the owner can be quiet, and indexes and operators lear
 
 test('missed writes: a quiet TRUNCATE of partitions leaves lastval() alone', SLOW, async t => {
   const s = await shop(t), before = s.newest();
-  assert.equal(s.sql(`create sequence ids start 7; insert into parts values (nextval('ids'), 'acme'); select nextval('ids');
-    set local rowbell.capture = 'off'; truncate parts; select lastval()`), '8\n8');
+  assert.equal(s.sql(`create sequence ids start 7; insert into parts values (nextval('ids'), 'acme');
+    do $$ begin perform nextval('ids'); end $$; set local rowbell.capture = 'off'; truncate parts; select lastval()`), '8');
   assert.equal(s.events(before), 'create parts/7 acme, update parts *');
 });
 

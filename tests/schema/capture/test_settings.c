@@ -193,7 +193,11 @@ static void try_value(PGconn *owner, PGconn *admin, const char *url, const char 
     warnings = 0;
     const char *got = events_of(owner, admin, url, what);
     ck_assert_msg(strcmp(got, expected) == 0, "%s:\n%s\ninstead of:\n%s", what, got, expected);
-    ck_assert_msg(warnings == 0, "%s: %s", what, last_warning);
+    if (strcmp(name, "rowbell.capture") == 0) { // a writer who misspells `off` must learn that
+        ck_assert_msg(warnings > 0 && strstr(last_warning, "captured as usual"), "%s: %s", what, last_warning);
+    } else {
+        ck_assert_msg(warnings == 0, "%s: %s", what, last_warning);
+    }
     snprintf(sql, sizeof sql, "alter role %s reset all", login);
     sql_run(admin, sql);
     tried++;
