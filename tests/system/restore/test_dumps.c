@@ -174,7 +174,8 @@ START_TEST(data_of_the_application_alone) {
     static const char *const options[] = {"", "PGOPTIONS='-c rowbell.capture=collection'",
                                           "PGOPTIONS='-c session_replication_role=replica'"};
     static const char *const events[] = {"create parted/105, create parted/5, create t1 posts/1",
-                                         "create parted, create parted, create t1 posts", ""};
+                                         "create parted, create parted, create t1 posts",
+                                         "create parted/105, create parted/5, create t1 posts/1"};
     const char *url = fixture_database();
     PGconn *conn = fixture_connect();
     sql_run(conn, furniture);
@@ -254,10 +255,8 @@ START_TEST(no_column_is_a_number_of_this_database) {
             "c.oid and a.attnum > 0 join pg_type t on t.oid = a.atttypid left join pg_type e on e.oid = t.typelem "
             "where c.relkind = 'r' and "
             "c.relnamespace = 'rowbell'::regnamespace and (t.typname ~ '^(oid$|reg)' or e.typname ~ '^(oid$|reg)')"),
-        "event_types.relation published.function_oid published.relation published.relation_oid");
-    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.published where relation is not null") +
-                         sql_int(conn, "select count(*) from rowbell.event_types where relation is not null"),
-                     0);
+        "published.function_oid published.relation published.relation_oid");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.published where relation is not null"), 0);
     ck_assert_int_eq(sql_int(conn, "select count(*) from pg_proc f where f.pronamespace = 'rowbell'::regnamespace and "
                                    "f.proname ~ '^capture_[0-9]+' and "
                                    "substring(f.proname, '[0-9]+')::int not in (select id from rowbell.published)"),

@@ -87,15 +87,18 @@ START_TEST(an_older_dump_restored_by_the_owner) {
     ck_assert_str_eq(sql_text(conn, "select string_agg(concat_ws(' ', name, relation, attnums), ', ' order by name) "
                                     "from rowbell.published_tables()"),
                      "dropped {}, posts app.posts {\"id\": 1, \"tenant\": 2}");
-    ck_assert_str_eq(sql_text(conn, "select string_agg(distinct concat_ws(' ', problem, subject), ', ') from "
-                                    "rowbell.doctor() where problem not in ('no "
-                                    "process', 'owner is gone')"),
-                     "table is gone dropped");
+    const char *findings = "select string_agg(distinct concat_ws(' ', problem, subject), ', ') from rowbell.doctor() "
+                           "where problem not in ('no process', 'owner is gone')";
+    // An upgrade changes no trigger. The table is captured meanwhile.
+    ck_assert_str_eq(sql_text(conn, findings), "lastval() is not kept app.posts, "
+                                               "some statements are captured in part app.posts, table is gone dropped");
     sql_run(conn, "insert into app.posts values (1, 'acme'); insert into app.treasure values (1, 'gold'); update "
                   "app.posts set tenant = 'b'");
     ck_assert_str_eq(sql_text(conn, "select string_agg(concat_ws(' ', op, scope, subject), ', ' order by seq) from "
                                     "rowbell.events where op is not null"),
                      "create acme posts/1, delete acme posts/1, create b posts/1");
+    expect_status(RUN("table", "set", "app.posts", "--database-url", owner), 0);
+    ck_assert_str_eq(sql_text(conn, findings), "table is gone dropped");
     ck_assert_str_eq(sql_text(conn, "select rowbell.unpublish('app.posts')"), "t");
     ck_assert_int_eq(sql_int(conn, "select count(*) from pg_trigger where tgname like '~rowbell%'"), 0);
     PQfinish(conn);

@@ -31,7 +31,7 @@ START_TEST(a_dump_without_data) {
     ck_assert_int_eq(
         program_run("rowbell-relay", (const char *const[]){"--once", "--database-url", owner, NULL}, &out, &err), 4);
     expect_text(err, "rowbell.migrations is empty, as after a dump without data was loaded: run `rowbell migrate`");
-    expect_status(RUN("migrate", "--no-roles", "--status", "--database-url", owner), 0);
+    expect_status(RUN("schema", "status", "--database-url", owner), 0);
     expect_status(RUN("migrate", "--database-url", owner), 0);
     ck_assert_ptr_null(strstr(out, "0001_outbox"));
     ck_assert_str_eq(sql_text(conn, "select stream from rowbell.status"), "off");
