@@ -19,7 +19,8 @@ const outage = (it) => [it.health === "failing" ? "since " : "failing since ", w
 const health = (it) => div("",
   state(isLate(it) ? "late" : it.health),
   it.stopped_at && small("since ", when(it.stopped_at)),
-  it.failing_since && [small(outage(it)), small(it.last_error)]);
+  it.failing_since && small(outage(it)),
+  (it.failing_since || it.health === "failing") && small(it.last_error));
 
 function jobCount(it, key) {
   if (!it[key]) return make("span", { className: "soft none" }, count(it[key]));

@@ -10,5 +10,5 @@ select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url
  cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.stopped_at, k.settings ->> 'url' as url
                        from rowbell.subscription_health k where k.id = b.id limit 1) h
  where (@customer::text is null or h.customer = @customer)
-   and (@all::boolean or rowbell.is_listed(b.id, b.kind, b.health, b.poisoned, b.oldest_due_seconds))
+   and (@all::boolean or rowbell.is_listed(b.kind, b.health, b.poisoned, b.oldest_due_seconds))
  order by b.name;

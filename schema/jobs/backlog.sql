@@ -113,7 +113,8 @@ end $$;
 -- One row for each subscription, or without `with_idle` for those that totals need: the subscriptions that have jobs or
 -- are disabled, and one of each kind.
 --   health              ok, failing, paused or disabled. It is rowbell.life_state, with ok for healthy. For totals, a
---                       failing subscription without undelivered jobs is ok.
+--                       failing subscription without undelivered jobs is ok. Only `with_idle` is a stopped tracker
+--                       failing, because doctor has a finding of its own for it.
 --   oldest_due_seconds  the age of the first event that has had no attempt, or how late the first retry is; NULL if nothing is due
 --                       Jobs that wait for the rate of their workers count as 0.
 --   next_try_at         of a failing subscription; NULL if all its jobs are poisoned. With ready jobs it is an estimate, because only the
@@ -141,6 +142,8 @@ begin
     select s.id from rowbell.subscriptions s where with_idle and s.state <> 'active'
     union all
     select h.subscription_id from rowbell.subscription_state h where with_idle and h.failing_since is not null
+    union all
+    select t.subscription_id from rowbell.trackers t where with_idle and t.problem is not null
     union all
     select s.id from rowbell.subscriptions s where not with_idle and s.state = 'disabled'
     union all
@@ -171,15 +174,19 @@ begin
               when v.health <> 'ok' then h.failing_since end,
          case when v.health = 'failing' and c.ready + c.waiting > 0 and s.kind <> 'pull' then
            greatest(now(), h.not_before, case when c.ready > 0 then h.last_failure_at + interval '30 seconds' else c.first_run_at end) end,
-         case when v.health in ('failing', 'disabled') or h.refused_since is not null and c.poisoned > 0 then h.last_error end,
+         case when v.health in ('failing', 'disabled') or h.refused_since is not null and c.poisoned > 0
+              then coalesce(t.problem, h.last_error) end,
          c.first_seq, c.last_seq_by_class
     from counts c
    cross join lateral (select k.id, k.name, k.kind, k.state, k.kind = 'worker' and k.settings ? 'rate' as has_permits
                          from rowbell.subscriptions k where k.id = c.subscription_id limit 1) s
     left join lateral (select k.failing_since, k.refused_since, k.not_before, k.last_failure_at, k.last_error
                          from rowbell.subscription_state k where k.subscription_id = s.id limit 1) h on true
+    left join lateral (select k.problem from rowbell.trackers k
+                        where with_idle and s.kind = 'tracker' and k.subscription_id = s.id limit 1) t on true
    cross join lateral (
      select case when life in ('paused', 'disabled') then life
+                 when t.problem is not null then 'failing'
                  when life = 'failing' and (with_idle or c.ready + c.waiting + c.poisoned > 0) then 'failing'
                  when life = 'failing' and s.kind = 'pull' then 'failing'   -- only a poll releases its held jobs
                  -- The receiver is not to blame, but its jobs stay until an operator acts.
@@ -210,12 +217,11 @@ end;
 
 -- INTERNAL for operator.
 -- True if lists have a row of backlog_rows without a request for all. Nobody has declared a builder or a tracker, so
--- these are listed only if they are unhealthy, have poisoned jobs, are late, or have stopped.
-create or replace function rowbell.is_listed(id int, kind text, health text, poisoned bigint, oldest_due_seconds bigint)
+-- these are listed only if they are unhealthy, have poisoned jobs, or are late.
+create or replace function rowbell.is_listed(kind text, health text, poisoned bigint, oldest_due_seconds bigint)
 returns boolean
-language sql stable
-return (kind not in ('builder', 'tracker') or health <> 'ok' or poisoned > 0 or oldest_due_seconds > 60
-        or (select t.problem is not null from rowbell.trackers t where t.subscription_id = id)) is true;
+language sql immutable
+return (kind not in ('builder', 'tracker') or health <> 'ok' or poisoned > 0 or oldest_due_seconds > 60) is true;
 
 -- INTERNAL for dispatcher, operator.
 -- One row for each rowbell.kind_lane in use. `due` (ready jobs) and oldest_due_seconds cover only healthy subscriptions: that is the

@@ -63,8 +63,10 @@ test('a builder or a tracker with a problem is listed', HANG, async t => {
     await p.shows([...DECLARED, 'tracked.orders']);
     assert.match((await p.exits(0, 'status')).out, /^trackers:\n.*\ntracked\.orders /m);
   }
-  p.sql(`select rowbell.set_subscription_state('tracked.orders', 'active'); update rowbell.trackers set problem = 'stopped'`);
+  p.sql(`select rowbell.set_subscription_state('tracked.orders', 'active'); update rowbell.trackers set problem = 'no table'`);
   await p.shows([...DECLARED, 'tracked.orders']);
+  assert.deepEqual((await p.json('subscription', 'list', '--health', 'failing')).map((/** @type {any} */ it) => [it.name, it.last_error]),
+    [['tracked.orders', 'no table']]);
   p.sql('update rowbell.trackers set problem = null');
   p.order();
   p.sql(`delete from rowbell.jobs where subscription_id <> ${BUILDER}`);

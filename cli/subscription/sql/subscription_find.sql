@@ -19,7 +19,7 @@ select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url
            and (@healths::text[] is null or k.health = any (@healths))
            and (@finding::text is null or k.name in (select rowbell.subscriptions_with_finding(@finding)))
            and (@all::boolean or @names is not null or @finding is not null
-                or rowbell.is_listed(k.id, k.kind, k.health, k.poisoned, k.oldest_due_seconds))
+                or rowbell.is_listed(k.kind, k.health, k.poisoned, k.oldest_due_seconds))
            and (@after::text is null or k.name > @after)
          order by k.name offset 0) b
  cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.stopped_at, k.settings ->> 'url' as url
