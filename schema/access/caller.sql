@@ -101,8 +101,7 @@ language plpgsql stable as $$
 begin
   if has_function_privilege(caller, granted::oid, 'execute') is not true then
     raise exception 'permission denied for function %', granted using errcode = 'insufficient_privilege',
-      hint = 'Use a login that may call it, such as a member of rowbell_publish or rowbell_operator: '
-             'see docs/setup/roles.md.';
+      hint = 'Use a login in a group that has this right: docs/setup/roles.md lists the groups.';
   end if;
   return caller;
 end $$;
