@@ -8,7 +8,7 @@
 //   - a page has got every change since it connected, and a reset if the stream was off during the deploy;
 //   - each tenant's topic has its own rows, and a worker that is down has only the latest run of a schedule.
 // With an odd seed, orders has `net` and an object type (objects.mjs). A migration may poison the jobs that build its
-// documents, and they must succeed after the apply.
+// documents, and they must succeed after the apply. Then a command declares another type, and removes it again.
 // Unless 3 divides the seed, orders has a tracked type, whose receiver needs no backfill but its first (tracked.mjs).
 // Then a third tenant is erased, by a text and by its scope, beside the writers, and the others notice nothing.
 // At the end the customer's endpoint is disabled, and only its owner is told.
@@ -122,6 +122,7 @@ export class Story {
     this.#timers.push(release.hook);
     if (gainsNote) await this.#backfill('bus');
     if (release.hasObjects) await this.#checkObjects();
+    if (release.hasObjects) await this.#declareByCommand();
     await this.#check(poisons);
     await this.#checkAbsent(run);
     await site.page.check();
@@ -160,8 +161,24 @@ export class Story {
     const file = fileOf(this.#release, this.site);
     this.trace.push(`-- apply: ${JSON.stringify(file.tables.orders)}, webhook ${this.#release.hook}`);
     this.site.writeFile(file);
-    // The manual says to apply again if a lock is not to be had.
-    return until('apply', () => this.site.shell('rowbell apply').catch(error => assert.match(error.stderr, /lock/)), PATIENCE);
+    return this.#run('rowbell apply');
+  }
+
+  // The manual says to run a command again if a lock is not to be had.
+  #run(command) {
+    return until(command, () => this.site.shell(command).catch(error => assert.match(error.stderr, /lock/)), PATIENCE);
+  }
+
+  // The table includes `views` for as long as the type needs it, and the file's plan stays empty.
+  async #declareByCommand() {
+    const { site } = this;
+    for (const [flags, includes] of [[`--from ${this.#release.name} --columns views`, true], ['--unset from', false]]) {
+      this.trace.push(`-- type declare ${flags}`);
+      await this.#besideWriters(this.#run(`rowbell type declare order.seen ${flags}`));
+      assert.deepEqual(await site.admin(`select 'views' = any (include) as includes from rowbell.published
+                                          where name = '${this.#release.name}'`), [{ includes }]);
+      await site.shell('rowbell plan');
+    }
   }
 
   // What a dispatcher does every few seconds. The lock waits for one that is doing it.
