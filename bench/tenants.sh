@@ -19,6 +19,7 @@ if [ -n "$beside" ]; then
     build_directory=$beside migrate "$pg_url/beside" >"$run/migrate.log" 2>&1 || die "$(cat "$run/migrate.log")"
 fi
 ulimit -n "$(ulimit -Hn)"
+export ROWBELL_ENVIRONMENT=bench # each load runs on a copy, which delivers only if its dispatcher claims it
 BENCH_POSTGRES=$pg_url BENCH_BINARIES=$build_directory BENCH_BINARIES_BESIDE=$beside BENCH_DIRECTORY=$run \
     "$node" "$root/bench/tenants/main.mjs" "${options[@]}" &
 background+=($!)
