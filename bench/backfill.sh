@@ -97,7 +97,7 @@ backfill() {
                                       all_scopes => true)" >/dev/null
     sql "vacuum analyze $1"
     sql checkpoint
-    measure "$build_directory/cli/rowbell" backfill "$1" --database-url "$database_url"
+    measure "$build_directory/cli/rowbell" backfill start "$1" --database-url "$database_url"
     [ "$(sql "select sent from rowbell.backfill_status('$1')")" = "$2" ] || die "not all $2 rows were sent"
     report "$2 rows"
 }
