@@ -101,7 +101,10 @@ language plpgsql stable as $$
 begin
   if has_function_privilege(caller, granted::oid, 'execute') is not true then
     raise exception 'permission denied for function %', granted using errcode = 'insufficient_privilege',
-      hint = 'Use a login in a group that has this right: docs/setup/roles.md lists the groups.';
+      hint = format('Use a login that is %s: see docs/setup/roles.md.', coalesce((
+        select 'a member of ' || string_agg(r.rolname, ' or ' order by r.rolname)
+          from pg_proc f cross join aclexplode(f.proacl) a join pg_roles r on r.oid = a.grantee
+         where f.oid = granted and r.oid <> f.proowner and r.rolname ^@ 'rowbell_'), 'the owner of Rowbell''s schema'));
   end if;
   return caller;
 end $$;
