@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
+import pg from 'pg';
 import { Webhook } from 'standardwebhooks';
 import { openReceiver } from '../support/receiver.mjs';
 import { blocks, freePort, until, world } from '../support/world.mjs';
@@ -27,11 +28,16 @@ test('README.md: the file sends the webhook that is printed, and no other', { ti
   const [secret] = sh(`cd ${folder}\n${commands}\necho $BILLING_SECRET`).match(/whsec_\S+(?=\n$)/);
   sql('update orders set total = total + 1');
   const script = blocks('README.md', 'sh').find(block => block.includes('rowbell serve')).replaceAll('8080', await freePort());
-  const serve = spawn('bash', ['-c', `${script}\nwait`],
+  // As on a slow machine, the gateway listens for a while before it is ready.
+  const delay = new pg.Client(env.DATABASE_URL);
+  await delay.connect();
+  await delay.query('begin; select from rowbell.streams for no key update');
+  const serve = spawn('bash', ['-c', `curl() { command curl --show-error "$@" 2>&1; }\n${script}\nwait`],
     { env: { ...env, ROWBELL_ALLOW_EGRESS: '127.0.0.1', no_proxy: '*' }, stdio: ['ignore', 'pipe', 'ignore'], detached: true });
   t.after(() => process.kill(-serve.pid) && once(serve, 'close'));
   let page = '';
   serve.stdout.on('data', chunk => { page += chunk; });
+  await until('the gateway has turned curl away', () => /error: 503|retry:/.test(page)).finally(() => delay.end());
   await until('the paid order is sent', () => requests.length > 0 && sql(IDLE) === 't');
 
   assert.equal(requests.length, 1);
