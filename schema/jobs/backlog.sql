@@ -113,8 +113,8 @@ end $$;
 -- One row for each subscription, or without `with_idle` for those that totals need: the subscriptions that have jobs or
 -- are disabled, and one of each kind.
 --   health              ok, failing, paused or disabled. It is rowbell.life_state, with ok for healthy. For totals, a
---                       failing subscription without undelivered jobs is ok. Only `with_idle` is a stopped tracker
---                       failing, because doctor has a finding of its own for it.
+--                       failing subscription without undelivered jobs is ok. A stopped tracker is failing in
+--                       lists, but not in totals, because doctor has a finding of its own for it.
 --   oldest_due_seconds  the age of the first event that has had no attempt, or how late the first retry is; NULL if nothing is due
 --                       Jobs that wait for the rate of their workers count as 0.
 --   next_try_at         of a failing subscription; NULL if all its jobs are poisoned. With ready jobs it is an estimate, because only the
