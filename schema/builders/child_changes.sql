@@ -123,15 +123,36 @@ begin
                   where m.event_seq > root.seq and pg_visible_in_snapshot(root.xact, m.seen));
 end $$;
 
+-- True if a change of a root may wait for its builder, with a seq between those of a read and of a child's change.
+-- `seqs` are the jobs of the batch. It looks at the others only up to a limit.
+create or replace function rowbell.root_waits_between(
+  plan rowbell.object_plan, read_seq bigint, child rowbell.object_change, seqs bigint[])
+returns boolean
+language plpgsql stable as $$
+declare
+  most constant int := 2000;
+  jobs constant bigint[] := array(
+    select k.event_seq
+      from (select w.subscription_id, w.event_seq from rowbell.jobs_waiting w
+            union all
+            select j.subscription_id, j.event_seq from rowbell.jobs j where j.event_seq <> all (seqs)) k
+     where k.subscription_id = (plan.declared).subscription_id and k.event_seq > read_seq and k.event_seq < child.seq
+     limit most);
+begin
+  return cardinality(jobs) = most
+      or exists (select from rowbell.object_causes(plan.declared, (plan.root).id, jobs) e where e.key = child.key);
+end $$;
+
 -- True if a child's change needs no event: its root was read for one after its commit, or another job of its
 -- transaction is poisoned for it. That read does not count if a change of the root itself may be in between, because
 -- its event undoes this one. `root_seq` is the root's first change in the batch, if it has one.
 create or replace function rowbell.child_is_covered(
-  declared rowbell.object_types, child rowbell.object_change, seqs bigint[], root_seq bigint)
+  plan rowbell.object_plan, child rowbell.object_change, seqs bigint[], root_seq bigint)
 returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  writer constant xid8 := (select e.xact from rowbell.events e where e.seq = child.seq);
+  declared constant rowbell.object_types := plan.declared;
+  writer   constant xid8 := (select e.xact from rowbell.events e where e.seq = child.seq);
 begin
   return exists (
     select from (values ('0', ''), (writer, ''), (writer, 'poison ')) as k (xact, prefix) cross join lateral (
@@ -140,12 +161,8 @@ begin
          and o.change = k.prefix || rowbell.object_change_name(child) offset 0) m
      where m.mark >= child.seq and (m.xact = writer or pg_visible_in_snapshot(writer, m.seen))
        and (k.prefix = '' or m.event_seq <> all (seqs))
-       and (m.xact = writer or (root_seq < child.seq) is not true and not exists (
-              select from (select w.subscription_id, w.event_seq from rowbell.jobs_waiting w
-                           union all
-                           select j.subscription_id, j.event_seq from rowbell.jobs j where j.event_seq <> all (seqs)) k
-               where k.subscription_id = declared.subscription_id
-                 and k.event_seq > m.event_seq and k.event_seq < child.seq)));
+       and (m.xact = writer
+            or (root_seq < child.seq) is not true and not rowbell.root_waits_between(plan, m.event_seq, child, seqs)));
 end $$;
 
 -- Lets the last read of a root's present object stand for no change after this seq, because the root's own event has
@@ -173,7 +190,7 @@ begin
           from rowbell.object_causes(plan.declared, (plan.root).id, seqs) e where e.key is not null)
       select max(c.seq) as seq, c.key, c.is_due
         from (select l.seq, k.key, rowbell.object_follows_children(plan.declared) and not rowbell.child_is_covered(
-                       plan.declared, rowbell.object_change_of(null, l.seq, k.key, of_child => true), seqs,
+                       plan, rowbell.object_change_of(null, l.seq, k.key, of_child => true), seqs,
                        ((select o.firsts from own o) -> k.key)::bigint) as is_due
                 from rowbell.job_links(plan, seqs, of_children => true) l
                cross join jsonb_array_elements_text(coalesce(

@@ -309,7 +309,8 @@ begin
 end $$;
 
 -- Does that for each of a type's changes whose children have changed since. When the objects fill the batch or the turn
--- is over, the next job gets the problem `later`, and is the last.
+-- is over, the next job gets the problem `later`, and is the last. So does a job that has lost a join when the time
+-- ran out, unless that is a repeat.
 create or replace function rowbell.builder_rewound(
   plan rowbell.object_plan, may_differ boolean, changes rowbell.object_change[])
 returns rowbell.object_change[]
@@ -350,6 +351,12 @@ begin
       return changes[:nth - 1] || rowbell.object_change_of(change.plan, change.seq, problem => 'later');
     end if;
     changes[nth] := rowbell.object_rewound(plan, children.ways, change);
+    if rowbell.timeout_is_used(0.5)
+       and rowbell.object_known(plan.declared, (changes[nth]).object) <> (changes[nth]).object then
+      if not rowbell.overrun_counts(format('children %s/%s', (plan.declared).subscription_id, change.seq)) then
+        return changes[:nth - 1] || rowbell.object_change_of(change.plan, change.seq, problem => 'later');
+      end if;
+    end if;
     bytes := bytes + pg_column_size(changes[nth]);
     last_seq := change.seq;
   end loop;

@@ -246,6 +246,39 @@ test('lines of one transaction make one event, also if a batch has the last of t
   assert.deepEqual((await p.got()).map(job => `${job.object.total} ${skus(job)}`), ['1 anvil rope x y', '2 anvil rope x y']);
 });
 
+test('lines of one transaction make one event, also if a dispatcher has died with some of them', HANG, async t => {
+  const p = await shop(t, {}, { from: 'orders', columns: ['total'], join: ['lines.sku'] });
+  const OWN = "subscription_id = (select id from rowbell.subscriptions where name = 'objects.orders')";
+  const build = `select rowbell.build_next(id, 100, 0) from rowbell.subscriptions where name = 'objects.orders'`;
+  const stop = p.start();
+  await p.got(place(1));
+  await stop();
+  p.sql("insert into lines values (13, 1, 'x'), (14, 1, 'y'), (15, 1, 'z')");
+  p.sh('rowbell-relay --once');
+  p.sql(build.replace('100', '1'));
+  p.sql(`update rowbell.jobs set lease_until = now() + '1 hour', lease_token = 2, attempts = 1
+    where ${OWN} and event_seq = (select min(event_seq) from rowbell.jobs where ${OWN})`);
+  p.start();
+  await until('only the leased job is left', () => p.sql(`select count(*) from rowbell.jobs where ${OWN}`) === '1');
+  assert.deepEqual((await p.got(`update rowbell.jobs set lease_until = now() where ${OWN}`)).map(skus), ['anvil rope x y z']);
+});
+
+test('a stall of the database omits no join, unless the same order is slow again', HANG, async t => {
+  const p = await shop(t);
+  // A timeout that is set within a statement counts, but does not fire.
+  const stalled = () => p.sql(`set rowbell.index_turn = '1 h'; select rowbell.build_next(id, 100, 0)
+    from rowbell.subscriptions, set_config('statement_timeout', '12 s', true), pg_sleep(6) where name = 'objects.orders'`);
+  for (const [id, stalls, expected] of [[1, 1, 'anvil rope'], [2, 2, 'omitted']]) {
+    p.sql(place(id));
+    p.sql(`update lines set sku = 'x' where order_id = ${id}`);
+    p.sh('rowbell-relay --once');
+    Array.from({ length: stalls }, stalled);
+    const stop = p.start();
+    assert.deepEqual((await p.got()).map(skus), [expected]);
+    await stop();
+  }
+});
+
 test('a type whose turn ends while it notes a backlog builds nothing, also if another type goes on', HANG, async t => {
   const p = await open(t, TABLES, { tables: { orders: { scope: 'tenant' }, lines: {} }, types: { 'order.paid': PAID, 'order.billed': PAID } });
   [place(1), place(2), "update lines set sku = 'x'", BACKLOG.replace('400', '5500')].forEach(write => p.sql(write));
