@@ -40,16 +40,8 @@ export const KINDS = {
     object: {
         type: 'order.paid',
         file: {
-            tables: { orders: { ...orders, net: true }, lines: { include: ['order_id', 'sku'] } },
-            types: {
-                'order.paid': {
-                    webhook: true,
-                    from: 'orders',
-                    condition: '$.new.status == "paid" && !($.old.status == "paid")',
-                    columns: ['total'],
-                    join: ['lines.sku'],
-                },
-            },
+            tables: { orders: { scope: 'tenant' }, lines: {} },
+            types: { 'order.paid': { webhook: true, from: 'orders', becomes: { status: 'paid' }, columns: ['total'], join: ['lines.sku'] } },
         },
         options: {},
         writes: (id) => `execute place (${id}, '${tenantOf(id)}', 'open', 0);
