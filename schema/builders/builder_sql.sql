@@ -124,6 +124,7 @@ declare
   plan     rowbell.object_plan;
   settings jsonb;
   lookups  text[];
+  ways     rowbell.child_way[];
   changes  text;
   clause   text;
   clauses  text;
@@ -160,10 +161,10 @@ begin
   foreach plan in array plans loop
     if plan.fault is null and rowbell.object_rewinds(plan.declared) then
       -- The reads of `alone` have later snapshots than this statement.
-      changes := format('rowbell.builder_rewound(%L, %s, %s)', plan, case when alone then 'true' else format(
-        '(select * from rowbell.children_may_differ(%L, $1))', array(
-          select unnest(rowbell.table_type_ids(n.name)) from rowbell.join_nodes((plan.declared).settings) n
-           where (plan.declared).settings -> 'children' @> to_jsonb(n.id))) end, changes);
+      ways := rowbell.children_ways(plan);
+      changes := format('rowbell.builder_rewound(%L, %L, %s, %s)', plan, case when is_known then ways else '{}' end,
+                        case when alone then 'true' else format('(select * from rowbell.children_may_differ(%L, $1))',
+                          array(select unnest(w.type_ids) from unnest(ways) w)) end, changes);
     end if;
     if (plan.declared).settings #> '{computed,tables}' <> '[]' then   -- its tables are locked only while it computes
       changes := format('rowbell.builder_confirmed(%L, rowbell.compute_confirmed(%L, %s))', plans, plan, changes);

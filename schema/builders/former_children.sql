@@ -210,13 +210,18 @@ begin atomic
     from (select min(job) from unnest(seqs) as job) as first (seq);
 end;
 
--- INTERNAL for dispatcher, operator.
--- Finds those changes of roots whose children may have changed since.
---   differ  their seqs; NULL if it needs another turn
---   ways    of the type's children, in the order of its setting `children`
-create or replace function rowbell.children_differ(
-  plan rowbell.object_plan, roots rowbell.object_change[], ticket text default rowbell.caller_ticket(),
-  out differ bigint[], out ways rowbell.child_way[])
+-- Returns the ways of a type's children, in the order of its setting `children`.
+create or replace function rowbell.children_ways(plan rowbell.object_plan) returns rowbell.child_way[]
+language sql stable
+return array(select rowbell.child_way(plan, node::int)
+               from jsonb_array_elements((plan).declared.settings -> 'children') as node);
+
+-- INTERNAL for dispatcher.
+-- Returns the seqs of those changes of roots whose children may have changed since, or NULL if it needs another turn.
+-- Beside other writers, nearly each batch asks this. So the builder's statement has the ways as constants.
+create or replace function rowbell.builder_differ(
+  plan rowbell.object_plan, ways rowbell.child_way[], roots rowbell.object_change[])
+returns bigint[]
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
 set plan_cache_mode = force_generic_plan as $$
@@ -224,17 +229,15 @@ declare
   declared constant rowbell.object_types := plan.declared;
   lowest   constant bigint := (roots[1]).seq;
   root_key constant text[] := (plan.root).key;
-  child    record;
+  child    jsonb;
   way      rowbell.child_way;
+  differ   bigint[];
 begin
-  perform rowbell.plans_check(rowbell.caller_of(ticket), array[plan]);
-  for child in select * from rowbell.join_nodes(declared.settings) n
-                where declared.settings -> 'children' @> to_jsonb(n.id) order by n.id loop
-    way := rowbell.child_way(plan, child.id);
-    ways := ways || way;
+  for nth in 1 .. cardinality(ways) loop
+    way := ways[nth];
+    child := declared.settings -> 'joined' -> ((declared.settings -> 'children' -> (nth - 1))::int - 1);
     if not rowbell.child_notes_catch_up(declared.subscription_id, way, lowest, rowbell.most_unnoted()) then
-      differ := null;
-      return;
+      return null;
     end if;
     differ := differ || array(
       with unwritten as materialized (
@@ -250,27 +253,38 @@ begin
       select r.seq
         from unwritten u, doubts d, unnest(roots) c cross join lateral (
           select e.seq, e.xact, rowbell.link_hash(way.id, l.link) as link,
-                 child.parent = 1 and array_position(l.link, null) is null as is_known
+                 child -> 'parent' = '1' and array_position(l.link, null) is null as is_known
             from rowbell.events e cross join lateral (select array(
-              select coalesce(c.links ->> child.ours[place], rowbell.percent_decode(
-                       split_part(c.key, '/', array_position(root_key, child.ours[place]))))
+              select coalesce(c.links ->> (child -> 'ours' ->> (place - 1)), rowbell.percent_decode(
+                       split_part(c.key, '/', array_position(root_key, child -> 'ours' ->> (place - 1)))))
                 from unnest(way.places) as place) as link offset 0) l
            where e.seq = c.seq offset 0) r
        where r.seq < d.seq or not r.is_known and r.seq < d.noted_seq
           or exists (select from unnest(case when r.is_known then array_positions(u.links, r.link)
-                                             else array(select generate_subscripts(u.links, 1)) end) as nth
-                      where u.seqs[nth] > r.seq and u.xacts[nth] <> r.xact)
+                                             else array(select generate_subscripts(u.links, 1)) end) as place
+                      where u.seqs[place] > r.seq and u.xacts[place] <> r.xact)
           or exists (select from rowbell.notes_of_link(r.link, r.seq) n where n.xact <> r.xact));
   end loop;
   if differ = '{}' then
-    return;
+    return differ;
   end if;
   foreach way in array ways loop   -- otherwise each read of a join would search all these events
     if not rowbell.child_notes_catch_up(declared.subscription_id, way, lowest, 0) then
-      differ := null;
-      return;
+      return null;
     end if;
   end loop;
+  return differ;
+end $$;
+
+-- INTERNAL for dispatcher, operator.
+-- The same for a caller that need not be a dispatcher.
+create or replace function rowbell.children_differ(
+  plan rowbell.object_plan, roots rowbell.object_change[], ticket text default rowbell.caller_ticket())
+returns bigint[]
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.plans_check(rowbell.caller_of(ticket), array[plan]);
+  return rowbell.builder_differ(plan, rowbell.children_ways(plan), roots);
 end $$;
 
 -- Reads the children of a root's change again, as they were at its commit. A join that is not known is left out.
@@ -294,8 +308,7 @@ begin
   reading.tree := reading.tree || jsonb_build_object('former', (
     select jsonb_object_agg(c.node, jsonb_build_object(
              'call', format('rowbell.former_children(%L, %s, "rowbell$d".scope, %s', plan, seq_sql, c.node),
-             'guard', case when has_function_privilege('rowbell.child_has_changes'::regproc::oid, 'execute')
-                           then format('rowbell.child_has_changes(%L, %s', ways[c.nth], seq_sql) end))
+             'guard', case when ways <> '{}' then format('rowbell.child_has_changes(%L, %s', ways[c.nth], seq_sql) end))
       from jsonb_array_elements_text(settings -> 'children') with ordinality as c (node, nth)));
   select * into former from rowbell.documents_read(
     reading, plan.root, array[change.key], null,
@@ -310,15 +323,15 @@ end $$;
 
 -- Does that for each of a type's changes whose children have changed since. When the objects fill the batch or the turn
 -- is over, the next job gets the problem `later`, and is the last. So does a job that has lost a join when the time
--- ran out, unless that is a repeat.
+-- ran out, unless that is a repeat. `ways` is empty unless the caller is a dispatcher.
 create or replace function rowbell.builder_rewound(
-  plan rowbell.object_plan, may_differ boolean, changes rowbell.object_change[])
+  plan rowbell.object_plan, ways rowbell.child_way[], may_differ boolean, changes rowbell.object_change[])
 returns rowbell.object_change[]
 language plpgsql strict as $$
 declare
   change   rowbell.object_change;
   roots    rowbell.object_change[];
-  children record;
+  differ   bigint[];
   nth      int := 0;
   last_seq bigint;   -- of the last read
   bytes    bigint := 0;
@@ -336,21 +349,25 @@ begin
   if roots is null then
     return changes;
   end if;
-  children := rowbell.children_differ(plan, roots);
-  if children.differ is null then   -- it must be the last, or another type could cut it off with the jobs after it
+  if ways = '{}' then
+    differ := rowbell.children_differ(plan, roots);
+  else
+    differ := rowbell.builder_differ(plan, ways, roots);
+  end if;
+  if differ is null then   -- it must be the last, or another type could cut it off with the jobs after it
     return array(select c from unnest(changes) c where c.seq < (roots[1]).seq)
            || rowbell.object_change_of(plan.place, (roots[1]).seq, problem => 'later');
-  elsif children.differ = '{}' then
+  elsif differ = '{}' then
     return changes;
   end if;
   foreach change in array changes loop
     nth := nth + 1;
-    continue when change.seq <> all (children.differ) or change.plan <> plan.place or change.object is null
+    continue when change.seq <> all (differ) or change.plan <> plan.place or change.object is null
                or change.problem is not null or change.of_child or change.op = 'delete';
     if change.seq > last_seq and (bytes > rowbell.builder_room() or rowbell.index_turn_is_over()) then
       return changes[:nth - 1] || rowbell.object_change_of(change.plan, change.seq, problem => 'later');
     end if;
-    changes[nth] := rowbell.object_rewound(plan, children.ways, change);
+    changes[nth] := rowbell.object_rewound(plan, ways, change);
     if rowbell.timeout_is_used(0.5)
        and rowbell.object_known(plan.declared, (changes[nth]).object) <> (changes[nth]).object then
       if not rowbell.overrun_counts(format('children %s/%s', (plan.declared).subscription_id, change.seq)) then
