@@ -152,10 +152,10 @@ class Runner:
             raise self.fatal
 
     def give_up(self, error: BaseException) -> None:
-        """It also reports the error, because nobody may be waiting for `run`."""
+        """It also reports the error, because nobody may be waiting for `run`, and first, because `run` may then end."""
         self.fatal = self.fatal or error
-        self.begin_stopping(monotonic() + self.worker.grace)
         self.worker._report(error)
+        self.begin_stopping(monotonic() + self.worker.grace)
 
     def release_waiting(self) -> None:
         while self.waiting:
@@ -301,7 +301,7 @@ class Runner:
     # ---- rounds
 
     def free_places(self) -> int:
-        if self.stopping or self.suspect or self.stalled_since:
+        if self.stopping or self.fatal or self.suspect or self.stalled_since:
             return 0
         return min(FETCH_MOST, self.worker.concurrency + self.worker.prefetch - len(self.running) - len(self.waiting))
 

@@ -286,6 +286,16 @@ def test_urls_of_sqlalchemy_are_read_and_no_error_quotes_one():
         assert "Hidden" not in "".join(traceback.format_exception(raised.value)) and not raised.value.__context__
 
 
+def test_a_refusal_is_reported_before_run_ends():
+    ended, was_late = threading.Event(), []
+    worker = rowbell.Worker("w", {"mail": print}, lease=3, on_error=lambda *_: was_late.append(ended.wait(2)))
+    with pytest.raises(urls.InvalidUrl):
+        worker.run("jdbc:postgresql://h/d")
+    ended.set()
+    until(lambda: was_late)
+    assert was_late == [False]
+
+
 def test_urls_of_prisma_are_read_unless_a_parameter_changes_their_meaning():
     for query in "schema=public", "pgbouncer=true&connection_limit=1&pool_timeout=0&max_idle_connection_lifetime=9&":
         settings = urls.settings_of(f"postgresql://u:a?pool=1&b@h/d?{query}")
