@@ -368,7 +368,7 @@ begin
       return changes[:nth - 1] || rowbell.object_change_of(change.plan, change.seq, problem => 'later');
     end if;
     changes[nth] := rowbell.object_rewound(plan, ways, change);
-    if rowbell.timeout_is_used(0.5)
+    if ways <> '{}' and rowbell.timeout_is_used(0.5)
        and rowbell.object_known(plan.declared, (changes[nth]).object) <> (changes[nth]).object then
       if not rowbell.overrun_counts(format('children %s/%s', (plan.declared).subscription_id, change.seq)) then
         return changes[:nth - 1] || rowbell.object_change_of(change.plan, change.seq, problem => 'later');
