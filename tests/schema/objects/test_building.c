@@ -358,6 +358,24 @@ START_TEST(an_operator_builds_nothing_that_it_may_not_read) {
 }
 END_TEST
 
+START_TEST(an_operator_builds_an_order_with_the_lines_of_its_commit) {
+    PGconn *conn = shop_open(BY_COLUMN), *login = PQconnectdb(fixture_login("rowbell_operator"));
+    char grant[200];
+    snprintf(grant, sizeof grant, "grant execute on function rowbell.record to %s", PQuser(login));
+    sql_run(fixture_admin(), grant);
+    sql_run(conn, PAY(1));
+    sql_run(conn, "update lines set sku = 'nail' where id = 1");
+    daemon_start("rowbell-relay", WITH("--database-url", fixture_login("rowbell_relay")));
+    sql_wait(conn, HANG_MS, "select count(*) = 0 from rowbell.events where fanned_out_at is null");
+    ck_assert_str_eq(sql_text(login, "select string_agg(b.problem, '; ') from rowbell.subscriptions s, "
+                                     "rowbell.build_objects(s.id, array(select min(seq) from rowbell.events)) b "
+                                     "where s.kind = 'builder'"),
+                     "");
+    ck_assert_str_eq(shop_events(), "paid a 1 update 5 [rope]; changed a 1 update 5 [rope]");
+    PQfinish(login);
+}
+END_TEST
+
 #define SOURCE(json) "select declare('t', '{" json "}')"
 static const char *const refusals[][2] = {
     {SOURCE("\"from\": \"order\""), "no table is published as order"},
@@ -428,6 +446,7 @@ static void add_tests(Suite *suite) {
     add_long_loop_test(tcase, a_test_transaction_gets_its_objects_and_keeps_its_settings, 0, 2);
     add_long_loop_test(tcase, plans_that_are_lost_while_a_table_is_open_poison_no_job, 0, 2);
     add_long_test(tcase, an_operator_builds_nothing_that_it_may_not_read);
+    add_long_test(tcase, an_operator_builds_an_order_with_the_lines_of_its_commit);
     add_long_test(tcase, a_mistake_is_refused_with_its_remedy);
 }
 
