@@ -152,7 +152,7 @@ class Runner:
             raise self.fatal
 
     def give_up(self, error: BaseException) -> None:
-        """It also reports the error, because nobody may be waiting for `run`, and first, because `run` may then end."""
+        """Nobody may be waiting for `run`, so it reports the error. It does that first: a stop can end the process."""
         self.fatal = self.fatal or error
         self.worker._report(error)
         self.begin_stopping(monotonic() + self.worker.grace)
