@@ -1,0 +1,3 @@
+-- Begins 0.9.0. The processes of schema 74 are now refused.
+-- compatible_from: 75
+-- Runs once, as the schema's owner, in one transaction.
