@@ -78,14 +78,15 @@ on_new_debian() {
 clang_build=build-clang-sanitize-werror
 analysis_prepare() {
     local build_targets=(build.ninja)
-    CC=clang build $clang_build "${sanitize_arguments[@]}" -Dwerror=true >/dev/null
+    local -x CC=clang-$llvm
+    build $clang_build "${sanitize_arguments[@]}" -Dwerror=true >/dev/null
     mapfile -t build_targets < <(ninja -C "$state/$clang_build" -t targets all | sed -n 's/\(\.[ch]\): CUSTOM_COMMAND.*/\1/p')
     build $clang_build >/dev/null
 }
 
 # tidy STEPS: reads the files that its input names. The path analysis of a function ends after this many steps. Clang's default is 225000.
 tidy() {
-    xargs --no-run-if-empty -P "$(nproc)" -n 4 clang-tidy --quiet -p "$state/$clang_build" \
+    xargs --no-run-if-empty -P "$(nproc)" -n 4 "clang-tidy-$llvm" --quiet -p "$state/$clang_build" \
         --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes="$1"} 2>&1 |
         sed -E '/^[0-9]+ warnings? (generated|treated)|^Suppressed|^Use -header-filter/d'
 }

@@ -23,7 +23,7 @@ bench_start
 at_end+=("rabbitmq_stop ${run@Q}/rabbitmq" "redis_stop ${run@Q}")
 rabbitmq_start "$run/rabbitmq"
 redis_start "$run"
-cc -O2 -o "$run/publisher" "$root/bench/rabbitmq_publisher.c" -lrabbitmq
+$(compiler_find) -O2 -std=gnu23 -o "$run/publisher" "$root/bench/rabbitmq_publisher.c" -lrabbitmq
 sql "select rowbell.declare_type('order.paid', webhook => true),
             rowbell.add_broker('bus', '$redis_url', '{order.paid}', options => '{\"topic\": \"bench\"}')" >/dev/null
 

@@ -17,7 +17,7 @@ bench_start
 redis_start "$run"
 at_end+=('redis_stop "$run"')
 read -ra flags <<<"$(pkg-config --cflags --libs libpq)"
-cc -O2 -std=gnu2x -D_GNU_SOURCE "$root/bench/sse/latency.c" "${flags[@]}" -o "$run/latency"
+$(compiler_find) -O2 -std=gnu23 -D_GNU_SOURCE "$root/bench/sse/latency.c" "${flags[@]}" -o "$run/latency"
 sql "create table posts (id int primary key, title text); select rowbell.publish('posts')" >/dev/null
 "$build_directory/relay/rowbell-relay" --database-url "$database_url" --pace 0s >"$run/relay.log" 2>&1 &
 background+=($!)

@@ -40,6 +40,7 @@ packages_for() {
         printf '%s\n' gcc libc6-dev meson ninja-build pkg-config python3 libpq-dev libuv1-dev libhiredis-dev libjson-c-dev libyaml-dev \
             libcurl4-openssl-dev libc-ares-dev libssl-dev librdkafka-dev libnats-dev librabbitmq-dev libcsv-dev \
             libunistring-dev uthash-dev check
+        has_c23 cc || debian_compiler
         llhttp_installed || if package_known libllhttp-dev; then echo libllhttp-dev; else echo node-llhttp; fi # after lists_need
         ;;
     run) printf '%s\n' postgresql redis-server curl util-linux ;;
@@ -62,9 +63,10 @@ packages_for() {
     bench_webhook) printf '%s\n' nginx-light openssl ;;
     bench_sse) printf '%s\n' nodejs npm nginx-light libnginx-mod-nchan pushpin zurl pkg-config ;;
     compose) printf '%s\n' docker.io docker-compose debootstrap ;;
-    package) printf '%s\n' build-essential debhelper ;;
-    cross_amd64) printf '%s\n' gcc-x86-64-linux-gnu ;;
-    cross_arm64) printf '%s\n' gcc-aarch64-linux-gnu ;;
+    package) printf '%s\n' build-essential debhelper "$(debian_compiler)" ;;
+    archive) debian_compiler ;;
+    cross_amd64) printf '%s\n' binutils-x86-64-linux-gnu ;;
+    cross_arm64) printf '%s\n' binutils-aarch64-linux-gnu ;;
     emulator) printf '%s\n' qemu-user ;;
     wheel) printf '%s\n' python3-pip python3-setuptools python3-wheel ;;
     package_lint) printf '%s\n' lintian zsh fish ;;
@@ -75,11 +77,11 @@ packages_for() {
     on) printf '%s\n' debootstrap ;;
     postgresql-*) printf '%s\n' "$1" ;;
     stages) printf '%s\n' tini ;;
-    lint) printf '%s\n' git clang clang-format-19 clang-tidy libclang-rt-dev cppcheck docker-compose ;;
+    lint) printf '%s\n' git clang{,-format,-tidy}-"$llvm" "libclang-rt-$llvm-dev" cppcheck docker-compose ;;
     checkers) printf '%s\n' shellcheck jq "postgresql-$(pg_bin_find | cut -d/ -f5)-plpgsql-check" ;;
     manual) printf '%s\n' mkdocs mkdocs-material ;;
     mutate) printf '%s\n' git ccache ;;
-    fuzz) printf '%s\n' clang libclang-rt-dev ;;
+    clang) printf '%s\n' "clang-$llvm" "libclang-rt-$llvm-dev" ;;
     esac
 }
 # Prints the installed package of llhttp, or fails. This saves asking apt, which takes seconds where it keeps no cache.
@@ -234,28 +236,50 @@ conda_install() {
 
 source_version() { sed -n "s/^  version: '\(.*\)',$/\1/p" "$root/meson.build"; }
 
+# The version of Clang and its tools. Debian 12 and 13 both have it.
+llvm=22
+# .ci/stages.sh puts GCC here if the machine's is too old for it.
+fetched_gcc=$state/cc
+has_c23() { "$1" -std=gnu23 -fsyntax-only -xc - <<<'constexpr int one = 1;' 2>/dev/null; }
+# Prints the name of this Debian's package and program for C23. Only Debian 12 has no GCC 14.
+debian_compiler() { if grep -qs '^12\.' /etc/debian_version; then echo "clang-$llvm"; else echo gcc; fi; }
+# compiler_find: prints the command that compiles. That is $CC; or else the first compiler that has C23, behind ccache if it is installed.
+compiler_find() {
+    local compiler
+    [ -z "${CC:-}" ] || { echo "$CC" && return; }
+    for compiler in "$fetched_gcc" cc "$(debian_compiler)"; do
+        has_c23 "$compiler" || continue
+        if command -v ccache >/dev/null; then echo "ccache $compiler"; else echo "$compiler"; fi
+        return
+    done
+    echo cc # meson.build says what to install
+}
+
 # build NAME [MESON ARGUMENT...]: configures and builds in .rowbell/NAME, which is printed. One at a time in each. MESON
-# ARGUMENTs are those of `meson setup`; CC counts when the directory is made; build_targets limits what is built.
+# ARGUMENTs are those of `meson setup`; another compiler starts the directory anew; build_targets limits what is built.
 programs=(relay/rowbell-relay dispatcher/rowbell-dispatcher gateway/rowbell-gateway portal/rowbell-portal cli/rowbell)
 build_targets=()
 # The first finding ends a program anyway, and code that need not go on after one compiles a third faster.
 sanitize_arguments=(-Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 -Dc_args=-fno-sanitize-recover=all)
 build() {
-    local directory=$state/$1 log=$state/$1.log
+    local directory=$state/$1 log=$state/$1.log compiler
     shift
+    compiler=$(compiler_find)
     mkdir -p "$state"
     exec 9>"$directory.lock"
     flock 9
     # A build directory that was copied or moved with its checkout is of no use.
     if [ "$(cat "$directory/.rowbell-root" 2>/dev/null)" != "$root" ]; then rm -rf "$directory"; fi
+    if [ "$(cat "$directory/.rowbell-compiler" 2>/dev/null)" != "${compiler#ccache }" ]; then rm -rf "$directory"; fi
     say "building (${directory#"$root"/})"
     if [ ! -e "$directory/build.ninja" ]; then
         rm -rf "$directory"
-        if ! meson setup "$directory" "$root" "$@" >"$log" 2>&1 9>&-; then
+        if ! CC=$compiler meson setup "$directory" "$root" "$@" >"$log" 2>&1 9>&-; then
             tail -40 "$log" >&2
             die "meson setup failed: $log"
         fi
         echo "$root" >"$directory/.rowbell-root"
+        echo "${compiler#ccache }" >"$directory/.rowbell-compiler"
     elif [ $# -gt 0 ]; then
         meson configure "$directory" "$@" >"$log" 2>&1 9>&- || die "meson configure failed: $log"
     fi

@@ -11,9 +11,9 @@ sse_start() {
     redis_start "$run"
     local flags
     read -ra flags <<<"$(pkg-config --cflags --libs libpq)"
-    cc -O2 -std=gnu2x -D_GNU_SOURCE -I"$root" "$root/bench/sse/load.c" "$build_directory/common/librowbell-common.a" \
+    $(compiler_find) -O2 -std=gnu23 -D_GNU_SOURCE -I"$root" "$root/bench/sse/load.c" "$build_directory/common/librowbell-common.a" \
         "${flags[@]}" -lcrypto -lunistring -o "$run/load"
-    cc -O2 -std=gnu2x -D_GNU_SOURCE "$root/bench/sse/raw.c" -o "$run/raw"
+    $(compiler_find) -O2 -std=gnu23 -D_GNU_SOURCE "$root/bench/sse/raw.c" -o "$run/raw"
     (cd "$root/bench/sse" && npm ci --no-audit --no-fund --ignore-scripts --loglevel=error >"$run/npm.log" 2>&1) ||
         { cat "$run/npm.log" >&2 && die 'npm ci failed'; }
     ulimit -n "$(ulimit -Hn)"

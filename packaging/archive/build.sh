@@ -9,6 +9,7 @@ sysroot_update() {
     local apt=(apt-get --yes --no-install-recommends -o "APT::Architecture=$1" -o "APT::Architectures=$1" -o "Dir::State=$2"
         -o "Dir::State::status=/dev/null" -o "Dir::Cache=$2" -o Debug::NoLocking=true)
     mapfile -t libraries < <(packages_for build | grep -e '-dev$')
+    libraries+=(libgcc-12-dev) # Clang links with GCC's start files
     mkdir -p "$2"/{lists,archives}/partial
     "${apt[@]}" --error-on=any update || return
     wanted=$("${apt[@]}" --simulate install "${libraries[@]}" | grep '^Inst ') || return
@@ -34,7 +35,7 @@ cpu_family = '$1'
 cpu = '$1'
 endian = 'little'
 [binaries]
-c = [$(! command -v ccache >/dev/null || echo "'ccache', ")triplet + '-gcc', '--sysroot=' + sysroot]
+c = [$(! command -v ccache >/dev/null || echo "'ccache', ")'$(debian_compiler)', '--target=' + triplet, '--sysroot=' + sysroot]
 ar = triplet + '-ar'
 strip = triplet + '-strip'
 pkgconfig = 'pkg-config'
@@ -60,7 +61,7 @@ archive_build() {
     [ "$release" = debian12 ] || die "the archive must be built on Debian 12, because the libraries of newer systems need a newer glibc.
   On Debian:    sudo dev/on bookworm ./dev/package --archive $architecture    (writes to .rowbell/on/bookworm/state/archive)
   With Docker:  docker run --rm --volume \"\$PWD:/src\" debian:12 /src/dev/package --archive $architecture" 2
-    packages_need build
+    packages_need build archive
     [ $cpu = "$(uname -m)" ] || packages_need "cross_$architecture"
 
     umask 022
@@ -74,6 +75,7 @@ archive_build() {
     cmp -s <(cross_file $cpu "$work/sysroot") "$work/cross.ini" || { rm -rf "$work/build" && cross_file $cpu "$work/sysroot" >"$work/cross.ini"; }
     # Only the systemd units depend on the prefix.
     local setup=(--cross-file "$work/cross.ini" --prefix /usr/local --sysconfdir /etc -Dtests=false -Darchive=true)
+    local -x CC=cc # the cross file names the compiler, so no other one may start the directory anew
     [ "$(cat "$work/build/.rowbell-root" 2>/dev/null)" != "$root" ] || setup=()
     directory=$(build "archive/$architecture/build" "${setup[@]}")
 
