@@ -87,8 +87,8 @@ void buffer_format(struct buffer *buffer, const char *format, ...) {
 }
 
 static void json_ascii(struct buffer *buffer, unsigned char c) {
-    static const char escapes[0x80] = {
-        ['"'] = '"', ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't'};
+    static const char escapes[0x80] = {['"'] = '"',  ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f',
+                                       ['\n'] = 'n', ['\r'] = 'r',  ['\t'] = 't'};
     if (escapes[c] != 0) {
         buffer_char(buffer, '\\');
         buffer_char(buffer, escapes[c]);

@@ -210,7 +210,7 @@ START_TEST(an_operator_sees_sealed_secrets_only) {
     add("open", "{}");
     add("sealed", "{}");
     sql_run(conn, "select rowbell.rotate_secret('sealed', '0', '" SEALED "')");
-    PGconn *operator= PQconnectdb(fixture_login("rowbell_operator"));
+    PGconn *operator = PQconnectdb(fixture_login("rowbell_operator"));
     ck_assert_str_eq(sql_text(operator, "select form is null from rowbell.subscription_secrets('open')"), "t");
     ck_assert_str_eq(sql_text(operator, "select form from rowbell.subscription_secrets('sealed')"), SEALED);
     ck_assert_str_eq(sql_error(operator, "select secrets from rowbell.subscriptions"), "42501");

@@ -15,7 +15,7 @@ static void set_up(void) {
     setenv("ROWBELL_SECRET_KEY", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=", 1);
     fixture_database();
     admin = fixture_connect();
-    operator= PQconnectdb(fixture_login("rowbell_operator"));
+    operator = PQconnectdb(fixture_login("rowbell_operator"));
     ck_assert_msg(PQstatus(operator) == CONNECTION_OK, "%s", PQerrorMessage(operator));
     int status = RUN("subscription", "add", "webhook", "victim", "https://a.example/", "--type", "*", "--header",
                      "authorization: Bearer theirs");

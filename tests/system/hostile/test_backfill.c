@@ -74,7 +74,7 @@ START_TEST(a_stranger_can_neither_see_nor_change_it) {
 START_TEST(an_operator_cannot_list_keys_with_the_rights_of_an_owner) {
     existing_orders("", 2);
     worker("w", "a", "");
-    PGconn *operator= open_session(fixture_login("rowbell_operator"));
+    PGconn *operator = open_session(fixture_login("rowbell_operator"));
     EXPECT_ERROR(operator, "42501", "select rowbell.backfill('w')");
     sql_run(admin, text("grant select (id, tenant) on orders to %s", PQuser(operator)));
     EXPECT(operator, "1", "select rowbell.backfill('w')");

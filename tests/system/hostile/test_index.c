@@ -171,7 +171,7 @@ END_TEST
 START_TEST(documents_are_found_by_members_of_their_owner) {
     fixture_database();
     PGconn *admin = fixture_admin(), *ada = login("rowbell_index"), *bob = login("rowbell_app"),
-           *operator= login("rowbell_operator"), *dispatcher = login("rowbell_dispatcher");
+           *operator = login("rowbell_operator"), *dispatcher = login("rowbell_dispatcher");
     sql_run(admin, "grant execute on function rowbell.all_scopes() to rowbell_index");
     sql_run(admin,
             "create table posts (id int primary key, title text, tenant text); select rowbell.publish('posts', scope "

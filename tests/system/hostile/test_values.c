@@ -187,7 +187,7 @@ START_TEST(an_operator_cannot_borrow_the_rights_of_an_owner) {
     worker("plain", "a", "");
     sql_run(admin, WRITE);
     fan_out();
-    PGconn *operator= open_session(fixture_login("rowbell_operator"));
+    PGconn *operator = open_session(fixture_login("rowbell_operator"));
     EXPECT_ERROR(operator, "42501", "select * from rowbell.event_values");
     EXPECT_ERROR(operator, "42501", "select rowbell.worker_fetch('w')");
     EXPECT_ERROR(operator, "42501", "select rowbell.set_webhook('h', %s)", json("`url`: `https://operator.example/`"));
