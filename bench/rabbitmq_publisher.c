@@ -11,7 +11,6 @@
 #include <amqp.h>
 #include <amqp_tcp_socket.h>
 #endif
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -70,7 +69,7 @@ int main(int count, char **words) {
     if (strcmp(words[2], "declare") == 0) {
         declare(amqp, amqp_cstring_bytes("bench"), words[3]);
     } else {
-        copy(amqp, amqp_cstring_bytes("bench"), strtoull(words[3], NULL, 10));
+        copy(amqp, amqp_cstring_bytes("bench"), strtoull(words[3], nullptr, 10));
     }
     amqp_connection_close(amqp, AMQP_REPLY_SUCCESS);
     return amqp_destroy_connection(amqp);

@@ -35,7 +35,7 @@ static void print_text(const char *before, const char *text, const char *after) 
 
 // A subject or a detail may list thousands of names. Returns the last blank within most_bytes, or NULL if it is short.
 static const char *find_cut(const char *text, size_t most_bytes) {
-    return text && strlen(text) > most_bytes ? memrchr(text, ' ', most_bytes) : NULL;
+    return text && strlen(text) > most_bytes ? memrchr(text, ' ', most_bytes) : nullptr;
 }
 
 // Prints the beginning of a subject or a detail.
@@ -61,11 +61,11 @@ static void print_remedies(const PGresult *problems, json_object *rows) {
     json_object *seen = json_object_new_object();
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         const char *remedy = text_at(problems, row_at(rows, i), "remedy");
-        if (!json_object_object_get_ex(seen, remedy, NULL) &&
+        if (!json_object_object_get_ex(seen, remedy, nullptr) &&
             (!is_notice || json_object_object_length(seen) < NOTICE_REMEDIES)) {
             print_text("\n    ", remedy, strcmp(text_at(problems, row_at(rows, i), "run_in"), "sql") == 0 ? ";" : "");
         }
-        json_object_object_add(seen, remedy, NULL);
+        json_object_object_add(seen, remedy, nullptr);
     }
     if (is_notice && json_object_object_length(seen) > NOTICE_REMEDIES) {
         printf("\n  ... [%d more in --json]", json_object_object_length(seen) - NOTICE_REMEDIES);
@@ -122,7 +122,7 @@ static void cut_member(json_object *finding, const char *key, size_t bytes, cons
     if (blank) {
         json_object_object_add(finding, key, json_object_new_string_len(text, (int)(blank - text)));
     }
-    json_object_object_add(finding, flag_key, json_object_new_boolean(blank != NULL));
+    json_object_object_add(finding, flag_key, json_object_new_boolean(blank != nullptr));
 }
 
 // Returns the row after the last one that has the same problem as `first`. Equal problems are adjacent.
@@ -153,7 +153,7 @@ static json_object *brief_rows(const PGresult *problems) {
 }
 
 static void print_json(const PGresult *schema, const PGresult *problems, bool brief) {
-    json_object *rows = output_json_rows(schema), *more = NULL;
+    json_object *rows = output_json_rows(schema), *more = nullptr;
     if (problems) {
         more = brief ? brief_rows(problems) : output_json_rows(problems);
     }
@@ -169,8 +169,8 @@ static void print_json(const PGresult *schema, const PGresult *problems, bool br
 // This is a hint and not a finding, because a new installation is healthy.
 static void hint_if_unused(struct cli *cli) {
     struct error ignored = {0};
-    PGresult *row = NULL;
-    if (cli_query(cli, &sql_doctor_unused, 0, NULL, &row, &ignored) && db_bool(row, 0, 0)) {
+    PGresult *row = nullptr;
+    if (cli_query(cli, &sql_doctor_unused, 0, nullptr, &row, &ignored) && db_bool(row, 0, 0)) {
         fflush(stdout);
         fputs("rowbell: no table is published and no type is declared, so your application makes no events: "
               "see rowbell table publish and rowbell type declare\n",
@@ -180,11 +180,11 @@ static void hint_if_unused(struct cli *cli) {
 }
 
 static bool examine(struct cli *cli, void *arg, struct error *ret_error) {
-    PGresult *schema = NULL, *problems = NULL;
+    PGresult *schema = nullptr, *problems = nullptr;
     char now[24];
     snprintf(now, sizeof now, "%" PRId64, clock_wall_us() / 1000000);
     if (!cli_connect(cli, CONNECT_FOR_DOCTOR, ret_error) ||
-        !cli_query(cli, &sql_doctor_schema, 0, NULL, &schema, ret_error)) {
+        !cli_query(cli, &sql_doctor_schema, 0, nullptr, &schema, ret_error)) {
         return false;
     }
     // If the schema has a problem, the other checks may fail because of it.

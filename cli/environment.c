@@ -15,12 +15,12 @@ bool environment_check_mark(struct cli *cli, struct error *ret_error) {
     if (!cli->checks_mark) {
         return true;
     }
-    char name[VARIABLE_SIZE], *claimed = NULL;
-    PGresult *exists = NULL, *shown = NULL;
+    char name[VARIABLE_SIZE], *claimed = nullptr;
+    PGresult *exists = nullptr, *shown = nullptr;
     bool ok = variables_read("environment", 0, &claimed, name, ret_error) &&
-              cli_query(cli, &sql_environment_exists, 0, NULL, &exists, ret_error) &&
-              (!db_bool(exists, 0, 0) || cli_query(cli, &sql_environment_show, 0, NULL, &shown, ret_error));
-    const char *mark = shown ? db_text(shown, 0, MARK) : NULL, *quote = claimed ? "\"" : "";
+              cli_query(cli, &sql_environment_exists, 0, nullptr, &exists, ret_error) &&
+              (!db_bool(exists, 0, 0) || cli_query(cli, &sql_environment_show, 0, nullptr, &shown, ret_error));
+    const char *mark = shown ? db_text(shown, 0, MARK) : nullptr, *quote = claimed ? "\"" : "";
     if (mark && (!claimed || strcasecmp(mark, claimed) != 0)) {
         ok = error_set(
             ret_error, ERROR_USAGE,
@@ -54,7 +54,7 @@ static void print_text(const PGresult *result) {
 }
 
 static bool run_statement(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
-    PGresult *result = NULL;
+    PGresult *result = nullptr;
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
         !cli_query(cli, statement, cli->argument_count, cli->arguments, &result, ret_error)) {
         return false;

@@ -168,10 +168,10 @@ static void write_typescript(json_object *tables, const char *module) {
 }
 
 bool run_generate_client(struct cli *cli, struct error *ret_error) {
-    PGresult *tables = NULL;
+    PGresult *tables = nullptr;
     const char *module = option_value(cli, "module");
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, &sql_generate_client, 0, NULL, &tables, ret_error)) {
+        !cli_query(cli, &sql_generate_client, 0, nullptr, &tables, ret_error)) {
         return false;
     }
     json_object *by_name = json_object_new_object();

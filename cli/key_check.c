@@ -36,7 +36,7 @@ static const char *list_parts(struct secret_write write, struct buffer *parts) {
             db_array_text(parts, option_rule_is_secret_setting(rule) ? rule->key : "secret");
         }
     }
-    json_object *hides = NULL;
+    json_object *hides = nullptr;
     bool is_shown = json_object_object_get_ex(write.options, "secret_url", &hides) && !json_object_get_boolean(hides);
     if (json_object_get_boolean(hides)) {
         db_array_text(parts, "secret_url");
@@ -55,7 +55,7 @@ bool key_check(struct cli *cli, const struct seal_keys *keys, struct secret_writ
     }
     bool is_asked = keys->count > 0 ? write.replaces_key || has_flag(cli, "replace-key") : has_flag(cli, "unsealed");
     struct buffer parts = {0};
-    PGresult *answer = NULL;
+    PGresult *answer = nullptr;
     bool ok = strcmp(list_parts(write, &parts), "{}") == 0 ||
               cli_query(cli, &sql_key_check,
                         DB_VALUES(SEAL_KEY_IDS(keys), write.subscription, parts.bytes, is_asked ? "true" : "false"),
@@ -75,6 +75,6 @@ bool key_check_knows_keys(const struct cli *cli, const struct seal_keys *keys) {
 // The change is committed, so a login that may not ask only misses the warning.
 void key_check_rest(struct cli *cli, const struct seal_keys *keys, const char *subscription) {
     if (key_check_knows_keys(cli, keys)) {
-        cli_query(cli, &sql_key_warn_of_rest, DB_VALUES(SEAL_KEY_IDS(keys), subscription), NULL, &(struct error){0});
+        cli_query(cli, &sql_key_warn_of_rest, DB_VALUES(SEAL_KEY_IDS(keys), subscription), nullptr, &(struct error){0});
     }
 }

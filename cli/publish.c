@@ -117,7 +117,7 @@ static bool unset_flag(void *arg, const char *flag) {
     for (const struct publish_flag *row = publish_flags; row->key; row++) {
         key = strcmp(flag, row->flag) == 0 ? row->key : key;
     }
-    json_object_object_add(arg, key, NULL);
+    json_object_object_add(arg, key, nullptr);
     return true;
 }
 
@@ -132,7 +132,7 @@ static bool read_negation(const struct cli *cli, const char *flag, json_object *
 
 // Adds the given flags to `options`, under the keys of publish_options.def.
 static bool read_options(const struct cli *cli, json_object *options, struct error *ret_error) {
-    bool changes = option_find(cli, "unset") != NULL;
+    bool changes = option_find(cli, "unset") != nullptr;
     if (!option_each(cli, "scope", 0, has_no_gap, ret_error)) {
         return false;
     }
@@ -164,12 +164,12 @@ static bool read_options(const struct cli *cli, json_object *options, struct err
 static bool publish(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
     struct relation relation = {0};
     json_object *options = json_object_new_object();
-    PGresult *published = NULL;
+    PGresult *published = nullptr;
     bool ok = read_options(cli, options, ret_error) && cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) &&
               relation_find(cli, cli->arguments[0], &relation, ret_error) &&
               cli_query(cli, statement,
                         DB_VALUES(relation.oid, json_object_to_json_string(options), tracking_allows_deletes(cli)),
-                        NULL, ret_error);
+                        nullptr, ret_error);
     if (!ok) {
         goto done;
     }
@@ -180,7 +180,7 @@ static bool publish(struct cli *cli, const struct db_statement *statement, struc
     struct error unreadable = {0};
     const char *shown[] = {relation.oid, relation.name};
     if (!cli_query(cli, &sql_published_show, 2, shown, &published, &unreadable)) {
-        published = NULL;
+        published = nullptr;
     }
     print_published(published, &relation, cli->json);
     ok = cli->json || print_visibility(cli, &relation, ret_error);
@@ -225,7 +225,8 @@ static void tell_outcome(json_object *list, const char *name, int outcome, const
         json_object *row = json_object_new_object();
         json_object_object_add(row, "relation", json_object_new_string(name));
         json_object_object_add(row, "result", json_object_new_string(outcomes[outcome]));
-        json_object_object_add(row, "error", outcome == OUTCOME_FAILED ? json_object_new_string(failure->text) : NULL);
+        json_object_object_add(row, "error",
+                               outcome == OUTCOME_FAILED ? json_object_new_string(failure->text) : nullptr);
         json_object_array_add(list, row);
         return;
     }
@@ -241,10 +242,10 @@ static void tell_outcome(json_object *list, const char *name, int outcome, const
 // Each table has a transaction of its own, so that its writers wait only for it.
 static bool publish_each(struct cli *cli, const PGresult *tables, const char *options, struct error *ret_error) {
     int counts[OUTCOMES] = {0}, total = PQntuples(tables), done = 0;
-    json_object *list = cli->json ? json_object_new_array() : NULL;
+    json_object *list = cli->json ? json_object_new_array() : nullptr;
     struct error failure = {0};
     for (; done < total && PQstatus(cli->conn) == CONNECTION_OK; done++) {
-        PGresult *result = NULL;
+        PGresult *result = nullptr;
         progress_show("table %d of %d", done + 1, total);
         bool ok =
             cli_query(cli, &sql_publish_or_set,
@@ -283,7 +284,7 @@ static bool publish_many(struct cli *cli, struct error *ret_error) {
         return error_set(ret_error, ERROR_USAGE, "--name is for one table, or for tables with --schema-scope");
     }
     json_object *options = json_object_new_object();
-    PGresult *tables = NULL;
+    PGresult *tables = nullptr;
     bool ok = read_options(cli, options, ret_error) && cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) &&
               choose_tables(cli, json_object_to_json_string(options), &tables, ret_error) &&
               publish_each(cli, tables, json_object_to_json_string(options), ret_error);
@@ -311,9 +312,9 @@ bool run_publish(struct cli *cli, struct error *ret_error) {
 }
 
 bool run_published_list(struct cli *cli, struct error *ret_error) {
-    PGresult *rows = NULL;
-    bool ok =
-        cli_connect(cli, CONNECT_FOR_WORK, ret_error) && cli_query(cli, &sql_published_list, 0, NULL, &rows, ret_error);
+    PGresult *rows = nullptr;
+    bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
+              cli_query(cli, &sql_published_list, 0, nullptr, &rows, ret_error);
     if (ok) {
         output_rows(rows, cli->json);
     }
@@ -327,10 +328,10 @@ bool run_published_set(struct cli *cli, struct error *ret_error) {
 
 bool run_unpublish(struct cli *cli, struct error *ret_error) {
     struct relation relation = {0};
-    PGresult *result = NULL;
+    PGresult *result = nullptr;
     bool ok =
         cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && relation_find(cli, cli->arguments[0], &relation, ret_error);
-    char *file = ok ? managed_file(cli, "table", relation.oid) : NULL;
+    char *file = ok ? managed_file(cli, "table", relation.oid) : nullptr;
     ok = ok && cli_query(cli, &sql_unpublish, 1, &relation.oid, &result, ret_error);
     if (ok) {
         managed_warn(file, "table", relation.name);

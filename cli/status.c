@@ -37,10 +37,10 @@ static void verdict_renew(struct verdict *verdict, struct cli *cli) {
     if (clock_ms() < verdict->until_ms) {
         return;
     }
-    PGresult *row = NULL;
+    PGresult *row = nullptr;
     struct error error;
     buffer_clear(&verdict->line);
-    if (cli_query(cli, &sql_status_verdict, 0, NULL, &row, &error)) {
+    if (cli_query(cli, &sql_status_verdict, 0, nullptr, &row, &error)) {
         buffer_text(&verdict->line, PQgetvalue(row, 0, 0));
     } else {
         buffer_text(&verdict->line, "unknown: the checks have failed; for the reason, run: rowbell doctor");
@@ -60,23 +60,23 @@ static int64_t count_subscriptions(const PGresult *health) {
 static bool report_read(struct report *report, struct cli *cli, struct error *ret_error) {
     PGresult **lists = report->lists;
     bool is_brief = option_given(cli, "brief") || !(cli->json || option_given(cli, "all"));
-    if (is_brief && !cli_query(cli, &sql_status_health, 0, NULL, &lists[HEALTH], ret_error)) {
+    if (is_brief && !cli_query(cli, &sql_status_health, 0, nullptr, &lists[HEALTH], ret_error)) {
         return false;
     }
     report->is_cut = is_brief && count_subscriptions(lists[HEALTH]) > MANY;
-    const char *worst = DB_INT(WORST), *limit = report->is_cut ? worst : NULL;
+    const char *worst = DB_INT(WORST), *limit = report->is_cut ? worst : nullptr;
     const char *all = option_given(cli, "all") ? "true" : "false";
     const char *all_trackers = cli->json ? "true" : all; // scripts wait there for the end of a first walk
-    return cli_query(cli, &sql_status, 0, NULL, &report->totals, ret_error) &&
+    return cli_query(cli, &sql_status, 0, nullptr, &report->totals, ret_error) &&
            cli_query(cli, &sql_status_failing, 1, &limit, &lists[FAILING], ret_error) &&
-           cli_query(cli, &sql_status_backlog, 0, NULL, &lists[BACKLOG], ret_error) &&
-           cli_query(cli, &sql_status_processes, 0, NULL, &lists[PROCESSES], ret_error) &&
-           cli_query(cli, &sql_status_gateways, 0, NULL, &lists[GATEWAYS], ret_error) &&
+           cli_query(cli, &sql_status_backlog, 0, nullptr, &lists[BACKLOG], ret_error) &&
+           cli_query(cli, &sql_status_processes, 0, nullptr, &lists[PROCESSES], ret_error) &&
+           cli_query(cli, &sql_status_gateways, 0, nullptr, &lists[GATEWAYS], ret_error) &&
            (report->is_cut || option_given(cli, "brief")
                 ? cli_query(cli, &sql_status_worst, 1, &limit, &lists[SUBSCRIPTIONS], ret_error)
-                : cli_query(cli, &sql_subscription_list, DB_VALUES(NULL, all), &lists[SUBSCRIPTIONS], ret_error)) &&
-           cli_query(cli, &sql_status_tables, 0, NULL, &lists[TABLES], ret_error) &&
-           cli_query(cli, &sql_status_backfills, 0, NULL, &lists[BACKFILLS], ret_error) &&
+                : cli_query(cli, &sql_subscription_list, DB_VALUES(nullptr, all), &lists[SUBSCRIPTIONS], ret_error)) &&
+           cli_query(cli, &sql_status_tables, 0, nullptr, &lists[TABLES], ret_error) &&
+           cli_query(cli, &sql_status_backfills, 0, nullptr, &lists[BACKFILLS], ret_error) &&
            cli_query(cli, &sql_status_trackers, 1, &all_trackers, &lists[TRACKERS], ret_error);
 }
 
@@ -149,7 +149,7 @@ static bool show_status(struct cli *cli, void *arg, struct error *ret_error) {
     bool ok;
     do {
         ok = print_status(cli, &verdict, watch && isatty(STDOUT_FILENO), ret_error);
-    } while (ok && watch && !ferror(stdout) && poll(NULL, 0, WATCH_MS) == 0);
+    } while (ok && watch && !ferror(stdout) && poll(nullptr, 0, WATCH_MS) == 0);
     buffer_free(&verdict.line);
     return ok;
 }

@@ -17,9 +17,9 @@ enum { ID, KEY, IS_SCHEDULE, MANAGING_FILE }; // the columns of timer_find.sql
 
 static bool list(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
     int64_t limit = LIMIT_USUAL;
-    char *since = NULL;
+    char *since = nullptr;
     struct buffer types = {0};
-    PGresult *rows = NULL;
+    PGresult *rows = nullptr;
     bool ok = option_integer(cli, "limit", 1, LIMIT_MOST, &limit, ret_error) &&
               cli_connect(cli, CONNECT_FOR_WORK, ret_error) && parameter_time(cli, "since", &since, ret_error) &&
               cli_query(cli, statement,
@@ -59,7 +59,7 @@ static bool is_gone(const struct cli *cli, struct error *ret_error) {
 static bool on_timer(struct cli *cli, bool only_schedule, const struct db_statement *statement, PGresult **ret_found,
                      PGresult **ret_result, struct error *ret_error) {
     const char *name = cli->arguments[0];
-    *ret_found = *ret_result = NULL;
+    *ret_found = *ret_result = nullptr;
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
         !cli_query(cli, &sql_timer_find, DB_VALUES(name, option_value(cli, "scope"), option_value(cli, "owner")),
                    ret_found, ret_error)) {

@@ -83,7 +83,7 @@ static bool walk_on(struct cli *cli, struct walk *walk, const PGresult *trackers
     if (!is_refused && (walk->is_ours || !has_dispatcher || idle_ms > PATIENCE_MS)) {
         take_step(cli, walk, PQgetvalue(trackers, row, ID));
     }
-    poll(NULL, 0, walk->is_ours ? 0 : POLL_MS);
+    poll(nullptr, 0, walk->is_ours ? 0 : POLL_MS);
     return true;
 }
 
@@ -125,7 +125,7 @@ bool tracking_finish(struct cli *cli, const char *file, const char *type, struct
         if (db_int64(trackers, 0, ROWS_DONE) > 0) {
             moved_ms = clock_ms();
         } else {
-            poll(NULL, 0, POLL_MS);
+            poll(nullptr, 0, POLL_MS);
         }
         PQclear(trackers);
     }

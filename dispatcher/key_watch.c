@@ -20,7 +20,7 @@ void key_watch_init(struct key_watch *watch, kind_set kinds, const char *secret_
     }
     db_array_end(&watch->kinds);
     struct seal_keys keys;
-    watch->has_keys = seal_keys_init(&keys, secret_key, NULL) && keys.count > 0;
+    watch->has_keys = seal_keys_init(&keys, secret_key, nullptr) && keys.count > 0;
     seal_key_ids(&keys, watch->key_ids);
     seal_keys_close(&keys);
 }
@@ -77,11 +77,12 @@ void key_watch_poll(struct key_watch *watch, struct db_conn *conn) {
 
 void key_watch_begin(struct key_watch *watch, struct db_conn *conn) {
     free(watch->snapshot);
-    watch->snapshot = NULL; // it may be of another server
+    watch->snapshot = nullptr; // it may be of another server
     watch->due_ms = 0;
     key_watch_poll(watch, conn);
 }
 
 const char *key_watch_unready(const struct key_watch *watch) {
-    return watch->state == KEYS_LACK ? "ROWBELL_SECRET_KEY: it has none of the keys that the subscriptions need" : NULL;
+    return watch->state == KEYS_LACK ? "ROWBELL_SECRET_KEY: it has none of the keys that the subscriptions need"
+                                     : nullptr;
 }

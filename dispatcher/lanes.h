@@ -3,7 +3,6 @@
 #include "common/base/config.h"
 #include "common/base/error.h"
 #include "common/rules/kinds.h"
-#include <stdbool.h>
 
 // Also an index into kind_table.
 enum lane_kind {

@@ -59,7 +59,7 @@ static void seal_rows(struct sealer *sealer, const PGresult *rows) {
 
 static void on_checked(void *arg, const struct db_reply *reply, const struct error *error) {
     struct sealer *sealer = arg;
-    const char *problem = reply ? db_text(reply->results[0], 0, 0) : NULL;
+    const char *problem = reply ? db_text(reply->results[0], 0, 0) : nullptr;
     sealer->in_flight = false;
     sealer->may_seal = reply && !problem;
     if (!reply) {
@@ -115,6 +115,6 @@ void sealer_close(struct sealer *sealer, struct closing *closing) {
     if (sealer->conn) {
         closing_handle(closing, &sealer->timer);
     }
-    sealer->conn = NULL;
+    sealer->conn = nullptr;
     seal_keys_close(&sealer->keys);
 }

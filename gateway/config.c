@@ -142,7 +142,7 @@ static void fill_in_bounds(struct gateway_config *config) {
 
 bool gateway_config_check(struct gateway_config *config, struct error *ret_error) {
     if (config->redis_url && config->redis_url[0] == '\0') {
-        config->redis_url = NULL;
+        config->redis_url = nullptr;
     }
     if (config->redis_url && !redis_url_check(config->redis_url, ret_error)) {
         return error_wrap(ret_error, "--redis-url");

@@ -3,7 +3,6 @@
 #include "common/base/config.h"
 #include "common/base/error.h"
 #include "common/http/http_proxy.h"
-#include <stdbool.h>
 
 struct gateway_config {
     struct config_common common;

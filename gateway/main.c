@@ -49,15 +49,15 @@ static void shut_down(struct gateway *gateway) {
     if (gateway->process.exit_status == 0) {
         log_info("gateway_drained");
     }
-    http_server_close(gateway->server, NULL, NULL);
-    gateway->server = NULL;
+    http_server_close(gateway->server, nullptr, nullptr);
+    gateway->server = nullptr;
     auth_close(gateway->routes.auth);
     receipts_route_close(gateway->routes.receipts);
     gateway->core.source.close(gateway->core.source.feed);
     readers_close(&gateway->readers);
-    uv_close((uv_handle_t *)&gateway->before_poll, NULL);
-    uv_close((uv_handle_t *)&gateway->after_poll, NULL);
-    uv_close((uv_handle_t *)&gateway->timer, NULL);
+    uv_close((uv_handle_t *)&gateway->before_poll, nullptr);
+    uv_close((uv_handle_t *)&gateway->after_poll, nullptr);
+    uv_close((uv_handle_t *)&gateway->timer, nullptr);
 }
 
 static void on_due(uv_timer_t *timer) {
@@ -96,18 +96,18 @@ static void on_after_poll(uv_check_t *check) {
 static void become_ready(struct gateway *gateway) {
     const struct gateway_config *config = &gateway->config;
     gateway->routes.open = true;
-    admin_endpoint_set_ready(gateway->process.admin, NULL);
+    admin_endpoint_set_ready(gateway->process.admin, nullptr);
     supervisor_notify_listening(http_server_address(gateway->server));
     log_info("gateway_started", LOG_TEXT("listen", http_server_address(gateway->server)),
              LOG_TEXT("admin", admin_endpoint_address(gateway->process.admin)),
-             LOG_INT("max_connections", config->max_connections), LOG_BOOL("redis", config->redis_url != NULL),
+             LOG_INT("max_connections", config->max_connections), LOG_BOOL("redis", config->redis_url != nullptr),
              LOG_TEXT("auth", config->auth));
 }
 
 static void on_source_up(void *arg) {
     struct gateway *gateway = arg;
     log_info("database_connected");
-    metric_set(METRIC_DATABASE_CONNECTED, NULL, NULL, 1);
+    metric_set(METRIC_DATABASE_CONNECTED, nullptr, nullptr, 1);
     stream_wake(gateway->core.stream);
 }
 
@@ -121,7 +121,7 @@ static void on_source_down(void *arg, const struct error *error, bool first) {
         return;
     }
     log_warn("database_lost", LOG_TEXT("error", error->text));
-    metric_set(METRIC_DATABASE_CONNECTED, NULL, NULL, 0);
+    metric_set(METRIC_DATABASE_CONNECTED, nullptr, nullptr, 0);
     stream_wake(gateway->core.stream); // --outage-grace begins with a read that fails
 }
 
@@ -146,7 +146,7 @@ static void on_source_entry(void *arg, const struct stream_entry *entry) {
 
 static void on_source_lag(void *arg, double seconds) {
     struct gateway *gateway = arg;
-    metric_set(METRIC_STREAM_LAG, NULL, NULL, seconds);
+    metric_set(METRIC_STREAM_LAG, nullptr, nullptr, seconds);
     subscribers_set_lag(gateway->core.subscribers, seconds);
 }
 
@@ -198,9 +198,9 @@ static bool start_check(struct gateway *gateway, struct error *ret_error) {
 // ---- start and end ----
 
 static void set_gauges(const struct gateway *gateway) {
-    metric_set(METRIC_STREAM_SUBSCRIBERS, NULL, NULL, (double)subscribers_count(gateway->core.subscribers));
-    metric_set(METRIC_STREAM_POSITION, NULL, NULL, (double)ring_head(gateway->core.ring));
-    metric_set(METRIC_AUTH_FAILING, NULL, NULL, (double)auth_health_failing_ms(clock_ms()) / 1000);
+    metric_set(METRIC_STREAM_SUBSCRIBERS, nullptr, nullptr, (double)subscribers_count(gateway->core.subscribers));
+    metric_set(METRIC_STREAM_POSITION, nullptr, nullptr, (double)ring_head(gateway->core.ring));
+    metric_set(METRIC_AUTH_FAILING, nullptr, nullptr, (double)auth_health_failing_ms(clock_ms()) / 1000);
 }
 
 static void on_report(void *arg, struct buffer *lines) {
@@ -293,7 +293,7 @@ static bool start(struct gateway *gateway, struct error *ret_error) {
     stream_sockets_tune(http_server_listener(gateway->server), (uint64_t)config->heartbeat_ms);
     routes->config = config;
     routes->admission = admission_new(config);
-    egress_policy_init(&routes->proxies, &config->trusted_proxies, NULL); // gateway_config_check has validated it
+    egress_policy_init(&routes->proxies, &config->trusted_proxies, nullptr); // gateway_config_check has validated it
     readers_init(&gateway->readers, loop, &config->common);
     routes->receipts = receipts_route_new(loop, &gateway->readers);
     admin_endpoint_set_ready(gateway->process.admin, "stream: the log is not loaded yet");
@@ -311,7 +311,7 @@ int main(int argc, char **argv) {
     struct error error;
     gateway_metrics_init();
     for (int reason = 0; reason < RESET_REASON_COUNT; reason++) {
-        metric_add(METRIC_STREAM_RESETS, reset_reason_name((enum reset_reason)reason), NULL, 0);
+        metric_add(METRIC_STREAM_RESETS, reset_reason_name((enum reset_reason)reason), nullptr, 0);
     }
     if (!process_init(&gateway.process, &gateway_program, argc, argv, &gateway.config)) {
         return gateway.process.exit_status;

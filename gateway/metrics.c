@@ -9,10 +9,10 @@ const struct metric gateway_metrics[GATEWAY_METRIC_COUNT] = {
 
 static void start_series(int id, const char *const *values) {
     for (; *values; values++) {
-        metric_add(id, *values, NULL, 0);
+        metric_add(id, *values, nullptr, 0);
     }
 }
-#define START_SERIES(id, ...) start_series(id, (const char *const[]){__VA_ARGS__, NULL})
+#define START_SERIES(id, ...) start_series(id, (const char *const[]){__VA_ARGS__, nullptr})
 
 void gateway_metrics_init(void) {
     metrics_init(gateway_metrics, GATEWAY_METRIC_COUNT);

@@ -30,7 +30,7 @@ void readers_init(struct readers *readers, uv_loop_t *loop, const struct config_
                                       .yields = true,
                                       .arg = readers,
                                       .on_down = on_down};
-    *readers = (struct readers){.other = readers_count(config).other ? db_conn_new(loop, &options) : NULL};
+    *readers = (struct readers){.other = readers_count(config).other ? db_conn_new(loop, &options) : nullptr};
     options.session = true; // to the primary, which has the newest jobs
     options.on_up = on_up;
     readers->primary = db_conn_new(loop, &options);
@@ -47,7 +47,7 @@ struct db_conn *readers_use(struct readers *readers, enum reader_use use) {
 }
 
 void readers_close(struct readers *readers) {
-    readers->on_fanned = NULL;
-    db_conn_close(readers->primary, NULL, NULL);
-    db_conn_close(readers->other, NULL, NULL);
+    readers->on_fanned = nullptr;
+    db_conn_close(readers->primary, nullptr, nullptr);
+    db_conn_close(readers->other, nullptr, nullptr);
 }

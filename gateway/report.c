@@ -4,7 +4,7 @@
 
 void report_write(struct report *report, uint64_t now_ms, struct buffer *out) {
     struct report_counts totals = {.resets = metric_total(METRIC_STREAM_RESETS),
-                                   .refused = metric_value(METRIC_AUTH, "refused", NULL),
+                                   .refused = metric_value(METRIC_AUTH, "refused", nullptr),
                                    .deferred = metric_total(METRIC_STREAM_REFUSED)};
     uint64_t minute = now_ms / 60000;
     if (report->minute == 0) {
@@ -15,7 +15,8 @@ void report_write(struct report *report, uint64_t now_ms, struct buffer *out) {
     }
     const struct report_counts *before = &report->at_minute[(minute + 1) % REPORT_MINUTES];
     buffer_format(out, "clients %.0f\nlag_seconds %.0f\nresets %.0f\nrefused %.0f\ndeferred %.0f\n",
-                  metric_value(METRIC_STREAM_SUBSCRIBERS, NULL, NULL), metric_value(METRIC_STREAM_LAG, NULL, NULL),
-                  totals.resets - before->resets, totals.refused - before->refused, totals.deferred - before->deferred);
-    buffer_format(out, "auth_failing_seconds %.0f\n", metric_value(METRIC_AUTH_FAILING, NULL, NULL));
+                  metric_value(METRIC_STREAM_SUBSCRIBERS, nullptr, nullptr),
+                  metric_value(METRIC_STREAM_LAG, nullptr, nullptr), totals.resets - before->resets,
+                  totals.refused - before->refused, totals.deferred - before->deferred);
+    buffer_format(out, "auth_failing_seconds %.0f\n", metric_value(METRIC_AUTH_FAILING, nullptr, nullptr));
 }

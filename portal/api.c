@@ -74,7 +74,7 @@ static struct reply request_end(struct api_request *request, int status) {
     struct reply reply = request->reply;
     const char status_class[] = {(char)('0' + status / 100), 'x', 'x', '\0'};
     metric_add(METRIC_PORTAL_REQUESTS, request->route->operation, status_class, 1);
-    metric_set(METRIC_PORTAL_OPEN, NULL, NULL, (double)--request->api->open_count);
+    metric_set(METRIC_PORTAL_OPEN, nullptr, nullptr, (double)--request->api->open_count);
     buffer_free(&request->input.parameters);
     free(request);
     return reply;
@@ -101,7 +101,7 @@ static void request_fail_in_database(struct api_request *request, const struct e
                  LOG_TEXT("sqlstate", error->sqlstate),
                  LOG_TEXT("error", is_system ? error->text : "see PostgreSQL's log"));
     }
-    request_fail(request, is_system ? 503 : 500, NULL);
+    request_fail(request, is_system ? 503 : 500, nullptr);
 }
 
 static void on_timer_closed(uv_handle_t *timer) {
@@ -112,14 +112,14 @@ static void on_hold_over(uv_timer_t *timer) {
     struct api_request *request = timer->data;
     uv_close((uv_handle_t *)timer, on_timer_closed);
     request->api->held_count--;
-    request_fail(request, request->refusal, NULL);
+    request_fail(request, request->refusal, nullptr);
 }
 
 static void request_refuse(struct api_request *request, int status, const char *reason) {
     struct api *api = request->api;
-    metric_add(METRIC_PORTAL_REFUSED, reason, NULL, 1);
+    metric_add(METRIC_PORTAL_REFUSED, reason, nullptr, 1);
     if (api->held_count == HELD_MOST) {
-        request_fail(request, status, NULL);
+        request_fail(request, status, nullptr);
         return;
     }
     api->held_count++;
@@ -144,7 +144,7 @@ static void on_parked_over(void *arg) {
     struct api *api = request->api;
     struct customer *customer = request->customer;
     customer->parked_count--;
-    metric_set(METRIC_PORTAL_PARKED, NULL, NULL, (double)--api->parked_count);
+    metric_set(METRIC_PORTAL_PARKED, nullptr, nullptr, (double)--api->parked_count);
     // Events that are leased to a client that has gone would reach its successor only when the lease ends.
     if (poll_is_over(request) || http_exchange_is_abandoned(request->reply.exchange)) {
         struct reply reply = request_end(request, 200);
@@ -164,7 +164,7 @@ static void poll_park(struct api_request *request, struct customer *customer, st
     } else {
         request->customer = customers_ref(customer);
         customer->parked_count++;
-        metric_set(METRIC_PORTAL_PARKED, NULL, NULL, (double)++api->parked_count);
+        metric_set(METRIC_PORTAL_PARKED, nullptr, nullptr, (double)++api->parked_count);
         wait.on_end = on_parked_over;
         wait.arg = request;
         job_watch_wait(api->watch, &wait);
@@ -285,7 +285,7 @@ static void lookup_start_if_idle(struct api *api) {
         return;
     }
     api->in_lookup = api->before_lookup;
-    api->before_lookup = NULL;
+    api->before_lookup = nullptr;
     buffer_clear(&api->lookup_tokens);
     for (const struct api_request *request = api->in_lookup; request; request = request->next) {
         buffer_format(&api->lookup_tokens, "%s%s", request->token, request->next ? " " : "");
@@ -304,12 +304,12 @@ static void lookup_start_if_idle(struct api *api) {
 static void on_looked_up(void *arg, const struct db_reply *answer, const struct error *error) {
     struct api *api = arg;
     struct api_request *requests = api->in_lookup;
-    api->in_lookup = NULL;
+    api->in_lookup = nullptr;
     for (int row = 0; requests; row++) {
         struct api_request *request = requests;
         DL_DELETE(requests, request);
         api->unidentified_count--;
-        const char *key = error ? NULL : db_text(answer->results[0], row, 0);
+        const char *key = error ? nullptr : db_text(answer->results[0], row, 0);
         if (error) {
             request_fail_in_database(request, error);
         } else if (key) {
@@ -325,12 +325,12 @@ static void on_looked_up(void *arg, const struct db_reply *answer, const struct 
 
 void api_handle(struct api *api, const struct route *route, const struct reply *reply) {
     const char *token = input_token(reply->request);
-    struct customer *customer = token ? customers_find(&api->customers, token) : NULL;
+    struct customer *customer = token ? customers_find(&api->customers, token) : nullptr;
     struct api_request *request = memory_alloc(sizeof *request);
     *request =
         (struct api_request){.api = api, .route = route, .reply = *reply, .token = token, .arrived_ns = clock_ns()};
     request->is_poll = strcmp(route->operation, PORTAL_POLL) == 0;
-    metric_set(METRIC_PORTAL_OPEN, NULL, NULL, (double)++api->open_count);
+    metric_set(METRIC_PORTAL_OPEN, nullptr, nullptr, (double)++api->open_count);
     if (!http_request_header(reply->request, "authorization")) {
         request_fail(request, 401, "Send the token of your link in the header Authorization: Bearer TOKEN.");
     } else if (!token) {

@@ -17,7 +17,7 @@ static const char *image_type(const struct buffer *image) {
             return formats[i].type;
         }
     }
-    return strstr(buffer_cstr(image), "<svg") ? "image/svg+xml" : NULL;
+    return strstr(buffer_cstr(image), "<svg") ? "image/svg+xml" : nullptr;
 }
 
 static bool logo_read(struct brand *brand, const char *path, struct error *ret_error) {

@@ -43,7 +43,7 @@ static void token_remove(struct customers *customers, struct known_token *known)
 struct customer *customers_find(struct customers *customers, const char *token) {
     struct known_token *known = token_find(customers, token);
     if (!known) {
-        return NULL;
+        return nullptr;
     }
     HASH_DEL(customers->tokens, known);
     HASH_ADD(hh, customers->tokens, digest, sizeof known->digest, known);

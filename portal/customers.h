@@ -4,7 +4,6 @@
 // It holds digests of tokens that were valid, so made-up tokens cannot fill it. When it is full, the token that has
 // been unused for longest is forgotten, and its next request costs one more lookup.
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <uthash.h>
 

@@ -10,20 +10,20 @@ const char *input_token(const struct http_request *request) {
     static const char scheme[] = "Bearer ", of_link[] = "rbp_", of_key[] = "rbk_";
     const char *token = http_request_header(request, "authorization");
     if (!token || strncasecmp(token, scheme, strlen(scheme)) != 0) {
-        return NULL;
+        return nullptr;
     }
     token += strlen(scheme);
     token += strspn(token, " ");
     if (strncmp(token, of_link, strlen(of_link)) != 0 && strncmp(token, of_key, strlen(of_key)) != 0) {
-        return NULL;
+        return nullptr;
     }
     const char *digits = token + strlen(of_link);
-    return strspn(digits, "0123456789abcdef") == TOKEN_DIGITS && digits[TOKEN_DIGITS] == '\0' ? token : NULL;
+    return strspn(digits, "0123456789abcdef") == TOKEN_DIGITS && digits[TOKEN_DIGITS] == '\0' ? token : nullptr;
 }
 
 static bool is_json(const char *text, size_t length, struct error *ret_error) {
     struct json_document *document = json_read(text, length, ret_error);
-    bool valid = document != NULL;
+    bool valid = document != nullptr;
     json_free(document);
     return valid;
 }
@@ -34,8 +34,8 @@ static bool append_pair(void *arg, const char *name, const char *value) {
     buffer_char(members, ':');
     buffer_json_string(members, value, strlen(value));
     buffer_char(members, ',');
-    return u8_check((const uint8_t *)name, strlen(name)) == NULL &&
-           u8_check((const uint8_t *)value, strlen(value)) == NULL;
+    return u8_check((const uint8_t *)name, strlen(name)) == nullptr &&
+           u8_check((const uint8_t *)value, strlen(value)) == nullptr;
 }
 
 static bool read_parameters(struct buffer *object, const struct route *route, const char *path,
@@ -56,9 +56,9 @@ static bool read_parameters(struct buffer *object, const struct route *route, co
 
 bool input_read(struct input *input, const struct route *route, const char *path, const struct http_request *request,
                 struct error *ret_error) {
-    const char *key = strcmp(route->method, "POST") == 0 ? http_request_header(request, "idempotency-key") : NULL;
-    *input = (struct input){.body = request->body_length > 0 ? request->body : NULL, .idempotency_key = key};
-    if (key && u8_check((const uint8_t *)key, strlen(key)) != NULL) {
+    const char *key = strcmp(route->method, "POST") == 0 ? http_request_header(request, "idempotency-key") : nullptr;
+    *input = (struct input){.body = request->body_length > 0 ? request->body : nullptr, .idempotency_key = key};
+    if (key && u8_check((const uint8_t *)key, strlen(key)) != nullptr) {
         return error_set(ret_error, ERROR_PROTOCOL, "The Idempotency-Key must be UTF-8 text, such as a UUID.");
     }
     if (input->body && !is_json(request->body, request->body_length, ret_error)) {

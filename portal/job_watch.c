@@ -75,11 +75,11 @@ static void on_notify(void *arg, const char *channel, const char *payload) {
     const char *part = strstr(payload, kind), *list = strchr(payload, '/');
     if (part && list) {
         for (const char *id = list; id; id = strchr(id + 1, ',')) {
-            ring(arg, strtoul(id + 1, NULL, 10));
+            ring(arg, strtoul(id + 1, nullptr, 10));
         }
     } else {
         for (; part; part = strstr(part + 1, kind)) {
-            ring_each(arg, strtoul(part + strlen(kind), NULL, 10) % SHARD_COUNT, SHARD_COUNT);
+            ring_each(arg, strtoul(part + strlen(kind), nullptr, 10) % SHARD_COUNT, SHARD_COUNT);
         }
     }
 }
@@ -96,7 +96,7 @@ static void on_login_checked(void *arg, const struct db_reply *reply, const stru
 }
 
 static void on_up(void *arg, struct db_conn *conn) {
-    db_query(conn, &sql_login_check, 0, NULL, 0, on_login_checked, arg);
+    db_query(conn, &sql_login_check, 0, nullptr, 0, on_login_checked, arg);
     job_watch_ring_all(arg);
 }
 
@@ -108,7 +108,7 @@ static void on_down(void *arg, struct db_conn *conn, const struct error *error, 
 }
 
 struct job_watch *job_watch_new(uv_loop_t *loop, const struct portal_config *config) {
-    static const char *const channels[] = {CHANNEL_JOBS, NULL};
+    static const char *const channels[] = {CHANNEL_JOBS, nullptr};
     struct job_watch *watch = memory_alloc(sizeof *watch);
     struct db_conn_options options = {
         .url = config->common.database_url,

@@ -27,8 +27,8 @@ static void announce_start(struct portal *portal) {
 static void on_pool_change(void *arg, size_t usable) {
     struct portal *portal = arg;
     portal->site.ready = usable > 0;
-    admin_endpoint_set_ready(portal->process.admin, usable > 0 ? NULL : "database: not connected");
-    metric_set(METRIC_PORTAL_CONNECTIONS, NULL, NULL, (double)usable);
+    admin_endpoint_set_ready(portal->process.admin, usable > 0 ? nullptr : "database: not connected");
+    metric_set(METRIC_PORTAL_CONNECTIONS, nullptr, nullptr, (double)usable);
     if (portal->started || portal->process.stopping) {
         return;
     }

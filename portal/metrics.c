@@ -17,6 +17,6 @@ void portal_metrics_init(void) {
         }
     }
     for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++) {
-        metric_add(METRIC_PORTAL_REFUSED, reasons[i], NULL, 0);
+        metric_add(METRIC_PORTAL_REFUSED, reasons[i], nullptr, 0);
     }
 }

@@ -35,7 +35,7 @@ static void on_soon(uv_idle_t *soon);
 static void on_call_done(void *arg, const struct db_reply *reply, const struct error *error) {
     struct slot *slot = arg;
     const struct pool_call *call = slot->call;
-    slot->call = NULL;
+    slot->call = nullptr;
     uv_idle_start(&slot->pool->soon, on_soon);
     call->done(call->arg, reply, error);
 }
@@ -46,7 +46,7 @@ static struct slot *idle_slot(struct pool *pool) {
             return &pool->slots[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void keep_open(const struct slot *slot) {
@@ -81,9 +81,9 @@ static void on_soon(uv_idle_t *soon) {
         DL_DELETE(pool->waiting[line], call);
         pool->is_turn_of_polls = !line;
         if (!slot) {
-            call->done(call->arg, NULL, &down);
+            call->done(call->arg, nullptr, &down);
         } else if (clock_ms() > call->asked_ms + WAIT_MOST_MS) {
-            call->done(call->arg, NULL, &late);
+            call->done(call->arg, nullptr, &late);
         } else {
             slot->call = call;
             keep_open(slot);
@@ -145,7 +145,7 @@ static void on_login_checked(void *arg, const struct db_reply *reply, const stru
 }
 
 static void on_up(void *arg, struct db_conn *conn) {
-    db_query(conn, &sql_login_check, 0, NULL, 0, on_login_checked, arg);
+    db_query(conn, &sql_login_check, 0, nullptr, 0, on_login_checked, arg);
 }
 
 static void on_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
@@ -191,7 +191,7 @@ struct db_conn *pool_first_conn(struct pool *pool) {
 }
 
 void pool_close(struct pool *pool) {
-    struct closing *closing = closing_begin(free, pool, NULL, NULL);
+    struct closing *closing = closing_begin(free, pool, nullptr, nullptr);
     for (size_t i = 0; i < pool->slot_count; i++) {
         db_conn_close(pool->slots[i].conn, closing_done, closing_add(closing));
     }

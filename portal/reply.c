@@ -37,7 +37,7 @@ void reply_json(const struct reply *reply, int status, const char *json) {
     if (json) {
         reply_send(reply, status, status >= 400 ? PORTAL_PROBLEM_TYPE : "application/json", json, strlen(json));
     } else {
-        reply_send(reply, status, NULL, "", 0);
+        reply_send(reply, status, nullptr, "", 0);
     }
 }
 
@@ -49,5 +49,5 @@ void reply_problem(const struct reply *reply, int status, const char *detail) {
 }
 
 void reply_refusal(struct http_exchange *exchange, int status) {
-    reply_problem(&(struct reply){.exchange = exchange}, status, NULL);
+    reply_problem(&(struct reply){.exchange = exchange}, status, nullptr);
 }

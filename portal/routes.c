@@ -49,16 +49,16 @@ static bool match(const char *pattern, const char *path, struct buffer *members)
 const struct route *routes_find(const char *method, const char *path) {
     const char *wanted = strcmp(method, "HEAD") == 0 ? "GET" : method;
     for (const struct route *route = routes; route->operation; route++) {
-        if (strcmp(route->method, wanted) == 0 && match(route->pattern, path, NULL)) {
+        if (strcmp(route->method, wanted) == 0 && match(route->pattern, path, nullptr)) {
             return route;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void routes_append_methods(const char *path, struct buffer *methods) {
     for (const struct route *route = routes; route->operation; route++) {
-        if (match(route->pattern, path, NULL)) {
+        if (match(route->pattern, path, nullptr)) {
             buffer_format(methods, "%s, ", strcmp(route->method, "GET") == 0 ? "GET, HEAD" : route->method);
         }
     }

@@ -25,13 +25,13 @@ static struct resource resource_find(const struct site *site, const char *path) 
         return (struct resource){page_file_type(file), file->bytes, file->length, site->page_policy.bytes};
     }
     if (strcmp(path, "/brand.json") == 0) {
-        return (struct resource){"application/json", brand->json.bytes, brand->json.length, NULL};
+        return (struct resource){"application/json", brand->json.bytes, brand->json.length, nullptr};
     }
     if (strcmp(path, "/logo") == 0) {
         return (struct resource){brand->logo_type, brand->logo.bytes, brand->logo.length, logo_policy};
     }
     if (is_probe(path)) {
-        return (struct resource){"text/plain; charset=utf-8", "ok\n", strlen("ok\n"), NULL};
+        return (struct resource){"text/plain; charset=utf-8", "ok\n", strlen("ok\n"), nullptr};
     }
     return (struct resource){0};
 }
@@ -44,15 +44,15 @@ static void reply_with_methods(struct reply reply, bool is_resource) {
     }
     routes_append_methods(reply.path, &methods);
     if (methods.length == 0) {
-        reply_problem(&reply, 404, NULL);
+        reply_problem(&reply, 404, nullptr);
         return;
     }
     buffer_text(&methods, "OPTIONS");
     reply.allow = methods.bytes;
     if (strcmp(reply.request->method, "OPTIONS") == 0) {
-        reply_json(&reply, 204, NULL);
+        reply_json(&reply, 204, nullptr);
     } else {
-        reply_problem(&reply, 405, NULL);
+        reply_problem(&reply, 405, nullptr);
     }
     buffer_free(&methods);
 }
@@ -63,7 +63,7 @@ static const char *path_below(const char *base, const char *path) {
         return path;
     }
     size_t length = strlen(base);
-    return strncmp(path, base, length) == 0 && (path[length] == '/' || path[length] == '\0') ? path + length : NULL;
+    return strncmp(path, base, length) == 0 && (path[length] == '/' || path[length] == '\0') ? path + length : nullptr;
 }
 
 // The page's relative links need the slash. The location is relative too, because a proxy may have removed a prefix.
@@ -71,7 +71,7 @@ static void redirect_to_page(const char *base, const struct reply *reply) {
     struct buffer header = {0};
     const char *query = reply->request->query;
     buffer_format(&header, "Location: .%s/%s%s\r\n", strrchr(base, '/'), *query ? "?" : "", query);
-    http_exchange_respond(reply->exchange, 308, NULL, header.bytes, "", 0);
+    http_exchange_respond(reply->exchange, 308, nullptr, header.bytes, "", 0);
     buffer_free(&header);
 }
 
@@ -95,9 +95,9 @@ void site_handle(void *arg, struct http_exchange *exchange, const struct http_re
     }
     struct resource resource = resource_find(site, reply.path);
     if (!resource.type || (strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0)) {
-        reply_with_methods(reply, resource.type != NULL);
+        reply_with_methods(reply, resource.type != nullptr);
     } else if (!site->ready && strcmp(reply.path, "/readyz") == 0) {
-        reply_problem(&reply, 503, NULL);
+        reply_problem(&reply, 503, nullptr);
     } else {
         reply.policy = resource.policy;
         reply_send(&reply, 200, resource.type, resource.bytes, resource.length);

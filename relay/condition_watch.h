@@ -4,7 +4,6 @@
 // on the subscription's row can prevent that write, so the relay also remembers it here. The database gives each
 // condition a key, which changes when the condition changes.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -15,7 +15,6 @@
 // window reaches below the base, steps cover the difference.
 #pragma once
 #include "common/queue/queue_scan.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { LOW_WATER_SAMPLES = 64, LOW_WATER_WRITERS = 128 };

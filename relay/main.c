@@ -39,7 +39,7 @@ struct relay_daemon {
 
 static void on_up(void *arg) {
     struct relay_daemon *daemon = arg;
-    admin_endpoint_set_ready(daemon->process.admin, NULL);
+    admin_endpoint_set_ready(daemon->process.admin, nullptr);
     if (daemon->started) {
         log_info("database_connected");
     } else {
@@ -70,7 +70,7 @@ static void on_scrape(void *arg) {
     struct relay_daemon *daemon = arg;
     if (daemon->relay.state != RELAY_DOWN) {
         bool failing = daemon->relay.backoff.failures >= 2;
-        admin_endpoint_set_ready(daemon->process.admin, failing ? "database: every pass fails" : NULL);
+        admin_endpoint_set_ready(daemon->process.admin, failing ? "database: every pass fails" : nullptr);
     }
 }
 

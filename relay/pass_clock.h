@@ -6,7 +6,6 @@
 //
 // Writers that notify commit one at a time. So their commits count too, and a relay gathers while they are slow (G8).
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct pass_work {

@@ -7,7 +7,6 @@
 #include "common/base/error.h"
 #include "relay/condition_watch.h"
 #include "relay/low_water.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

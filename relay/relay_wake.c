@@ -17,7 +17,7 @@
 enum { DEADLINE_MS = 10000, PROBE_ANSWER_MS = 5000, FORWARD_MS = 200, FORWARD_IDLE_MS = 5000 };
 enum { IDLE_SESSION_MS = 10000 }; // a relay that is silent for this long loses its duty, and is no longer awake
 
-static const char *const channels[] = {CHANNEL_EVENTS, NULL};
+static const char *const channels[] = {CHANNEL_EVENTS, nullptr};
 
 struct relay_wake {
     struct relay_wake_options options;
@@ -43,15 +43,15 @@ static void on_asleep(void *arg, const struct db_reply *reply, const struct erro
 void relay_wake_set_awake(struct relay_wake *wake, bool awake) {
     wake->awake = awake;
     if (!awake) {
-        db_query(wake->conn, &sql_asleep, 0, NULL, DEADLINE_MS, on_asleep, wake);
+        db_query(wake->conn, &sql_asleep, 0, nullptr, DEADLINE_MS, on_asleep, wake);
     } else if (wake->working) {
-        db_query(wake->conn, &sql_awake, 0, NULL, DEADLINE_MS, NULL, NULL);
+        db_query(wake->conn, &sql_awake, 0, nullptr, DEADLINE_MS, nullptr, nullptr);
     }
 }
 
 static void set_working(struct relay_wake *wake, bool working) {
     if (working && !wake->working && wake->awake) {
-        db_query(wake->conn, &sql_awake, 0, NULL, DEADLINE_MS, NULL, NULL);
+        db_query(wake->conn, &sql_awake, 0, nullptr, DEADLINE_MS, nullptr, nullptr);
     }
     if (!wake->logged || wake->working != working) {
         if (working) {
@@ -64,7 +64,7 @@ static void set_working(struct relay_wake *wake, bool working) {
     }
     wake->logged = true;
     wake->working = working;
-    metric_set(METRIC_LISTEN_WORKING, NULL, NULL, working ? 1 : 0);
+    metric_set(METRIC_LISTEN_WORKING, nullptr, nullptr, working ? 1 : 0);
 }
 
 static void on_probe_timer(uv_timer_t *timer);
@@ -77,7 +77,7 @@ static void probe(struct relay_wake *wake) {
     }
     snprintf(wake->nonce, sizeof wake->nonce, "probe %d.%llu.%06x", db_conn_backend_pid(wake->conn), ++probes,
              (unsigned)(random_unit() * 0xffffff));
-    db_query(wake->sender, &sql_probe, DB_VALUES(wake->nonce), 0, NULL, NULL); // it may wait behind a long pass
+    db_query(wake->sender, &sql_probe, DB_VALUES(wake->nonce), 0, nullptr, nullptr); // it may wait behind a long pass
     uv_timer_start(&wake->probe_timer, on_probe_timer, PROBE_ANSWER_MS, 0);
 }
 
@@ -113,7 +113,7 @@ static void on_forwarded(void *arg, const struct db_reply *reply, const struct e
 
 static void on_forward_timer(uv_timer_t *timer) {
     struct relay_wake *wake = timer->data;
-    db_query(wake->sender, &sql_hints_forward, 0, NULL, 0, on_forwarded, wake);
+    db_query(wake->sender, &sql_hints_forward, 0, nullptr, 0, on_forwarded, wake);
 }
 
 void relay_wake_probe_from(struct relay_wake *wake, struct db_conn *sender) {
@@ -158,7 +158,7 @@ static void on_down(void *arg, struct db_conn *conn, const struct error *error, 
     wake->working = false;
     wake->logged = pooler;
     wake->nonce[0] = '\0';
-    metric_set(METRIC_LISTEN_WORKING, NULL, NULL, 0);
+    metric_set(METRIC_LISTEN_WORKING, nullptr, nullptr, 0);
 }
 
 struct relay_wake *relay_wake_new(uv_loop_t *loop, const struct relay_wake_options *options) {

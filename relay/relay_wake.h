@@ -9,7 +9,6 @@
 // polls more often, and sends the hints that those commits have left for dispatchers.
 #pragma once
 #include "common/base/error.h"
-#include <stdbool.h>
 #include <uv.h>
 
 struct db_conn;

@@ -54,7 +54,7 @@ static void on_failed(struct timers *timers, const struct error *error) {
     timers->resume = 0;
     if (db_conn_is_up(timers->conn)) {
         log_warn("timers_failed", LOG_TEXT("error", error->text), LOG_TEXT("sqlstate", error->sqlstate));
-        metric_add(METRIC_TIMER_ERRORS, NULL, NULL, 1);
+        metric_add(METRIC_TIMER_ERRORS, nullptr, nullptr, 1);
         rest(timers, FAILED_REST_MS, FAILED_REST_MS);
     }
 }
@@ -65,9 +65,9 @@ static bool has_stalled(const PGresult *row) {
 }
 
 static void account(const PGresult *row) {
-    metric_add(METRIC_TIMERS_FIRED, NULL, NULL, db_double(row, 0, FIRED));
+    metric_add(METRIC_TIMERS_FIRED, nullptr, nullptr, db_double(row, 0, FIRED));
     if (db_int(row, 0, FAILED) > 0) {
-        metric_add(METRIC_TIMER_ERRORS, NULL, NULL, db_double(row, 0, FAILED));
+        metric_add(METRIC_TIMER_ERRORS, nullptr, nullptr, db_double(row, 0, FAILED));
         log_error("timers_not_fired", LOG_INT("timers", db_int(row, 0, FAILED)),
                   LOG_TEXT("error", PQgetvalue(row, 0, LAST_ERROR)));
     } else if (has_stalled(row)) {
@@ -163,7 +163,7 @@ static void step(struct timers *timers) {
     }
     struct scan_range range = timers->on_drained ? (struct scan_range){0, INT64_MAX} : timers->scan.range;
     db_query(timers->conn, &sql_timers_fire,
-             DB_VALUES(DB_INT(range.lowest), DB_INT(range.highest), timers->resume ? DB_INT(timers->resume) : NULL,
+             DB_VALUES(DB_INT(range.lowest), DB_INT(range.highest), timers->resume ? DB_INT(timers->resume) : nullptr,
                        DB_INT(timers->step_size), timers->thorough ? "t" : "f"),
              DEADLINE_MS, on_step, timers);
 }
@@ -188,9 +188,9 @@ void timers_drain(struct timers *timers) {
 
 static void on_measured(void *arg, const struct db_reply *reply, const struct error *error) {
     if (!error) {
-        metric_set(METRIC_TIMERS_DUE, NULL, NULL, db_double(reply->results[0], 0, 0));
-        metric_set(METRIC_TIMERS_OVERDUE, NULL, NULL, db_double(reply->results[0], 0, 1));
-        metric_set(METRIC_TIMERS_FAILING, NULL, NULL, db_double(reply->results[0], 0, 2));
+        metric_set(METRIC_TIMERS_DUE, nullptr, nullptr, db_double(reply->results[0], 0, 0));
+        metric_set(METRIC_TIMERS_OVERDUE, nullptr, nullptr, db_double(reply->results[0], 0, 1));
+        metric_set(METRIC_TIMERS_FAILING, nullptr, nullptr, db_double(reply->results[0], 0, 2));
     }
 }
 

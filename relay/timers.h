@@ -8,7 +8,6 @@
 #pragma once
 #include "common/base/closing.h"
 #include "common/queue/queue_scan.h"
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

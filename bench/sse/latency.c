@@ -9,7 +9,6 @@
 #include <libpq-fe.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -74,7 +73,7 @@ static bool stream_has(int fd, int number) {
     length += n > 0 ? (size_t)n : 0;
     text[length] = '\0';
     snprintf(key, sizeof key, "\"key\":\"%d\"", number);
-    return strstr(text, key) != NULL;
+    return strstr(text, key) != nullptr;
 }
 
 static bool listener_has(PGconn *conn, int number) {

@@ -17,7 +17,6 @@
 #include <inttypes.h>
 #include <libpq-fe.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -147,7 +146,7 @@ static double servers_cpu(void) {
         for (struct dirent *task; (task = readdir(tasks));) {
             unsigned long long ns = 0;
             snprintf(path, sizeof path, "/proc/%d/task/%s/schedstat", options.servers[i], task->d_name);
-            FILE *file = task->d_name[0] == '.' ? NULL : fopen(path, "r");
+            FILE *file = task->d_name[0] == '.' ? nullptr : fopen(path, "r");
             if (file && fscanf(file, "%llu", &ns) == 1) {
                 total += (double)ns / 1e9;
             }
@@ -261,7 +260,7 @@ static struct publisher *idle_publisher(void) {
             return &publishers[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *http_path;
@@ -357,14 +356,14 @@ static void rowbell_start(void) {
     database_check(result);
     stream_keys_add(&signing, PQgetvalue(result, 0, 2), PQgetvalue(result, 0, 3));
     snprintf(channel_name, sizeof channel_name, "%s", PQgetvalue(result, 0, 0));
-    log_newest = strtoll(PQgetvalue(result, 0, 1), NULL, 10);
+    log_newest = strtoll(PQgetvalue(result, 0, 1), nullptr, 10);
     PQclear(result);
     result = PQprepare(database, "append",
                        "insert into rowbell.stream_log (stream_id, position, prev, event_seq, scope, name, key, op)"
                        " select 1, $1::bigint + i - 1, case i when 1 then $2::bigint else $1::bigint + i - 2 end, 0,"
                        "        's' || c, 'posts', k, 'update'"
                        "   from unnest($3::text[], $4::text[]) with ordinality as u (c, k, i)",
-                       0, NULL);
+                       0, nullptr);
     database_check(result);
     PQclear(result);
 }
@@ -395,8 +394,8 @@ static bool publish_rowbell(const struct event *events, int count) {
     buffer_char(&keys, '}');
     snprintf(first_text, sizeof first_text, "%" PRId64, first);
     snprintf(prev_text, sizeof prev_text, "%" PRId64, log_newest);
-    PGresult *result = PQexecPrepared(database, "append", 4,
-                                      (const char *[]){first_text, prev_text, scopes.bytes, keys.bytes}, NULL, NULL, 0);
+    PGresult *result = PQexecPrepared(
+        database, "append", 4, (const char *[]){first_text, prev_text, scopes.bytes, keys.bytes}, nullptr, nullptr, 0);
     database_check(result);
     PQclear(result);
     log_newest = first + count - 1;
@@ -488,7 +487,7 @@ static void publisher_readable(struct publisher *publisher) {
         exit(1);
     }
     const char *size = strcasestr(publisher->answer, "\ncontent-length:");
-    bool whole = size ? publisher->length - (size_t)(body + 4 - publisher->answer) >= strtoul(size + 16, NULL, 10)
+    bool whole = size ? publisher->length - (size_t)(body + 4 - publisher->answer) >= strtoul(size + 16, nullptr, 10)
                       : !strcasestr(publisher->answer, "\ntransfer-encoding:") || strstr(body, "\r\n0\r\n\r\n");
     if (whole && strcasestr(publisher->answer, "\nconnection: close")) {
         return; // free when it has been closed and opened again
@@ -735,7 +734,7 @@ static void run_until(uint64_t end) {
 
 int main(int argc, char **argv) {
     struct rlimit limit = {.rlim_cur = 1 << 20, .rlim_max = 1 << 20};
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     parse(argc, argv);
     if (setrlimit(RLIMIT_NOFILE, &limit) != 0) {
         getrlimit(RLIMIT_NOFILE, &limit);

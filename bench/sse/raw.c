@@ -7,7 +7,6 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -94,7 +93,7 @@ static void accept_all(int listener) {
     static const int one = 1;
     static const int send_buffer = 16384;
     int fd;
-    while ((fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0) {
+    while ((fd = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0) {
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
         if (kinds[listener] == LISTENER) {
             setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &send_buffer, sizeof send_buffer);
@@ -141,7 +140,7 @@ static void control_read(int fd) {
     while ((line = memchr(at, '\n', (size_t)(end - at)))) {
         char *space;
         int which = (int)strtol(at, &space, 10) % CHANNELS;
-        size_t length = strtoul(space, NULL, 10);
+        size_t length = strtoul(space, nullptr, 10);
         if ((size_t)(end - line - 1) < length) {
             break;
         }

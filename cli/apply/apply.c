@@ -61,7 +61,7 @@ static bool ask(struct cli *cli, const struct db_statement *statement, json_obje
     }
     *ret_steps = result_json_parse(PQgetvalue(result, 0, 0), json_type_array, ret_error);
     PQclear(result);
-    return *ret_steps != NULL;
+    return *ret_steps != nullptr;
 }
 
 static void show_lines(json_object *lines, const char *prefix) {
@@ -81,7 +81,7 @@ static void show(struct applying *applying, json_object *step) {
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         json_object_object_add(shown, fields[i], json_object_get(json_object_object_get(step, fields[i])));
     }
-    json_object *derived = option_given(applying->cli, "all") ? json_object_object_get(step, "derived") : NULL;
+    json_object *derived = option_given(applying->cli, "all") ? json_object_object_get(step, "derived") : nullptr;
     if (derived) {
         json_object_object_add(shown, "derived", json_object_get(derived));
     }
@@ -198,7 +198,7 @@ static bool keep_former(struct applying *applying, json_object *step, struct err
     const char *entry = text_at(step, strchr(text_at(step, "entry"), '*') ? "name" : "entry"); // it wins over a pattern
     json_object_object_add(json_object_object_get(applying->file.document, section), entry,
                            json_object_get(json_object_object_get(step, "former")));
-    return cli_query(applying->cli, &sql_apply_kept, DB_VALUES(json_object_to_json_string(step)), NULL, ret_error);
+    return cli_query(applying->cli, &sql_apply_kept, DB_VALUES(json_object_to_json_string(step)), nullptr, ret_error);
 }
 
 static bool ask_plan(struct applying *applying, json_object **ret_steps, struct error *ret_error) {
@@ -232,7 +232,7 @@ static bool make_plan(struct applying *applying, json_object **ret_steps, struct
         return ok && check_steps(applying, *ret_steps, ret_error);
     }
     json_object_put(*ret_steps);
-    *ret_steps = NULL;
+    *ret_steps = nullptr;
     struct error problem = {0};
     ok = ask_plan(applying, ret_steps, ret_error);
     if (ok && !check_steps(applying, *ret_steps, &problem)) {
@@ -245,7 +245,8 @@ static bool make_plan(struct applying *applying, json_object **ret_steps, struct
 
 // `options` is a view into *ret_part, which is owned.
 static json_object *part_make(const struct applying *applying, json_object *step, json_object **ret_part) {
-    json_object *options = NULL, *entries = json_object_new_object(), *entry = entry_of(applying->file.document, step);
+    json_object *options = nullptr, *entries = json_object_new_object(),
+                *entry = entry_of(applying->file.document, step);
     if (is_action(step, "remove")) {
         options = json_tokener_parse("{\"remove\": true}");
     } else {
@@ -279,8 +280,8 @@ static bool is_addition(const char *action) {
 // The database plans the part again, so what another deploy has done meanwhile is not done twice. Marks the
 // step as `done` if it has changed something.
 static bool apply_step(struct applying *applying, json_object *step, struct error *ret_error) {
-    json_object *part, *options = part_make(applying, step, &part), *done = NULL;
-    bool seals = json_object_object_get(options, "fingerprints") != NULL;
+    json_object *part, *options = part_make(applying, step, &part), *done = nullptr;
+    bool seals = json_object_object_get(options, "fingerprints") != nullptr;
     bool is_new = is_addition(text_at(step, "action"));
     if (is_action(step, "replace")) {
         json_object_object_add(options, "replace", json_object_new_boolean(true));
@@ -288,12 +289,12 @@ static bool apply_step(struct applying *applying, json_object *step, struct erro
     const char *lock_timeout = applying->holds_table ? "800ms" : "10s";
     bool ok = (!seals || sealing_fill(&applying->sealing, applying->cli, step, is_new, options, ret_error)) &&
               ask(applying->cli, &sql_apply, part, false, lock_timeout, &done, ret_error);
-    const char *action = ok ? json_object_get_string(json_object_array_get_idx(done, 0)) : NULL;
+    const char *action = ok ? json_object_get_string(json_object_array_get_idx(done, 0)) : nullptr;
     if (seals && action && is_addition(action) != is_new) { // its secrets are sealed for the wrong place
         ok = error_set(ret_error, ERROR_SQL, "it was changed meanwhile: run apply again");
     }
-    applying->holds_table |= json_object_object_get(json_object_object_get(step, "options"), "grants") != NULL;
-    json_object_object_add(step, "done", json_object_new_boolean(action != NULL));
+    applying->holds_table |= json_object_object_get(json_object_object_get(step, "options"), "grants") != nullptr;
+    json_object_object_add(step, "done", json_object_new_boolean(action != nullptr));
     json_object_put(done);
     json_object_put(part);
     return ok || locate(applying, step, ret_error);
@@ -306,7 +307,8 @@ static bool locks_last(json_object *step) {
 
 static bool apply_options(struct applying *applying, json_object *step, struct error *ret_error) {
     applying->holds_table = true;
-    return cli_query(applying->cli, &sql_apply_options, DB_VALUES(json_object_to_json_string(step)), NULL, ret_error) ||
+    return cli_query(applying->cli, &sql_apply_options, DB_VALUES(json_object_to_json_string(step)), nullptr,
+                     ret_error) ||
            locate(applying, step, ret_error);
 }
 
@@ -351,14 +353,15 @@ static size_t transaction_end(json_object *steps, size_t first) {
 // The steps name single tables, so the database has not seen the file's patterns yet.
 static bool note_patterns(const struct applying *applying, struct error *ret_error) {
     const char *document = json_object_to_json_string_ext(applying->file.document, JSON_C_TO_STRING_PLAIN);
-    return cli_query(applying->cli, &sql_apply_patterns, DB_VALUES(document, applying->cli->search_path), NULL,
+    return cli_query(applying->cli, &sql_apply_patterns, DB_VALUES(document, applying->cli->search_path), nullptr,
                      ret_error);
 }
 
 static bool take_turn(struct cli *cli, struct error *ret_error) {
     uint64_t give_up_ms = clock_ms() + TURN_MOST_MS;
     for (bool told = false;
-         !cli_query(cli, &sql_apply_lock, DB_VALUES(DB_INT(PQbackendPID(cli->conn))), NULL, ret_error); told = true) {
+         !cli_query(cli, &sql_apply_lock, DB_VALUES(DB_INT(PQbackendPID(cli->conn))), nullptr, ret_error);
+         told = true) {
         if (strcmp(ret_error->sqlstate, "55P03") != 0 || clock_ms() > give_up_ms) {
             return error_wrap(ret_error, "waiting for another apply");
         }
@@ -373,8 +376,8 @@ static bool take_turn(struct cli *cli, struct error *ret_error) {
 static bool finish_tracking(const struct applying *applying, struct error *ret_error) {
     struct cli *cli = applying->cli;
     const char *name = text_at(applying->file.document, "name");
-    return cli_query(cli, &sql_apply_unlock, DB_VALUES(DB_INT(PQbackendPID(cli->conn))), NULL, ret_error) &&
-           tracking_finish(cli, *name ? name : "default", NULL, ret_error);
+    return cli_query(cli, &sql_apply_unlock, DB_VALUES(DB_INT(PQbackendPID(cli->conn))), nullptr, ret_error) &&
+           tracking_finish(cli, *name ? name : "default", nullptr, ret_error);
 }
 
 // Runs `rowbell migrate` on a connection of its own. Its report goes to stderr, because stdout is the plan.
@@ -414,7 +417,7 @@ static bool connect_to_schema(struct applying *applying, struct error *ret_error
 static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
     struct applying *applying = arg;
     bool applies = applying->applies;
-    json_object *steps = NULL;
+    json_object *steps = nullptr;
     cli->checks_mark = applies && (option_given(cli, "check-environment") || variables_has("environment", 0));
     bool ok = cli_read_urls(cli, ret_error) && (!applies || !option_given(cli, "migrate") || migrate(cli, ret_error)) &&
               connect_to_schema(applying, ret_error) && environment_check_mark(cli, ret_error) &&
@@ -454,7 +457,7 @@ static bool tell_more_faults(struct cli *cli, void *arg, struct error *ret_error
     (void)ret_error;
     struct applying *applying = arg;
     struct error last = {0};
-    json_object *steps = NULL;
+    json_object *steps = nullptr;
     if (cli_read_urls(cli, &last) && connect_to_schema(applying, &last) &&
         ask(cli, &sql_plan, applying->file.document, option_given(cli, "prune"), "error", &steps, &last) &&
         !check_steps(applying, steps, &last)) {

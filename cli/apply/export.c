@@ -59,18 +59,18 @@ static json_object *export_entry(const char *section, json_object *options) {
     for (const struct file_key *key = keys.keys; key < keys.keys + keys.count; key++) {
         bool in_ms = key->rule.type == VALUE_DURATION || key->rule.type == VALUE_DELAYS;
         json_object *stored = json_object_object_get(options, key->rule.key);
-        json_object *spellings = NULL;
+        json_object *spellings = nullptr;
         if (json_object_object_get_ex(references, key->rule.key, &spellings) && !spellings) {
-            if (json_object_object_get_ex(options, key->rule.key, NULL)) {
-                json_object_object_add(entry, key->name, NULL);
+            if (json_object_object_get_ex(options, key->rule.key, nullptr)) {
+                json_object_object_add(entry, key->name, nullptr);
             }
             continue;
         }
-        json_object *value = stored ? written(stored, in_ms) : NULL;
+        json_object *value = stored ? written(stored, in_ms) : nullptr;
         json_object *reference = json_object_object_get(spellings, key->name);
         if (json_object_is_type(value, json_type_object) && json_object_is_type(reference, json_type_object)) {
             json_object_object_foreach(reference, name, text) {
-                if (json_object_object_get_ex(value, name, NULL)) {
+                if (json_object_object_get_ex(value, name, nullptr)) {
                     json_object_object_add(value, name, json_object_get(text));
                 }
             }

@@ -156,8 +156,8 @@ static void note_reference(json_object *options, const struct file_key *key, jso
 
 static bool read_key(struct reading *reading, const struct file_key *key, bool negated, json_object *node,
                      json_object *json) {
-    if (json_object_object_get_ex(json, key->rule.key, NULL) ||
-        json_object_object_get_ex(json_object_object_get(json, "references"), key->rule.key, NULL)) {
+    if (json_object_object_get_ex(json, key->rule.key, nullptr) ||
+        json_object_object_get_ex(json_object_object_get(json, "references"), key->rule.key, nullptr)) {
         return error_set(reading->error, ERROR_USAGE, "%s is given twice, in two ways", key->name);
     }
     if (key->is_section) {
@@ -168,7 +168,7 @@ static bool read_key(struct reading *reading, const struct file_key *key, bool n
     // An export writes null for a value that it withholds. The stored one stays (schema/apply/references.sql).
     if (reading->keeps_references && yaml_tree_is_null(node) && key->rule.type != VALUE_SECRET &&
         key->rule.type != VALUE_SEALED && !file_key_hides_headers(key)) {
-        json_object_object_add(references_of(json), key->rule.key, NULL);
+        json_object_object_add(references_of(json), key->rule.key, nullptr);
         return true;
     }
     int uses = reading->expansion->uses;

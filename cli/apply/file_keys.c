@@ -122,7 +122,7 @@ const struct file_key *file_keys_find(const struct file_keys *keys, const char *
             return key;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *file_keys_nearest(const struct file_keys *keys, const char *typed) {

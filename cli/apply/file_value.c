@@ -24,11 +24,11 @@ static char *text_of(struct reading *reading, const struct file_key *key, json_o
     if (!json_object_is_type(node, json_type_string)) {
         refuse(reading, yaml_tree_is_empty(node) ? "the value is missing: give one, or leave the key out"
                                                  : "expected one value, not a list or keys");
-        return NULL;
+        return nullptr;
     }
     struct buffer text = {0};
     bool ok = expansion_run(reading->expansion, json_object_get_string(node), &text, reading->error);
-    char *clean = ok ? flags_clean(buffer_cstr(&text), flags_traits(key->rule.flag, key->rule.argument)) : NULL;
+    char *clean = ok ? flags_clean(buffer_cstr(&text), flags_traits(key->rule.flag, key->rule.argument)) : nullptr;
     seal_wipe(&text);
     return clean;
 }
@@ -83,7 +83,7 @@ static bool read_pairs(struct reading *reading, const struct file_key *key, json
             return false;
         }
         if (keeps) {
-            json_object_object_add(pairs, name, NULL);
+            json_object_object_add(pairs, name, nullptr);
         }
     }
     return true;
@@ -116,11 +116,11 @@ static bool read_other_file(struct reading *reading, const struct file_key *key,
 static json_object *read_credential(struct reading *reading, const struct file_key *key, const char *text,
                                     bool is_literal) {
     bool is_secret = key->rule.type != VALUE_CERTIFICATES;
-    bool is_inline = key->rule.type == VALUE_SECRET ? !key->is_path : strstr(text, "-----BEGIN") != NULL;
+    bool is_inline = key->rule.type == VALUE_SECRET ? !key->is_path : strstr(text, "-----BEGIN") != nullptr;
     if (is_secret && is_inline && is_literal) {
         refuse(reading,
                "a secret does not belong in the file: write ${NAME} for a variable, or name a file that has it");
-        return NULL;
+        return nullptr;
     }
     struct buffer path = {0}, value = {0};
     bool ok = is_inline || read_other_file(reading, key, text, &path, &value);
@@ -131,7 +131,7 @@ static json_object *read_credential(struct reading *reading, const struct file_k
     ok = ok && (value.length > 0 || refuse(reading, "it is empty")) &&
          (is_secret ? value.length <= SEAL_TEXT_MAX_BYTES || refuse(reading, "it is too long")
                     : pem_certificates_check(value.bytes, "the certificate", reading->error));
-    json_object *json = ok ? json_object_new_string(value.bytes) : NULL;
+    json_object *json = ok ? json_object_new_string(value.bytes) : nullptr;
     seal_wipe(&value);
     return json;
 }
@@ -142,7 +142,7 @@ static bool read_scalar(struct reading *reading, const struct file_key *key, con
     bool truth = false;
     switch (key->rule.type) {
     case VALUE_BOOLEAN:
-        value = config_parse_boolean(text, &truth, reading->error) ? json_object_new_boolean(truth) : NULL;
+        value = config_parse_boolean(text, &truth, reading->error) ? json_object_new_boolean(truth) : nullptr;
         break;
     case VALUE_SECRET:
     case VALUE_SEALED:
@@ -153,7 +153,7 @@ static bool read_scalar(struct reading *reading, const struct file_key *key, con
         return option_values_add(&key->rule, "", text, json, reading->error);
     }
     json_object_object_add(json, key->rule.key, value);
-    return value != NULL;
+    return value != nullptr;
 }
 
 // As JSON writes numbers. So 007 and 1_000 stay text.
@@ -176,8 +176,8 @@ static bool is_number(const char *text) {
 // The caller owns *ret_value, also after a failure.
 static bool read_data(struct reading *reading, json_object *node, json_object **ret_value) {
     bool ok = true;
-    json_object *part = NULL;
-    const char *text = json_object_is_type(node, json_type_string) ? json_object_get_string(node) : NULL;
+    json_object *part = nullptr;
+    const char *text = json_object_is_type(node, json_type_string) ? json_object_get_string(node) : nullptr;
     reading->line = yaml_tree_line(node);
     if (json_object_is_type(node, json_type_object)) {
         *ret_value = json_object_new_object();
@@ -194,9 +194,9 @@ static bool read_data(struct reading *reading, json_object *node, json_object **
             json_object_array_add(*ret_value, part);
         }
     } else if (!text) {
-        *ret_value = NULL;
+        *ret_value = nullptr;
     } else if (yaml_tree_is_plain(node) && is_number(text)) {
-        *ret_value = json_object_new_double_s(strtod(text, NULL), text); // keeps every digit
+        *ret_value = json_object_new_double_s(strtod(text, nullptr), text); // keeps every digit
     } else if (yaml_tree_is_plain(node) && (strcasecmp(text, "true") == 0 || strcasecmp(text, "false") == 0)) {
         *ret_value = json_object_new_boolean(strcasecmp(text, "true") == 0);
     } else {
@@ -213,9 +213,9 @@ static json_object *data_of(const struct json_value *value) {
     json_object *data;
     switch (value->kind) {
     case JSON_NULL:
-        return NULL;
+        return nullptr;
     case JSON_NUMBER:
-        return json_object_new_double_s(strtod(value->text, NULL), value->text);
+        return json_object_new_double_s(strtod(value->text, nullptr), value->text);
     case JSON_STRING:
         return json_object_new_string(value->text);
     case JSON_ARRAY:
@@ -249,10 +249,10 @@ static bool is_collection(json_object *node) {
 static bool read_json(struct reading *reading, const struct file_key *key, json_object *node, const char *name,
                       json_object *json) {
     bool is_data = key->rule.type == VALUE_JSON, ok;
-    json_object *value = NULL;
+    json_object *value = nullptr;
     reading->expansion->in_template = !is_data;
     if (is_collection(node)) {
-        json_object *data = NULL;
+        json_object *data = nullptr;
         ok = read_data(reading, node, &data);
         value = is_data ? json_object_get(data) : json_text_of(data);
         json_object_put(data);
@@ -262,8 +262,8 @@ static bool read_json(struct reading *reading, const struct file_key *key, json_
         ok = given && (!json_names_file(given) || read_other_file(reading, key, given, &path, &text) ||
                        error_wrap(reading->error, "expected keys below it, JSON, or the path of a file"));
         buffer_text(&text, ok && !path.bytes ? given : "");
-        struct json_document *document = ok ? json_read_typed(&text, path.bytes, reading->error) : NULL;
-        ok = document != NULL;
+        struct json_document *document = ok ? json_read_typed(&text, path.bytes, reading->error) : nullptr;
+        ok = document != nullptr;
         if (ok) {
             value = is_data ? data_of(json_root(document)) : json_object_new_string(text.bytes);
         }
@@ -293,7 +293,7 @@ json_object *file_value_template_written(json_object *node) {
     if (!is_collection(node)) {
         return json_object_get(node);
     }
-    json_object *data = NULL;
+    json_object *data = nullptr;
     read_data(&(struct reading){0}, node, &data);
     json_object *text = json_text_of(data);
     json_object_put(data);
@@ -312,7 +312,7 @@ bool file_value_read(struct reading *reading, const struct file_key *key, json_o
         return read_templates(reading, key, node, json);
     }
     if (shape == SHAPE_SWITCH && is_collection(node)) {
-        json_object *settings = NULL;
+        json_object *settings = nullptr;
         bool ok = read_data(reading, node, &settings);
         json_object_object_add(json, key->rule.key, settings);
         return ok;

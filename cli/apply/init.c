@@ -72,10 +72,10 @@ static void append_path(struct buffer *out, const char *before, json_object *tab
 
 // Returns false if the table has its entry already.
 static bool begin_table(struct draft *draft, json_object *table, bool is_sure, const char *remark) {
-    if (json_object_object_get_ex(draft->written, text_at(table, "entry"), NULL)) {
+    if (json_object_object_get_ex(draft->written, text_at(table, "entry"), nullptr)) {
         return false;
     }
-    json_object_object_add(draft->written, text_at(table, "entry"), NULL);
+    json_object_object_add(draft->written, text_at(table, "entry"), nullptr);
     append_scalar(&draft->tables, is_sure ? "  " : "  # ", text_at(table, "entry"), ":");
     buffer_format(&draft->tables, "%s%s\n", *remark ? "  # " : "", remark);
     if (strcmp(text_at(table, "name"), text_at(table, "relname")) != 0) {
@@ -112,7 +112,7 @@ static void write_type(struct draft *draft, json_object *root) {
     if (count_of(children) > CHILDREN_MOST) {
         buffer_format(&type, "    # Further tables refer to it, but a type can have only %d joins.\n", CHILDREN_MOST);
     }
-    for (char *rest, *line = strtok_r(type.bytes, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
+    for (char *rest, *line = strtok_r(type.bytes, "\n", &rest); line; line = strtok_r(nullptr, "\n", &rest)) {
         buffer_format(&draft->types, "  %s%s\n", is_needed ? "" : "# ", line);
     }
     buffer_free(&name);
@@ -241,7 +241,7 @@ bool run_init(struct cli *cli, struct error *ret_error) {
     static const char any_plan[] = "select pg_catalog.set_config('enable_seqscan', 'on', true), "
                                    "pg_catalog.set_config('enable_nestloop', 'off', true)";
     struct buffer roots = {0};
-    PGresult *rows = NULL;
+    PGresult *rows = nullptr;
     bool ok = cli_connect(cli, CONNECT_FOR_INIT, ret_error), lists = cli->argument_count == 0;
     db_array_begin(&roots);
     for (int i = 0; ok && i < cli->argument_count; i++) {
@@ -250,10 +250,10 @@ bool run_init(struct cli *cli, struct error *ret_error) {
         db_array_text(&roots, relation.oid);
         PQclear(relation.row);
     }
-    ok = ok &&
-         cli_query_after(cli, any_plan, &sql_init,
-                         DB_VALUES(lists ? NULL : db_array_end(&roots), option_value(cli, "scope"), cli->search_path),
-                         &rows, ret_error);
+    ok = ok && cli_query_after(
+                   cli, any_plan, &sql_init,
+                   DB_VALUES(lists ? nullptr : db_array_end(&roots), option_value(cli, "scope"), cli->search_path),
+                   &rows, ret_error);
     if (ok && option_given(cli, "scope") && PQntuples(rows) == 0) {
         ok = error_set(ret_error, ERROR_USAGE, "no table has a column %s", option_value(cli, "scope"));
     }

@@ -14,7 +14,7 @@ static json_object *fingerprints_of(const struct seal_keys *keys, const char *na
     buffer_format(&text, "fingerprint of %s:%s", name, secret);
     for (const struct seal_key *key = keys->keys; key < keys->keys + keys->count; key++) {
         unsigned char digest[EVP_MAX_MD_SIZE];
-        HMAC(EVP_sha256(), key->bytes, sizeof key->bytes, (unsigned char *)text.bytes, text.length, digest, NULL);
+        HMAC(EVP_sha256(), key->bytes, sizeof key->bytes, (unsigned char *)text.bytes, text.length, digest, nullptr);
         buffer_clear(&hex);
         buffer_format(&hex, "%s:", key->id);
         buffer_hex(&hex, digest, 16);
@@ -133,7 +133,7 @@ bool sealing_check(struct sealing *sealing, struct cli *cli, json_object *step, 
     json_object_object_foreach(texts, key, text) {
         bool is_main = strcmp(key, "secret") == 0;
         bool is_passed = text_at(changes, key) || (is_main && text_at(step, "rotation"));
-        if (is_passed && !secret_check(is_main ? text_at(step, "kind") : NULL, text_at(entry, "signature"),
+        if (is_passed && !secret_check(is_main ? text_at(step, "kind") : nullptr, text_at(entry, "signature"),
                                        json_object_get_string(text), ret_error)) {
             return is_main ? false : error_wrap(ret_error, "%s", key);
         }
@@ -148,8 +148,8 @@ static void generate_secret(struct sealing *sealing, const struct secret_place *
     secret_generate(&secret);
     seal_text(&sealing->keys, secret_place_main(place), secret.bytes, &form);
     json_object_object_add(options, "secret", json_object_new_string(form.bytes));
-    json_object *fingerprints = NULL; // a copy, because the document is applied to further databases
-    json_object_deep_copy(json_object_object_get(options, "fingerprints"), &fingerprints, NULL);
+    json_object *fingerprints = nullptr; // a copy, because the document is applied to further databases
+    json_object_deep_copy(json_object_object_get(options, "fingerprints"), &fingerprints, nullptr);
     json_object_object_add(fingerprints, "secret", json_tokener_parse("[\"generated\"]"));
     json_object_object_add(options, "fingerprints", fingerprints);
     seal_wipe(&secret);
@@ -159,8 +159,8 @@ static void generate_secret(struct sealing *sealing, const struct secret_place *
 bool sealing_fill(struct sealing *sealing, struct cli *cli, json_object *step, bool is_new, json_object *options,
                   struct error *ret_error) {
     struct secret_place place;
-    if (!secret_place_read(cli, text_at(step, is_new ? "name" : "stored_name"), is_new ? text_at(step, "kind") : NULL,
-                           &place, ret_error)) {
+    if (!secret_place_read(cli, text_at(step, is_new ? "name" : "stored_name"),
+                           is_new ? text_at(step, "kind") : nullptr, &place, ret_error)) {
         return false;
     }
     secrets_seal(&sealing->keys, &place, json_object_object_get(sealing->secrets, text_at(step, "name")), options);

@@ -127,7 +127,7 @@ static void cache_clear(struct console *console) {
     }
     for (size_t i = 0; i < MAX_CHILDREN; i++) {
         if (console->runs[i]) {
-            console->runs[i]->cache_as = NULL;
+            console->runs[i]->cache_as = nullptr;
         }
     }
 }
@@ -137,7 +137,7 @@ static void cache_clear(struct console *console) {
 static void run_end(struct run *run) {
     for (size_t i = 0; i < MAX_CHILDREN; i++) {
         if (run->console->runs[i] == run) {
-            run->console->runs[i] = NULL;
+            run->console->runs[i] = nullptr;
         }
     }
     buffer_free(&run->line);
@@ -228,7 +228,7 @@ static void run_start(struct console *console, struct http_exchange *exchange, c
 // True if the request has an argument, or an option such as a filter that is more than a switch.
 static bool has_values(const struct json_value *request) {
     const struct json_value *arguments = json_member(request, "arguments"), *options = json_member(request, "options");
-    for (const struct json_value *option = options ? options->first : NULL; option; option = option->next) {
+    for (const struct json_value *option = options ? options->first : nullptr; option; option = option->next) {
         if (!json_is(option, JSON_TRUE)) {
             return true;
         }
@@ -240,7 +240,7 @@ static void handle_run(struct console *console, struct http_exchange *exchange, 
     struct error error = {0};
     struct command_line line = {0};
     struct json_document *document = json_read(request->body, request->body_length, &error);
-    const struct json_value *root = document ? json_root(document) : NULL;
+    const struct json_value *root = document ? json_root(document) : nullptr;
     const struct runnable *runnable = runnable_find(json_member_text(root, "command"));
     bool dry = json_is(json_member(json_member(root, "options"), "dry-run"), JSON_TRUE);
     bool cached = runnable && runnable->cache_ms > 0 && !has_values(root);
@@ -257,7 +257,7 @@ static void handle_run(struct console *console, struct http_exchange *exchange, 
                       "expected \"arguments\": [text, ...] and \"options\": {name: text, true or a list of "
                       "texts}, with options that the console allows for this command");
     } else if (!cached || !cache_respond(console, runnable, &line, exchange)) {
-        run_start(console, exchange, &line, runnable->access > CONSOLE_READ && !dry, cached ? runnable : NULL);
+        run_start(console, exchange, &line, runnable->access > CONSOLE_READ && !dry, cached ? runnable : nullptr);
     }
     command_line_free(&line);
     json_free(document);
@@ -282,11 +282,11 @@ static void handle(void *arg, struct http_exchange *exchange, const struct http_
     if (page && (strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0)) {
         http_exchange_respond(exchange, 200, page_file_type(page), page_headers, page->bytes, page->length);
     } else if (page) {
-        http_exchange_respond(exchange, 405, NULL, "Allow: GET, HEAD\r\n", "", 0);
+        http_exchange_respond(exchange, 405, nullptr, "Allow: GET, HEAD\r\n", "", 0);
     } else if (strcmp(request->path, "/run") != 0 && strcmp(request->path, "/commands") != 0) {
         respond_error(exchange, 404, "nothing here; the page is at /");
     } else if (strcmp(request->method, "POST") != 0) {
-        http_exchange_respond(exchange, 405, NULL, "Allow: POST\r\n", "", 0);
+        http_exchange_respond(exchange, 405, nullptr, "Allow: POST\r\n", "", 0);
     } else if (!token_matches(console, request)) {
         respond_error(exchange, 401,
                       "expected Authorization: Bearer TOKEN, with the token that the console was started with");
@@ -332,10 +332,10 @@ static void on_signal(uv_signal_t *signal, int number) {
             console_child_stop(console->runs[i]->child);
         }
     }
-    http_server_close(console->server, NULL, NULL);
+    http_server_close(console->server, nullptr, nullptr);
     rotation_close();
     for (size_t i = 0; i < 2; i++) {
-        uv_close((uv_handle_t *)&console->signals[i], NULL);
+        uv_close((uv_handle_t *)&console->signals[i], nullptr);
     }
 }
 
@@ -408,5 +408,5 @@ bool run_console(struct cli *cli, struct error *ret_error) {
     cache_clear(&console);
     free(console.cache);
     OPENSSL_cleanse(console.token, sizeof console.token);
-    return console.server != NULL;
+    return console.server != nullptr;
 }

@@ -36,7 +36,7 @@ static void on_closed(uv_handle_t *handle) {
     }
     bool killed = child->killed.code != ERROR_NONE;
     if (child->on_end) {
-        child->on_end(child->arg, killed ? NULL : &child->outcome, killed ? &child->killed : NULL);
+        child->on_end(child->arg, killed ? nullptr : &child->outcome, killed ? &child->killed : nullptr);
     }
     buffer_free(&child->outcome.output);
     buffer_free(&child->outcome.error);
@@ -124,7 +124,7 @@ struct console_child *console_child_start(uv_loop_t *loop, char *const *argument
         for (int i = 0; i < 2; i++) {
             close_once((uv_handle_t *)&child->pipes[i].handle);
         }
-        return NULL;
+        return nullptr;
     }
     child->on_end = on_end;
     child->arg = arg;

@@ -29,10 +29,10 @@ static const char *name_new(struct writer *writer, const char *parent, const cha
         }
     }
     buffer_text(ret_name, ret_name->length == 0 ? "Type" : "");
-    while (json_object_object_get_ex(writer->names, buffer_cstr(ret_name), NULL)) {
+    while (json_object_object_get_ex(writer->names, buffer_cstr(ret_name), nullptr)) {
         buffer_char(ret_name, '_');
     }
-    json_object_object_add(writer->names, buffer_cstr(ret_name), NULL);
+    json_object_object_add(writer->names, buffer_cstr(ret_name), nullptr);
     return buffer_cstr(ret_name);
 }
 
@@ -50,16 +50,16 @@ static void write_comment(struct buffer *text, const char *indent, const char *c
 // Returns the members that a schema names, or NULL if it names none.
 static json_object *members_of(json_object *schema) {
     json_object *members = keyword(schema, "properties", json_type_object);
-    return members && json_object_object_length(members) > 0 ? members : NULL;
+    return members && json_object_object_length(members) > 0 ? members : nullptr;
 }
 
 // Counts the keywords that each describe the whole value.
 static size_t terms_of(json_object *schema) {
     size_t count = length_of(json_object_object_get(schema, "allOf"));
-    count += members_of(schema) != NULL;
-    count += keyword(schema, "$ref", json_type_string) != NULL;
-    count += keyword(schema, "anyOf", json_type_array) != NULL;
-    return count + (keyword(schema, "oneOf", json_type_array) != NULL);
+    count += members_of(schema) != nullptr;
+    count += keyword(schema, "$ref", json_type_string) != nullptr;
+    count += keyword(schema, "anyOf", json_type_array) != nullptr;
+    return count + (keyword(schema, "oneOf", json_type_array) != nullptr);
 }
 
 // Adds a TypedDict to the module, after those of its members.
@@ -110,15 +110,15 @@ static void write_type(struct writer *writer, struct buffer *text, json_object *
                        const char *parent, const char *hint) {
     if (members_of(schema) && (!type || has_text(type, "object"))) {
         struct buffer name = {0};
-        define_object(writer, schema, name_new(writer, parent, hint, &name), NULL);
+        define_object(writer, schema, name_new(writer, parent, hint, &name), nullptr);
         buffer_text(text, buffer_cstr(&name));
         buffer_free(&name);
     } else if (has_text(type, "object") || has_text(type, "array")) {
         bool is_array = has_text(type, "array");
-        bool is_mixed = json_object_object_get(schema, is_array ? "prefixItems" : "patternProperties") != NULL;
+        bool is_mixed = json_object_object_get(schema, is_array ? "prefixItems" : "patternProperties") != nullptr;
         json_object *element = json_object_object_get(schema, is_array ? "items" : "additionalProperties");
         buffer_text(text, is_array ? "list[" : "dict[str, ");
-        write_schema(writer, text, is_mixed ? NULL : element, parent, hint);
+        write_schema(writer, text, is_mixed ? nullptr : element, parent, hint);
         buffer_char(text, ']');
     } else {
         buffer_text(text, has_text(type, "integer")   ? "int"
@@ -146,7 +146,7 @@ static void write_reference(struct writer *writer, struct buffer *text, const ch
 static void write_schema(struct writer *writer, struct buffer *text, json_object *schema, const char *parent,
                          const char *hint) {
     json_object *value, *types = json_object_object_get(schema, "type");
-    json_object *literals = keyword(schema, "enum", json_type_array), *choices = NULL;
+    json_object *literals = keyword(schema, "enum", json_type_array), *choices = nullptr;
     const char *const lists[] = {"anyOf", "oneOf", "allOf"};
     for (size_t i = 0; i < sizeof lists / sizeof *lists && !choices; i++) {
         choices = keyword(schema, lists[i], json_type_array);
@@ -181,7 +181,7 @@ static void write_schema(struct writer *writer, struct buffer *text, json_object
 // Adds the type of one event's data to the module, and then an alias for each reference. These can add references.
 static void define_event(struct writer *writer, json_object *schema, const char *type, const char *description) {
     struct buffer name = {0}, comment = {0};
-    writer->type_name = name_new(writer, NULL, type, &name);
+    writer->type_name = name_new(writer, nullptr, type, &name);
     writer->references = json_object_new_object();
     buffer_format(&comment, "The data of %s.%s%s", type, *description ? " " : "", description);
     buffer_char(writer->module, '\n');
@@ -192,7 +192,7 @@ static void define_event(struct writer *writer, json_object *schema, const char 
             json_object_iter_next(&at);
         }
         define(writer, resolve(schema, json_object_iter_peek_name(&at)),
-               json_object_get_string(json_object_iter_peek_value(&at)), NULL);
+               json_object_get_string(json_object_iter_peek_value(&at)), nullptr);
     }
     json_object_put(writer->references);
     buffer_free(&name);
@@ -204,7 +204,7 @@ bool python_write(const PGresult *types, struct buffer *text, struct error *ret_
                                            "Union", "None",    "True",    "TypedDict", "False"};
     struct writer writer = {.module = text, .names = json_object_new_object()};
     for (size_t i = 0; i < sizeof reserved / sizeof *reserved; i++) {
-        json_object_object_add(writer.names, reserved[i], NULL);
+        json_object_object_add(writer.names, reserved[i], nullptr);
     }
     buffer_text(text,
                 "# Written by `rowbell generate python`: run it again when a table, type or subscription changes.\n"
@@ -215,7 +215,7 @@ bool python_write(const PGresult *types, struct buffer *text, struct error *ret_
     for (int row = 0; ok && row < PQntuples(types); row++) {
         if (!PQgetisnull(types, row, COLUMN_SCHEMA)) {
             json_object *schema = result_json_parse_exactly(PQgetvalue(types, row, COLUMN_SCHEMA), ret_error);
-            if ((ok = schema != NULL)) {
+            if ((ok = schema != nullptr)) {
                 define_event(&writer, schema, PQgetvalue(types, row, COLUMN_TYPE),
                              PQgetvalue(types, row, COLUMN_DESCRIPTION));
             }

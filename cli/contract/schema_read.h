@@ -11,7 +11,7 @@ enum { COLUMN_TYPE, COLUMN_KIND, COLUMN_DESCRIPTION, COLUMN_SCHEMA, COLUMN_BODY_
 // Returns the value of a keyword, or NULL unless it has this JSON type.
 static inline json_object *keyword(json_object *schema, const char *name, json_type type) {
     json_object *value = json_object_object_get(schema, name);
-    return json_object_is_type(value, type) ? value : NULL;
+    return json_object_is_type(value, type) ? value : nullptr;
 }
 
 // Returns the length of an array, or 0 for any other value.
@@ -41,7 +41,7 @@ static inline json_object *resolve(json_object *schema, const char *reference) {
     struct buffer pointer = {0};
     buffer_text(&pointer, reference + (*reference == '#'));
     percent_decode(pointer.bytes, &pointer.length);
-    json_object *part = NULL;
+    json_object *part = nullptr;
     json_pointer_get(schema, buffer_cstr(&pointer), &part);
     buffer_free(&pointer);
     return part;

@@ -31,7 +31,7 @@ static bool query_types(struct cli *cli, const struct db_statement *statement, c
 
 bool run_type_list(struct cli *cli, struct error *ret_error) {
     PGresult *types;
-    if (!query_types(cli, &sql_type_list, NULL, &types, ret_error)) {
+    if (!query_types(cli, &sql_type_list, nullptr, &types, ret_error)) {
         return false;
     }
     output_rows(types, cli->json);
@@ -87,7 +87,7 @@ static bool read_json_flag(const struct cli *cli, const char *flag, struct buffe
     if (!value) {
         return true;
     }
-    const char *path = json_names_file(value) ? value : NULL;
+    const char *path = json_names_file(value) ? value : nullptr;
     if (!path) {
         buffer_text(ret_text, value);
     } else if (!text_file_read(path, JSON_TEXT_MAX_BYTES, ret_text, ret_error)) {
@@ -108,13 +108,13 @@ static bool unset_source_key(void *arg, const char *flag) {
     static const char *const flags[] = {
 #define SOURCE_OPTION(key, type, name, ...) name,
 #include "common/rules/source_options.def"
-        NULL,
+        nullptr,
     };
     struct source_changes *changes = arg;
     if (json_object_object_get(changes->json, flag)) {
         return error_set(changes->error, ERROR_USAGE, "give --%s or --unset %s, not both", flag, flag);
     }
-    json_object_object_add(changes->json, flag, NULL);
+    json_object_object_add(changes->json, flag, nullptr);
     return option_check_choice("unset", flag, flags, changes->error);
 }
 
@@ -125,7 +125,7 @@ static bool read_source_json(const struct cli *cli, const struct option_rule *ru
     struct buffer text = {0};
     json_object *value = read_json_flag(cli, rule->flag, &text, changes->error)
                              ? result_json_parse_exactly(text.bytes, changes->error)
-                             : NULL;
+                             : nullptr;
     buffer_free(&text);
     json_object_object_add(changes->json, rule->key, value);
     return value || error_set(changes->error, ERROR_USAGE, "--%s takes a JSON object (%s)", rule->flag, rule->help);
@@ -160,29 +160,29 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
         return error_set(ret_error, ERROR_USAGE, "give --webhook or --no-webhook, not both");
     }
     const char *name = cli->arguments[0];
-    const char *webhook = option_given(cli, "webhook") ? "true" : option_given(cli, "no-webhook") ? "false" : NULL;
+    const char *webhook = option_given(cli, "webhook") ? "true" : option_given(cli, "no-webhook") ? "false" : nullptr;
     struct buffer schema = {0}, example = {0}, body = {0};
     struct source_changes changes = {json_object_new_object(), ret_error};
-    PGresult *begun = NULL;
+    PGresult *begun = nullptr;
     bool ok = read_json_flag(cli, "schema", &schema, ret_error) && read_json_flag(cli, "body", &body, ret_error) &&
               read_json_flag(cli, "example", &example, ret_error) && read_source_flags(cli, &changes) &&
               cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
-    char *file = ok ? managed_file(cli, "type", name) : NULL;
+    char *file = ok ? managed_file(cli, "type", name) : nullptr;
     // A new body is set last. The former one need not fit the new schema or source.
     const char *begin = body.bytes ? "begin; set local rowbell.templates_checked = true" : "begin";
     ok = ok && cli_script(cli, begin, ret_error) &&
-         cli_query(cli, &sql_type_declare, DB_VALUES(name, option_value(cli, "description"), webhook), NULL,
+         cli_query(cli, &sql_type_declare, DB_VALUES(name, option_value(cli, "description"), webhook), nullptr,
                    ret_error) &&
          change_source(cli, changes.json, &begun, ret_error) &&
          (!(schema.bytes || example.bytes || begun) ||
-          cli_query(cli, &sql_type_schema, DB_VALUES(name, schema.bytes, example.bytes), NULL, ret_error)) &&
-         (!body.bytes || cli_query(cli, &sql_type_body, DB_VALUES(name, body.bytes), NULL, ret_error)) &&
-         (!begun || cli_query(cli, &sql_type_source_end, DB_VALUES(PQgetvalue(begun, 0, 0)), NULL, ret_error)) &&
+          cli_query(cli, &sql_type_schema, DB_VALUES(name, schema.bytes, example.bytes), nullptr, ret_error)) &&
+         (!body.bytes || cli_query(cli, &sql_type_body, DB_VALUES(name, body.bytes), nullptr, ret_error)) &&
+         (!begun || cli_query(cli, &sql_type_source_end, DB_VALUES(PQgetvalue(begun, 0, 0)), nullptr, ret_error)) &&
          cli_script(cli, "commit", ret_error);
     if (ok) {
         output_done(cli->json, FIELDS("declared", name), "declared %s", name);
         managed_warn(file, "type", name);
-        ok = tracking_finish(cli, NULL, name, ret_error);
+        ok = tracking_finish(cli, nullptr, name, ret_error);
     } else if (strncmp(ret_error->sqlstate, "22", 2) == 0) {
         ret_error->code = ERROR_USAGE;
     }
@@ -226,7 +226,7 @@ bool run_generate_asyncapi(struct cli *cli, struct error *ret_error) {
 static bool print_types(struct cli *cli, bool (*write)(const PGresult *, struct buffer *, struct error *),
                         struct error *ret_error) {
     PGresult *types;
-    if (!query_types(cli, &sql_type_describe, NULL, &types, ret_error)) {
+    if (!query_types(cli, &sql_type_describe, nullptr, &types, ret_error)) {
         return false;
     }
     struct buffer text = {0};

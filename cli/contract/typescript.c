@@ -52,9 +52,9 @@ static void write_member(struct writer *writer, const char *name, const char *de
 static void write_object(struct writer *writer, json_object *schema) {
     json_object *members = keyword(schema, "properties", json_type_object);
     if (!members || json_object_object_length(members) == 0) {
-        bool has_patterns = keyword(schema, "patternProperties", json_type_object) != NULL;
+        bool has_patterns = keyword(schema, "patternProperties", json_type_object) != nullptr;
         buffer_text(writer->text, "{ [name: string]: ");
-        write_schema(writer, has_patterns ? NULL : json_object_object_get(schema, "additionalProperties"));
+        write_schema(writer, has_patterns ? nullptr : json_object_object_get(schema, "additionalProperties"));
         buffer_text(writer->text, " }");
         return;
     }
@@ -165,19 +165,19 @@ static void write_intersection(struct writer *writer, json_object *schemas) {
 
 // Writes the intersection of what a schema's keywords allow. NULL allows everything.
 static void write_schema(struct writer *writer, json_object *schema) {
-    bool has_values = json_object_object_get_ex(schema, "const", NULL) || json_object_object_get(schema, "enum") ||
+    bool has_values = json_object_object_get_ex(schema, "const", nullptr) || json_object_object_get(schema, "enum") ||
                       json_object_object_get(schema, "type") || json_object_object_get(schema, "properties");
     const struct {
         json_object *value;
         void (*write)(struct writer *, json_object *);
-    } terms[] = {{has_values ? schema : NULL, write_values},
+    } terms[] = {{has_values ? schema : nullptr, write_values},
                  {keyword(schema, "$ref", json_type_string), write_reference},
                  {keyword(schema, "allOf", json_type_array), write_intersection},
                  {keyword(schema, "anyOf", json_type_array), write_choices},
                  {keyword(schema, "oneOf", json_type_array), write_choices}};
     int count = 0, written = 0;
     for (size_t i = 0; i < sizeof terms / sizeof *terms; i++) {
-        count += terms[i].value != NULL;
+        count += terms[i].value != nullptr;
     }
     if (count == 0) {
         buffer_text(writer->text, allows_nothing(schema) ? "never" : "unknown");

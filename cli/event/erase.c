@@ -45,9 +45,9 @@ static bool query(struct erasure *erasure, const struct db_statement *statement,
 // Runs steps until the phase `last` is next; NULL means the end.
 static bool run_steps(struct erasure *erasure, const char *last, const char *verb, struct error *ret_error) {
     bool ok = true;
-    const char *phase = NULL;
+    const char *phase = nullptr;
     while (ok && (phase = db_text(erasure->step, 0, STEP_PHASE)) && !(last && strcmp(phase, last) == 0)) {
-        PGresult *next = NULL;
+        PGresult *next = nullptr;
         ok = query(erasure, &sql_erase_step, &next, ret_error);
         if (next) {
             PQclear(erasure->step);
@@ -73,8 +73,8 @@ static void announce_interruptions(void) {
     static const int numbers[] = {SIGHUP, SIGINT, SIGTERM};
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
         struct sigaction was;
-        if (sigaction(numbers[i], NULL, &was) == 0 && was.sa_handler != SIG_IGN) { // as under nohup
-            sigaction(numbers[i], &(struct sigaction){.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND}, NULL);
+        if (sigaction(numbers[i], nullptr, &was) == 0 && was.sa_handler != SIG_IGN) { // as under nohup
+            sigaction(numbers[i], &(struct sigaction){.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND}, nullptr);
         }
     }
 }
@@ -153,7 +153,7 @@ static void print_remains(const json_object *report) {
 }
 
 static bool print_report(struct erasure *erasure, struct error *ret_error) {
-    PGresult *result = NULL;
+    PGresult *result = nullptr;
     bool ok = query(erasure, &sql_erase_report, &result, ret_error);
     if (ok && erasure->cli->json) {
         output_json(output_json_verbatim(db_text(result, 0, 0)));
@@ -204,7 +204,7 @@ static bool read_texts(const char *path, json_object **ret_texts, struct error *
     struct buffer lines = {0};
     bool ok =
         (text_file_read_given(path, TEXTS_MOST_BYTES, &lines, ret_error) || error_wrap(ret_error, "--text-file")) &&
-        (u8_check((const uint8_t *)buffer_cstr(&lines), lines.length) == NULL ||
+        (u8_check((const uint8_t *)buffer_cstr(&lines), lines.length) == nullptr ||
          error_set(ret_error, ERROR_USAGE, "--text-file: save it as UTF-8"));
     if (ok) {
         *ret_texts = erase_alphabet_for(buffer_cstr(&lines));
@@ -232,7 +232,7 @@ static bool begin(struct erasure *erasure, struct error *ret_error) {
 }
 
 static bool erase(struct erasure *erasure, struct error *ret_error) {
-    return run_steps(erasure, NULL, "erased", ret_error) || error_wrap(ret_error, INCOMPLETE);
+    return run_steps(erasure, nullptr, "erased", ret_error) || error_wrap(ret_error, INCOMPLETE);
 }
 
 bool run_event_erase(struct cli *cli, struct error *ret_error) {

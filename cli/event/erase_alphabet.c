@@ -72,7 +72,7 @@ static void add_class(json_object *held, const char *name, bool (*is_member)(ucs
 // Adds only the characters that fold to one of the lines', because translate() takes time for each.
 static void add_folding(json_object *held, const char *lines) {
     size_t length = 0;
-    uint8_t *decomposed = u8_normalize(UNINORM_NFD, (const uint8_t *)lines, strlen(lines) + 1, NULL, &length);
+    uint8_t *decomposed = u8_normalize(UNINORM_NFD, (const uint8_t *)lines, strlen(lines) + 1, nullptr, &length);
     assert(decomposed);
     struct buffer wanted = {0}, from = {0}, to = {0};
     buffer_append(&wanted, " '", 2); // these also decide where a text ends

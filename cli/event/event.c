@@ -26,7 +26,7 @@ bool run_event_cancel(struct cli *cli, struct error *ret_error) {
     if (!filter_is_single(cli, id)) {
         return change_events(cli, &sql_cancel_events, "cancelled", ret_error);
     }
-    PGresult *result = NULL;
+    PGresult *result = nullptr;
     if (!filter_check_single(cli, id, ret_error) || !cli_query(cli, &sql_event_cancel, 1, &id, &result, ret_error)) {
         return false;
     }

@@ -11,7 +11,7 @@
 
 // Returns NULL also if the command has no such flag.
 static const char *value_of(const struct cli *cli, const char *flag) {
-    return option_find(cli, flag) ? option_value(cli, flag) : NULL;
+    return option_find(cli, flag) ? option_value(cli, flag) : nullptr;
 }
 
 static bool given_besides_time(const struct cli *cli) {
@@ -54,7 +54,7 @@ static bool check_flags(const struct cli *cli, const struct filter_defaults *def
 // `events` is an array literal.
 static bool check_stored(struct cli *cli, const char *events, struct error *ret_error) {
     enum { FIRST, COUNT };
-    PGresult *unknown = NULL;
+    PGresult *unknown = nullptr;
     bool ok = cli_query(cli, &sql_event_unknown, DB_VALUES(events), &unknown, ret_error);
     if (ok && PQntuples(unknown) > 0) {
         int count = db_int(unknown, 0, COUNT);
@@ -109,7 +109,7 @@ bool filter_init(struct filter *filter, struct cli *cli, const struct filter_def
     values[FILTER_SEARCH] = option_value(cli, "search");
     values[FILTER_CODE] = value_of(cli, "code");
     values[FILTER_STATES] = defaults->states;
-    bool is_change = option_find(cli, "dry-run") != NULL;
+    bool is_change = option_find(cli, "dry-run") != nullptr;
     if (is_change) {
         values[FILTER_DRY_RUN] = option_given(cli, "dry-run") ? "t" : "f";
     }
@@ -119,9 +119,9 @@ bool filter_init(struct filter *filter, struct cli *cli, const struct filter_def
     if (defaults->listed) {
         subscription = defaults->listed;
     } else if (defaults->leaves_subscription) {
-        subscription = NULL;
+        subscription = nullptr;
     }
-    const char *since = option_value(cli, "since"), *events = NULL;
+    const char *since = option_value(cli, "since"), *events = nullptr;
     if (!since && !option_given(cli, "id") && !option_given(cli, "until")) {
         since = defaults->since;
     }
@@ -132,7 +132,7 @@ bool filter_init(struct filter *filter, struct cli *cli, const struct filter_def
            (cli->conn || cli_connect(cli, CONNECT_FOR_WORK, ret_error)) &&
            parameter_time_text(cli, "since", since, &filter->since, ret_error) &&
            parameter_time(cli, "until", &filter->until, ret_error) &&
-           resolve(filter, cli, subscription, events, defaults->reads_history ? values[FILTER_SUBJECT] : NULL,
+           resolve(filter, cli, subscription, events, defaults->reads_history ? values[FILTER_SUBJECT] : nullptr,
                    ret_error) &&
            (!is_change || !events || check_stored(cli, events, ret_error)); // a list also has attempts of pruned events
 }

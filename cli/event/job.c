@@ -17,7 +17,7 @@ bool run_job_list(struct cli *cli, struct error *ret_error) {
 
 bool run_job_count(struct cli *cli, struct error *ret_error) {
     const char *name = cli->arguments[0] ? cli->arguments[0] : option_value(cli, "subscription");
-    PGresult *counts = NULL;
+    PGresult *counts = nullptr;
     if (!filter_check_subscription(cli, cli->arguments[0], ret_error) ||
         !cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
         !cli_query(cli, &sql_job_count, DB_VALUES(name, DB_INT(COUNT_MOST)), &counts, ret_error)) {
@@ -93,7 +93,7 @@ bool run_job_retry(struct cli *cli, struct error *ret_error) {
         const struct db_statement *step = cli->arguments[1] ? &sql_retry_named : &sql_requeue_jobs;
         return change_jobs(cli, step, "{waiting,poisoned}", "retried", ret_error);
     }
-    PGresult *result = NULL;
+    PGresult *result = nullptr;
     if (!filter_check_single(cli, cli->arguments[1], ret_error) ||
         !cli_query(cli, &sql_job_retry, 2, cli->arguments, &result, ret_error)) {
         return false;
@@ -116,7 +116,7 @@ bool run_job_cancel(struct cli *cli, struct error *ret_error) {
     if (!filter_is_single(cli, cli->arguments[1])) {
         return change_jobs(cli, &sql_cancel_jobs, "{ready,waiting,held,poisoned}", "cancelled", ret_error);
     }
-    PGresult *result = NULL;
+    PGresult *result = nullptr;
     if (!filter_check_single(cli, cli->arguments[1], ret_error) ||
         !cli_query(cli, &sql_job_cancel, 2, cli->arguments, &result, ret_error)) {
         return false;

@@ -30,7 +30,7 @@ static bool prune_one(struct cli *cli, const struct pruned *pruned, const char *
     bool ok = true;
     for (bool more = true; ok && more;) {
         const char *values[] = {older_ms, after};
-        PGresult *result = NULL;
+        PGresult *result = nullptr;
         ok = cli_query(cli, pruned->statement, pruned->cursor ? 2 : 1, values, &result, ret_error);
         if (ok) {
             int64_t count = db_int64(result, 0, 0);

@@ -17,12 +17,12 @@ static bool replay(struct cli *cli, const char *since, const char *until, const 
     struct buffer buffer = {0};
     const char *types = patterns_array(cli, "type", &buffer);
     const char *dry_run = option_given(cli, "dry-run") ? "t" : "f", *again = option_given(cli, "again") ? "t" : "f";
-    const char *after = "0", *began_at = NULL; // views of the last result
-    PGresult *last = NULL;
+    const char *after = "0", *began_at = nullptr; // views of the last result
+    PGresult *last = nullptr;
     struct scan_count count = {0};
     bool ok = true;
     while (ok && after) {
-        PGresult *result = NULL;
+        PGresult *result = nullptr;
         ok = cli_query(cli, &sql_replay,
                        DB_VALUES(cli->arguments[0], since, until, after, dry_run, again, types, rate, began_at,
                                  DB_INT(count.changed)),
@@ -46,7 +46,7 @@ bool run_replay(struct cli *cli, struct error *ret_error) {
     if (!option_given(cli, "since")) {
         return error_set(ret_error, ERROR_USAGE, "--since is missing: a time (2026-11-29T20:00Z) or an age (2h)");
     }
-    char *since = NULL, *until = NULL;
+    char *since = nullptr, *until = nullptr;
     json_object *settings = json_object_new_object();
     bool ok = option_values_of_flag(cli, "rate", option_rule_find("rate"), settings, ret_error) &&
               cli_connect(cli, CONNECT_FOR_WORK, ret_error) && parameter_time(cli, "since", &since, ret_error) &&

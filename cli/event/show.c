@@ -40,7 +40,7 @@ static bool history_read(struct history *history, struct cli *cli, const char *i
         return false;
     }
     const char *values[] = {field(history->event, "seq"), subscription, DB_INT(limit)};
-    const char *whole_or_brief[] = {values[0], subscription, brief ? values[2] : NULL};
+    const char *whole_or_brief[] = {values[0], subscription, brief ? values[2] : nullptr};
     if (!cli_query(cli, &sql_event_skipped_count, 2, values, &history->skipped_count, ret_error)) {
         return false;
     }
@@ -144,7 +144,7 @@ static bool print_job_body(const PGresult *shown, bool as_json, struct error *re
 static bool show_job_body(struct cli *cli, const char *subscription, const char *id, int64_t attempt,
                           struct error *ret_error) {
     struct history history = {0};
-    PGresult *shown = NULL;
+    PGresult *shown = nullptr;
     bool ok = event_read(&history, cli, id, ret_error) &&
               cli_query(cli, &sql_job_body, DB_VALUES(subscription, field(history.event, "seq"), DB_INT(attempt)),
                         &shown, ret_error) &&
@@ -165,13 +165,13 @@ static void print_body_alone(const struct cli *cli, const char *body) {
 // Queries the body for the row that --type and --key name.
 static bool preview_object(struct cli *cli, const char *template, PGresult **ret_shown, struct error *ret_error) {
     const char *type = option_value(cli, "type"), *key = option_value(cli, "key");
-    PGresult *row = NULL;
+    PGresult *row = nullptr;
     bool ok = cli_query(cli, &sql_preview_object, DB_VALUES(type, key, option_value(cli, "op")), &row, ret_error) &&
               (PQntuples(row) > 0 ||
                error_set(ret_error, ERROR_SQL, "the table of %s has no row with the key %s", type, key)) &&
               cli_query(cli, &sql_preview_object_body,
                         DB_VALUES(cli->arguments[0], type, template,
-                                  PQgetisnull(row, 0, 0) ? NULL : field(row, "scope"), field(row, "data")),
+                                  PQgetisnull(row, 0, 0) ? nullptr : field(row, "scope"), field(row, "data")),
                         ret_shown, ret_error);
     PQclear(row);
     return ok;
@@ -188,7 +188,7 @@ bool run_subscription_preview(struct cli *cli, struct error *ret_error) {
     }
     struct history history = {0};
     json_object *file = json_object_new_object();
-    PGresult *shown = NULL;
+    PGresult *shown = nullptr;
     bool ok = option_values_of_body_file(cli, file, ret_error) &&
               (id ? event_read(&history, cli, id, ret_error) : cli_connect(cli, CONNECT_FOR_WORK, ret_error));
     const char *body = option_given(cli, "body") ? option_value(cli, "body")
@@ -197,7 +197,7 @@ bool run_subscription_preview(struct cli *cli, struct error *ret_error) {
         ok = ok && preview_object(cli, body, &shown, ret_error);
     } else {
         ok = ok &&
-             cli_query(cli, &sql_preview_body, DB_VALUES(name, type, id ? field(history.event, "seq") : NULL, body),
+             cli_query(cli, &sql_preview_body, DB_VALUES(name, type, id ? field(history.event, "seq") : nullptr, body),
                        &shown, ret_error) &&
              (!id || cli_script(cli, "commit", ret_error));
     }
@@ -213,7 +213,7 @@ bool run_subscription_preview(struct cli *cli, struct error *ret_error) {
 static bool show_default_body(struct cli *cli, struct error *ret_error) {
     struct history history = {0};
     struct buffer body = {0};
-    PGresult *parts = NULL;
+    PGresult *parts = nullptr;
     bool ok = event_read(&history, cli, cli->arguments[0], ret_error) &&
               cli_query(cli, &sql_event_body, DB_VALUES(field(history.event, "seq")), &parts, ret_error) &&
               cli_script(cli, "commit", ret_error);

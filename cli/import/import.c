@@ -45,7 +45,7 @@ struct import {
 };
 
 static json_object *line_at(json_object *lines, size_t index) {
-    return index < json_object_array_length(lines) ? json_object_array_get_idx(lines, index) : NULL;
+    return index < json_object_array_length(lines) ? json_object_array_get_idx(lines, index) : nullptr;
 }
 
 static void set_text(json_object *object, const char *key, const char *text) {
@@ -122,7 +122,7 @@ static void warn_of_lines(const struct import *import, bool (*applies)(json_obje
 }
 
 static bool has_padded_secret(json_object *line) {
-    return import_line_text(line, "padded_secret") != NULL;
+    return import_line_text(line, "padded_secret") != nullptr;
 }
 
 // A receiver that cannot change may verify with the blanks. A standard secret is base64, and so has none.
@@ -194,8 +194,8 @@ static void check_line(const struct import *import, json_object *line, json_obje
     if (!json_object_object_get(line, "types") && !json_object_object_get(import->shared, "types")) {
         import_line_refuse(line, "the types are missing: write them into the line, or * if it gets all events");
     } else if (!json_object_object_get(line, "types")) {
-        json_object *types = NULL; // a copy, because later lines may add to it
-        json_object_deep_copy(json_object_object_get(import->shared, "types"), &types, NULL);
+        json_object *types = nullptr; // a copy, because later lines may add to it
+        json_object_deep_copy(json_object_object_get(import->shared, "types"), &types, nullptr);
         json_object_object_add(line, "types", types);
     }
     check_secret(import, line);
@@ -226,8 +226,8 @@ static const char *types_of(json_object *line) {
 
 // A line's header replaces a flag's of the same name, in any case.
 static void merge_headers(json_object *options, json_object *own) {
-    json_object *shared = json_object_object_get(options, "headers"), *merged = NULL;
-    json_object_deep_copy(own, &merged, NULL);
+    json_object *shared = json_object_object_get(options, "headers"), *merged = nullptr;
+    json_object_deep_copy(own, &merged, nullptr);
     if (shared) {
         json_object_object_foreach(shared, name, value) {
             bool is_replaced = false;
@@ -249,7 +249,7 @@ static json_object *line_to_send(const struct import *import, json_object *line,
     for (const char *const *key = FIELDS("customer", "scope", "description", "state"); *key; key++) {
         copy_member(line, *key, sent);
     }
-    if (json_object_object_get_ex(import->passed, types_of(line), NULL)) {
+    if (json_object_object_get_ex(import->passed, types_of(line), nullptr)) {
         json_object_object_add(sent, "types_passed", json_object_new_boolean(true));
     }
     json_object_object_foreach(import->shared, key, value) {
@@ -279,7 +279,7 @@ static json_object *line_to_send(const struct import *import, json_object *line,
 
 // The fast path keeps the lines out of the server's log: see rowbell.import_hold.
 static bool send_lines(struct import *import, json_object *const *lines, int count, struct error *ret_error) {
-    PGresult *places = NULL;
+    PGresult *places = nullptr;
     if (!cli_query(import->cli, &sql_import_begin, DB_VALUES(DB_INT(count)), &places, ret_error)) {
         return false;
     }
@@ -338,7 +338,7 @@ static bool compare_headers(struct import *import, json_object *line, struct err
 static bool run_batch(struct import *import, json_object *const *lines, int count, bool is_rehearsal,
                       struct error *ret_error) {
     struct cli *cli = import->cli;
-    PGresult *rows = NULL;
+    PGresult *rows = nullptr;
     bool ok = cli_script(cli, "begin", ret_error) && send_lines(import, lines, count, ret_error) &&
               cli_query(cli, &sql_import_batch,
                         DB_VALUES(option_value(cli, "owner"), is_rehearsal ? "true" : "false",
@@ -355,7 +355,7 @@ static bool run_batch(struct import *import, json_object *const *lines, int coun
             compare_secret(import, lines[row], rows, row);
         } else {
             import->added++;
-            json_object_object_add(import->passed, types_of(lines[row]), NULL);
+            json_object_object_add(import->passed, types_of(lines[row]), nullptr);
         }
     }
     PQclear(rows);
@@ -406,7 +406,7 @@ static void print_warning(void *arg, const PGresult *notice) {
 static int count_lines(const struct import *import, const char *key) {
     int count = 0;
     for (size_t i = 0; line_at(import->lines, i); i++) {
-        count += json_object_object_get(line_at(import->lines, i), key) != NULL;
+        count += json_object_object_get(line_at(import->lines, i), key) != nullptr;
     }
     return count;
 }
@@ -477,7 +477,7 @@ static void print_json(const struct import *import, bool dry_run, int bad) {
         json_object_array_add(lines, shown);
     }
     json_object_object_add(report, "dry_run", json_object_new_boolean(dry_run));
-    json_object_object_add(report, "owner", *import->owner ? json_object_new_string(import->owner) : NULL);
+    json_object_object_add(report, "owner", *import->owner ? json_object_new_string(import->owner) : nullptr);
     json_object_object_add(report, "added", json_object_new_int(bad > 0 ? 0 : import->added));
     json_object_object_add(report, "existing", json_object_new_int(count_lines(import, "differences")));
     json_object_object_add(report, "secrets_not_compared", json_object_new_int(import->uncompared));
@@ -491,7 +491,7 @@ static bool check_and_store(struct import *import, struct error *ret_error) {
     warn_of_patterns(import);
     json_object *seen = json_object_new_object();
     for (size_t i = 0; line_at(import->lines, i); i++) {
-        import->has_scopes |= import_line_text(line_at(import->lines, i), "scope") != NULL;
+        import->has_scopes |= import_line_text(line_at(import->lines, i), "scope") != nullptr;
     }
     for (size_t i = 0; line_at(import->lines, i); i++) {
         check_line(import, line_at(import->lines, i), seen);

@@ -123,7 +123,7 @@ static void read_title(struct table *table, char *title) {
 
 static void check_damage(struct table *table, const char *column, const char *text) {
     size_t digits = strspn(text, "0123456789");
-    if (regexec(&table->damage, text, 0, NULL, 0) == 0) {
+    if (regexec(&table->damage, text, 0, nullptr, 0) == 0) {
         import_line_refuse(table->line, "%s: %s", column, damage_advice);
     } else if (digits <= SPREADSHEET_DIGITS || text[digits] != '\0') {
         return;
@@ -195,7 +195,7 @@ static void on_record(int end, void *arg) {
         json_object_array_add(table->lines, json_object_get(line));
     }
     json_object_put(line);
-    table->line = NULL;
+    table->line = nullptr;
     table->place = 0;
     table->has_values = false;
 }
@@ -264,7 +264,7 @@ static char separator_of_titles(const char *text, const char *candidates) {
         for (const char *title; (title = strsep(&rest, (char[]){*separator, '\0'}));) {
             const char *column = import_column_find(title);
             has_url = has_url || (column && strcmp(column, "url") == 0);
-            known += column != NULL;
+            known += column != nullptr;
         }
         free(line);
         if (has_url && known > 1) {
@@ -317,5 +317,5 @@ json_object *import_file_read(const char *text, const char *ignored, struct erro
     if (!ok) {
         json_object_put(lines);
     }
-    return ok ? lines : NULL;
+    return ok ? lines : nullptr;
 }

@@ -41,7 +41,7 @@ const char *import_column_find(const char *title) {
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 json_object *import_line_new(int number) {
@@ -86,13 +86,13 @@ static bool tells_state(const char *column) {
 static const char *state_of(const char *column, const char *text) {
     bool is_negated = strcmp(column, "disabled") == 0, is_number = isdigit((unsigned char)*text);
     if (*text == '\0' || is_among(text, "null,\\N")) {
-        return strcmp(column, "enabled") == 0 ? NULL : "active";
+        return strcmp(column, "enabled") == 0 ? nullptr : "active";
     }
     if (strcmp(column, "disabledat") == 0) {
-        return is_number && strpbrk(text, "123456789") && strncmp(text, "000", 3) != 0 ? "paused" : NULL;
+        return is_number && strpbrk(text, "123456789") && strncmp(text, "000", 3) != 0 ? "paused" : nullptr;
     }
     if (is_number && strcmp(column, "state") == 0) {
-        return NULL;
+        return nullptr;
     }
     if (is_among(text, "true,t,yes,y,on,1,1.0")) {
         return is_negated ? "paused" : "active";
@@ -102,7 +102,7 @@ static const char *state_of(const char *column, const char *text) {
     }
     return is_among(text, "active,enabled,activated,live")                            ? "active"
            : is_among(text, "paused,disabled,inactive,deactivated,suspended,stopped") ? "paused"
-                                                                                      : NULL;
+                                                                                      : nullptr;
 }
 
 // Of several such columns, each can pause the endpoint.
@@ -161,7 +161,7 @@ const char *import_line_header(json_object *line, const char *name) {
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static int count_headers(json_object *line) {
@@ -212,8 +212,8 @@ static bool may_be_several_headers(const char *value) {
 }
 
 static void read_headers(json_object *line, char *text) {
-    char *rest = NULL;
-    for (char *name = strtok_r(text, "\r\n", &rest); name; name = strtok_r(NULL, "\r\n", &rest)) {
+    char *rest = nullptr;
+    for (char *name = strtok_r(text, "\r\n", &rest); name; name = strtok_r(nullptr, "\r\n", &rest)) {
         char *colon = strchr(name, ':');
         if (!colon || may_be_several_headers(colon)) {
             refuse_headers(line);
@@ -252,8 +252,8 @@ static bool read_collection(json_object *line, const char *column, const struct 
 void import_line_set_text(json_object *line, const char *column, const char *given) {
     bool is_types = strcmp(column, "types") == 0, is_headers = strcmp(column, "headers") == 0;
     char *text = typed_copy(given);
-    struct json_document *json = is_types || is_headers ? json_read(text, strlen(text), &(struct error){0}) : NULL;
-    if (u8_check((const uint8_t *)text, strlen(text)) != NULL ||
+    struct json_document *json = is_types || is_headers ? json_read(text, strlen(text), &(struct error){0}) : nullptr;
+    if (u8_check((const uint8_t *)text, strlen(text)) != nullptr ||
         (strcmp(column, "description") != 0 && strstr(text, "\xef\xbf\xbd"))) {
         import_line_refuse(line, "%s: it is not in UTF-8: save the file as \"CSV UTF-8\", or convert it with iconv",
                            column);
@@ -323,7 +323,7 @@ void import_line_join(json_object *line, json_object *first) {
     const char *conflict = !has_same_text(line, first, "secret", "")        ? "secret"
                            : !has_same_headers(line, first)                 ? "header or login"
                            : !has_same_text(line, first, "state", "active") ? "state"
-                                                                            : NULL;
+                                                                            : nullptr;
     if (conflict) {
         import_line_refuse(line,
                            "line %s has the same customer and URL, but another %s: make them agree, or remove one. "

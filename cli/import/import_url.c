@@ -27,7 +27,7 @@ static void add_login(json_object *line, const char *login, size_t length) {
 }
 
 void import_url_tidy(json_object *line) {
-    const char *url = import_line_text(line, "url"), *scheme_end = url ? strstr(url, "://") : NULL;
+    const char *url = import_line_text(line, "url"), *scheme_end = url ? strstr(url, "://") : nullptr;
     if (!scheme_end) {
         return;
     }

@@ -73,17 +73,17 @@ static bool send_all(PGconn *conn, const char *const *before, const char *sql, i
         return false;
     }
     for (; *before; before++) {
-        if (!PQsendQueryParams(conn, *before, 0, NULL, NULL, NULL, NULL, 0)) {
+        if (!PQsendQueryParams(conn, *before, 0, nullptr, nullptr, nullptr, nullptr, 0)) {
             return false;
         }
     }
-    return PQsendQueryParams(conn, sql, value_count, NULL, values, NULL, NULL, 0) && PQpipelineSync(conn);
+    return PQsendQueryParams(conn, sql, value_count, nullptr, values, nullptr, nullptr, 0) && PQpipelineSync(conn);
 }
 
 // The result of the statement, or the first error; owned. NULL: the connection is lost.
 static PGresult *run(PGconn *conn, const char *const *before, const char *sql, int value_count,
                      const char *const *values) {
-    PGresult *kept = NULL;
+    PGresult *kept = nullptr;
     bool synced = !send_all(conn, before, sql, value_count, values);
     while (!synced && PQstatus(conn) == CONNECTION_OK) {
         progress_await(conn);
@@ -102,21 +102,21 @@ static PGresult *run(PGconn *conn, const char *const *before, const char *sql, i
 }
 
 static const char *const *settings_of(const struct cli *cli) {
-    static const char *const settings[] = {name_sql, settings_sql, NULL};
+    static const char *const settings[] = {name_sql, settings_sql, nullptr};
     return settings + (cli->transaction_sets ? 2 : db_url_named(cli->conn));
 }
 
 // PostgreSQL only reports that the transaction is read-only. Another query finds the reason.
 static void explain_read_only(struct cli *cli, struct error *error) {
     struct error why;
-    static const char *const settings[] = {db_server_settings_sql, NULL};
+    static const char *const settings[] = {db_server_settings_sql, nullptr};
     if (strcmp(error->sqlstate, "25006") != 0 && strcmp(error->sqlstate, "0A000") != 0) {
         return;
     }
     if (PQtransactionStatus(cli->conn) != PQTRANS_IDLE) {
         PQclear(PQexec(cli->conn, "rollback"));
     }
-    PGresult *server = run(cli->conn, settings, db_server_sql, 0, NULL);
+    PGresult *server = run(cli->conn, settings, db_server_sql, 0, nullptr);
     if (PQresultStatus(server) == PGRES_TUPLES_OK && !db_server_gives(server, DB_WRITES, &why)) {
         *error = why;
     }
@@ -151,7 +151,7 @@ bool cli_query(struct cli *cli, const struct db_statement *statement, int value_
 
 bool cli_query_after(struct cli *cli, const char *setting, const struct db_statement *statement, int value_count,
                      const char *const *values, PGresult **ret_result, struct error *ret_error) {
-    const char *const settings[] = {name_sql, settings_sql, setting, NULL};
+    const char *const settings[] = {name_sql, settings_sql, setting, nullptr};
     PGresult *result = run(cli->conn, settings + db_url_named(cli->conn), statement->sql, value_count, values);
     return take_result(cli, result, ret_result, ret_error);
 }
@@ -177,14 +177,14 @@ bool cli_call_unlogged(struct cli *cli, int64_t function_oid, const char *text, 
 }
 
 bool cli_script(struct cli *cli, const char *sql, struct error *ret_error) {
-    return take_result(cli, PQexec(cli->conn, sql), NULL, ret_error);
+    return take_result(cli, PQexec(cli->conn, sql), nullptr, ret_error);
 }
 
 // ---- connecting
 
 // Uses SHOW, because the search path may contain another current_setting().
 static bool read_search_path(struct cli *cli, struct error *ret_error) {
-    PGresult *result = NULL;
+    PGresult *result = nullptr;
     if (!take_result(cli, PQexec(cli->conn, "show search_path"), &result, ret_error)) {
         return false;
     }
@@ -194,8 +194,8 @@ static bool read_search_path(struct cli *cli, struct error *ret_error) {
 }
 
 static bool check_schema(struct cli *cli, enum connect_for purpose, struct error *ret_error) {
-    const char *const before[] = {settings_sql, sql_schema_check.sql, NULL};
-    PGresult *result = run(cli->conn, before, schema_version_sql, 0, NULL);
+    const char *const before[] = {settings_sql, sql_schema_check.sql, nullptr};
+    PGresult *result = run(cli->conn, before, schema_version_sql, 0, nullptr);
     bool ok = PQresultStatus(result) == PGRES_TUPLES_OK;
     struct error sql_error = {0};
     if (!ok) {
@@ -204,7 +204,7 @@ static bool check_schema(struct cli *cli, enum connect_for purpose, struct error
     bool usable = ((purpose == CONNECT_FOR_PUBLISH || purpose == CONNECT_FOR_APPLY) &&
                    strcmp(sql_error.sqlstate, "42501") == 0) ||
                   (purpose == CONNECT_FOR_DOCTOR && strcmp(sql_error.sqlstate, SCHEMA_IS_DISTURBED) == 0) ||
-                  schema_version_check(ok ? result : NULL, ok ? NULL : &sql_error, ret_error);
+                  schema_version_check(ok ? result : nullptr, ok ? nullptr : &sql_error, ret_error);
     PQclear(result);
     return usable;
 }
@@ -246,7 +246,7 @@ bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_er
                  cli->url_origin ? cli->url_origin : "--database-url or DATABASE_URL");
         return false;
     }
-    PQsetNoticeReceiver(cli->conn, print_notice, NULL);
+    PQsetNoticeReceiver(cli->conn, print_notice, nullptr);
     cli->transaction_sets = purpose == CONNECT_FOR_MIGRATE;
     return allow_idling(cli, ret_error) && read_search_path(cli, ret_error) &&
            (purpose == CONNECT_FOR_MIGRATE || purpose == CONNECT_FOR_INIT || check_schema(cli, purpose, ret_error));
@@ -259,9 +259,9 @@ void cli_disconnect(struct cli *cli) {
         PQclear(PQexec(cli->conn, "rollback"));
     }
     PQfinish(cli->conn);
-    cli->conn = NULL;
+    cli->conn = nullptr;
     free(cli->search_path);
-    cli->search_path = NULL;
+    cli->search_path = nullptr;
 }
 
 // Remedies for errors whose message is not enough.

@@ -23,7 +23,7 @@
 static bool add_rows(struct cli *cli, const struct db_statement *statement, json_object *outcome, const char *key,
                      struct error *ret_error) {
     PGresult *rows;
-    if (!cli_query(cli, statement, 0, NULL, &rows, ret_error)) {
+    if (!cli_query(cli, statement, 0, nullptr, &rows, ret_error)) {
         return false;
     }
     json_object_object_add(outcome, key, output_json_rows(rows));
@@ -41,8 +41,8 @@ static bool describe(struct cli *cli, bool compares, json_object *outcome, struc
 
 static _Noreturn void work_and_exit(struct cli *cli, const struct database_work *work,
                                     const struct database_turns *turns, int outcome_fd) {
-    setvbuf(stdout, NULL, _IOLBF, 0); // an apply that is killed has still reported its changes
-    progress_enable();                // turns it off, because stderr is a pipe now
+    setvbuf(stdout, nullptr, _IOLBF, 0); // an apply that is killed has still reported its changes
+    progress_enable();                   // turns it off, because stderr is a pipe now
     struct error error = {0}, later = {0};
     json_object *outcome = json_object_new_object();
     bool ok = database_turn_take(turns, cli, work->changes, &error) && work->run(cli, work->arg, &error);

@@ -14,7 +14,8 @@
 enum { CONNECTIONS_MOST = 4, PAUSE_MS = 50 };
 
 static void set_clock(long ms) {
-    setitimer(ITIMER_REAL, &(struct itimerval){.it_value = {.tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000}}, NULL);
+    setitimer(ITIMER_REAL, &(struct itimerval){.it_value = {.tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000}},
+              nullptr);
 }
 
 void database_turn_stop_clock(void) {
@@ -27,7 +28,7 @@ static bool take(const struct database_turns *turns, const char *name, size_t le
     unsigned hash;
     HASH_VALUE(name, length, hash);
     database_turn_stop_clock();
-    for (;; poll(NULL, 0, PAUSE_MS)) {
+    for (;; poll(nullptr, 0, PAUSE_MS)) {
         for (int slot = 0; slot < most; slot++) {
             struct flock byte = {.l_type = F_WRLCK, .l_start = (off_t)hash * CONNECTIONS_MOST + slot, .l_len = 1};
             if (fcntl(turns->fd, F_SETLK, &byte) == 0) {
@@ -60,10 +61,10 @@ static bool take_connection(const struct database_turns *turns, const char *url,
 
 // One migration takes a large part of a default lock table. A server can have many names, so it is asked who it is.
 static bool take_server(const struct database_turns *turns, struct cli *cli, struct error *ret_error) {
-    PGresult *place = NULL;
+    PGresult *place = nullptr;
     bool ok = cli_connect(cli, CONNECT_FOR_MIGRATE, ret_error);
     cli->transaction_sets = false;
-    ok = ok && cli_query(cli, &sql_database_place, 0, NULL, &place, ret_error);
+    ok = ok && cli_query(cli, &sql_database_place, 0, nullptr, &place, ret_error);
     cli_disconnect(cli);
     ok = ok && take(turns, PQgetvalue(place, 0, 0), strcspn(PQgetvalue(place, 0, 0), "/"), 1, ret_error);
     PQclear(place);
@@ -74,7 +75,7 @@ bool database_turn_take(const struct database_turns *turns, struct cli *cli, boo
     sigset_t alarm; // our own parent may block or ignore it
     sigemptyset(&alarm);
     sigaddset(&alarm, SIGALRM);
-    sigprocmask(SIG_UNBLOCK, &alarm, NULL);
+    sigprocmask(SIG_UNBLOCK, &alarm, nullptr);
     signal(SIGALRM, SIG_DFL);
     return take_connection(turns, cli->url, ret_error) && (!changes || take_server(turns, cli, ret_error));
 }

@@ -87,7 +87,7 @@ static const char *text_at(json_object *object, const char *key) {
 static json_object *group_rows(const struct databases *all, const char *rows_name, const bool *left_out) {
     json_object *groups = json_object_new_object();
     for (int i = 0; i < all->list.count; i++) {
-        json_object *rows = left_out[i] ? NULL : json_object_object_get(all->children[i].outcome, rows_name);
+        json_object *rows = left_out[i] ? nullptr : json_object_object_get(all->children[i].outcome, rows_name);
         for (size_t n = 0; rows && n < json_object_array_length(rows); n++) {
             json_object *row = json_object_array_get_idx(rows, n);
             json_object *group = json_object_object_get(groups, text_at(row, "key"));
@@ -117,7 +117,7 @@ static void add_problems(struct databases *all, const char *rows_name, const boo
 
 static const char *place_of(const struct database_child *child) {
     json_object *rows = json_object_object_get(child->outcome, "place");
-    return rows ? text_at(json_object_array_get_idx(rows, 0), "key") : NULL;
+    return rows ? text_at(json_object_array_get_idx(rows, 0), "key") : nullptr;
 }
 
 // A database that is listed twice is no copy of itself, so only its first entry is compared further.
@@ -170,9 +170,9 @@ static void print_json(struct databases *all) {
         json_object_object_add(report, "name", json_object_new_string(child->name));
         json_object_object_add(report, "exit_status", json_object_new_int(error_exit_status(&child->error)));
         json_object_object_add(report, "error",
-                               child->error.code == ERROR_NONE ? NULL : json_object_new_string(child->error.text));
+                               child->error.code == ERROR_NONE ? nullptr : json_object_new_string(child->error.text));
         json_object_object_add(report, "output",
-                               has_output ? output_json_verbatim(strtok(child->output.bytes, "\n")) : NULL);
+                               has_output ? output_json_verbatim(strtok(child->output.bytes, "\n")) : nullptr);
         json_object_array_add(reports, report);
     }
     json_object_object_add(document, "databases", reports);

@@ -15,7 +15,7 @@ enum { NAME_SIZE = 100, HIDDEN_FROM_BYTES = 8 };
 static const char *value_of(const char *name, size_t *ret_length) {
     const char *value = getenv(name);
     *ret_length = value ? strlen(value) : 0;
-    return value ? typed_trim(value, ret_length) : NULL;
+    return value ? typed_trim(value, ret_length) : nullptr;
 }
 
 static bool is_missing(const char *name, struct error *ret_error) {
@@ -59,7 +59,7 @@ static const char *expand_one(struct expansion *expansion, const char *text, str
     bool has_default = strncmp(rest, ":-", 2) == 0;
     if (length == 0 || length >= NAME_SIZE || !end || (end != rest && !has_default)) {
         error_set(ret_error, ERROR_USAGE, "expected ${NAME} or ${NAME:-default}; for the characters ${, write $${");
-        return NULL;
+        return nullptr;
     }
     char name[NAME_SIZE];
     snprintf(name, sizeof name, "%.*s", (int)length, text);
@@ -72,10 +72,10 @@ static const char *expand_one(struct expansion *expansion, const char *text, str
         buffer_append(out, rest + 2, (size_t)(end - rest - 2));
     } else {
         is_missing(name, ret_error);
-        return NULL;
+        return nullptr;
     }
     expansion->uses++;
-    return expansion_count(expansion, value_length, ret_error) ? end + 1 : NULL;
+    return expansion_count(expansion, value_length, ret_error) ? end + 1 : nullptr;
 }
 
 bool expansion_run(struct expansion *expansion, const char *text, struct buffer *out, struct error *ret_error) {
@@ -96,7 +96,7 @@ bool expansion_run(struct expansion *expansion, const char *text, struct buffer 
         }
     }
     buffer_text(out, text);
-    return u8_check((const uint8_t *)buffer_cstr(out), out->length) == NULL ||
+    return u8_check((const uint8_t *)buffer_cstr(out), out->length) == nullptr ||
            error_set(ret_error, ERROR_USAGE, "a variable is not UTF-8");
 }
 

@@ -19,7 +19,7 @@ void list_print_page(const struct cli *cli, const PGresult *page, const char *ne
     if (cli->json && as_page) {
         json_object *json = json_object_new_object();
         json_object_object_add(json, "rows", output_json_rows(page));
-        json_object_object_add(json, "next", *next ? json_object_new_string(next) : NULL);
+        json_object_object_add(json, "next", *next ? json_object_new_string(next) : nullptr);
         output_json(json);
         return;
     }

@@ -12,13 +12,13 @@
 
 char *managed_file(struct cli *cli, const char *kind, const char *name) {
     bool is_schedule = strcmp(kind, "schedule") == 0;
-    const char *scope = is_schedule ? option_value(cli, "scope") : NULL;
-    const char *owner = is_schedule ? option_value(cli, "owner") : NULL;
+    const char *scope = is_schedule ? option_value(cli, "scope") : nullptr;
+    const char *owner = is_schedule ? option_value(cli, "owner") : nullptr;
     struct error ignored = {0};
-    PGresult *row = NULL;
+    PGresult *row = nullptr;
     bool found = cli_query(cli, &sql_managing_file, DB_VALUES(kind, name, scope, owner), &row, &ignored) &&
                  !PQgetisnull(row, 0, 0);
-    char *file = found ? memory_copy_text(PQgetvalue(row, 0, 0)) : NULL;
+    char *file = found ? memory_copy_text(PQgetvalue(row, 0, 0)) : nullptr;
     PQclear(row);
     return file;
 }

@@ -52,7 +52,7 @@ const struct command_option *option_flags_to_add(unsigned kind) {
     for (const struct option_rule *row = option_rules; row->key; row++) {
         struct option_rule rule = option_rule_for(row, kind);
         if ((row->kinds & taken) && rule.flag && !(rule.traits & (TRAIT_DERIVED | TRAIT_SET_ONLY | TRAIT_POSITIONAL))) {
-            add_rule(table, &rule, rule.kinds ? rule.help : NULL);
+            add_rule(table, &rule, rule.kinds ? rule.help : nullptr);
         }
     }
     if (kind != FOR_WORKER) {
@@ -62,7 +62,7 @@ const struct command_option *option_flags_to_add(unsigned kind) {
     if (kind == FOR_WEBHOOK) {
         add_flag_beside(table, (struct command_option)ED25519_FLAG, "secret");
     } else if (kind & FOR_BROKERS) {
-        add_flag_beside(table, credentials_flag, "password")->help = kind == FOR_NATS ? credentials_flag.help : NULL;
+        add_flag_beside(table, credentials_flag, "password")->help = kind == FOR_NATS ? credentials_flag.help : nullptr;
     }
     return table->flags;
 }
@@ -120,10 +120,10 @@ static const struct command_option *flags_to_set(void) {
 // An import takes the flags of a new webhook, for all its lines.
 static const struct command_option *flags_to_import(void) {
     static const struct command_option own[] = {
-        FLAG("dry-run", NULL, "check every line without changing anything"),
+        FLAG("dry-run", nullptr, "check every line without changing anything"),
         FLAG("owner", "ROLE", "the role that owns the customers' portal links, if that is not this login"),
         FLAG("ignore", "COLUMN,...", "columns of the file to skip, by title or number"),
-        FLAG("new-secrets", NULL, "make a secret for each line that has none; it is not shown"),
+        FLAG("new-secrets", nullptr, "make a secret for each line that has none; it is not shown"),
         {0},
     };
     static struct table table;
@@ -133,7 +133,7 @@ static const struct command_option *flags_to_import(void) {
     }
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
         for (const struct command_option *flag = lists[i]; flag->flag; flag++) {
-            add_flag(&table, *flag)->help = strcmp(flag->flag, "ed25519") == 0 ? NULL : flag->help;
+            add_flag(&table, *flag)->help = strcmp(flag->flag, "ed25519") == 0 ? nullptr : flag->help;
         }
     }
     return table.flags;
@@ -153,5 +153,5 @@ const struct command_option *option_flags_of(const struct command *command) {
         return flags_to_import();
     }
     unsigned kind = option_flags_kind(command);
-    return kind ? option_flags_to_add(kind) : strcmp(command->path, "subscription set") == 0 ? flags_to_set() : NULL;
+    return kind ? option_flags_to_add(kind) : strcmp(command->path, "subscription set") == 0 ? flags_to_set() : nullptr;
 }

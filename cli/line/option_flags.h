@@ -5,9 +5,9 @@
 
 #define BODY_FILE_FLAG FLAG("body-file", "FILE", "a file with the template, instead of --body")
 #define REPLACE_KEY_FLAG                                                                                               \
-    FLAG("replace-key", NULL, "seal with ROWBELL_SECRET_KEY although stored secrets have another key, which is lost")
-#define UNSEALED_FLAG FLAG("unsealed", NULL, "without ROWBELL_SECRET_KEY: let plain text replace sealed secrets")
-#define ED25519_FLAG FLAG("ed25519", NULL, "sign with a new Ed25519 key (v1a) and print its public key")
+    FLAG("replace-key", nullptr, "seal with ROWBELL_SECRET_KEY although stored secrets have another key, which is lost")
+#define UNSEALED_FLAG FLAG("unsealed", nullptr, "without ROWBELL_SECRET_KEY: let plain text replace sealed secrets")
+#define ED25519_FLAG FLAG("ed25519", nullptr, "sign with a new Ed25519 key (v1a) and print its public key")
 
 // Returns the flags of any command, or NULL if it has none. They last as long as the program.
 const struct command_option *option_flags_of(const struct command *command);

@@ -56,7 +56,7 @@ static void each_element(const char *array, void (*each)(void *arg, const char *
                 buffer_char(&element, *at);
             }
         }
-        each(arg, !quoted && strcmp(buffer_cstr(&element), "NULL") == 0 ? NULL : buffer_cstr(&element));
+        each(arg, !quoted && strcmp(buffer_cstr(&element), "NULL") == 0 ? nullptr : buffer_cstr(&element));
         at += *at == ',';
     }
     buffer_free(&element);
@@ -241,7 +241,7 @@ static void print_table(const PGresult *result, int columns, json_object *notes)
 }
 
 void output_table(const PGresult *result) {
-    print_table(result, PQnfields(result), NULL);
+    print_table(result, PQnfields(result), nullptr);
 }
 
 void output_table_noted(const PGresult *result) {
@@ -259,7 +259,7 @@ void output_table_trimmed(const PGresult *result) {
     while (row < PQntuples(result) && PQgetisnull(result, row, last)) {
         row++;
     }
-    print_table(result, row < PQntuples(result) ? last + 1 : last, NULL);
+    print_table(result, row < PQntuples(result) ? last + 1 : last, nullptr);
 }
 
 void output_record(const PGresult *result, int row) {
@@ -301,7 +301,7 @@ struct json_elements {
 
 static void add_element(void *arg, const char *element) {
     struct json_elements *elements = arg;
-    json_object *json = NULL;
+    json_object *json = nullptr;
     if (element) {
         json = elements->numbers ? output_json_verbatim(element) : json_object_new_string(element);
     }
@@ -312,7 +312,7 @@ static json_object *json_cell(const PGresult *result, int row, int column) {
     const char *value = PQgetvalue(result, row, column);
     Oid type = PQftype(result, column);
     if (PQgetisnull(result, row, column)) {
-        return NULL;
+        return nullptr;
     }
     if (type == OID_BOOL) {
         return json_object_new_boolean(value[0] == 't');

@@ -7,7 +7,6 @@
 #pragma once
 #include <json-c/json.h>
 #include <libpq-fe.h>
-#include <stdbool.h>
 
 void output_table(const PGresult *result);           // columns, for people
 void output_record(const PGresult *result, int row); // "name  value" lines, for people
@@ -28,4 +27,4 @@ void output_text(const char *text);
 
 // Reports a change: as a JSON object of the fields (name, text, name, text, ...), or as one line.
 void output_done(bool json, const char *const *fields, const char *format, ...) __attribute__((format(printf, 3, 4)));
-#define FIELDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define FIELDS(...) ((const char *const[]){__VA_ARGS__, nullptr})

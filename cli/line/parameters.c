@@ -19,7 +19,7 @@ static bool add_value(void *arg, const char *value) {
 
 const char *parameter_array(const struct cli *cli, const char *flag, char separator, struct buffer *buffer) {
     if (!option_given(cli, flag)) {
-        return NULL;
+        return nullptr;
     }
     db_array_begin(buffer);
     option_each(cli, flag, separator, add_value, buffer);
@@ -113,7 +113,7 @@ static bool read_age(const char *text, long *ret_ms) {
         duration[length - 4] = '\0';
     }
     *ret_ms = 0;
-    bool is_age = strcasecmp(duration, "now") == 0 || config_parse_duration_ms(duration, ret_ms, NULL);
+    bool is_age = strcasecmp(duration, "now") == 0 || config_parse_duration_ms(duration, ret_ms, nullptr);
     free(duration);
     return is_age;
 }
@@ -124,7 +124,7 @@ bool parameter_time(struct cli *cli, const char *flag, char **ret_time, struct e
 
 bool parameter_time_text(struct cli *cli, const char *flag, const char *text, char **ret_time,
                          struct error *ret_error) {
-    *ret_time = NULL;
+    *ret_time = nullptr;
     if (!text) {
         return true;
     }
@@ -133,7 +133,7 @@ bool parameter_time_text(struct cli *cli, const char *flag, const char *text, ch
     long age_ms;
     bool is_age = read_age(text, &age_ms);
     char *trimmed = typed_copy(text);
-    const char *values[] = {is_age ? DB_INT(age_ms) : NULL, is_age ? NULL : trimmed};
+    const char *values[] = {is_age ? DB_INT(age_ms) : nullptr, is_age ? nullptr : trimmed};
     PGresult *result;
     bool ok = cli_query(cli, &sql_time_parse, 2, values, &result, ret_error);
     free(trimmed);

@@ -43,7 +43,7 @@ static size_t item_length(const char *list, const PGresult *types) {
 }
 
 static bool is_like_a_pattern(void *arg, const char *item) {
-    return strpbrk(item, ".*") != NULL;
+    return strpbrk(item, ".*") != nullptr;
 }
 
 static bool is_not_an_item(void *arg, const char *item) {
@@ -52,15 +52,15 @@ static bool is_not_an_item(void *arg, const char *item) {
 
 static bool split(void *arg, const char *value) {
     struct splitting *splitting = arg;
-    if (!strchr(value, ',') || typed_each(value, is_not_an_item, NULL)) {
+    if (!strchr(value, ',') || typed_each(value, is_not_an_item, nullptr)) {
         return option_each_part(value, ',', splitting->each, splitting->arg);
     }
     if (!splitting->asked) {
         splitting->asked = true;
-        cli_query(splitting->cli, &sql_types_with_commas, 0, NULL, &splitting->types, &(struct error){0});
+        cli_query(splitting->cli, &sql_types_with_commas, 0, nullptr, &splitting->types, &(struct error){0});
     }
     // Without the types, only the look of the parts tells a list from a name.
-    if (!splitting->types && !strchr(value, ' ') && !typed_each(value, is_like_a_pattern, NULL)) {
+    if (!splitting->types && !strchr(value, ' ') && !typed_each(value, is_like_a_pattern, nullptr)) {
         return splitting->each(splitting->arg, value);
     }
     struct buffer item = {0};
@@ -91,7 +91,7 @@ static bool add_pattern(void *arg, const char *pattern) {
 
 const char *patterns_array(struct cli *cli, const char *flag, struct buffer *buffer) {
     if (!option_given(cli, flag)) {
-        return NULL;
+        return nullptr;
     }
     db_array_begin(buffer);
     patterns_each(cli, flag, add_pattern, buffer);

@@ -1,7 +1,6 @@
 // progress: one line on the terminal that says how far a long command is. Each text replaces the last one.
 #pragma once
 #include <libpq-fe.h>
-#include <stdbool.h>
 
 // Without this call, or if stderr is no terminal, the other functions write nothing.
 void progress_enable(void);

@@ -1,6 +1,5 @@
 // question: asks the person at the terminal before a change that cannot be undone.
 #pragma once
-#include <stdbool.h>
 
 bool question_can_be_asked(void); // false unless stdin and stderr are terminals
 // Prints the question on stderr. Returns true only for the answer y or yes.

@@ -15,7 +15,7 @@ json_object *result_json_parse(const char *text, json_type type, struct error *r
     error_set(ret_error, ERROR_SQL, "expected a JSON %s from the database: %s", json_type_to_name(type),
               problem == json_tokener_success ? "it has another type" : json_tokener_error_desc(problem));
     json_object_put(json);
-    return NULL;
+    return nullptr;
 }
 
 // json-c would cut an integer of the data to 64 bits. It keeps the text of a number that has an exponent.

@@ -8,7 +8,8 @@ extern const char *const selection_health_names[];
 #define SELECTION_BY_FACTS(heading, many)                                                                              \
     FLAG("customer", "NAME", "only the webhooks that this customer manages in the portal", .section = (heading),       \
          .for_many = (many)),                                                                                          \
-        FLAG("all-customers", NULL, "only the webhooks that any customer manages in the portal", .for_many = (many)),  \
+        FLAG("all-customers", nullptr, "only the webhooks that any customer manages in the portal",                    \
+             .for_many = (many)),                                                                                      \
         FLAG("health", "HEALTH,...", "only subscriptions in these states", selection_health_names,                     \
              .for_many = (many)),                                                                                      \
         FLAG("finding", "NAME", "only those for which doctor has this finding: disabled, 'copy is out of date'",       \
@@ -21,5 +22,5 @@ extern const char *const selection_health_names[];
 
 #define MANY_HEADING "Many subscriptions, instead of a name"
 #define MANY_OPTIONS                                                                                                   \
-    SELECTION_OPTIONS(MANY_HEADING, true), FLAG("all", NULL, "confirm that no filter is wanted", .for_many = true),    \
-        FLAG("dry-run", NULL, "print the count without changing anything", .for_many = true)
+    SELECTION_OPTIONS(MANY_HEADING, true), FLAG("all", nullptr, "confirm that no filter is wanted", .for_many = true), \
+        FLAG("dry-run", nullptr, "print the count without changing anything", .for_many = true)

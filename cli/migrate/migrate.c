@@ -62,7 +62,7 @@ static bool run_step(struct cli *cli, const struct migration_step *step, struct 
         } else if (position && step->file) {
             // Characters, counted from 1; our files are ASCII, so they are bytes.
             error_wrap(ret_error, "migrate: %s line %d", step->file->name,
-                       line_at(step->file->sql, strtoul(position, NULL, 10) - 1));
+                       line_at(step->file->sql, strtoul(position, nullptr, 10) - 1));
         } else {
             error_wrap(ret_error, "migrate: %s", step->name);
         }
@@ -95,8 +95,8 @@ static bool become_owner(struct cli *cli, const struct database *database, struc
 
 static bool read_records(struct cli *cli, struct database *database, struct error *ret_error) {
     if (!become_owner(cli, database, ret_error) ||
-        !cli_query(cli, &sql_migration_records, 0, NULL, &database->records_result, ret_error) ||
-        (cli->checks_mark && !cli_query(cli, &sql_migration_mark_reader, 0, NULL, NULL, ret_error)) ||
+        !cli_query(cli, &sql_migration_records, 0, nullptr, &database->records_result, ret_error) ||
+        (cli->checks_mark && !cli_query(cli, &sql_migration_mark_reader, 0, nullptr, nullptr, ret_error)) ||
         !environment_check_mark(cli, ret_error) || !cli_script(cli, "reset role", ret_error)) {
         bool denied = database->missing_grant && strcmp(ret_error->sqlstate, "42501") == 0;
         return denied &&
@@ -129,7 +129,7 @@ static bool read_records(struct cli *cli, struct database *database, struct erro
 // Reads only the catalog, because verify.sql has not run yet.
 static bool read_schema(struct cli *cli, struct database *database, struct error *ret_error) {
     PGresult *schema;
-    if (!cli_query(cli, &sql_migration_schema, 0, NULL, &schema, ret_error)) {
+    if (!cli_query(cli, &sql_migration_schema, 0, nullptr, &schema, ret_error)) {
         return false;
     }
     database->exists = db_bool(schema, 0, 0);
@@ -153,9 +153,9 @@ static bool read_schema(struct cli *cli, struct database *database, struct error
 static bool verify(struct cli *cli, bool roles, struct error *ret_error) {
     struct buffer sql = {0};
     migration_script_append(&sql, migration_parts_mode, cli, roles);
-    PGresult *problems = NULL;
+    PGresult *problems = nullptr;
     bool ok =
-        cli_script(cli, buffer_cstr(&sql), ret_error) && cli_query(cli, &sql_verify, 0, NULL, &problems, ret_error);
+        cli_script(cli, buffer_cstr(&sql), ret_error) && cli_query(cli, &sql_verify, 0, nullptr, &problems, ret_error);
     buffer_free(&sql);
     int count = ok ? PQntuples(problems) : 0;
     for (int row = 0; row < count; row++) {
@@ -173,7 +173,7 @@ static bool verify(struct cli *cli, bool roles, struct error *ret_error) {
 // Any login can take the lock, so the message names the holder.
 static bool wait_for_lock(struct cli *cli, struct error *ret_error) {
     PGresult *holder;
-    if (!cli_query(cli, &sql_migration_lock_holder, 0, NULL, &holder, ret_error)) {
+    if (!cli_query(cli, &sql_migration_lock_holder, 0, nullptr, &holder, ret_error)) {
         return false;
     }
     bool known = PQntuples(holder) > 0;
@@ -182,12 +182,12 @@ static bool wait_for_lock(struct cli *cli, struct error *ret_error) {
             "lock)\n",
             known ? PQgetvalue(holder, 0, 0) : "?", known ? PQgetvalue(holder, 0, 1) : "?");
     PQclear(holder);
-    return cli_query(cli, &sql_migration_lock, 0, NULL, NULL, ret_error);
+    return cli_query(cli, &sql_migration_lock, 0, nullptr, nullptr, ret_error);
 }
 
 static bool take_lock(struct cli *cli, struct error *ret_error) {
     PGresult *result;
-    if (!cli_query(cli, &sql_migration_lock_try, 0, NULL, &result, ret_error)) {
+    if (!cli_query(cli, &sql_migration_lock_try, 0, nullptr, &result, ret_error)) {
         return false;
     }
     bool taken = db_bool(result, 0, 0);
@@ -226,8 +226,8 @@ static void print_status(const struct migration_plan *plan, bool json) {
         }
         json_object *row = json_object_new_object();
         json_object_object_add(row, "name", json_object_new_string(step->name));
-        json_object_object_add(row, "version", step->version > 0 ? json_object_new_int(step->version) : NULL);
-        json_object_object_add(row, "applied_at", step->record ? json_object_new_string(at) : NULL);
+        json_object_object_add(row, "version", step->version > 0 ? json_object_new_int(step->version) : nullptr);
+        json_object_object_add(row, "applied_at", step->record ? json_object_new_string(at) : nullptr);
         json_object_object_add(row, "state", json_object_new_string(migration_state_name(step->state)));
         json_object_array_add(list, row);
     }
@@ -299,9 +299,9 @@ static bool run_steps(struct cli *cli, const struct migration_plan *plan, bool r
 }
 
 static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles, struct error *ret_error) {
-    PGresult *raised = NULL;
+    PGresult *raised = nullptr;
     bool ok = run_steps(cli, plan, roles, ret_error) &&
-              cli_query(cli, &sql_raise_sequences, 0, NULL, &raised, ret_error) &&
+              cli_query(cli, &sql_raise_sequences, 0, nullptr, &raised, ret_error) &&
               cli_script(cli, sql_migration_note.sql, ret_error) && cli_script(cli, "commit", ret_error);
     progress_clear();
     for (int row = 0; ok && row < PQntuples(raised); row++) {
@@ -329,9 +329,9 @@ static bool uninstall(struct cli *cli, const struct database *database, struct e
         puts(cli->json ? "[]" : "nothing to do: Rowbell is not installed in this database");
         return true;
     }
-    PGresult *plan = NULL;
+    PGresult *plan = nullptr;
     if ((database->owned_by_role && !cli_script(cli, "set local role rowbell_owner", ret_error)) ||
-        !cli_query(cli, &sql_uninstall_plan, 0, NULL, &plan, ret_error)) {
+        !cli_query(cli, &sql_uninstall_plan, 0, nullptr, &plan, ret_error)) {
         return false;
     }
     bool blocked = strcmp(PQgetvalue(plan, 0, 0), "drop") != 0, dry_run = option_given(cli, "dry-run");
@@ -388,10 +388,10 @@ static bool status_once(struct cli *cli, struct error *ret_error) {
 
 // For --allow-newer: a release that was rolled back must not put its own functions into a newer schema.
 static bool accept_newer(struct cli *cli, const struct database *database, int version, struct error *ret_error) {
-    PGresult *versions = NULL;
+    PGresult *versions = nullptr;
     bool ok = become_owner(cli, database, ret_error) &&
-              cli_query(cli, &(struct db_statement){.sql = schema_version_sql}, 0, NULL, &versions, ret_error) &&
-              schema_version_check(versions, NULL, ret_error);
+              cli_query(cli, &(struct db_statement){.sql = schema_version_sql}, 0, nullptr, &versions, ret_error) &&
+              schema_version_check(versions, nullptr, ret_error);
     PQclear(versions);
     if (ok && cli->json) {
         print_steps(&(struct migration_plan){.version = version}, true,
@@ -446,7 +446,7 @@ bool migrate_on_trial(const struct cli *cli, struct error *ret_error) {
     struct cli trial = {.command = command_find("schema migrate"), .conn = cli->conn, .transaction_sets = true};
     struct database database = {0};
     struct migration_plan plan;
-    migration_plan_init(&plan, migration_files, migration_files_count, NULL, 0);
+    migration_plan_init(&plan, migration_files, migration_files_count, nullptr, 0);
     struct error error = {0};
     bool is_missing = begin(&trial, false, &error) && read_schema(&trial, &database, &error) && !database.exists;
     bool ok = is_missing && cli_script(&trial, "rollback", &error) && begin(&trial, true, &error) &&
@@ -466,10 +466,10 @@ bool migrate_on_trial(const struct cli *cli, struct error *ret_error) {
 // The work for each table and sequence, in short transactions. What a failure leaves undone is found again by the next
 // call.
 static bool renew_tables(struct cli *cli, struct error *ret_error) {
-    PGresult *renewals = NULL;
+    PGresult *renewals = nullptr;
     bool ok = cli_script(cli, migration_sql_renewal_begin, ret_error) &&
               cli_script(cli, sql_end_outdated_sessions.sql, ret_error) &&
-              cli_query(cli, &sql_migration_renewals, 0, NULL, &renewals, ret_error) &&
+              cli_query(cli, &sql_migration_renewals, 0, nullptr, &renewals, ret_error) &&
               cli_script(cli, "commit", ret_error);
     bool of_tables = false;
     for (int row = 0; ok && row < PQntuples(renewals); row++) {
@@ -504,7 +504,7 @@ static bool run_patiently(struct cli *cli, bool (*work)(struct cli *, struct err
             fprintf(stderr, "rowbell: %s: %s: trying again for a minute\n", ret_error->text, undone);
         }
         told = true;
-        poll(NULL, 0, BUSY_PAUSE_MS); // lets the queued sessions go first
+        poll(nullptr, 0, BUSY_PAUSE_MS); // lets the queued sessions go first
         ok = cli_script(cli, "rollback", ret_error);
     }
     return ok;

@@ -22,7 +22,7 @@ static const struct migration_record *find_record(const struct migration_record 
             return &records[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct migration_step step_of(const struct migration_file *file, const struct migration_record *records,
@@ -78,7 +78,7 @@ void migration_plan_init(struct migration_plan *plan, const struct migration_fil
 
 void migration_plan_close(struct migration_plan *plan) {
     free(plan->steps);
-    plan->steps = NULL;
+    plan->steps = nullptr;
 }
 
 bool migration_plan_check(const struct migration_plan *plan, struct error *ret_error) {

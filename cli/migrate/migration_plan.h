@@ -3,7 +3,6 @@
 #pragma once
 #include "cli/migrate/migration_files.h"
 #include "common/base/error.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 // UNKNOWN: recorded in the database, not in this program.

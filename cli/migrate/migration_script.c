@@ -23,7 +23,7 @@ void migration_script_append(struct buffer *sql, const struct migration_part *pa
                              bool roles) {
     struct buffer list = {0};
     const char *trusted = parameter_list(cli, "trust", &list);
-    const char *owner = option_find(cli, "owner") ? option_value(cli, "owner") : NULL;
+    const char *owner = option_find(cli, "owner") ? option_value(cli, "owner") : nullptr;
     for (const struct migration_part *part = parts; part->text; part++) {
         switch (part->kind) {
         case MIGRATION_PART_TEXT:

@@ -33,7 +33,7 @@ static bool run_once(enum program program, const char *egress, const char *custo
     if (child == 0) {
         prctl(PR_SET_PDEATHSIG, SIGTERM);
         if (getppid() == parent) {
-            execl(path, path, "--once", egress, customer_egress, (char *)NULL);
+            execl(path, path, "--once", egress, customer_egress, (char *)nullptr);
             perror(path);
         }
         _exit(127);
@@ -70,7 +70,7 @@ static void await_trackers(const PGresult *progress) {
     if (rest_ms > SILENT_WAIT_MS) {
         fprintf(stderr, "rowbell: waiting %d s for the `settle` of a tracked type\n", rest_ms / 1000);
     }
-    poll(NULL, 0, rest_ms);
+    poll(nullptr, 0, rest_ms);
 }
 
 // *ret_progress is owned, also after a failure.
@@ -85,8 +85,8 @@ static bool run_rounds(struct cli *cli, const char *began, PGresult **ret_progre
         if (before && !db_bool(before, 0, PENDING)) {
             await_trackers(before);
         }
-        *ret_progress = NULL;
-        ok = run_once(PROGRAM_RELAY, NULL, NULL, ret_error) &&
+        *ret_progress = nullptr;
+        ok = run_once(PROGRAM_RELAY, nullptr, nullptr, ret_error) &&
              run_once(PROGRAM_DISPATCHER, buffer_cstr(&egress), buffer_cstr(&customer_egress), ret_error) &&
              cli_query_brin(cli, &sql_deliver_progress, 2, times, ret_progress, ret_error);
         PQclear(before);
@@ -100,7 +100,7 @@ static bool report(const struct cli *cli, const PGresult *progress, const PGresu
     const char *delivered = PQgetvalue(progress, 0, DELIVERED);
     if (cli->json) {
         json_object *json = json_object_new_object();
-        json_object_object_add(json, "delivered", json_object_new_int64(strtoll(delivered, NULL, 10)));
+        json_object_object_add(json, "delivered", json_object_new_int64(strtoll(delivered, nullptr, 10)));
         json_object_object_add(json, "failures", output_json_rows(failures));
         output_json(json);
     } else {
@@ -119,15 +119,15 @@ static bool report(const struct cli *cli, const PGresult *progress, const PGresu
 }
 
 bool run_deliver(struct cli *cli, struct error *ret_error) {
-    const char *no_times[] = {NULL, NULL};
-    PGresult *start = NULL, *progress = NULL, *failures = NULL;
+    const char *no_times[] = {nullptr, nullptr};
+    PGresult *start = nullptr, *progress = nullptr, *failures = nullptr;
     program_export_database_url(cli);
     setenv("ROWBELL_LOG_LEVEL", "warn", 0);
     bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
               cli_query_brin(cli, &sql_deliver_progress, 2, no_times, &start, ret_error) &&
-              cli_query(cli, &sql_deliver_retry, 0, NULL, NULL, ret_error) &&
+              cli_query(cli, &sql_deliver_retry, 0, nullptr, nullptr, ret_error) &&
               run_rounds(cli, PQgetvalue(start, 0, TIME), &progress, ret_error) &&
-              cli_query(cli, &sql_deliver_failures, 0, NULL, &failures, ret_error) &&
+              cli_query(cli, &sql_deliver_failures, 0, nullptr, &failures, ret_error) &&
               report(cli, progress, failures, ret_error);
     PQclear(start);
     PQclear(progress);

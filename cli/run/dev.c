@@ -77,7 +77,7 @@ static void print_start(const struct child *child) {
 }
 
 static void print_ready(const struct child *gateway, const struct child *portal, const char *next_step) {
-    bool container = portal->front != NULL;
+    bool container = portal->front != nullptr;
     char address[sizeof gateway->address + 16];
     snprintf(address, sizeof address, "%s%s", container ? "127.0.0.1" : "",
              container ? strrchr(gateway->address, ':') : gateway->address);
@@ -100,7 +100,7 @@ static void print_ready(const struct child *gateway, const struct child *portal,
 static bool start_web(struct stack *stack, const struct cli *cli, const char *listen, struct child *gateway,
                       struct child *portal) {
     const char *portal_listen = option_value(cli, "portal-listen");
-    portal->optional = portal_listen ? NULL : "the portal has ended; the other processes go on";
+    portal->optional = portal_listen ? nullptr : "the portal has ended; the other processes go on";
     if (option_given(cli, "container")) {
         fprintf(stderr,
                 "rowbell: warning: everybody who reaches %s sees every change, without a login. Publish this port only "
@@ -110,7 +110,7 @@ static bool start_web(struct stack *stack, const struct cli *cli, const char *li
         return stack_start_on(stack, listen, gateway, portal);
     }
     words_add(&portal->arguments, "--listen=%s", portal_listen ? portal_listen : "127.0.0.1:0");
-    return stack_start_on(stack, listen, gateway, NULL) && family_start(&stack->family, portal);
+    return stack_start_on(stack, listen, gateway, nullptr) && family_start(&stack->family, portal);
 }
 
 // A developer's endpoints and pages are on the same machine.
@@ -139,9 +139,9 @@ static void start(struct stack *stack, const struct cli *cli, const char *listen
 }
 
 static const char *find_next_step(struct cli *cli) {
-    PGresult *tables = NULL;
+    PGresult *tables = nullptr;
     struct error ignored; // the login may lack the right, and this is only advice
-    bool none = cli_query(cli, &sql_generate_client, 0, NULL, &tables, &ignored) && PQntuples(tables) == 0;
+    bool none = cli_query(cli, &sql_generate_client, 0, nullptr, &tables, &ignored) && PQntuples(tables) == 0;
     PQclear(tables);
     return none ? "No table is published yet: run `rowbell publish TABLE` in another terminal, then change a row."
                 : "Change a row of a published table.";
@@ -153,7 +153,7 @@ static bool run(struct stack *stack, struct cli *cli, const char *listen, struct
     if (stack_apply(stack, cli)) {
         ok = (cli->conn || cli_connect(cli, CONNECT_FOR_WORK, ret_error)) &&
              (!option_given(cli, "inbox") || inbox_init(&inbox, &stack->loop, cli, ret_error));
-        const char *next_step = ok ? find_next_step(cli) : NULL;
+        const char *next_step = ok ? find_next_step(cli) : nullptr;
         cli_disconnect(cli);
         if (ok) {
             start(stack, cli, listen, next_step);

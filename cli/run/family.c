@@ -140,7 +140,7 @@ static bool spawn(struct family *family, struct child *child, struct error *ret_
     setpgid(0, 0); // Ctrl-C reaches only the parent, which knows the order
     prctl(PR_SET_PDEATHSIG, SUPERVISOR_STOP_SIGNAL);
     if (getppid() == parent) {
-        sigprocmask(SIG_UNBLOCK, &family->signals, NULL);
+        sigprocmask(SIG_UNBLOCK, &family->signals, nullptr);
         child->arguments.items[0] = path;
         execve(path, child->arguments.items, child->variables.items);
         perror(path);
@@ -193,7 +193,7 @@ bool family_open(struct family *family, struct error *ret_error) {
         close(family->signal_fd);
         return false;
     }
-    sigprocmask(SIG_BLOCK, &family->signals, NULL);
+    sigprocmask(SIG_BLOCK, &family->signals, nullptr);
     uv_poll_init(family->loop, &family->readiness_poll, family->readiness.fd);
     uv_poll_init(family->loop, &family->signal_poll, family->signal_fd);
     uv_timer_init(family->loop, &family->deadline);
@@ -228,9 +228,9 @@ bool family_wait(struct family *family, struct error *ret_error) {
         words_free(&child->arguments);
         words_free(&child->variables);
     }
-    uv_close((uv_handle_t *)&family->signal_poll, NULL);
-    uv_close((uv_handle_t *)&family->readiness_poll, NULL);
-    uv_close((uv_handle_t *)&family->deadline, NULL);
+    uv_close((uv_handle_t *)&family->signal_poll, nullptr);
+    uv_close((uv_handle_t *)&family->readiness_poll, nullptr);
+    uv_close((uv_handle_t *)&family->deadline, nullptr);
     uv_run(family->loop, UV_RUN_NOWAIT); // finishes the close
     readiness_close(&family->readiness);
     close(family->signal_fd);

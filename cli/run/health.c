@@ -42,7 +42,7 @@ static void respond_readiness(const struct health *health, struct http_exchange 
 
 static void end_round(struct health *health) {
     struct waiter *waiters = health->waiters, *waiter, *next;
-    health->waiters = NULL;
+    health->waiters = nullptr;
     health->fresh_until_ms = clock_ms() + FRESH_MS;
     LL_FOREACH_SAFE(waiters, waiter, next) {
         respond_readiness(health, waiter->exchange);
@@ -112,7 +112,7 @@ bool health_run(const char *listen, const char *const admins[PROGRAMS], struct e
     }
     // The processes listen on an address of this machine, which may be private.
     struct config_list anywhere = {.items = (const char *[]){"0.0.0.0/0", "::/0"}, .count = 2};
-    egress_policy_init(&health.egress, &anywhere, NULL);
+    egress_policy_init(&health.egress, &anywhere, nullptr);
     health.client = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell-serve",
                                                                         .egress = &health.egress,
                                                                         .max_connections = PROGRAMS});

@@ -22,7 +22,7 @@ static bool is_signed(const struct inbox *inbox, const struct http_request *requ
         return false;
     }
     struct buffer expected = {0};
-    webhook_signer_sign(inbox->signer, id, strtoll(timestamp, NULL, 10), request->body, request->body_length,
+    webhook_signer_sign(inbox->signer, id, strtoll(timestamp, nullptr, 10), request->body, request->body_length,
                         &expected);
     bool same = strlen(signature) == expected.length && CRYPTO_memcmp(signature, expected.bytes, expected.length) == 0;
     buffer_free(&expected);
@@ -42,11 +42,11 @@ static void handle(void *arg, struct http_exchange *exchange, const struct http_
         puts("inbox: refused a request without a valid signature");
     }
     fflush(stdout);
-    http_exchange_respond(exchange, verified ? 200 : 401, NULL, NULL, "", 0);
+    http_exchange_respond(exchange, verified ? 200 : 401, nullptr, nullptr, "", 0);
 }
 
 static bool unsubscribe(struct cli *cli, struct error *ret_error) {
-    return cli_query(cli, &sql_subscription_remove, DB_VALUES(subscription), NULL, ret_error);
+    return cli_query(cli, &sql_subscription_remove, DB_VALUES(subscription), nullptr, ret_error);
 }
 
 bool inbox_init(struct inbox *inbox, uv_loop_t *loop, struct cli *cli, struct error *ret_error) {
@@ -59,7 +59,7 @@ bool inbox_init(struct inbox *inbox, uv_loop_t *loop, struct cli *cli, struct er
     snprintf(url, sizeof url, "http://%s/", http_server_address(inbox->server));
     struct buffer array = {0}, list = {0};
     const char *types = patterns_array(cli, "inbox", &array);
-    PGresult *added = NULL;
+    PGresult *added = nullptr;
     // A run that was killed has left its subscription behind.
     bool ok = unsubscribe(cli, ret_error) &&
               cli_query(cli, &sql_inbox_add, DB_VALUES(subscription, url, types), &added, ret_error);
@@ -72,7 +72,7 @@ bool inbox_init(struct inbox *inbox, uv_loop_t *loop, struct cli *cli, struct er
     PQclear(added);
     printf("inbox: subscription %s sends %s to %s\n", subscription, parameter_list(cli, "inbox", &list), url);
     buffer_free(&list);
-    return inbox->signer != NULL;
+    return inbox->signer != nullptr;
 }
 
 void inbox_close(struct inbox *inbox, struct cli *cli) {
@@ -81,7 +81,7 @@ void inbox_close(struct inbox *inbox, struct cli *cli) {
         fprintf(stderr, "rowbell: %s\nrowbell: run this later: rowbell subscription remove %s\n", error.text,
                 subscription);
     }
-    http_server_close(inbox->server, NULL, NULL);
+    http_server_close(inbox->server, nullptr, nullptr);
     webhook_signer_free(inbox->signer);
     *inbox = (struct inbox){0};
 }

@@ -9,7 +9,7 @@
 
 // What any program may need in order to run.
 static const char *const loader_names[] = {"LD_*",   "GLIBC_TUNABLES",           "MALLOC_*", "*SAN_OPTIONS",
-                                           "QEMU_*", "ROWBELL_ALLOW_CORE_DUMPS", NULL};
+                                           "QEMU_*", "ROWBELL_ALLOW_CORE_DUMPS", nullptr};
 // What our libraries read, besides the names of is_of_libpq.
 static const char *const library_names[] = {"HOME",
                                             "LANG",
@@ -25,14 +25,14 @@ static const char *const library_names[] = {"HOME",
                                             "LOCALDOMAIN",
                                             "RES_OPTIONS",
                                             "PGCONNECT_TIMEOUT",
-                                            NULL};
-static const char *const login_names[] = {"*DATABASE_URL", "*DATABASE_URL_FILE", "PGPASSWORD", NULL};
+                                            nullptr};
+static const char *const login_names[] = {"*DATABASE_URL", "*DATABASE_URL_FILE", "PGPASSWORD", nullptr};
 
 static bool matches(const char *const *patterns, const char *name) {
     while (*patterns && fnmatch(*patterns, name, 0) != 0) {
         patterns++;
     }
-    return *patterns != NULL;
+    return *patterns != nullptr;
 }
 
 // PGHOST is, and PGBOUNCER_URL is not.

@@ -35,7 +35,7 @@ bool run_portal(struct cli *cli, struct error *ret_error) {
 bool run_check(struct cli *cli, struct error *ret_error) {
     for (int i = 0; i < PROGRAMS; i++) {
         if (strcmp(cli->arguments[0], program_names[i]) == 0) {
-            return become(cli, (enum program)i, (char *[]){"--check", NULL}, ret_error);
+            return become(cli, (enum program)i, (char *[]){"--check", nullptr}, ret_error);
         }
     }
     return error_set(ret_error, ERROR_USAGE, "check %s: expected relay, dispatcher, gateway or portal",

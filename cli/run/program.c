@@ -49,7 +49,7 @@ void words_add(struct words *words, const char *format, ...) {
         abort(); // as memory_alloc does
     }
     va_end(values);
-    words->items[++words->count] = NULL;
+    words->items[++words->count] = nullptr;
 }
 
 void words_free(struct words *words) {

@@ -29,7 +29,7 @@ bool readiness_open(struct readiness *readiness, struct error *ret_error) {
 
 bool readiness_read(const struct readiness *readiness, struct readiness_news *ret_news) {
     char text[256] = "";
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct ucred))];
+    alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct ucred))];
     struct msghdr message = {.msg_iov = &(struct iovec){text, sizeof text - 1},
                              .msg_iovlen = 1,
                              .msg_control = control,

@@ -1,7 +1,6 @@
 // readiness: hears when child processes are ready, as systemd does (common/daemon/supervisor.h).
 #pragma once
 #include "common/base/error.h"
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct readiness {

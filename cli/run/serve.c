@@ -19,7 +19,7 @@ static bool listen_find(const struct cli *cli, struct buffer *ret_listen, struct
     if (!stack_listen(cli, ret_listen, ret_error)) {
         return false;
     }
-    char *text = ret_listen->length == 0 ? variables_get("PORT", 0) : NULL;
+    char *text = ret_listen->length == 0 ? variables_get("PORT", 0) : nullptr;
     int64_t port = 0;
     bool ok = !text || config_parse_whole(text, UINT16_MAX, &port, ret_error) || error_wrap(ret_error, "PORT");
     if (text && ok) {
@@ -62,8 +62,8 @@ static void log_start(const struct child *child) {
 // The dispatcher is first, because it refuses a copy of another environment's database. listen may be NULL.
 static void start(struct stack *stack, const struct cli *cli, const char *listen) {
     struct family *family = &stack->family;
-    struct child *gateway = wants_gateway() ? stack_add(stack, PROGRAM_GATEWAY) : NULL;
-    struct child *portal = inheritance_has_own_login(PROGRAM_PORTAL) ? stack_add(stack, PROGRAM_PORTAL) : NULL;
+    struct child *gateway = wants_gateway() ? stack_add(stack, PROGRAM_GATEWAY) : nullptr;
+    struct child *portal = inheritance_has_own_login(PROGRAM_PORTAL) ? stack_add(stack, PROGRAM_PORTAL) : nullptr;
     struct child *front = gateway ? gateway : portal;
     struct child *dispatcher = stack_add(stack, PROGRAM_DISPATCHER), *relay = stack_add(stack, PROGRAM_RELAY);
     dispatcher->needs_login = relay->needs_login = true; // the others' trouble must not stop deliveries

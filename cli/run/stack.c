@@ -39,7 +39,7 @@ bool stack_open(struct stack *stack, const struct cli *cli, struct error *ret_er
     }
     program_export_database_url(cli);
     bool exits;
-    if (!config_read(&no_flags, 1, (char *[]){"rowbell", NULL}, &stack->config, &exits, ret_error)) {
+    if (!config_read(&no_flags, 1, (char *[]){"rowbell", nullptr}, &stack->config, &exits, ret_error)) {
         return false;
     }
     uv_loop_init(&stack->loop);

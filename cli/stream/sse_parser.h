@@ -4,7 +4,6 @@
 // a NUL is ignored. A block that the connection cuts off is discarded by sse_parser_reconnect.
 #pragma once
 #include "common/base/buffer.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { SSE_EVENT_MAX_BYTES = 1 << 20 };

@@ -14,13 +14,13 @@ static bool stream_switch(struct cli *cli, bool enabled, struct error *ret_error
     const char *wanted = enabled ? "on" : "off", *argument = enabled ? "true" : "false";
     bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error);
     for (bool waits = ok; waits;) {
-        PGresult *result = NULL;
+        PGresult *result = nullptr;
         ok = cli_query(cli, &sql_stream_set, 1, &argument, &result, ret_error);
         waits = ok && strcmp(PQgetvalue(result, 0, 0), wanted) != 0;
         PQclear(result);
         if (waits) {
             progress_show("waiting for the transactions that are making jobs");
-            nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, NULL);
+            nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, nullptr);
         }
     }
     progress_clear();

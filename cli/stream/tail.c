@@ -90,7 +90,7 @@ static long status_of(const struct tail *tail) {
 }
 
 static bool is_event_stream(const struct tail *tail) {
-    const char *type = NULL;
+    const char *type = nullptr;
     curl_easy_getinfo(tail->curl, CURLINFO_CONTENT_TYPE, &type);
     return status_of(tail) == 200 && type && strncasecmp(type, "text/event-stream", 17) == 0;
 }
@@ -129,7 +129,7 @@ static bool add_header(void *arg, const char *value) {
 // One connection, until it ends.
 static CURLcode follow(struct tail *tail) {
     curl_slist_free_all(tail->headers);
-    tail->headers = curl_slist_append(NULL, "Accept: text/event-stream");
+    tail->headers = curl_slist_append(nullptr, "Accept: text/event-stream");
     option_each(tail->cli, "header", 0, add_header, &tail->headers);
     if (tail->parser.last_id.length > 0) {
         tail->headers = with_last_id(tail, tail->headers);
@@ -153,7 +153,7 @@ static bool may_reconnect(struct tail *tail, CURLcode code, struct error *ret_er
     if (status == 401 || status == 403) {
         return error_set(ret_error, ERROR_REFUSED, "%s answered %ld: give credentials with --header", url, status);
     }
-    char *location = NULL;
+    char *location = nullptr;
     if (!tail->opened && curl_easy_getinfo(tail->curl, CURLINFO_REDIRECT_URL, &location) == CURLE_OK && location) {
         return error_set(ret_error, ERROR_PROTOCOL, "%s answered %ld, a redirect to %.*s: give that as --url", url,
                          status, (int)strcspn(location, "?#"), location);
@@ -245,7 +245,7 @@ bool run_tail(struct cli *cli, struct error *ret_error) {
             }
             fprintf(stderr, "rowbell: the stream ended (%s): reconnecting in %ld ms\n", curl_easy_strerror(code),
                     wait_ms);
-            poll(NULL, 0, (int)wait_ms);
+            poll(nullptr, 0, (int)wait_ms);
         }
     }
     curl_slist_free_all(tail.headers);

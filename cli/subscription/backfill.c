@@ -80,9 +80,9 @@ static bool follow(struct cli *cli, PGresult **rows, struct error *ret_error) {
                              PQgetvalue(*rows, current, DETAIL));
         }
         print_progress(*rows, current, left, !terminal && look % LOOKS_PER_LOG_LINE == 0);
-        nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, NULL);
+        nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, nullptr);
         PQclear(*rows);
-        *rows = NULL;
+        *rows = nullptr;
         if (!cli_query(cli, &sql_backfill_status, 1, cli->arguments, rows, ret_error)) {
             return false;
         }
@@ -93,7 +93,7 @@ static bool follow(struct cli *cli, PGresult **rows, struct error *ret_error) {
 }
 
 static bool print_status(struct cli *cli, bool waits, struct error *ret_error) {
-    PGresult *rows = NULL;
+    PGresult *rows = nullptr;
     bool ok = cli_query(cli, &sql_backfill_status, 1, cli->arguments, &rows, ret_error) &&
               (!waits || follow(cli, &rows, ret_error));
     if (ok) {
@@ -104,7 +104,7 @@ static bool print_status(struct cli *cli, bool waits, struct error *ret_error) {
 }
 
 static bool change(struct cli *cli, const struct db_statement *statement, const char *value, struct error *ret_error) {
-    PGresult *result = NULL;
+    PGresult *result = nullptr;
     bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) &&
               cli_query(cli, statement, DB_VALUES(cli->arguments[0], value), &result, ret_error) &&
               (db_bool(result, 0, 0) ||
@@ -116,7 +116,7 @@ static bool change(struct cli *cli, const struct db_statement *statement, const 
 
 static bool start(struct cli *cli, const char *name, json_object *settings, struct error *ret_error) {
     const char *rate = json_object_get_string(json_object_object_get(settings, "rate"));
-    return cli_query(cli, &sql_backfill, DB_VALUES(name, option_value(cli, "table"), rate), NULL, ret_error);
+    return cli_query(cli, &sql_backfill, DB_VALUES(name, option_value(cli, "table"), rate), nullptr, ret_error);
 }
 
 static bool start_selected(struct bulk *bulk, const char *name, const char *kind, struct error *ret_error) {

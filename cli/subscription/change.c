@@ -66,7 +66,7 @@ static bool read_broker_url(const struct cli *cli, struct buffer *ret_url, struc
     }
     buffer_text(ret_url, typed);
     struct broker_url url;
-    if (!broker_url_parse(ret_url->bytes, &url, NULL)) {
+    if (!broker_url_parse(ret_url->bytes, &url, nullptr)) {
         return true;
     }
     const char *meant = broker_kind_name(url.kind);
@@ -97,7 +97,7 @@ static bool read_arguments(struct cli *cli, unsigned kind, json_object *options,
 
 static void print_added(const struct cli *cli, unsigned kind, const PGresult *added, const struct new_secret *secret) {
     const char *name = cli->arguments[0];
-    json_object *json = cli->json ? output_json_row(added, 0) : NULL;
+    json_object *json = cli->json ? output_json_row(added, 0) : nullptr;
     if (json) {
         json_object_object_del(json, "secret");
         json_object_object_del(json, "republished");
@@ -123,7 +123,7 @@ bool run_subscription_add(struct cli *cli, struct error *ret_error) {
     const char *stored_kind = (kind & FOR_BROKERS) ? "broker" : strrchr(cli->command->path, ' ') + 1;
     json_object *options = json_object_new_object();
     struct credentials credentials = {0};
-    PGresult *added = NULL;
+    PGresult *added = nullptr;
     bool ok = read_arguments(cli, kind, options, ret_error) && option_values_of_command(cli, options, ret_error) &&
               credentials_read(&credentials, cli, options, ret_error) && connect_with_types(cli, options, ret_error) &&
               cli_script(cli, "begin", ret_error) &&
@@ -154,10 +154,10 @@ static const char *key_to_unset(const struct cli *cli, const char *name) {
         const struct option_rule *rule = option->rule;
         if (rule && strcmp(rule->type == VALUE_SECRET ? rule->key : rule->flag, name) == 0) {
             bool stays = (rule->traits & (TRAIT_REQUIRED | TRAIT_SET_ONLY)) || option_rule_is_secret_setting(rule);
-            return stays ? NULL : rule->key;
+            return stays ? nullptr : rule->key;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool read_unset(void *arg, const char *flag) {
@@ -167,10 +167,10 @@ static bool read_unset(void *arg, const char *flag) {
         return error_set(unsetting->error, ERROR_USAGE,
                          "--unset %s: give the name of a flag that can be left out, such as rate", flag);
     }
-    if (json_object_object_get_ex(unsetting->changes, key, NULL)) {
+    if (json_object_object_get_ex(unsetting->changes, key, nullptr)) {
         return error_set(unsetting->error, ERROR_USAGE, "--unset %s: it is set by the same command", flag);
     }
-    json_object_object_add(unsetting->changes, key, NULL);
+    json_object_object_add(unsetting->changes, key, nullptr);
     if (strcmp(key, "scope") == 0) {
         json_object_object_add(unsetting->changes, "all_scopes", json_object_new_boolean(true));
     }
@@ -179,9 +179,9 @@ static bool read_unset(void *arg, const char *flag) {
 
 static bool store_changes(struct cli *cli, const char *name, const struct credentials *credentials,
                           json_object *changes, struct error *ret_error) {
-    PGresult *found = NULL;
+    PGresult *found = nullptr;
     bool ok = secrets_check_stored(cli, &credentials->keys, name, changes, ret_error) &&
-              credentials_seal(credentials, cli, name, NULL, changes, ret_error) &&
+              credentials_seal(credentials, cli, name, nullptr, changes, ret_error) &&
               cli_query(cli, &sql_subscription_set, DB_VALUES(name, text_of(changes)), &found, ret_error) &&
               (db_bool(found, 0, 0) ||
                error_set(ret_error, ERROR_SQL,
@@ -217,9 +217,9 @@ static bool check_shared(const struct cli *cli, struct shared_changes *shared, s
     }
     shared->kinds = FOR_ALL;
     for (const struct command_option *option = option_flags_of(cli->command); option->flag; option++) {
-        const struct option_rule *rule = option->rule ? option_rule_find(option->rule->key) : NULL;
+        const struct option_rule *rule = option->rule ? option_rule_find(option->rule->key) : nullptr;
         if (!rule ||
-            !(option_given(cli, option->flag) || json_object_object_get_ex(shared->changes, rule->key, NULL))) {
+            !(option_given(cli, option->flag) || json_object_object_get_ex(shared->changes, rule->key, nullptr))) {
             continue;
         }
         if (rule->unshared) {
@@ -284,7 +284,7 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
 static bool check_rotated(struct cli *cli, const struct secret_place *place, const char *text,
                           struct error *ret_error) {
     struct error unsuited = {0};
-    bool is_standard = secret_check(place->kind, NULL, text, &unsuited);
+    bool is_standard = secret_check(place->kind, nullptr, text, &unsuited);
     bool can_be_sent = secret_check(place->kind, "secret", text, &(struct error){0});
     if (is_standard && can_be_sent) {
         return true;
@@ -297,7 +297,7 @@ static bool check_rotated(struct cli *cli, const struct secret_place *place, con
     }
     bool ok =
         cli_script(cli, "begin", ret_error) &&
-        cli_query(cli, &sql_subscription_rotate_secret, DB_VALUES(cli->arguments[0], "0", trial), NULL, ret_error) &&
+        cli_query(cli, &sql_subscription_rotate_secret, DB_VALUES(cli->arguments[0], "0", trial), nullptr, ret_error) &&
         cli_script(cli, "rollback", ret_error);
     if (!ok && strcmp(ret_error->sqlstate, "22023") == 0 && strstr(ret_error->text, "standard signature")) {
         *ret_error = unsuited;
@@ -307,7 +307,7 @@ static bool check_rotated(struct cli *cli, const struct secret_place *place, con
 
 // A signature with room for one secret ends the old one at once. A login that may not ask gets only the warning of SQL.
 static bool keeps_old_secret(struct cli *cli) {
-    PGresult *secrets = NULL;
+    PGresult *secrets = nullptr;
     struct error denied = {0};
     bool keeps = !cli_query(cli, &sql_subscription_sealed_secrets, 1, cli->arguments, &secrets, &denied) ||
                  PQntuples(secrets) > 1;
@@ -318,7 +318,7 @@ static bool keeps_old_secret(struct cli *cli) {
 bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
     long grace_ms = 24L * 60 * 60 * 1000;
     const char *grace = option_value(cli, "grace");
-    if (grace && (!config_parse_duration_ms(grace, &grace_ms, NULL) || grace_ms > 7L * 24 * 60 * 60 * 1000)) {
+    if (grace && (!config_parse_duration_ms(grace, &grace_ms, nullptr) || grace_ms > 7L * 24 * 60 * 60 * 1000)) {
         return error_set(ret_error, ERROR_USAGE, "--grace %s: expected a duration from 0s to 7d", grace);
     }
     struct seal_keys keys;
@@ -329,7 +329,7 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
     struct secret_place place;
     struct buffer form = {0};
     bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
-              secret_place_read(cli, cli->arguments[0], NULL, &place, ret_error) &&
+              secret_place_read(cli, cli->arguments[0], nullptr, &place, ret_error) &&
               new_secret_make(cli, &keys, place.secret, &secret, ret_error);
     if (ok && place.secret == KIND_SECRET_AUTHORIZATION && !option_value(cli, "secret-file")) {
         ok = error_set(ret_error, ERROR_USAGE,
@@ -345,8 +345,8 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
     } else {
         new_secret_plain(&secret, &form);
     }
-    PGresult *result = NULL;
-    const char *values[] = {cli->arguments[0], DB_INT(grace_ms), form.length > 0 ? form.bytes : NULL};
+    PGresult *result = nullptr;
+    const char *values[] = {cli->arguments[0], DB_INT(grace_ms), form.length > 0 ? form.bytes : nullptr};
     ok = ok && (cli_query(cli, &sql_subscription_rotate_secret, 3, values, &result, ret_error) || as_usage(ret_error));
     if (ok) {
         key_check_rest(cli, &keys, cli->arguments[0]);
@@ -368,7 +368,7 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
         printf("subscription %s signs with a new secret%s%s\n", cli->arguments[0],
                has_grace ? "; the old one also signs until " : "; the old one no longer signs",
                has_grace ? PQgetvalue(result, 0, 1) : "");
-        new_secret_print(&secret, PQgetvalue(result, 0, 0), NULL);
+        new_secret_print(&secret, PQgetvalue(result, 0, 0), nullptr);
     }
     PQclear(result);
     seal_wipe(&form);

@@ -10,12 +10,12 @@ enum { AUTHORIZATION_MOST_BYTES = 4096, CREDENTIALS_MOST_BYTES = 32768 };
 
 // NULL if the command has no such flag, or if it was not given.
 static const char *path_of(const struct cli *cli, const char *flag) {
-    return option_find(cli, flag) ? option_value(cli, flag) : NULL;
+    return option_find(cli, flag) ? option_value(cli, flag) : nullptr;
 }
 
 // Appends the line after the first one that contains `title`.
 static bool block_read(const char *text, const char *title, struct buffer *ret_line) {
-    const char *begin = strstr(text, title), *line = begin ? strchr(begin, '\n') : NULL;
+    const char *begin = strstr(text, title), *line = begin ? strchr(begin, '\n') : nullptr;
     if (line) {
         line += strspn(line, "\n");
         buffer_append(ret_line, line, strcspn(line, "\n"));
@@ -118,7 +118,7 @@ static bool read_settings(struct credentials *credentials, const struct cli *cli
                       ? read_private_key(credentials, cli, options, rule, &text, ret_error)
                       : read_line(cli, rule->flag, "the secret", SEAL_TEXT_MAX_BYTES, &text, ret_error);
         if (ok && text.length > 0) {
-            ok = secret_check(NULL, NULL, text.bytes, ret_error) || error_wrap(ret_error, "--%s", rule->flag);
+            ok = secret_check(nullptr, nullptr, text.bytes, ret_error) || error_wrap(ret_error, "--%s", rule->flag);
             add_secret(credentials, options, rule->key, text.bytes);
         }
         seal_wipe(&text);
@@ -139,7 +139,7 @@ bool credentials_read(struct credentials *credentials, struct cli *cli, json_obj
     if (!ok || credentials->secret.text.length == 0) {
         return ok;
     }
-    bool is_new_webhook = option_find(cli, "ed25519") != NULL;
+    bool is_new_webhook = option_find(cli, "ed25519") != nullptr;
     const char *kind = is_new_webhook || path_of(cli, "secret-file") ? "webhook"
                        : path_of(cli, "authorization-file")          ? "index"
                                                                      : "broker";
@@ -162,7 +162,7 @@ bool credentials_seal(const struct credentials *credentials, struct cli *cli, co
         }
         secrets_seal(&credentials->keys, &place, credentials->unsealed, options);
     }
-    struct secret_write write = {.subscription = new_kind ? NULL : name,
+    struct secret_write write = {.subscription = new_kind ? nullptr : name,
                                  .options = options,
                                  .has_secret = new_kind && strcmp(new_kind, "webhook") == 0};
     return key_check(cli, &credentials->keys, write, ret_error) &&

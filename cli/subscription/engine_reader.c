@@ -35,7 +35,7 @@ struct engine_reader *engine_reader_new(const struct cli *cli, const struct engi
     reader->meilisearch = strcmp(settings->target, "meilisearch") == 0;
     if (!outbound_read(cli, &reader->outbound, ret_error)) {
         engine_reader_free(reader);
-        return NULL;
+        return nullptr;
     }
     uv_loop_init(&reader->loop);
     reader->client = outbound_client_new(&reader->loop, &reader->outbound);
@@ -47,7 +47,7 @@ void engine_reader_free(struct engine_reader *reader) {
         return;
     }
     if (reader->client) {
-        http_client_close(reader->client, NULL, NULL);
+        http_client_close(reader->client, nullptr, nullptr);
         uv_run(&reader->loop, UV_RUN_DEFAULT);
         uv_loop_close(&reader->loop);
     }
@@ -73,7 +73,7 @@ static void exchange_close(struct exchange *exchange) {
 // The value at a JSON pointer, or NULL if it is absent or has another type.
 static json_object *value_at(json_object *json, const char *pointer, json_type type) {
     json_object *value;
-    return json && json_pointer_get(json, pointer, &value) == 0 && json_object_is_type(value, type) ? value : NULL;
+    return json && json_pointer_get(json, pointer, &value) == 0 && json_object_is_type(value, type) ? value : nullptr;
 }
 
 static const char *text_at(json_object *json, const char *pointer) {
@@ -128,7 +128,7 @@ static void on_answer(void *arg, const struct http_outcome *http) {
         exchange->state = EXCHANGE_TOO_LARGE;
         error_set(error, ERROR_PROTOCOL, "the engine's answer has more than %d bytes", ANSWER_MAX_BYTES);
     } else if (http->status == 200) {
-        unexpected(NULL, "a JSON object: is the URL right?", error);
+        unexpected(nullptr, "a JSON object: is the URL right?", error);
     } else if (http->status == 404 && says_absent(exchange->json)) {
         exchange->state = EXCHANGE_ABSENT;
     } else if (http->location) {
@@ -156,7 +156,7 @@ static void start(struct engine_reader *reader, const char *table, const char *p
         buffer_format(&url, isalnum(c) || strchr("._-", c) ? "%c" : "%%%02X", c);
     }
     buffer_text(&url, path);
-    const char *headers[] = {"content-type: application/json", settings->authorization, NULL};
+    const char *headers[] = {"content-type: application/json", settings->authorization, nullptr};
     http_client_send(reader->client,
                      &(struct http_call){.url = url.bytes,
                                          .headers = headers,
@@ -252,7 +252,7 @@ static bool fetch_meilisearch(struct engine_reader *reader, const char *table, c
             buffer_clear(&path);
             buffer_text(&path, "/documents/");
             index_names_meilisearch_id(keys[started], &path);
-            start(reader, table, path.bytes, NULL, &exchanges[started % REQUESTS_AT_ONCE]);
+            start(reader, table, path.bytes, nullptr, &exchanges[started % REQUESTS_AT_ONCE]);
         }
         struct exchange *exchange = &exchanges[next % REQUESTS_AT_ONCE];
         ok &= finish(reader, exchange, ret_too_large, ret_error);
@@ -288,11 +288,11 @@ static void take_page(struct engine_listing *listing, json_object *page, const c
     for (size_t i = 0; i < json_object_array_length(page); i++) {
         json_object *value = value_at(json_object_array_get_idx(page, i), key_pointer, json_type_string);
         const char *key = json_object_get_string(value);
-        if (!key || json_object_object_get_ex(seen, key, NULL)) {
+        if (!key || json_object_object_get_ex(seen, key, nullptr)) {
             continue;
         }
-        json_object_object_add(seen, key, NULL);
-        if (!json_object_object_get_ex(listing->previous, key, NULL)) {
+        json_object_object_add(seen, key, nullptr);
+        if (!json_object_object_get_ex(listing->previous, key, nullptr)) {
             db_array_text(keys, key);
         }
     }
@@ -307,7 +307,7 @@ static bool scroll(struct engine_reader *reader, const struct engine_listing *li
     buffer_text(&body, last ? "{\"scroll_id\":" : "{\"scroll\":\"5m\",\"scroll_id\":");
     buffer_json_string(&body, listing->scroll_id, strlen(listing->scroll_id));
     buffer_char(&body, '}');
-    bool ok = ask(reader, NULL, "/_search/scroll", body.bytes, exchange, NULL, ret_error);
+    bool ok = ask(reader, nullptr, "/_search/scroll", body.bytes, exchange, nullptr, ret_error);
     buffer_free(&body);
     return ok;
 }
@@ -318,8 +318,8 @@ static bool list_bulk(struct engine_reader *reader, const char *table, struct en
     char body[100];
     snprintf(body, sizeof body, "{\"size\":%d,\"sort\":[\"_doc\"],\"_source\":[\"rowbell_key\"]}", ENGINE_PAGE_KEYS);
     bool ok = listing->started ? scroll(reader, listing, false, exchange, ret_error)
-                               : ask(reader, table, "/_refresh", "", exchange, NULL, ret_error) &&
-                                     ask(reader, table, "/_search?scroll=5m", body, exchange, NULL, ret_error);
+                               : ask(reader, table, "/_refresh", "", exchange, nullptr, ret_error) &&
+                                     ask(reader, table, "/_search?scroll=5m", body, exchange, nullptr, ret_error);
     if (!ok || exchange->state == EXCHANGE_ABSENT) {
         return ok;
     }
@@ -343,7 +343,7 @@ static bool list_meilisearch(struct engine_reader *reader, const char *table, st
     char body[100];
     snprintf(body, sizeof body, "{\"offset\":%" PRId64 ",\"limit\":%" PRId64 ",\"fields\":[\"rowbell_key\"]}", offset,
              listing->started ? listing->end - offset + OVERLAP_KEYS : 0);
-    bool ok = ask(reader, table, "/documents/fetch", body, exchange, NULL, ret_error);
+    bool ok = ask(reader, table, "/documents/fetch", body, exchange, nullptr, ret_error);
     if (!ok || exchange->state == EXCHANGE_ABSENT) {
         return ok;
     }

@@ -75,7 +75,7 @@ static bool follow(struct cli *cli, const PGresult *rebuilds, struct error *ret_
         print_progress(rows, ready || (!terminal && look % 10 == 0));
         PQclear(rows);
         if (ok && !ready) {
-            nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, NULL);
+            nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, nullptr);
         }
     }
     buffer_free(&names);

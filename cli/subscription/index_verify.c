@@ -62,7 +62,7 @@ static bool read_tables(struct cli *cli, const struct db_statement *statement, i
         if (strcmp(ret_error->sqlstate, SQLSTATE_TABLE_BUSY) != 0 || clock_ms() >= give_up_ms) {
             return false;
         }
-        poll(NULL, 0, BUSY_PAUSE_MS);
+        poll(nullptr, 0, BUSY_PAUSE_MS);
     }
     return true;
 }
@@ -81,7 +81,7 @@ static void note(struct verify *verify, const char *key, const char *difference,
         json_object *json = json_object_new_object();
         json_object_object_add(json, "key", json_object_new_string(key));
         json_object_object_add(json, "kind", json_object_new_string(difference));
-        json_object_object_add(json, "problem", problem ? json_object_new_string(problem) : NULL);
+        json_object_object_add(json, "problem", problem ? json_object_new_string(problem) : nullptr);
         json_object_array_add(verify->differences, json);
     } else {
         verify->needs_walk = true;
@@ -130,7 +130,7 @@ static bool run_round(struct verify *verify, const char *const *keys, size_t cou
 
 static bool examine(struct verify *verify, const char *const *keys, size_t count, int round, struct error *ret_error) {
     enum { KEY, DIFFERENCE, PROBLEM, IS_PENDING };
-    PGresult *rows = NULL;
+    PGresult *rows = nullptr;
     if (count == 0) {
         return true;
     }
@@ -182,7 +182,8 @@ static bool run_step(struct verify *verify, const char *listed, char **after_key
     }
     verify->counts[verify->side] += verify->side == ROWS ? (int64_t)count : row_count;
     free(*after_key);
-    *after_key = !listed && row_count == ENGINE_PAGE_KEYS ? memory_copy_text(db_text(rows, row_count - 1, KEY)) : NULL;
+    *after_key =
+        !listed && row_count == ENGINE_PAGE_KEYS ? memory_copy_text(db_text(rows, row_count - 1, KEY)) : nullptr;
     bool ok = examine(verify, keys, count, 1, ret_error);
     free(keys);
     PQclear(rows);
@@ -194,13 +195,13 @@ static bool run_pass(struct verify *verify, enum count side, struct error *ret_e
     bool lists = side == DOCUMENTS && verify->engine, ok;
     struct engine_listing listing = {0};
     struct buffer listed = {0};
-    char *after_key = NULL;
+    char *after_key = nullptr;
     verify->side = side;
     do {
         db_array_begin(&listed);
         ok = (!lists || engine_reader_list(verify->engine, verify->table, &listing, &listed, ret_error)) &&
-             run_step(verify, lists ? db_array_end(&listed) : NULL, &after_key, ret_error);
-    } while (ok && (lists ? !listing.done : after_key != NULL));
+             run_step(verify, lists ? db_array_end(&listed) : nullptr, &after_key, ret_error);
+    } while (ok && (lists ? !listing.done : after_key != nullptr));
     engine_listing_close(verify->engine, &listing);
     buffer_free(&listed);
     free(after_key);
@@ -216,10 +217,10 @@ static bool repair(struct verify *verify, struct error *ret_error) {
         json_object *difference = json_object_array_get_idx(verify->differences, i);
         db_array_text(&keys, json_object_get_string(json_object_object_get(difference, "key")));
     }
-    bool ok =
-        cli_query(verify->cli, &sql_index_verify_repair,
-                  DB_VALUES(verify->cli->arguments[0], verify->table, verify->needs_walk ? NULL : db_array_end(&keys)),
-                  NULL, ret_error);
+    bool ok = cli_query(
+        verify->cli, &sql_index_verify_repair,
+        DB_VALUES(verify->cli->arguments[0], verify->table, verify->needs_walk ? nullptr : db_array_end(&keys)),
+        nullptr, ret_error);
     buffer_free(&keys);
     return ok;
 }
@@ -234,8 +235,8 @@ static void report_table(const struct verify *verify, const char *queued, const 
             json_object_object_add(json, count_names[i], json_object_new_int64(verify->counts[i]));
         }
         json_object_object_add(json, "differences", json_object_get(verify->differences));
-        json_object_object_add(json, "repair", queued ? json_object_new_string(queued) : NULL);
-        json_object_object_add(json, "error", error ? json_object_new_string(error) : NULL);
+        json_object_object_add(json, "repair", queued ? json_object_new_string(queued) : nullptr);
+        json_object_object_add(json, "error", error ? json_object_new_string(error) : nullptr);
         json_object_array_add(tables, json);
         return;
     }
@@ -269,10 +270,10 @@ static bool verify_tables(struct verify *verify, json_object *names, struct erro
         bool queues = ok && repairs && found > 0;
         ok = ok && (!queues || repair(verify, &error));
         report_table(verify,
-                     !ok || !queues       ? NULL
+                     !ok || !queues       ? nullptr
                      : verify->needs_walk ? "walk"
                                           : "jobs",
-                     ok ? NULL : error.text, tables);
+                     ok ? nullptr : error.text, tables);
         json_object_put(verify->differences);
         differences += found;
         pending += verify->counts[PENDING];
@@ -341,7 +342,7 @@ static bool open_engine(struct verify *verify, const PGresult *index, struct buf
                                                                  .authorization = authorization->bytes,
                                                                  .allow_http = db_bool(index, 0, ALLOW_HTTP)},
                                        ret_error);
-    return verify->engine != NULL;
+    return verify->engine != nullptr;
 }
 
 bool run_index_verify(struct cli *cli, struct error *ret_error) {

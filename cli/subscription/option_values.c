@@ -70,7 +70,7 @@ static bool read_name(void *arg, const char *text) {
 static bool read_integer(void *arg, const char *text) {
     struct reading *reading = arg;
     long number = 0;
-    bool ok = config_parse_integer(text, &number, NULL) && is_in_range(reading, (double)number);
+    bool ok = config_parse_integer(text, &number, nullptr) && is_in_range(reading, (double)number);
     reading->value = json_object_new_int64(number);
     return ok || expected(reading, text, "a whole number");
 }
@@ -78,7 +78,7 @@ static bool read_integer(void *arg, const char *text) {
 static bool read_duration(void *arg, const char *text) {
     struct reading *reading = arg;
     long ms = 0;
-    bool ok = config_parse_duration_ms(text, &ms, NULL) && is_in_range(reading, (double)ms);
+    bool ok = config_parse_duration_ms(text, &ms, nullptr) && is_in_range(reading, (double)ms);
     reading->value = json_object_new_int64(ms);
     return ok || expected(reading, text, "a duration");
 }
@@ -86,7 +86,7 @@ static bool read_duration(void *arg, const char *text) {
 static bool read_delay(void *arg, const char *text) {
     struct reading *reading = arg;
     long ms = 0;
-    bool ok = config_parse_duration_ms(text, &ms, NULL) && is_in_range(reading, (double)ms);
+    bool ok = config_parse_duration_ms(text, &ms, nullptr) && is_in_range(reading, (double)ms);
     json_object_array_add(reading->value, json_object_new_int64(ms));
     return ok || expected(reading, text, "delays such as 1s,5s,5m, each");
 }
@@ -95,7 +95,7 @@ static bool read_rate(void *arg, const char *text) {
     struct reading *reading = arg;
     char decimal[40];
     double rate = 0;
-    bool ok = config_parse_rate(text, &rate, NULL) && is_in_range(reading, rate);
+    bool ok = config_parse_rate(text, &rate, nullptr) && is_in_range(reading, rate);
     snprintf(decimal, sizeof decimal, "%.9g", rate);
     reading->value = json_object_new_double_s(rate, decimal);
     return ok || expected(reading, text, "a rate such as 10, 30/m or 100/h,");
@@ -127,7 +127,7 @@ static bool read_status(void *arg, const char *text) {
     json_object_object_add(reading->value, key, json_object_new_string(fate));
     free(fate);
     struct status_policy policy;
-    return status_policy_read(&policy, reading->value, NULL) ||
+    return status_policy_read(&policy, reading->value, nullptr) ||
            expected(reading, text, "a status (404) or a class (4xx), then =delivered, =retry, =reject or =disable");
 }
 
@@ -183,7 +183,7 @@ bool option_values_add(const struct option_rule *rule, const char *name, const c
                        struct error *ret_error) {
     const struct reader *reader = &readers[rule->type];
     assert(reader->read);
-    struct reading reading = {name, rule, NULL, ret_error};
+    struct reading reading = {name, rule, nullptr, ret_error};
     if (reader->new_collection) {
         json_object *earlier = json_object_object_get(json, rule->key);
         reading.value = earlier ? json_object_get(earlier) : reader->new_collection();

@@ -24,8 +24,8 @@ static bool add_range(void *arg, const char *value) {
 }
 
 static bool read_dns_servers(struct error *ret_error) {
-    char name[VARIABLE_SIZE], *servers = NULL;
-    bool ok = variables_read("dns-servers", flags_traits("dns-servers", NULL), &servers, name, ret_error) &&
+    char name[VARIABLE_SIZE], *servers = nullptr;
+    bool ok = variables_read("dns-servers", flags_traits("dns-servers", nullptr), &servers, name, ret_error) &&
               (resolver_set_servers(servers, ret_error) || error_wrap(ret_error, "%s", name));
     free(servers);
     return ok;
@@ -33,7 +33,7 @@ static bool read_dns_servers(struct error *ret_error) {
 
 // True if the flag is given, or its variable says yes.
 static bool switch_read(const struct cli *cli, const char *flag, bool *ret_on, struct error *ret_error) {
-    char name[VARIABLE_SIZE], *variable = NULL;
+    char name[VARIABLE_SIZE], *variable = nullptr;
     *ret_on = option_given(cli, flag);
     bool ok = *ret_on ||
               (variables_read(flag, 0, &variable, name, ret_error) &&
@@ -43,10 +43,10 @@ static bool switch_read(const struct cli *cli, const char *flag, bool *ret_on, s
 }
 
 static bool authorities_read(const struct cli *cli, struct outbound *outbound, struct error *ret_error) {
-    char name[VARIABLE_SIZE] = "--ca-file", *variable = NULL;
+    char name[VARIABLE_SIZE] = "--ca-file", *variable = nullptr;
     bool ok = switch_read(cli, "ca-only", &outbound->ca_only, ret_error) &&
               (option_given(cli, "ca-file") ||
-               variables_read("ca-file", flags_traits("ca-file", NULL), &variable, name, ret_error));
+               variables_read("ca-file", flags_traits("ca-file", nullptr), &variable, name, ret_error));
     const char *path = variable ? variable : option_value(cli, "ca-file");
     if (ok && outbound->ca_only && !(path && *path)) {
         ok = error_set(ret_error, ERROR_USAGE, "--ca-only needs --ca-file, the authorities to trust");
@@ -59,7 +59,7 @@ static bool authorities_read(const struct cli *cli, struct outbound *outbound, s
 
 static bool egress_read(const struct cli *cli, const char *flag, struct egress_policy *ret_egress,
                         struct error *ret_error) {
-    char name[VARIABLE_SIZE], *variable = NULL;
+    char name[VARIABLE_SIZE], *variable = nullptr;
     if (!variables_read(flag, 0, &variable, name, ret_error)) {
         return false;
     }
@@ -79,7 +79,7 @@ static bool egress_read(const struct cli *cli, const char *flag, struct egress_p
 }
 
 static bool proxy_read(const struct cli *cli, struct http_proxy *ret_proxy, struct error *ret_error) {
-    char name[VARIABLE_SIZE], *url = NULL, *bypassed = NULL;
+    char name[VARIABLE_SIZE], *url = nullptr, *bypassed = nullptr;
     bool resolves = false;
     bool ok = (option_given(cli, "proxy") || variables_read("proxy", FLAG_SECRET, &url, name, ret_error)) &&
               variables_read("proxy-bypass", FLAG_JOINED, &bypassed, name, ret_error) &&
@@ -107,7 +107,7 @@ const char *outbound_flag_given(const struct cli *cli) {
             return flags[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool outbound_read(const struct cli *cli, struct outbound *ret_outbound, struct error *ret_error) {
@@ -124,8 +124,8 @@ void outbound_close(struct outbound *outbound) {
 }
 
 bool outbound_check_environment(struct cli *cli, const char *subscription, struct error *ret_error) {
-    char name[VARIABLE_SIZE], *environment = NULL;
-    PGresult *result = NULL;
+    char name[VARIABLE_SIZE], *environment = nullptr;
+    PGresult *result = nullptr;
     bool ok = variables_read("environment", 0, &environment, name, ret_error) &&
               cli_query(cli, &sql_environment_allows, DB_VALUES(environment, subscription), &result, ret_error);
     PQclear(result);

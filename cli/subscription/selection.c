@@ -22,7 +22,7 @@ static bool check_not_empty(const struct cli *cli, const char *flag, struct erro
 static bool find(struct cli *cli, const char *search, bool all, const char *after, const char *limit,
                  PGresult **ret_rows, struct error *ret_error) {
     struct buffer name_array = {0}, health_array = {0};
-    const char *names = parameter_array(cli, "subscription", ',', &name_array), *healths = NULL;
+    const char *names = parameter_array(cli, "subscription", ',', &name_array), *healths = nullptr;
     bool ok =
         check_not_empty(cli, "search", ret_error) && check_not_empty(cli, "finding", ret_error) &&
         check_not_empty(cli, "subscription", ret_error) && check_not_empty(cli, "customer", ret_error) &&
@@ -43,5 +43,5 @@ bool selection_read(struct cli *cli, const char *after, const char *limit, PGres
 }
 
 bool selection_read_for_jobs(struct cli *cli, PGresult **ret_rows, struct error *ret_error) {
-    return find(cli, NULL, true, NULL, NULL, ret_rows, ret_error);
+    return find(cli, nullptr, true, nullptr, nullptr, ret_rows, ret_error);
 }

@@ -23,7 +23,7 @@
 static bool list_selected(struct cli *cli, struct error *ret_error) {
     const char *after = option_value(cli, "after");
     int64_t limit = after || option_given(cli, "page") ? 50 : INT32_MAX;
-    PGresult *rows = NULL;
+    PGresult *rows = nullptr;
     if (!option_integer(cli, "limit", 1, 100000, &limit, ret_error) ||
         !selection_read(cli, after, DB_INT(limit), &rows, ret_error)) {
         return false;
@@ -43,7 +43,7 @@ bool run_subscription_list(struct cli *cli, struct error *ret_error) {
             return list_selected(cli, ret_error);
         }
     }
-    PGresult *rows = NULL;
+    PGresult *rows = nullptr;
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
         !cli_query(cli, &sql_subscription_list,
                    DB_VALUES(option_value(cli, "customer"), option_given(cli, "all") ? "true" : "false"), &rows,
@@ -92,7 +92,7 @@ static bool print_subscription(const struct cli *cli, const PGresult *row, const
 
 bool run_subscription_show(struct cli *cli, struct error *ret_error) {
     const char *name = cli->arguments[0];
-    PGresult *row = NULL, *backfills = NULL;
+    PGresult *row = nullptr, *backfills = nullptr;
     bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
               cli_query(cli, &sql_subscription_show, DB_VALUES(name, cli->json ? "true" : "false"), &row, ret_error) &&
               (PQntuples(row) == 1 || no_such_subscription(name, ret_error)) &&
@@ -106,7 +106,7 @@ bool run_subscription_show(struct cli *cli, struct error *ret_error) {
 // Runs a statement that returns whether the subscription exists. The first value is its name.
 static bool change(struct cli *cli, const struct db_statement *statement, int value_count, const char *const *values,
                    struct error *ret_error) {
-    PGresult *result = NULL;
+    PGresult *result = nullptr;
     bool ok = (cli->conn || cli_connect(cli, CONNECT_FOR_WORK, ret_error)) &&
               cli_query(cli, statement, value_count, values, &result, ret_error) &&
               (db_bool(result, 0, 0) || no_such_subscription(values[0], ret_error));
@@ -169,7 +169,7 @@ static bool finish_pause(struct cli *cli, const char *name, struct error *ret_er
     bool ok = true;
     int steps = 0;
     for (bool more = true; more;) {
-        PGresult *result = NULL;
+        PGresult *result = nullptr;
         progress_show("holding the backlog, step %d", ++steps);
         ok = cli_query(cli, &sql_subscription_hold, DB_VALUES(name), &result, ret_error);
         more = ok && PQntuples(result) > 0 && db_bool(result, 0, 0);

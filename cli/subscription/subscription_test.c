@@ -112,7 +112,7 @@ static bool read_settings(struct test *test, const PGresult *row) {
     bool readable = true;
     for (int i = 0; i < count; i++) {
         stored[i] = (char *)json_object_get_string(json_object_array_get_idx(secrets, (size_t)i));
-        readable &= stored[i] != NULL;
+        readable &= stored[i] != nullptr;
     }
     bool ok = readable || error_set(&error, ERROR_SQL,
                                     "secret: it is stored unsealed, and this login may not read it: seal it (rowbell "
@@ -148,7 +148,7 @@ static void list_addresses(struct test *test, const struct resolver_answer *answ
     size_t allowed = 0;
     for (size_t i = 0; i < answer->count; i++) {
         char text[INET6_ADDRSTRLEN];
-        const char *range = NULL;
+        const char *range = nullptr;
         resolver_address_text(&answer->addresses[i], text);
         bool may = egress_allows(egress, &answer->addresses[i].any, &range);
         allowed += may;
@@ -324,7 +324,7 @@ static void send_event(struct test *test, const PGresult *row) {
     while (!test->done) {
         uv_run(&test->loop, UV_RUN_ONCE);
     }
-    http_client_close(client, NULL, NULL);
+    http_client_close(client, nullptr, nullptr);
     uv_run(&test->loop, UV_RUN_DEFAULT);
     webhook_batch_close(&batch);
     buffer_free(&headers);
@@ -407,16 +407,16 @@ static void run_steps(struct test *test, const PGresult *row) {
 
 bool subscription_test_quietly(struct cli *cli, const struct outbound *outbound, const struct seal_keys *keys,
                                const char *name, struct error *ret_error) {
-    PGresult *row = NULL;
+    PGresult *row = nullptr;
     if (!outbound_check_environment(cli, name, ret_error) ||
-        !cli_query(cli, &sql_subscription_test, DB_VALUES(name, NULL), &row, ret_error)) {
+        !cli_query(cli, &sql_subscription_test, DB_VALUES(name, nullptr), &row, ret_error)) {
         return false;
     }
     struct error fault = {0};
     struct test test = {.cli = cli, .name = name, .fault = &fault, .outbound = outbound, .keys = keys};
     if (PQntuples(row) == 0) {
         error_set(&fault, ERROR_SQL, "there is no such subscription");
-    } else if (read_sample(&test, row, NULL, &fault)) {
+    } else if (read_sample(&test, row, nullptr, &fault)) {
         run_steps(&test, row);
     }
     PQclear(row);
@@ -428,7 +428,7 @@ bool run_subscription_test(struct cli *cli, struct error *ret_error) {
     struct outbound outbound = {0};
     struct seal_keys keys = {0};
     struct test test = {.cli = cli, .name = cli->arguments[0], .outbound = &outbound, .keys = &keys};
-    PGresult *row = NULL;
+    PGresult *row = nullptr;
     bool ok = outbound_read(cli, &outbound, ret_error) && secrets_keys(&keys, ret_error) &&
               cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
               cli_query(cli, &sql_subscription_test, DB_VALUES(cli->arguments[0], option_value(cli, "scope")), &row,
@@ -443,7 +443,7 @@ bool run_subscription_test(struct cli *cli, struct error *ret_error) {
     ok = ok && outbound_check_environment(cli, test.name, ret_error) &&
          read_sample(&test, row, option_value(cli, "type"), ret_error);
     if (ok) {
-        test.steps = cli->json ? json_object_new_array() : NULL;
+        test.steps = cli->json ? json_object_new_array() : nullptr;
         run_steps(&test, row);
         ok = verdict(&test, ret_error);
     }

@@ -77,12 +77,12 @@ static bool read_setting(const struct cli *cli, const char *flag, char **ret_val
         return true;
     }
     char name[VARIABLE_SIZE];
-    return variables_read(flag, flags_traits(flag, NULL) | FLAG_SECRET, ret_value, name, ret_error);
+    return variables_read(flag, flags_traits(flag, nullptr) | FLAG_SECRET, ret_value, name, ret_error);
 }
 
 static bool read_target(struct move *move, struct error *ret_error) {
     const struct cli *cli = move->source.cli;
-    char *key = NULL;
+    char *key = nullptr;
     bool ok = read_setting(cli, "target-database-url", &move->target.cli->url, ret_error) &&
               (move->target.cli->url || error_set(ret_error, ERROR_USAGE,
                                                   "no target given: set ROWBELL_TARGET_DATABASE_URL or give "
@@ -101,13 +101,13 @@ static bool read_target(struct move *move, struct error *ret_error) {
 }
 
 static bool side_connect(struct side *side, struct error *ret_error) {
-    PGresult *row = NULL;
+    PGresult *row = nullptr;
     bool ok = cli_connect(side->cli, CONNECT_FOR_WORK, ret_error) &&
-              cli_query(side->cli, &sql_tenant_installation, 0, NULL, &row, ret_error) &&
+              cli_query(side->cli, &sql_tenant_installation, 0, nullptr, &row, ret_error) &&
               (db_bool(row, 0, 1) || error_set(ret_error, ERROR_REFUSED,
                                                "a move reads and stores secrets, so it needs the owner of the schema "
                                                "rowbell: use the login that runs rowbell migrate"));
-    side->id = ok ? memory_copy_text(db_text(row, 0, 0)) : NULL;
+    side->id = ok ? memory_copy_text(db_text(row, 0, 0)) : nullptr;
     PQclear(row);
     return ok;
 }
@@ -118,7 +118,7 @@ static void report_subscription(struct move *move, const PGresult *rows, int row
     json_object *entry = json_object_new_object();
     for (int column = NAME; column < UNDELIVERED; column++) {
         const char *text = db_text(rows, row, column);
-        json_object_object_add(entry, PQfname(rows, column), text ? json_object_new_string(text) : NULL);
+        json_object_object_add(entry, PQfname(rows, column), text ? json_object_new_string(text) : nullptr);
     }
     json_object_object_add(entry, "undelivered", json_object_new_int64(db_int64(rows, row, UNDELIVERED)));
     json_object_object_add(entry, "action", json_object_new_string(action));
@@ -134,7 +134,7 @@ static bool carry_subscription(struct move *move, const PGresult *rows, int row,
                                struct error *ret_error) {
     const char *name = db_text(rows, row, NAME);
     struct buffer secrets = {0};
-    PGresult *answer = NULL;
+    PGresult *answer = nullptr;
     bool was_sealed = false;
     bool ok = reseal_for_other_keys(&move->source.keys, &move->target.keys, db_text(rows, row, SEAL_ID),
                                     db_text(rows, row, SECRETS), &secrets, &was_sealed, ret_error) &&
@@ -143,7 +143,7 @@ static bool carry_subscription(struct move *move, const PGresult *rows, int row,
                          "its secrets are sealed: set ROWBELL_TARGET_SECRET_KEY to the key of the target's "
                          "dispatchers, or give --unsealed if they have none")) &&
               ask(move, &move->target, &sql_tenant_receive,
-                  DB_VALUES(*move->id ? move->id : NULL, db_text(rows, row, ORIGINAL), secrets.bytes,
+                  DB_VALUES(*move->id ? move->id : nullptr, db_text(rows, row, ORIGINAL), secrets.bytes,
                             db_text(rows, row, FACTS), is_rehearsal ? "true" : "false"),
                   &answer, ret_error);
     if (ok && is_rehearsal) {
@@ -158,7 +158,7 @@ static bool carry_subscription(struct move *move, const PGresult *rows, int row,
 }
 
 static bool carry_subscriptions(struct move *move, bool is_rehearsal, struct error *ret_error) {
-    PGresult *rows = NULL;
+    PGresult *rows = nullptr;
     bool ok = ask(move, &move->source, &sql_tenant_subscriptions, DB_VALUES(move->scope), &rows, ret_error);
     db_array_begin(&move->carried);
     for (int row = 0; ok && row < PQntuples(rows); row++) {
@@ -179,7 +179,7 @@ static bool carry_subscriptions(struct move *move, bool is_rehearsal, struct err
 
 // *ret_moved is -1 if nothing is left.
 static bool carry_batch(struct move *move, int64_t *ret_moved, struct error *ret_error) {
-    PGresult *read = NULL, *staged = NULL, *withheld = NULL, *moved = NULL;
+    PGresult *read = nullptr, *staged = nullptr, *withheld = nullptr, *moved = nullptr;
     bool ok = ask(move, &move->source, &sql_tenant_timers, DB_VALUES(move->scope), &read, ret_error) &&
               ask(move, &move->target, &sql_tenant_timers_stage,
                   DB_VALUES(move->id, db_text(read, 0, 0), db_text(read, 0, 1)), &staged, ret_error);
@@ -220,7 +220,7 @@ static bool carry_timers(struct move *move, struct error *ret_error) {
 
 // Changes nothing. Its problems are in the report.
 static bool plan(struct move *move, struct error *ret_error) {
-    PGresult *survey = NULL, *notes = NULL;
+    PGresult *survey = nullptr, *notes = nullptr;
     bool ok =
         ask(move, &move->source, &sql_tenant_survey, DB_VALUES(move->scope), &survey, ret_error) &&
         cli_query(move->target.cli, &sql_tenant_review,
@@ -236,7 +236,7 @@ static bool plan(struct move *move, struct error *ret_error) {
         report_number(move, "timers", db_int64(survey, 0, 2));
         report_number(move, "schedules", db_int64(survey, 0, 3));
         for (int row = 0; row < PQntuples(notes); row++) {
-            report_note(move, db_bool(notes, row, 0), NULL, db_text(notes, row, 1));
+            report_note(move, db_bool(notes, row, 0), nullptr, db_text(notes, row, 1));
         }
         ok = carry_subscriptions(move, true, ret_error);
     }
@@ -252,12 +252,12 @@ static bool plan(struct move *move, struct error *ret_error) {
 }
 
 static bool begin(struct move *move, struct error *ret_error) {
-    PGresult *row = NULL;
+    PGresult *row = nullptr;
     bool ok = ask(move, &move->source, &sql_tenant_depart, DB_VALUES(move->scope, move->target.id), &row, ret_error);
     if (ok) {
         snprintf(move->id, sizeof move->id, "%s", db_text(row, 0, 0));
         ok = ask(move, &move->target, &sql_tenant_arrive,
-                 DB_VALUES(move->scope, move->id, move->source.id, db_text(row, 0, 1)), NULL, ret_error);
+                 DB_VALUES(move->scope, move->id, move->source.id, db_text(row, 0, 1)), nullptr, ret_error);
     }
     if (ok && move->prints) {
         puts("the target's versions are above those of this installation");

@@ -30,7 +30,7 @@ struct child {
 static _Noreturn void guard(int pipe_fd) {
     sigset_t all;
     sigfillset(&all);
-    sigprocmask(SIG_SETMASK, &all, NULL);
+    sigprocmask(SIG_SETMASK, &all, nullptr);
     char byte;
     while (read(pipe_fd, &byte, 1) < 0 && errno == EINTR) {
     }
@@ -44,7 +44,7 @@ static _Noreturn void guard(int pipe_fd) {
 
 bool child_guard_start(struct error *ret_error) {
     int ends[2] = {-1, -1};
-    groups = mmap(NULL, CHILD_MAX * sizeof *groups, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    groups = mmap(nullptr, CHILD_MAX * sizeof *groups, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     pid_t pid = groups != MAP_FAILED && pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
     if (pid < 0) {
         return error_set(ret_error, ERROR_IO, "cannot start a process: %m");
@@ -101,7 +101,7 @@ static char **environment_new(const struct buffer *variables) {
     for (char *at = variables->bytes; at < variables->bytes + variables->length; at += strlen(at) + 1) {
         buffer_append(&array, (void *)&at, sizeof(char *));
     }
-    buffer_append(&array, (void *)&(char *){NULL}, sizeof(char *));
+    buffer_append(&array, (void *)&(char *){nullptr}, sizeof(char *));
     return (char **)array.bytes;
 }
 
@@ -123,14 +123,14 @@ static bool spawn(volatile struct group *group, char *const *argv, char *const *
         for (int number = 1; number < NSIG; number++) {
             signal(number, SIG_DFL);
         }
-        sigprocmask(SIG_UNBLOCK, &all, NULL);
+        sigprocmask(SIG_UNBLOCK, &all, nullptr);
         dup2(stdin_fd, STDIN_FILENO);
         dup2(stderr_fd, STDERR_FILENO);
         execvpe(argv[0], argv, environment);
         group->exec_errno = errno;
         _exit(127);
     }
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    pthread_sigmask(SIG_SETMASK, &before, nullptr);
     return pid > 0;
 }
 
@@ -164,7 +164,7 @@ struct child *child_start(uv_loop_t *loop, char *const *argv, const char *input,
         assert(group < groups + CHILD_MAX);
     }
     char **environment = environment_new(variables);
-    struct child *child = NULL;
+    struct child *child = nullptr;
     // The input is a file in memory, so we never wait for the command to read it.
     int stdin_fd = memfd_create("event", MFD_CLOEXEC), ends[2] = {-1, -1};
     size_t length = strlen(input);
@@ -212,9 +212,9 @@ bool child_reap(struct child *child, struct child_end *ret_end) {
     read_stderr(child);
     describe_end(child, &exited, ret_end);
     child->group->id = 0;
-    waitpid(exited.si_pid, NULL, 0);
+    waitpid(exited.si_pid, nullptr, 0);
 
-    struct closing *closing = closing_begin(free, child, NULL, NULL);
+    struct closing *closing = closing_begin(free, child, nullptr, nullptr);
     closing_handle(closing, &child->poll);
     close(child->stderr_fd);
     closing_done(closing);
@@ -238,6 +238,6 @@ void child_reap_orphans(void) {
             is_command(exited.si_pid)) {
             return;
         }
-        waitpid(exited.si_pid, NULL, 0);
+        waitpid(exited.si_pid, nullptr, 0);
     }
 }

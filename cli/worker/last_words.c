@@ -15,7 +15,7 @@ static const char *const indented_frames[] = {
     "from *:[0-9]*",      // Ruby
     "File \"*\", line *", // Python
     "... * more*",        // Java
-    NULL,
+    nullptr,
 };
 static const char *const trace_lines[] = {
     "*Traceback (most recent call last):",
@@ -27,17 +27,17 @@ static const char *const trace_lines[] = {
     "#[0-9]* *[)}]",
     "stack backtrace:", // Rust
     "note: *RUST_BACKTRACE*",
-    NULL,
+    nullptr,
 };
 // Go does not indent the names of functions.
-static const char *const go_trace_starts[] = {"goroutine [0-9]*]:", "runtime stack:", NULL};
-static const char *const go_frames[] = {"*(*)", "created by *", "...*elided...", NULL};
+static const char *const go_trace_starts[] = {"goroutine [0-9]*]:", "runtime stack:", nullptr};
+static const char *const go_frames[] = {"*(*)", "created by *", "...*elided...", nullptr};
 
 static bool matches(const char *text, const char *const *patterns) {
     while (*patterns && fnmatch(*patterns, text, 0) != 0) {
         patterns++;
     }
-    return *patterns != NULL;
+    return *patterns != nullptr;
 }
 
 // False for carets, braces and rulers.

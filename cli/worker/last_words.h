@@ -1,7 +1,6 @@
 // last_words: finds why a command failed, in its stderr. Runtimes print the cause before or after a stack trace of any
 // length, and wrappers add lines of their own. So it keeps the last lines that are not part of a stack trace. Pure.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { LAST_WORDS_BYTES = 1000, LAST_WORDS_LINES = 10 };

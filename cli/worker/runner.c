@@ -168,7 +168,7 @@ static void task_reap(struct runner *runner, struct task *task) {
     if (!task->child || !child_reap(task->child, &end)) {
         return;
     }
-    task->child = NULL;
+    task->child = nullptr;
     runner->fetch_ms = 0; // its end may unblock another job
     if (task->result != REPORT_NONE) {
         return;
@@ -257,7 +257,7 @@ static void round_send(struct runner *runner) {
     }
     for (const struct task *task = runner->tasks; task < runner->tasks_end; task++) {
         if (task->sent > REPORT_EXTEND && task->sent != REPORT_NONE) {
-            const char *delay_ms = task->sent == REPORT_LATER ? DB_INT(options->try_later_ms) : NULL;
+            const char *delay_ms = task->sent == REPORT_LATER ? DB_INT(options->try_later_ms) : nullptr;
             db_batch_add(batch, &sql_worker_fail,
                          DB_VALUES(task->token, task->end.error, delay_ms, task->sent == REPORT_FINAL ? "t" : "f"));
         }
@@ -299,12 +299,12 @@ static void on_timer(uv_timer_t *timer) {
 }
 
 static void close_all(struct runner *runner) {
-    db_conn_close(runner->conn, NULL, NULL);
-    db_conn_close(runner->listener == runner->conn ? NULL : runner->listener, NULL, NULL);
-    uv_close((uv_handle_t *)&runner->timer, NULL);
+    db_conn_close(runner->conn, nullptr, nullptr);
+    db_conn_close(runner->listener == runner->conn ? nullptr : runner->listener, nullptr, nullptr);
+    uv_close((uv_handle_t *)&runner->timer, nullptr);
     rotation_close();
     for (int i = 0; i < SIGNALS; i++) {
-        uv_close((uv_handle_t *)&runner->signals[i], NULL);
+        uv_close((uv_handle_t *)&runner->signals[i], nullptr);
     }
 }
 
@@ -366,8 +366,8 @@ static void on_down(void *arg, struct db_conn *conn, const struct error *error, 
     bool pooler = conn == runner->listener && error->code == ERROR_USAGE;
     log_warn(conn == runner->conn && !pooler ? "database_lost" : "worker_polling", LOG_TEXT("error", error->text));
     if (pooler) {
-        db_conn_close(conn, NULL, NULL);
-        runner->listener = NULL;
+        db_conn_close(conn, nullptr, nullptr);
+        runner->listener = nullptr;
         runner->conn = conn == runner->conn ? connect_to(runner, runner->options->url, false) : runner->conn;
     } else if (conn == runner->conn && first) {
         fail(runner, error);
@@ -386,10 +386,10 @@ static void on_notify(void *arg, const char *channel, const char *payload) {
 }
 
 static struct db_conn *connect_to(struct runner *runner, const char *url, bool listens) {
-    static const char *const channels[] = {CHANNEL_JOBS, NULL};
+    static const char *const channels[] = {CHANNEL_JOBS, nullptr};
     struct db_conn_options options = {
         .url = url,
-        .channels = listens ? channels : NULL,
+        .channels = listens ? channels : nullptr,
         .application_name = "rowbell-worker",
         .writes = true,
         .schema_check = DB_CHECK_NOTHING, // workers use only public functions

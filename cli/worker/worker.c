@@ -14,7 +14,7 @@ static bool read_duration(const struct cli *cli, const char *flag, long least_ms
                           struct error *ret_error) {
     const char *text = option_value(cli, flag);
     long ms = (long)*ret_ms;
-    if (text && (!config_parse_duration_ms(text, &ms, NULL) || ms < least_ms || ms > DAY_MS)) {
+    if (text && (!config_parse_duration_ms(text, &ms, nullptr) || ms < least_ms || ms > DAY_MS)) {
         return error_set(ret_error, ERROR_USAGE, "--%s %s: expected a duration from %ldms to 1d", flag, text, least_ms);
     }
     *ret_ms = (uint64_t)ms;

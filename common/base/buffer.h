@@ -1,7 +1,6 @@
 // buffer: a growing byte array. bytes[length] is always NUL, so bytes is also a C string. Before the first append,
 // bytes is NULL and buffer_cstr returns "".
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,6 @@
 #include "common/base/buffer.h"
 #include "common/base/config_parse.h"
 #include "common/base/error.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 struct config_list {

@@ -34,7 +34,7 @@ bool config_parse_whole(const char *text, int64_t most, int64_t *ret_value, stru
         return config_parse_refuse(text, "not", "a whole number", ret_error);
     }
     errno = 0;
-    long long read = strtoll(number, NULL, 10);
+    long long read = strtoll(number, nullptr, 10);
     if (errno != 0 || read > most) {
         snprintf(limit, sizeof limit, "%" PRId64, most);
         return config_parse_refuse(text, "more than", limit, ret_error);
@@ -140,11 +140,11 @@ static const char *sum_parts(const char *at, double *ret_ms) {
         if (number == 0 || unit == 0 || unit >= last_unit) {
             return expected;
         }
-        *ret_ms += strtod(at, NULL) * (double)unit;
+        *ret_ms += strtod(at, nullptr) * (double)unit;
         last_unit = unit;
         at = word + length + strspn(word + length, " ");
     } while (*at != '\0');
-    return NULL;
+    return nullptr;
 }
 
 bool config_parse_duration_ms(const char *text, long *ret_ms, struct error *ret_error) {
@@ -166,7 +166,7 @@ bool config_parse_duration_ms(const char *text, long *ret_ms, struct error *ret_
 }
 
 bool config_parse_rate(const char *text, double *ret_per_second, struct error *ret_error) {
-    char value[VALUE_SIZE], *end = NULL;
+    char value[VALUE_SIZE], *end = nullptr;
     double count = strtod(trimmed(text, value), &end);
     const char *rest = end + strspn(end, " ");
     long per_ms = *rest == '\0' ? SECOND_MS : 0;
@@ -190,7 +190,7 @@ bool config_parse_address(const char *text, char *ret_host, size_t host_size, in
     size_t port_length = colon ? strlen(colon + 1) : 0;
     // Digits only: "+80", " 80" and "80x" are invalid.
     if (port_length > 0 && port_length <= 5 && strspn(colon + 1, digits) == port_length) {
-        long port = strtol(colon + 1, NULL, 10);
+        long port = strtol(colon + 1, nullptr, 10);
         bool bracketed = value[0] == '[' && colon[-1] == ']';
         *(bracketed ? colon - 1 : colon) = '\0';
         const char *host = strcasecmp(value, "localhost") == 0 ? "127.0.0.1" : value + bracketed;

@@ -2,7 +2,7 @@
 """Compiles files into C.
 
 embed.py statements OUT.c OUT.h FILE.sql...   struct db_statement sql_<name> for each file, and <directory>_statements[], all of
-                                              them and NULL
+                                              them and nullptr
 embed.py files ARRAY OUT.c OUT.h FILE...      struct embedded_file ARRAY[]
 embed.py print FILE.sql                       the statement as the server gets it, on standard output
 
@@ -136,7 +136,7 @@ def statements(out_c, out_h, files):
         source.append(f'const struct db_statement sql_{name} = {{\n    "{directory}_{name}",\n{text}}};\n')
     header.append(f"extern const struct db_statement *const {directory}_statements[];")
     source.append(f"const struct db_statement *const {directory}_statements[] = {{")
-    source += [f"    &{statement}," for statement in names] + ["    NULL,", "};"]
+    source += [f"    &{statement}," for statement in names] + ["    nullptr,", "};"]
     write(out_h, header)
     write(out_c, source)
 

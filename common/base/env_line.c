@@ -37,7 +37,7 @@ static const char *read_quoted(const char *text, struct buffer *value) {
         }
         buffer_char(value, *text);
     }
-    return is_empty(text + 1) ? NULL : "text follows the closing quote: put the whole value in one pair of quotes";
+    return is_empty(text + 1) ? nullptr : "text follows the closing quote: put the whole value in one pair of quotes";
 }
 
 // Returns the length of the piece at `text` in which no comment can begin. Most pieces are one character. The others

@@ -17,7 +17,7 @@ static const int exit_statuses[] = {
 static void flatten(char *text) {
     size_t length = strlen(text);
     // If vsnprintf cut a UTF-8 character, remove the rest of it.
-    if (length == sizeof(((struct error *)NULL)->text) - 1 && (text[length - 1] & 0x80)) {
+    if (length == sizeof(((struct error *)nullptr)->text) - 1 && (text[length - 1] & 0x80)) {
         size_t start = length - 1;
         while (start > 0 && ((unsigned char)text[start] & 0xC0) == 0x80) {
             start--;

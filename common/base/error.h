@@ -4,7 +4,6 @@
 // failure. Callers wrap outward, so the text reads from the general to the particular:
 // "claim jobs: connect: timeout after 5000 ms".
 #pragma once
-#include <stdbool.h>
 
 enum error_code {
     ERROR_NONE = 0,

@@ -30,7 +30,7 @@ bool flags_next(struct flags *flags) {
         if (length < sizeof flags->name && strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-") == length) {
             snprintf(flags->name, sizeof flags->name, "%.*s", (int)length, name);
         }
-        flags->value = name[length] == '=' ? name + length + 1 : NULL;
+        flags->value = name[length] == '=' ? name + length + 1 : nullptr;
     }
     return true;
 }

@@ -1,6 +1,5 @@
 // hex: bytes as two hexadecimal digits each.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 // Writes 2 * count digits in lower case, and a NUL.

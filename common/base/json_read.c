@@ -128,7 +128,7 @@ static bool read_escape(struct json_document *document) {
     if (take(document, 'u')) {
         return read_unicode_escape(document);
     }
-    const char *known = document->at < document->end && *document->at != '\0' ? strchr(from, *document->at) : NULL;
+    const char *known = document->at < document->end && *document->at != '\0' ? strchr(from, *document->at) : nullptr;
     if (!known) {
         return fail(document, "an unknown escape: write a backslash as \\\\");
     }
@@ -161,7 +161,7 @@ static bool read_string(struct json_document *document, const char **ret_text) {
         }
     }
     *document->text++ = '\0';
-    return u8_check((const uint8_t *)start, (size_t)(document->at - start)) == NULL ||
+    return u8_check((const uint8_t *)start, (size_t)(document->at - start)) == nullptr ||
            fail(document, "not UTF-8: save it in that encoding");
 }
 
@@ -220,7 +220,7 @@ static struct json_value *append_value(struct json_document *document, struct js
 }
 
 static bool read_array(struct json_document *document, struct json_value *array) {
-    struct json_value *last = NULL;
+    struct json_value *last = nullptr;
     array->kind = JSON_ARRAY;
     skip_space(document);
     if (take(document, ']')) {
@@ -236,14 +236,14 @@ static bool read_array(struct json_document *document, struct json_value *array)
 }
 
 static bool read_object(struct json_document *document, struct json_value *object) {
-    struct json_value *last = NULL;
+    struct json_value *last = nullptr;
     object->kind = JSON_OBJECT;
     skip_space(document);
     if (take(document, '}')) {
         return true;
     }
     do {
-        const char *name = NULL;
+        const char *name = nullptr;
         if (is_last_comma(document) || !read_string(document, &name)) {
             return false;
         }
@@ -314,7 +314,7 @@ static bool read_value(struct json_document *document, struct json_value *value)
 struct json_document *json_read(const char *bytes, size_t length, struct error *ret_error) {
     if (length > JSON_TEXT_MAX_BYTES) {
         error_set(ret_error, ERROR_PROTOCOL, "not JSON: more than %d bytes", JSON_TEXT_MAX_BYTES);
-        return NULL;
+        return nullptr;
     }
     size_t most_values = 1;
     for (size_t i = 0; i < length; i++) {
@@ -335,10 +335,10 @@ struct json_document *json_read(const char *bytes, size_t length, struct error *
     if (read && document->at != document->end) {
         read = fail_at_token(document, "extra data after the value");
     }
-    document->error = NULL;
+    document->error = nullptr;
     if (!read) {
         json_free(document);
-        return NULL;
+        return nullptr;
     }
     return document;
 }
@@ -353,7 +353,7 @@ struct json_document *json_read_typed(const struct buffer *text, const char *pat
 }
 
 bool json_names_file(const char *given) {
-    struct json_document *document = json_read(given, strlen(given), NULL);
+    struct json_document *document = json_read(given, strlen(given), nullptr);
     bool is_json = document || *given == '{' || *given == '[';
     json_free(document);
     return !is_json;
@@ -369,19 +369,19 @@ const struct json_value *json_root(const struct json_document *document) {
 
 const struct json_value *json_member(const struct json_value *value, const char *name) {
     if (!json_is(value, JSON_OBJECT)) {
-        return NULL;
+        return nullptr;
     }
     for (const struct json_value *member = value->first; member; member = member->next) {
         if (strcmp(member->name, name) == 0) {
             return member;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *json_member_text(const struct json_value *value, const char *name) {
     const struct json_value *member = json_member(value, name);
-    return json_is(member, JSON_STRING) ? member->text : NULL;
+    return json_is(member, JSON_STRING) ? member->text : nullptr;
 }
 
 bool json_is(const struct json_value *value, enum json_kind kind) {
@@ -393,6 +393,6 @@ bool json_integer(const struct json_value *value, int64_t *ret_number) {
         return false;
     }
     errno = 0;
-    *ret_number = strtoll(value->text, NULL, 10);
+    *ret_number = strtoll(value->text, nullptr, 10);
     return errno == 0;
 }

@@ -5,7 +5,6 @@
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/error.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 //   log_info("relay_started", LOG_INT("batch_size", 200), LOG_TEXT("admin", "127.0.0.1:40001"));
 //   -> time=2026-11-29T20:39:22.123Z level=info event=relay_started process=rowbell-relay batch_size=200 admin=...
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR, LOG_OFF };

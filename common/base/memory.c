@@ -26,5 +26,5 @@ void *memory_resize(void *block, size_t count, size_t size) {
 }
 
 char *memory_copy_text(const char *text) {
-    return !text ? NULL : require(strdup(text), 1, strlen(text) + 1);
+    return !text ? nullptr : require(strdup(text), 1, strlen(text) + 1);
 }

@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <math.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <uthash.h>
@@ -38,9 +37,9 @@ void metrics_init(const struct metric *table, int count) {
             continue;
         }
         if (table[id].kind == METRIC_COUNTER) {
-            metric_add(id, NULL, NULL, 0);
+            metric_add(id, nullptr, nullptr, 0);
         } else if (table[id].kind == METRIC_GAUGE) {
-            metric_set(id, NULL, NULL, 0);
+            metric_set(id, nullptr, nullptr, 0);
         }
     }
 }
@@ -62,7 +61,7 @@ static void append_labels(struct buffer *key, const struct metric *metric, const
     const char *names = metric->labels;
     for (int i = 0; i < MAX_LABELS; i++) {
         // The caller must pass one value for each label in the table.
-        assert((names[0] != '\0') == (values[i] != NULL));
+        assert((names[0] != '\0') == (values[i] != nullptr));
         if (!values[i]) {
             continue;
         }
@@ -89,7 +88,7 @@ static struct series *series_find(int id, enum metric_kind kind, const char *lab
     static struct buffer key; // reused to avoid allocations
     buffer_clear(&key);
     append_labels(&key, metric, (const char *const[]){label_1, label_2});
-    struct series *series = NULL;
+    struct series *series = nullptr;
     HASH_FIND(hh, registry.series[id], buffer_cstr(&key), key.length, series);
     if (!series && create) {
         series = memory_alloc(sizeof *series + key.length + 1);
@@ -112,7 +111,7 @@ void metric_set(int id, const char *label_1, const char *label_2, double value) 
 }
 
 void metric_observe(int id, const char *label_1, double seconds) {
-    struct series *series = series_find(id, METRIC_HISTOGRAM, label_1, NULL, true);
+    struct series *series = series_find(id, METRIC_HISTOGRAM, label_1, nullptr, true);
     size_t bucket = 0;
     while (bucket < BUCKETS - 1 && seconds > bounds[bucket]) {
         bucket++;
@@ -196,7 +195,7 @@ void metric_write(int id, struct buffer *out) {
 
 void metric_write_gauge(const struct metric *gauge, const char *label, double value, struct buffer *out) {
     struct buffer key = {0};
-    append_labels(&key, gauge, (const char *const[]){label, NULL});
+    append_labels(&key, gauge, (const char *const[]){label, nullptr});
     write_head(out, gauge);
     write_line(out, gauge->name, "", buffer_cstr(&key), value);
     buffer_free(&key);
@@ -236,7 +235,7 @@ void metrics_free(void) {
         metric_remove(id);
     }
     free(registry.series);
-    registry.table = NULL;
+    registry.table = nullptr;
     registry.count = 0;
-    registry.series = NULL;
+    registry.series = nullptr;
 }

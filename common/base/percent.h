@@ -1,6 +1,5 @@
 // percent: the escapes of URLs (RFC 3986, 2.1). curl_easy_unescape does not report a malformed one.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 // Decodes in place, updates *length, and adds a NUL, for which the text must have room. %00 also becomes a NUL.

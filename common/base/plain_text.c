@@ -1,5 +1,4 @@
 #include "common/base/plain_text.h"
-#include <stdbool.h>
 #include <string.h>
 #include <unistr.h>
 

@@ -146,7 +146,7 @@ static struct rotation_file *file_add(const char *name, const char *path, size_t
 struct rotation_file *rotation_follow_file(const char *flag, const char *path, rotation_reader *reader, size_t most,
                                            rotation_take *take, void *arg, struct error *ret_error) {
     struct buffer text = {0};
-    struct rotation_file *file = NULL;
+    struct rotation_file *file = nullptr;
     if (reader(path, most, &text, ret_error) &&
         (take(arg, buffer_cstr(&text), ret_error) || error_wrap(ret_error, "%s", path))) {
         file = file_add(flag, path, most, buffer_cstr(&text));
@@ -159,7 +159,7 @@ struct rotation_file *rotation_follow_file(const char *flag, const char *path, r
 }
 
 const char *rotation_follow_variable(const char *flag, unsigned traits, const char *value) {
-    char name[VARIABLE_SIZE], *path = value ? variables_file(flag, traits, name) : NULL;
+    char name[VARIABLE_SIZE], *path = value ? variables_file(flag, traits, name) : nullptr;
     if (!path) {
         return value;
     }
@@ -176,7 +176,7 @@ static struct rotation_file *file_of(const char *value) {
 }
 
 bool rotation_is_followed(const char *value) {
-    return file_of(value) != NULL;
+    return file_of(value) != nullptr;
 }
 
 bool rotation_can_change(const char *value) {
@@ -246,6 +246,6 @@ void rotation_start(uv_loop_t *loop) {
 }
 
 void rotation_close(void) {
-    uv_close((uv_handle_t *)&hangup, NULL);
-    uv_close((uv_handle_t *)&timer, NULL);
+    uv_close((uv_handle_t *)&hangup, nullptr);
+    uv_close((uv_handle_t *)&timer, nullptr);
 }

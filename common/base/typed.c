@@ -118,7 +118,7 @@ static void hide_url_passwords(char *message) {
     for (char *at = message; (at = strstr(at, "://"));) {
         at += 3;
         char *colon = at + strcspn(at, ":/ ");
-        const char *end = *colon == ':' ? memrchr(colon, '@', strcspn(colon, " ")) : NULL;
+        const char *end = *colon == ':' ? memrchr(colon, '@', strcspn(colon, " ")) : nullptr;
         // Our own messages show the form of a URL with the word itself.
         if (end && strncmp(colon, ":password@", 10) != 0) {
             at = hide(colon + 1, (size_t)(end - colon - 1));

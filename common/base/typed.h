@@ -1,7 +1,6 @@
 // typed: text as people type and paste it. Flags, variables and files share these rules; schema/base/typed.sql has
 // them for SQL.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 // Skips blanks at both ends: white space, line ends, byte order marks, no-break and zero-width spaces. Returns a view,

@@ -46,7 +46,7 @@ static char *unquoted_copy(const char *value) {
 char *variables_get(const char *name, unsigned traits) {
     const char *value = getenv(name);
     char *bare = unquoted_copy(value ? value : "");
-    char *clean = !value || !*bare ? NULL : flags_clean(traits & FLAG_VERBATIM ? value : bare, traits);
+    char *clean = !value || !*bare ? nullptr : flags_clean(traits & FLAG_VERBATIM ? value : bare, traits);
     free(bare);
     return clean;
 }
@@ -55,12 +55,13 @@ char *variables_get(const char *name, unsigned traits) {
 static const char *file_problem(const char *value, unsigned traits) {
     const char *line_end = strchr(value, '\n');
     if (!line_end) {
-        return *value ? NULL : "is empty";
+        return *value ? nullptr : "is empty";
     }
     if (!(traits & FLAG_TWO_LINES)) {
         return "has several lines: it must hold only the value";
     }
-    return strchr(line_end + strspn(line_end, "\n"), '\n') ? "has more than two lines: give one value on each" : NULL;
+    return strchr(line_end + strspn(line_end, "\n"), '\n') ? "has more than two lines: give one value on each"
+                                                           : nullptr;
 }
 
 bool variables_read_file(const char *path, unsigned traits, char **ret_value, struct error *ret_error) {
@@ -84,8 +85,8 @@ bool variables_read_file(const char *path, unsigned traits, char **ret_value, st
 
 // Returns the text (owned) of the first variable that is set, or NULL.
 static char *find(const char *flag, unsigned traits, char ret_name[VARIABLE_SIZE], bool *ret_is_path) {
-    const char *const prefixes[] = {ours, variables_has_plain(flag) ? "" : NULL, NULL};
-    char *text = NULL;
+    const char *const prefixes[] = {ours, variables_has_plain(flag) ? "" : nullptr, nullptr};
+    char *text = nullptr;
     for (const char *const *prefix = prefixes; *prefix && !text; prefix++) {
         variables_name(flag, *prefix, ret_name);
         text = variables_get(ret_name, traits);
@@ -103,7 +104,7 @@ bool variables_has(const char *flag, unsigned traits) {
     char name[VARIABLE_SIZE];
     bool is_path;
     char *text = find(flag, traits, name, &is_path);
-    bool found = text != NULL;
+    bool found = text != nullptr;
     free(text);
     return found;
 }
@@ -115,14 +116,14 @@ char *variables_file(const char *flag, unsigned traits, char ret_name[VARIABLE_S
         return text;
     }
     free(text);
-    return NULL;
+    return nullptr;
 }
 
 bool variables_read(const char *flag, unsigned traits, char **ret_value, char ret_name[VARIABLE_SIZE],
                     struct error *ret_error) {
     bool is_path = false;
     char *text = find(flag, traits, ret_name, &is_path);
-    *ret_value = is_path ? NULL : text;
+    *ret_value = is_path ? nullptr : text;
     if (!is_path || !text) {
         return true;
     }
@@ -141,12 +142,9 @@ static const struct {
     const char *reader; // the folder of the program; "base": all of them
 } known[] = {
 #include "flag_names.h"
-    {"allow-core-dumps", NULL, "base"},
-    {"target-database-url", "URL", "cli"}, // of `rowbell tenant move`
-    {"target-secret-key", NULL, "cli"},
-    {"gateway-database-url", "URL", "cli"}, // of `rowbell serve`
-    {"gateway-direct-database-url", "URL", "cli"},
-    {"portal-database-url", "URL", "cli"},
+    {"allow-core-dumps", nullptr, "base"},         {"target-database-url", "URL", "cli"},  // of `rowbell tenant move`
+    {"target-secret-key", nullptr, "cli"},         {"gateway-database-url", "URL", "cli"}, // of `rowbell serve`
+    {"gateway-direct-database-url", "URL", "cli"}, {"portal-database-url", "URL", "cli"},
 };
 
 static bool is_name_of(const char *name, const char *flag, const char *prefix) {
@@ -158,7 +156,7 @@ static bool is_name_of(const char *name, const char *flag, const char *prefix) {
 
 bool variables_is_read_by(const char *process, const char *name) {
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
-        const char *flag = known[i].flag, *old = aliases_old_name(NULL, flag);
+        const char *flag = known[i].flag, *old = aliases_old_name(nullptr, flag);
         if ((strcmp(known[i].reader, process) == 0 || strcmp(known[i].reader, "base") == 0) &&
             (is_name_of(name, flag, ours) || (old && is_name_of(name, old, ours)) ||
              (variables_has_plain(flag) && is_name_of(name, flag, "")))) {
@@ -210,7 +208,7 @@ static bool is_ignored(const char *name, struct buffer *ret_problem, bool *ret_l
     struct nearest nearest = {.wanted = name, .distance = 1001};
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         char variable[VARIABLE_SIZE], file[FILE_VARIABLE_SIZE];
-        const char *old = aliases_old_name(NULL, known[i].flag);
+        const char *old = aliases_old_name(nullptr, known[i].flag);
         variables_name(old ? old : known[i].flag, ours, variable);
         if (strcmp(name, variable) == 0) {
             return false;
@@ -222,7 +220,7 @@ static bool is_ignored(const char *name, struct buffer *ret_problem, bool *ret_l
         }
         if ((flags_traits(known[i].flag, known[i].argument) & FLAG_SECRET) && consider(&nearest, file)) {
             char *value = variables_get(variable, 0);
-            *ret_likely = value != NULL;
+            *ret_likely = value != nullptr;
             free(value);
             buffer_format(ret_problem, "%s is set too, and wins", variable);
             return *ret_likely;

@@ -7,7 +7,7 @@ enum { TIME_LEAST_MS = 1000 }; // with less, a time-out would say nothing about 
 
 // meson.build defines each BUILT_ID.
 static const struct broker_driver *const drivers[] = {
-#define BROKER(id, name, ...) BUILT_##id ? &name##_driver : NULL,
+#define BROKER(id, name, ...) BUILT_##id ? &name##_driver : nullptr,
 #include "common/rules/brokers.def"
 };
 
@@ -20,7 +20,7 @@ bool broker_is_built(enum broker_kind kind, struct error *ret_error) {
 void broker_disconnect(struct broker *broker) {
     if (broker->client) {
         drivers[broker->target->url.kind]->close(broker->client);
-        broker->client = NULL;
+        broker->client = nullptr;
     }
 }
 
@@ -30,7 +30,7 @@ static bool publish_batch(struct broker *broker, struct broker_batch *batch) {
 
 void broker_publish(struct broker *broker, struct broker_message **messages, size_t count, uint64_t deadline_ms) {
     struct broker_batch batch = {.target = broker->target, .deadline_ms = deadline_ms};
-    batch.messages = (struct broker_message **)memory_resize(NULL, count + 1, sizeof *batch.messages);
+    batch.messages = (struct broker_message **)memory_resize(nullptr, count + 1, sizeof *batch.messages);
     for (size_t i = 0; i < count; i++) {
         if (messages[i]->result == BROKER_OPEN) {
             batch.messages[batch.count++] = messages[i];

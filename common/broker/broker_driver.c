@@ -40,7 +40,7 @@ static union resolver_address address_copy(const struct sockaddr *address) {
 
 bool broker_may_connect(const struct broker_target *target, const struct sockaddr *address,
                         struct broker_fault *ret_fault) {
-    const char *range = NULL;
+    const char *range = nullptr;
     if (egress_allows(target->egress, address, &range)) {
         return true;
     }
@@ -83,7 +83,7 @@ static void dial_place(struct dial *dial, const struct place *place) {
 // An address that was tried says more than one that was denied, such as the other address of localhost.
 static void dial_host(struct dial *dial, const struct broker_host *host) {
     struct broker_fault ignored, *fault = &dial->batch->fault;
-    struct addrinfo *found = NULL;
+    struct addrinfo *found = nullptr;
     int status = getaddrinfo(host->name, host->port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
     if (status != 0) {
         broker_fault_set(dial->tried ? &ignored : fault, CLASS_DNS, "%s: %s", host->name, gai_strerror(status));

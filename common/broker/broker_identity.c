@@ -14,7 +14,7 @@ const char *broker_identity_open(struct broker_identity *identity, const struct 
     int fd = identity->fd = key && chain ? memfd_create("identity", MFD_CLOEXEC) : -1;
     snprintf(identity->path, sizeof identity->path, "/proc/self/fd/%d", fd);
     bool ok = fd >= 0 && write_text(fd, key) && write_text(fd, "\n") && write_text(fd, chain);
-    return ok && access(identity->path, R_OK) == 0 ? identity->path : NULL;
+    return ok && access(identity->path, R_OK) == 0 ? identity->path : nullptr;
 }
 
 void broker_identity_close(struct broker_identity *identity) {

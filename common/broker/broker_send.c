@@ -26,9 +26,9 @@ static int compare_sizes(const void *a, const void *b) {
 static bool send_piece(const struct broker_driver *driver, void **client, struct broker_batch *batch, size_t count) {
     if (*client && (batch->hangups > 0 || !driver->is_usable(*client))) {
         driver->close(*client);
-        *client = NULL;
+        *client = nullptr;
     }
-    struct broker_message **list = (struct broker_message **)memory_resize(NULL, count, sizeof *list);
+    struct broker_message **list = (struct broker_message **)memory_resize(nullptr, count, sizeof *list);
     memcpy((void *)list, (void *)batch->messages, count * sizeof *list);
     struct broker_batch piece = {
         .target = batch->target, .messages = list, .count = count, .deadline_ms = batch->deadline_ms};

@@ -36,7 +36,7 @@ static bool await_retry(const struct broker_socket *sock, struct broker_batch *b
     long verified = sock->ssl ? SSL_get_verify_result(sock->ssl) : X509_V_OK;
     const char *tls = verified != X509_V_OK ? X509_verify_cert_error_string(verified)
                       : sock->ssl           ? ERR_reason_error_string(ERR_get_error())
-                                            : NULL;
+                                            : nullptr;
     ERR_clear_error();
     return broker_socket_fail(sock, batch, tls ? CLASS_TLS : CLASS_CONNECT, tls ? tls : "it closed the connection");
 }
@@ -50,7 +50,8 @@ static void trust(SSL_CTX *context, const char *pem) {
         return;
     }
     BIO *text = BIO_new_mem_buf(pem, -1);
-    for (X509 *certificate; (certificate = PEM_read_bio_X509(text, NULL, NULL, NULL)); X509_free(certificate)) {
+    for (X509 *certificate; (certificate = PEM_read_bio_X509(text, nullptr, nullptr, nullptr));
+         X509_free(certificate)) {
         X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate);
     }
     ERR_clear_error(); // the end of the text
@@ -59,10 +60,11 @@ static void trust(SSL_CTX *context, const char *pem) {
 
 static bool identify(SSL_CTX *context, const char *certificates, const char *key_pem) {
     BIO *chain = BIO_new_mem_buf(certificates, -1), *key_text = BIO_new_mem_buf(key_pem, -1);
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(key_text, NULL, NULL, (void *)"");
-    X509 *certificate = PEM_read_bio_X509(chain, NULL, NULL, NULL);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(key_text, nullptr, nullptr, (void *)"");
+    X509 *certificate = PEM_read_bio_X509(chain, nullptr, nullptr, nullptr);
     bool ok = SSL_CTX_use_certificate(context, certificate) == 1 && SSL_CTX_use_PrivateKey(context, key) == 1;
-    for (X509_free(certificate); (certificate = PEM_read_bio_X509(chain, NULL, NULL, NULL)); X509_free(certificate)) {
+    for (X509_free(certificate); (certificate = PEM_read_bio_X509(chain, nullptr, nullptr, nullptr));
+         X509_free(certificate)) {
         SSL_CTX_add1_chain_cert(context, certificate);
     }
     ERR_clear_error();
@@ -82,7 +84,7 @@ static bool push_tls(struct broker_socket *sock, const struct broker_batch *batc
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     assert(context);
     SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
-    SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
     trust(context, target->authorities.bytes);
     bool ok =
         !target->client_key.bytes || identify(context, target->values.client_certificate, target->client_key.bytes);

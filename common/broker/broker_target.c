@@ -28,7 +28,7 @@ static const char *read_scheme(const char *text, struct broker_url *url) {
             return strstr(text, "://") + 3;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool refuse_scheme(struct error *ret_error) {
@@ -49,7 +49,7 @@ static bool path_is_allowed(const struct broker_url *url) {
     regex_t compiled;
     int failure = regcomp(&compiled, pattern, REG_EXTENDED | REG_NOSUB);
     assert(failure == 0);
-    bool matches = regexec(&compiled, url->path, 0, NULL, 0) == 0;
+    bool matches = regexec(&compiled, url->path, 0, nullptr, 0) == 0;
     regfree(&compiled);
     return matches;
 }
@@ -63,7 +63,7 @@ static bool read_host(const char *text, int length, struct broker_url *url, stru
     if (url->host_count == (protocol->several_hosts ? BROKER_HOSTS_MOST : 1)) {
         return error_set(ret_error, ERROR_USAGE, "the URL has too many hosts");
     }
-    if (length > 280 || strpbrk(as_http, "?#") || !http_target_parse(as_http, false, &http, NULL)) {
+    if (length > 280 || strpbrk(as_http, "?#") || !http_target_parse(as_http, false, &http, nullptr)) {
         return error_set(ret_error, ERROR_USAGE, "the URL must list hosts as host:port,host:port");
     }
     const char *colon = strrchr(as_http + strlen("https://"), ':');
@@ -76,7 +76,7 @@ static bool read_host(const char *text, int length, struct broker_url *url, stru
 
 bool broker_url_parse(const char *text, struct broker_url *ret_url, struct error *ret_error) {
     *ret_url = (struct broker_url){.path = ""};
-    const char *at = text ? read_scheme(text, ret_url) : NULL;
+    const char *at = text ? read_scheme(text, ret_url) : nullptr;
     if (!at) {
         return refuse_scheme(ret_error);
     }
@@ -134,13 +134,13 @@ bool broker_target_init(struct broker_target *target, const struct broker_stored
     *target = (struct broker_target){.egress = rules->egress, .of_operator = stored->of_operator};
     const struct settings *values = &target->values;
     if (!settings_init(&target->values, stored->settings, ret_error) ||
-        !hidden_open(&target->values, seal_id, keys, NULL, ret_error) ||
+        !hidden_open(&target->values, seal_id, keys, nullptr, ret_error) ||
         !broker_url_parse(values->url, &target->url, ret_error)) {
         return false;
     }
     target->counts_replicas = !json_object_object_get(values->json, "wait_replicas");
     target->topic = values->topic ? values->topic : format_find(values->format)->topic;
-    const char *queue = broker_table[target->url.kind].has_queue_urls ? strchr(target->url.path, '/') : NULL;
+    const char *queue = broker_table[target->url.kind].has_queue_urls ? strchr(target->url.path, '/') : nullptr;
     target->topic = queue && queue[1] ? queue + 1 : target->topic;
     snprintf(target->seal_id, sizeof target->seal_id, "%s", seal_id);
     snprintf(target->source, sizeof target->source, "%s", stored->source);

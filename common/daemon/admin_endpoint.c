@@ -59,7 +59,7 @@ static void handle_metrics(struct admin_endpoint *admin, struct http_exchange *e
     struct buffer body = {0};
     refresh(admin);
     metrics_write(&body);
-    metric_write_gauge(&working_gauge, NULL, admin->working && !db_conn_shortage(), &body);
+    metric_write_gauge(&working_gauge, nullptr, admin->working && !db_conn_shortage(), &body);
     metric_write_gauge(&installation_gauge, installation_name(), 1, &body);
     http_exchange_respond(exchange, 200, "text/plain; version=0.0.4; charset=utf-8", no_store, buffer_cstr(&body),
                           body.length);
@@ -102,7 +102,7 @@ struct admin_endpoint *admin_endpoint_new(uv_loop_t *loop, const char *listen, s
     admin->server = http_server_new(loop, &options, ret_error);
     if (!admin->server) {
         free(admin);
-        return NULL;
+        return nullptr;
     }
     return admin;
 }

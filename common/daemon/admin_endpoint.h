@@ -5,7 +5,6 @@
 // the process: all replicas may share them, and a restart would not help.
 #pragma once
 #include "common/base/error.h"
-#include <stdbool.h>
 #include <uv.h>
 
 struct admin_endpoint;

@@ -5,7 +5,6 @@
 // one on duty is stuck, and a replica that cannot ask for the lock is on duty.
 #pragma once
 #include "common/base/closing.h"
-#include <stdbool.h>
 #include <uv.h>
 
 enum { DUTY_RESERVE_MS = 700 };

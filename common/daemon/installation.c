@@ -14,7 +14,7 @@ static void on_answer(void *arg, const struct db_reply *reply, const struct erro
 }
 
 void installation_ask(struct db_conn *conn) {
-    db_query(conn, &sql_installation, 0, NULL, 0, on_answer, NULL);
+    db_query(conn, &sql_installation, 0, nullptr, 0, on_answer, nullptr);
 }
 
 bool installation_is_known(void) {

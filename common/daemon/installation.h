@@ -1,7 +1,6 @@
 // installation: the name of the installation that this process serves, as "DATABASE/SOURCE". The alert rules tell
 // installations apart by it, so it comes from the database: the processes of one installation may use different URLs.
 #pragma once
-#include <stdbool.h>
 
 struct db_conn;
 

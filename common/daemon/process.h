@@ -14,7 +14,6 @@
 #pragma once
 #include "common/base/config.h"
 #include "common/base/error.h"
-#include <stdbool.h>
 #include <uv.h>
 
 struct admin_endpoint;

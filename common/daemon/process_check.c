@@ -81,7 +81,7 @@ static void on_limits(void *arg, const struct db_reply *reply, const struct erro
     print_need(count);
     if (error && error->code == ERROR_SQL) { // some servers hide pg_stat_activity
         printf("%s: the limits on connections are unknown: %s\n", process->program->name, error->text);
-        error = NULL;
+        error = nullptr;
     } else if (!error && !limits_suffice(count, reply->results[0], &shortage)) {
         error = &shortage;
     }
@@ -121,7 +121,7 @@ static void on_up(void *arg, struct db_conn *conn) {
     struct check *check = arg;
     // A connection that is not pooled has a session. A second one might find the last free slot still taken.
     if (!check->options.session && (check->options.direct_url || (check->needs.session && db_conn_is_pooled(conn)))) {
-        db_conn_close(conn, NULL, NULL);
+        db_conn_close(conn, nullptr, nullptr);
         check->options.session = true;
         check->conn = db_conn_new(&check->process->loop, &check->options);
         return;

@@ -15,7 +15,7 @@
 static const struct authorities {
     const char *flag, *scheme, *urls[2];
 } authorities[] = {
-    {"ca-file", NULL, {NULL}},
+    {"ca-file", nullptr, {nullptr}},
     {"redis-ca", "rediss:", {"redis-url"}},
     {"auth-ca", "https:", {"callout-url", "jwt-jwks"}},
 };
@@ -79,5 +79,5 @@ void process_settings_rotate(const struct config_program *program, void *config)
     const char **redis_url = config_text(program, config, "redis-url");
     db_target_allow_rotation(common->database_url);
     db_target_allow_rotation(common->direct_database_url);
-    rotation_allow(redis_url ? *redis_url : NULL, take_redis_url, NULL);
+    rotation_allow(redis_url ? *redis_url : nullptr, take_redis_url, nullptr);
 }

@@ -20,7 +20,7 @@ const char *supervisor_name(void) {
     if (access("/secrets/env", F_OK) == 0) { // each service of docker-compose.yml gets its variables there
         return "compose";
     }
-    return getenv("NOTIFY_SOCKET") ? "systemd" : NULL;
+    return getenv("NOTIFY_SOCKET") ? "systemd" : nullptr;
 }
 
 void supervisor_notify(const char *state) {

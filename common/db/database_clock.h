@@ -5,7 +5,6 @@
 // and its answer; the midpoint is accurate to half the round trip. The monotonic clock advances the estimate. It may
 // drift by DRIFT_PPM, so newer samples eventually replace an accurate old one. Times are in microseconds.
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct database_clock {

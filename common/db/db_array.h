@@ -4,7 +4,6 @@
 // Invariant: between db_array_begin and db_array_end the buffer holds a literal that only lacks its closing brace.
 #pragma once
 #include "common/base/buffer.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 void db_array_begin(struct buffer *array); // clears the buffer

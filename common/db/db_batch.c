@@ -41,7 +41,7 @@ void db_batch_add_columns(struct db_batch *batch, const struct db_statement *sta
 
 void db_batch_add(struct db_batch *batch, const struct db_statement *statement, int value_count,
                   const char *const *values) {
-    db_batch_add_columns(batch, statement, 0, NULL, value_count, values);
+    db_batch_add_columns(batch, statement, 0, nullptr, value_count, values);
 }
 
 // ---- writing
@@ -52,7 +52,7 @@ struct db_prepared *db_prepared_find(struct db_prepared_set *set, const struct d
             return &set->items[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct db_prepared *prepared_get(struct db_prepared_set *set, const struct db_statement *statement) {
@@ -69,11 +69,11 @@ static struct db_prepared *prepared_get(struct db_prepared_set *set, const struc
 static bool prepares_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *set) {
     for (int i = 0; i < batch->step_count; i++) {
         const struct db_statement *statement = batch->steps[i].statement;
-        struct db_prepared *prepared = statement->name ? prepared_get(set, statement) : NULL;
+        struct db_prepared *prepared = statement->name ? prepared_get(set, statement) : nullptr;
         if (!prepared || prepared->ready) {
             continue;
         }
-        if (!PQsendPrepare(pg, statement->name, statement->sql, 0, NULL)) {
+        if (!PQsendPrepare(pg, statement->name, statement->sql, 0, nullptr)) {
             return false;
         }
         prepared->ready = true;
@@ -91,14 +91,14 @@ static bool step_write(const struct db_batch *batch, const struct db_batch_step 
     int *lengths = memory_alloc((size_t)(2 * count + 1) * sizeof *lengths), *formats = lengths + count;
     for (int i = 0; i < count; i++) {
         const struct db_batch_place *place = &batch->places[step->first_value + (size_t)i];
-        values[i] = place->offset == NO_VALUE ? NULL : batch->values.bytes + place->offset;
+        values[i] = place->offset == NO_VALUE ? nullptr : batch->values.bytes + place->offset;
         lengths[i] = place->binary_length;
         formats[i] = place->binary_length > 0;
     }
     const struct db_statement *statement = step->statement;
     bool written = prepared && statement->name
                        ? PQsendQueryPrepared(pg, statement->name, count, values, lengths, formats, 0)
-                       : PQsendQueryParams(pg, statement->sql, count, NULL, values, lengths, formats, 0);
+                       : PQsendQueryParams(pg, statement->sql, count, nullptr, values, lengths, formats, 0);
     free(values);
     free(lengths);
     return written;
@@ -109,7 +109,7 @@ bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *
     batch->prepared_epoch = prepared->epoch;
     bool pooled = *prelude, written = pooled || prepares_write(batch, pg, prepared);
     for (; written && *prelude; prelude++) {
-        written = PQsendQueryParams(pg, *prelude, 0, NULL, NULL, NULL, NULL, 0);
+        written = PQsendQueryParams(pg, *prelude, 0, nullptr, nullptr, nullptr, nullptr, 0);
         batch->prelude_awaited++;
     }
     for (int i = 0; written && i < batch->step_count; i++) {
@@ -123,7 +123,7 @@ bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *
 void db_batch_free_values(struct db_batch *batch) {
     buffer_free(&batch->values);
     free(batch->places);
-    batch->places = NULL;
+    batch->places = nullptr;
 }
 
 void db_batch_free(struct db_batch *batch) {
@@ -141,13 +141,13 @@ void db_batch_finish(struct db_batch *batch) {
     if (batch->done) {
         struct db_reply reply = {.results = (const PGresult *const *)batch->results, .count = batch->result_count};
         bool failed = batch->error.code != ERROR_NONE;
-        batch->done(batch->arg, failed ? NULL : &reply, failed ? &batch->error : NULL);
+        batch->done(batch->arg, failed ? nullptr : &reply, failed ? &batch->error : nullptr);
     }
     db_batch_free(batch);
 }
 
 void db_batch_list_append(struct db_batch_list *list, struct db_batch *batch) {
-    batch->next = NULL;
+    batch->next = nullptr;
     if (list->last) {
         list->last->next = batch;
     } else {
@@ -161,7 +161,7 @@ struct db_batch *db_batch_list_take_first(struct db_batch_list *list) {
     if (batch) {
         list->first = batch->next;
         if (!list->first) {
-            list->last = NULL;
+            list->last = nullptr;
         }
     }
     return batch;

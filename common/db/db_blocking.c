@@ -11,7 +11,7 @@ enum { POLL_MOST_MS = 60000 };
 
 static void look_up(struct db_target *target) {
     struct addrinfo *found;
-    int status = getaddrinfo(db_target_name(target), NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
+    int status = getaddrinfo(db_target_name(target), nullptr, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
     if (status != 0) {
         struct error error;
         error_set(&error, ERROR_CONNECT, "could not translate host name \"%.200s\" to address: %s",
@@ -57,12 +57,12 @@ static PGconn *try_place(struct db_target *target) {
         db_target_failed(target, &error);
     }
     PQfinish(pg);
-    return NULL;
+    return nullptr;
 }
 
 PGconn *db_blocking_connect(const char *url, struct error *ret_error) {
     struct db_target *target = db_target_new(url, DB_TARGET_COMMAND);
-    PGconn *pg = NULL;
+    PGconn *pg = nullptr;
     db_target_begin(target);
     for (enum db_target_step step; !pg && (step = db_target_next(target)) != DB_TARGET_END;) {
         if (step == DB_TARGET_LOOK_UP) {

@@ -49,5 +49,5 @@ void db_column_text(struct db_column *column, const char *text) {
 }
 
 void db_column_null(struct db_column *column) {
-    add(column, NULL, -1);
+    add(column, nullptr, -1);
 }

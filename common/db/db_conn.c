@@ -116,17 +116,17 @@ static void set_lacks_slot(struct db_conn *conn, bool lacks) {
 }
 
 static void send_own(struct db_conn *conn, const char *sql, unsigned deadline_ms, db_done *done) {
-    const struct db_statement statement = {NULL, sql};
+    const struct db_statement statement = {nullptr, sql};
     struct db_batch *batch = db_batch_begin(conn);
     batch->internal = true;
-    db_batch_add(batch, &statement, 0, NULL);
+    db_batch_add(batch, &statement, 0, nullptr);
     db_batch_send(batch, deadline_ms, done, conn);
 }
 
 // ---- deadlines
 
 static void ping(struct db_conn *conn, unsigned deadline_ms) {
-    send_own(conn, "select 1", deadline_ms, NULL);
+    send_own(conn, "select 1", deadline_ms, nullptr);
 }
 
 // A session that waits for an answer cannot tell a long statement from a server that is gone. It must answer at once if
@@ -243,7 +243,7 @@ static void on_lost(void *arg, const struct error *why) {
 }
 
 static void on_stale(void *arg) {
-    send_own(arg, "deallocate all", 0, NULL);
+    send_own(arg, "deallocate all", 0, nullptr);
 }
 
 static void on_notify(void *arg, const PGnotify *notify) {
@@ -274,7 +274,7 @@ static void on_notice(void *arg, const PGresult *result) {
 static void on_version(void *arg, const struct db_reply *reply, const struct error *error) {
     const struct db_conn *conn = arg;
     struct error refusal;
-    if (error || schema_version_check(reply->results[0], NULL, &refusal)) {
+    if (error || schema_version_check(reply->results[0], nullptr, &refusal)) {
         return;
     }
     for (struct db_conn *other = all_conns; other; other = other->next) {
@@ -342,8 +342,8 @@ static void witness_open(struct db_conn *conn) {
 }
 
 static void witness_close(struct db_conn *conn) {
-    db_conn_close(conn->witness, NULL, NULL);
-    conn->witness = NULL;
+    db_conn_close(conn->witness, nullptr, nullptr);
+    conn->witness = nullptr;
 }
 
 static void setup_go_on(struct db_conn *conn, enum db_setup_next next, const struct error *failure) {
@@ -490,7 +490,7 @@ static void remedy_add(struct error *error) {
     const char *remedy = error->code == ERROR_CONNECT || error->code == ERROR_TIMEOUT
                              ? "is PostgreSQL running there? The address is that of --database-url"
                          : error->code == ERROR_AUTH ? "check user, password and database of --database-url"
-                                                     : NULL;
+                                                     : nullptr;
     size_t length = strlen(error->text);
     if (remedy) {
         snprintf(error->text + length, sizeof error->text - length, " (%s)", remedy);
@@ -623,7 +623,7 @@ struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *optio
     conn->options.pooled = options->pooled || (direct_url && !conn->options.session);
     assert(!(conn->options.pooled && conn->options.session)); // a transaction pooler swallows LISTEN
     const char *url = direct_url && conn->options.session ? direct_url : options->url;
-    conn->options.url = NULL;
+    conn->options.url = nullptr;
     conn->options.application_name = memory_copy_text(name ? name : "rowbell");
     if (!options->statement_timeout_ms) {
         conn->options.statement_timeout_ms = STATEMENT_TIMEOUT_MS;
@@ -669,7 +669,7 @@ bool db_conn_lacks_slot(const struct db_conn *conn) {
 }
 
 const char *db_conn_shortage(void) {
-    return slots_lacking > 0 ? "database: too many connections" : NULL;
+    return slots_lacking > 0 ? "database: too many connections" : nullptr;
 }
 
 bool db_conn_is_read_only(void) {

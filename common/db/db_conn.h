@@ -19,7 +19,6 @@
 #include "common/base/error.h"
 #include "common/db/db_conn_options.h"
 #include "common/db/db_statement.h"
-#include <stdbool.h>
 #include <uv.h>
 
 enum { DB_LINGER_MS = 60000 }; // for db_conn_release, so that work with pauses does not reconnect each time

@@ -1,7 +1,6 @@
 // db_conn_options: what the owner of a connection (db_conn.h) asks of it.
 #pragma once
 #include "common/base/error.h"
-#include <stdbool.h>
 
 struct db_conn;
 struct db_statement;

@@ -53,11 +53,11 @@ static void round_end(struct db_dial *dial, PGconn *pg, const struct error *erro
 
 void db_dial_cancel(struct db_dial *dial) {
     resolver_cancel(dial->wait);
-    dial->wait = NULL;
+    dial->wait = nullptr;
     uv_timer_stop(&dial->timer);
     db_socket_forget(&dial->socket);
     PQfinish(dial->pg);
-    dial->pg = NULL;
+    dial->pg = nullptr;
 }
 
 // Waits for what libpq asks for. False: the handshake has failed, and is ended.
@@ -80,9 +80,9 @@ static void on_socket_ready(void *arg) {
     PostgresPollingStatusType polled = PQconnectPoll(dial->pg);
     if (polled == PGRES_POLLING_OK) {
         PGconn *pg = dial->pg;
-        dial->pg = NULL;
+        dial->pg = nullptr;
         uv_timer_stop(&dial->timer);
-        round_end(dial, pg, NULL);
+        round_end(dial, pg, nullptr);
     } else if (!handshake_wait(dial, polled)) {
         dial_on(dial);
     }
@@ -106,7 +106,7 @@ static bool handshake_start(struct db_dial *dial) {
 
 static void on_looked_up(void *arg, const struct resolver_answer *answer, const struct error *error) {
     struct db_dial *dial = arg;
-    dial->wait = NULL;
+    dial->wait = nullptr;
     if (answer) {
         db_target_found(dial->target, answer);
     } else {
@@ -124,7 +124,7 @@ static void dial_on(struct db_dial *dial) {
     if (step == DB_TARGET_LOOK_UP) {
         dial->wait = resolver_lookup(dial->resolver, db_target_name(dial->target), true, on_looked_up, dial);
     } else if (step == DB_TARGET_END) {
-        round_end(dial, NULL, db_target_error(dial->target));
+        round_end(dial, nullptr, db_target_error(dial->target));
     }
 }
 
@@ -150,7 +150,7 @@ const char *db_dial_addresses(const struct db_dial *dial) {
 struct db_dial *db_dial_new(uv_loop_t *loop, const struct db_dial_options *options) {
     struct db_dial *dial = memory_alloc(sizeof *dial);
     dial->options = *options;
-    dial->options.url = NULL;
+    dial->options.url = nullptr;
     dial->target = db_target_new(options->url, DB_TARGET_PROCESS);
     dial->resolver = resolver_get(loop);
     dial->socket = (struct db_socket){.loop = loop, .on_ready = on_socket_ready, .arg = dial};

@@ -82,7 +82,7 @@ static const char *sqlstate_find(const char *line, const char *end) {
             return c + 3;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 // PgBouncer, PAM and LDAP have no SQLSTATE of their own for a wrong password.
@@ -109,7 +109,7 @@ static const struct {
 // else the last, else (no address was tried) the first line. A refused password counts before all others:
 // with sslmode=prefer, libpq then tries without TLS, which a server may refuse for that reason alone.
 void db_error_from_conn(const PGconn *conn, struct error *ret_error) {
-    const char *best = NULL, *best_state = NULL;
+    const char *best = nullptr, *best_state = nullptr;
     for (const char *line = PQerrorMessage(conn); *line;) {
         const char *end = line + strcspn(line, "\n");
         const char *state = sqlstate_find(line, end);

@@ -93,14 +93,14 @@ static void step_failed(struct db_pipeline *pipeline, struct db_batch *batch, co
     const char *function = PQresultErrorField(result, PG_DIAG_SOURCE_FUNCTION);
     bool stale = strcmp(error->sqlstate, "0A000") == 0 && function && strcmp(function, "RevalidateCachedQuery") == 0;
     bool unknown = strcmp(error->sqlstate, "26000") == 0;
-    const struct db_statement *statement = index >= 0 && !batch->internal ? batch->steps[index].statement : NULL;
+    const struct db_statement *statement = index >= 0 && !batch->internal ? batch->steps[index].statement : nullptr;
     if (statement && db_error_is_lasting(error)) {
         statement_refused(pipeline, statement, error);
     }
     if (!stale && !unknown) {
         return;
     }
-    const struct db_prepared *prepared = statement ? db_prepared_find(&pipeline->prepared, statement) : NULL;
+    const struct db_prepared *prepared = statement ? db_prepared_find(&pipeline->prepared, statement) : nullptr;
     if (unknown && prepared && prepared->error.code != ERROR_NONE) {
         *error = prepared->error; // an earlier batch in the pipeline failed to prepare it
         return;
@@ -251,7 +251,7 @@ void db_pipeline_close(struct db_pipeline *pipeline, const struct error *error, 
     uint64_t now = clock_ms();
     db_socket_forget(&pipeline->socket);
     PQfinish(pipeline->pg);
-    pipeline->pg = NULL;
+    pipeline->pg = nullptr;
     pipeline->prepared.count = 0;
     pipeline->fatal_notice.code = pipeline->refused.code = ERROR_NONE;
     struct db_batch *batch;

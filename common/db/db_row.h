@@ -2,17 +2,16 @@
 #pragma once
 #include "common/queue/queue_scan.h"
 #include <libpq-fe.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 
 // Returns a view into the result.
 static inline const char *db_text(const PGresult *result, int row, int column) {
-    return PQgetisnull(result, row, column) ? NULL : PQgetvalue(result, row, column);
+    return PQgetisnull(result, row, column) ? nullptr : PQgetvalue(result, row, column);
 }
 
 static inline int64_t db_int64(const PGresult *result, int row, int column) {
-    return strtoll(PQgetvalue(result, row, column), NULL, 10);
+    return strtoll(PQgetvalue(result, row, column), nullptr, 10);
 }
 
 static inline int db_int(const PGresult *result, int row, int column) {
@@ -20,7 +19,7 @@ static inline int db_int(const PGresult *result, int row, int column) {
 }
 
 static inline double db_double(const PGresult *result, int row, int column) {
-    return strtod(PQgetvalue(result, row, column), NULL);
+    return strtod(PQgetvalue(result, row, column), nullptr);
 }
 
 static inline bool db_bool(const PGresult *result, int row, int column) {

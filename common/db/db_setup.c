@@ -33,8 +33,8 @@ static const char past_it[] = "LISTEN and session locks need a session of their 
 // ---- questions
 
 static void statement_add(struct db_setup *setup, struct db_batch *batch, int index, const char *sql) {
-    setup->statements[index] = (struct db_statement){NULL, sql};
-    db_batch_add(batch, &setup->statements[index], 0, NULL);
+    setup->statements[index] = (struct db_statement){nullptr, sql};
+    db_batch_add(batch, &setup->statements[index], 0, nullptr);
 }
 
 const char *db_setup_version_sql(const struct db_setup *setup) {
@@ -65,7 +65,7 @@ static void session_ask(struct db_setup *setup, struct db_batch *batch) {
         statement_add(setup, batch, 1 + i, setup->listens[i].bytes);
     }
     if (setup->options->admission) {
-        setup->admission = (struct db_statement){NULL, setup->options->admission->sql};
+        setup->admission = (struct db_statement){nullptr, setup->options->admission->sql};
         db_batch_add(batch, &setup->admission, DB_VALUES(setup->options->admission_value, setup->addresses));
     }
 }
@@ -90,7 +90,7 @@ static enum db_setup_next backend_is_shared(struct error *ret_error) {
 static void settings_make(struct db_setup *setup, const PGresult *server) {
     struct db_conn_options options = *setup->options;
     if (db_url_named(setup->pg)) {
-        options.application_name = NULL;
+        options.application_name = nullptr;
     }
     setup->settings_sql = db_session_settings_sql(&options, setup->pooled);
     if (!setup->pooled) {
@@ -156,13 +156,13 @@ static enum db_setup_next look_answered(struct db_setup *setup, const struct db_
                       "`rowbell migrate` restores the right to the functions",
                       error->text, PQuser(setup->pg));
         } else {
-            schema_version_check(NULL, error, ret_error); // names the cause, such as a missing schema
+            schema_version_check(nullptr, error, ret_error); // names the cause, such as a missing schema
         }
         return DB_SETUP_FAILED;
     }
     if (!db_server_gives(reply->results[LOOK_SERVER], need, ret_error) ||
         (options->schema_check != DB_CHECK_NOTHING &&
-         !schema_version_check(reply->results[reply->count - 1], NULL, ret_error))) {
+         !schema_version_check(reply->results[reply->count - 1], nullptr, ret_error))) {
         return DB_SETUP_FAILED;
     }
     return session_choose(setup, reply->results[LOOK_SERVER], ret_error);
@@ -178,7 +178,7 @@ enum db_setup_next db_setup_answer(struct db_setup *setup, const struct db_reply
         error_wrap(ret_error, "set the session up");
         return DB_SETUP_FAILED;
     }
-    const char *refusal = setup->options->admission ? db_text(reply->results[reply->count - 1], 0, 0) : NULL;
+    const char *refusal = setup->options->admission ? db_text(reply->results[reply->count - 1], 0, 0) : nullptr;
     if (refusal) {
         error_set(ret_error, ERROR_USAGE, "%s", refusal);
         memcpy(ret_error->sqlstate, SQLSTATE_NOT_ADMITTED, sizeof SQLSTATE_NOT_ADMITTED);

@@ -17,7 +17,7 @@ static void on_socket_ready(struct socket_watch *watch, int events, bool failed)
 void db_socket_forget(struct db_socket *socket) {
     if (socket->watch) {
         socket_watch_close(&socket->watch->socket, free);
-        socket->watch = NULL;
+        socket->watch = nullptr;
     }
 }
 

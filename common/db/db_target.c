@@ -48,7 +48,7 @@ struct db_target {
 struct db_target *db_target_new(const char *url, enum db_target_owner owner) {
     struct db_target *target = memory_alloc(sizeof *target);
     target->owner = owner;
-    target->followed_url = rotation_is_followed(url) ? url : NULL;
+    target->followed_url = rotation_is_followed(url) ? url : nullptr;
     target->options = db_url_read(url, &target->error);
     return target;
 }
@@ -111,7 +111,7 @@ static bool timeout_read(struct db_target *target) {
     } else if (end != text && !end[strspn(end, " \t\r\n")] && errno == 0 && seconds <= INT_MAX) {
         seconds += seconds == 1 && PQlibVersion() < 170000; // the least that these versions wait
         target->timeout_ms = seconds > 0 ? (uint64_t)seconds * 1000 : 0;
-    } else if (config_parse_duration_ms(text, &ms, NULL)) {
+    } else if (config_parse_duration_ms(text, &ms, nullptr)) {
         target->timeout_ms = (uint64_t)ms;
     } else {
         return error_set(&target->error, ERROR_USAGE,
@@ -280,7 +280,8 @@ enum db_target_step db_target_next(struct db_target *target) {
     while (target->addresses_taken < target->answer.count) {
         const union resolver_address *address = &target->answer.addresses[target->addresses_taken++];
         socklen_t size = address->any.sa_family == AF_INET6 ? sizeof address->v6 : sizeof address->v4;
-        if (getnameinfo(&address->any, size, target->address, sizeof target->address, NULL, 0, NI_NUMERICHOST) == 0) {
+        if (getnameinfo(&address->any, size, target->address, sizeof target->address, nullptr, 0, NI_NUMERICHOST) ==
+            0) {
             return DB_TARGET_TRY;
         }
     }

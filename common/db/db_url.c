@@ -17,7 +17,7 @@ static const char malformed[] =
 // Returns the text after the first question mark. NULL if it is missing or may be part of a password.
 static const char *query_of(const char *url) {
     const char *query = strchr(url, '?');
-    return query && !strchr(query, '@') ? query + 1 : NULL;
+    return query && !strchr(query, '@') ? query + 1 : nullptr;
 }
 
 // True for a plain word that is safe to print.
@@ -82,7 +82,7 @@ static bool is_ignored(const char *parameter, size_t length) {
 // Returns the question mark at which libpq begins the query, or NULL. One in a password does not count.
 static const char *query_mark(const char *url) {
     if (strncmp(url, "postgres://", 11) != 0 && strncmp(url, "postgresql://", 13) != 0) {
-        return NULL;
+        return nullptr;
     }
     const char *start = strstr(url, "//") + 2, *login_end = start + strcspn(start, "@/");
     return strchr(*login_end == '@' ? login_end : start, '?');
@@ -119,10 +119,10 @@ static bool is_other_than(void *arg, const char *name, const char *value) {
 const char *db_url_value(const PQconninfoOption *options, const char *keyword) {
     for (const PQconninfoOption *option = options; option && option->keyword; option++) {
         if (strcmp(option->keyword, keyword) == 0) {
-            return option->val && *option->val ? option->val : NULL;
+            return option->val && *option->val ? option->val : nullptr;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool is_libpqs(void *arg, const char *name, const char *value) {
@@ -155,7 +155,7 @@ static bool unreadable(const char *url, struct error *ret_error) {
     if (!*names) {
         return error_set(ret_error, ERROR_USAGE, "%s", malformed);
     }
-    bool many = strchr(names, ',') != NULL;
+    bool many = strchr(names, ',') != nullptr;
     return error_set(ret_error, ERROR_USAGE,
                      "the database URL has %s that PostgreSQL's client library does not know: %s. %s of another tool: "
                      "remove %s from the URL that Rowbell gets",
@@ -246,11 +246,11 @@ static bool require_tls_with_certificates(PQconninfoOption *options, struct erro
 PQconninfoOption *db_url_read(const char *url, struct error *ret_error) {
     struct buffer plain = {0};
     copy_without_ignored(url ? url : "", &plain);
-    PQconninfoOption *options = PQconninfoParse(buffer_cstr(&plain), NULL);
+    PQconninfoOption *options = PQconninfoParse(buffer_cstr(&plain), nullptr);
     bool is_read = options || unreadable(buffer_cstr(&plain), ret_error);
     buffer_free(&plain);
     if (!is_read) {
-        return NULL;
+        return nullptr;
     }
     translate_no_verify(options);
     bool good = ports_are_good(db_url_value(options, "port")) ||
@@ -260,18 +260,18 @@ PQconninfoOption *db_url_read(const char *url, struct error *ret_error) {
         return options;
     }
     PQconninfoFree(options);
-    return NULL;
+    return nullptr;
 }
 
 bool db_url_check(const char *url, struct error *ret_error) {
     PQconninfoOption *options = db_url_read(url, ret_error);
     PQconninfoFree(options);
-    return options != NULL;
+    return options != nullptr;
 }
 
 bool db_url_named(PGconn *conn) {
     PQconninfoOption *options = PQconninfo(conn);
-    bool named = db_url_value(options, "application_name") != NULL;
+    bool named = db_url_value(options, "application_name") != nullptr;
     PQconninfoFree(options);
     return named;
 }

@@ -4,7 +4,6 @@
 #include "common/base/error.h"
 #include "common/db/db_statement.h"
 #include <libpq-fe.h>
-#include <stdbool.h>
 
 // Runs before any statement that names an object of the schema, in the same batch or script: it fails where the schema
 // is missing, or belongs to a role whose code must not run with the rights of this login; and, with

@@ -5,7 +5,7 @@
 static bool is_origin(const char *text) {
     const char *host = strncmp(text, "https://", 8) == 0  ? text + 8
                        : strncmp(text, "http://", 7) == 0 ? text + 7
-                                                          : NULL;
+                                                          : nullptr;
     return host && host[0] != '\0' && host[strspn(host, "abcdefghijklmnopqrstuvwxyz0123456789.-_:[]")] == '\0';
 }
 

@@ -2,7 +2,6 @@
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/config.h"
-#include <stdbool.h>
 
 // What a listed origin may do. Both members are whole header lines, each with CRLF.
 struct cors_grant {

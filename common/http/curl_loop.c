@@ -49,7 +49,7 @@ static void on_handle_closed(struct curl_loop *curl) {
 // ---- watches
 
 static struct curl_watch *watch_at(struct curl_loop *curl, curl_socket_t fd) {
-    return (size_t)fd < curl->watch_slots ? curl->watches[fd] : NULL;
+    return (size_t)fd < curl->watch_slots ? curl->watches[fd] : nullptr;
 }
 
 // After an address fails, libcurl 7.88 may wait for half of the timeout before it tries the next. This skips the wait.
@@ -69,7 +69,7 @@ static void on_watch_closed(void *arg) {
 }
 
 static void watch_close(struct curl_watch *watch) {
-    watch->owner->watches[watch->socket.fd] = NULL;
+    watch->owner->watches[watch->socket.fd] = nullptr;
     socket_watch_close(&watch->socket, on_watch_closed);
 }
 
@@ -88,7 +88,7 @@ static struct curl_watch *watch_new(struct curl_loop *curl, curl_socket_t fd, bo
     struct curl_watch *watch = memory_alloc(sizeof *watch);
     if (socket_watch_init(&watch->socket, curl->loop, fd, on_socket_ready) != 0) {
         free(watch);
-        return NULL;
+        return nullptr;
     }
     watch->owner = curl;
     watch->ours = ours;
@@ -99,7 +99,7 @@ static struct curl_watch *watch_new(struct curl_loop *curl, curl_socket_t fd, bo
 
 static void watch_connected(struct curl_watch *watch) {
     void (*connected)(void *) = watch->connected;
-    watch->connected = NULL;
+    watch->connected = nullptr;
     if (connected) {
         connected(watch->connected_arg);
     }
@@ -112,7 +112,7 @@ static void drain_messages(struct curl_loop *curl) {
             continue;
         }
         CURLcode code = message->data.result; // the message is freed with the handle
-        void *easy_private = NULL;
+        void *easy_private = nullptr;
         curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **)&easy_private);
         curl->connected(easy_private, code);
     }
@@ -228,7 +228,7 @@ struct curl_watch *curl_loop_take(struct curl_loop *curl, curl_socket_t fd, void
                                   void *arg) {
     struct curl_watch *watch = watch_at(curl, fd);
     assert(watch && watch->ours);
-    watch->connected = NULL;
+    watch->connected = nullptr;
     watch->on_event = on_event;
     watch->event_arg = arg;
     return watch;

@@ -2,7 +2,6 @@
 // takes a connected one. A watch always ends before its descriptor is closed.
 #pragma once
 #include <curl/curl.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>

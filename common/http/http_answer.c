@@ -197,7 +197,7 @@ static const char *judge_head(struct http_answer *answer) {
         answer->has_retry_after = answer->has_delivery_control = answer->has_date = false;
         answer->retry_after[0] = answer->delivery_control[0] = answer->date[0] = answer->location[0] = '\0';
     }
-    return NULL;
+    return nullptr;
 }
 
 enum http_answer_state http_answer_read(struct http_answer *answer, const char *bytes, size_t length) {

@@ -2,7 +2,6 @@
 // answers (two lengths, a bare LF in the head, a space in a header name).
 #pragma once
 #include "common/base/buffer.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 enum {

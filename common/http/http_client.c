@@ -103,7 +103,7 @@ static void wake_deferred(struct http_client *client) {
 
 static void free_text(char **text) {
     free(*text);
-    *text = NULL;
+    *text = nullptr;
 }
 
 static void call_release(struct call *call) {
@@ -111,7 +111,7 @@ static void call_release(struct call *call) {
     if (call->url) {
         call->url->calls--;
     }
-    call->url = NULL;
+    call->url = nullptr;
     free_text(&call->ca_pem);
     free_text(&call->certificate_pem);
     free_text(&call->key_pem);
@@ -166,10 +166,10 @@ static void call_finish(struct call *call) {
     uv_timer_stop(&call->deadline);
     outcome->total_ms = ms_since(call->started_ns);
     outcome->status = answer->status;
-    outcome->retry_after = answer->has_retry_after ? answer->retry_after : NULL;
-    outcome->location = answer->status / 100 == 3 && answer->location[0] != '\0' ? answer->location : NULL;
-    outcome->date = answer->has_date ? answer->date : NULL;
-    outcome->delivery_control = answer->has_delivery_control ? answer->delivery_control : NULL;
+    outcome->retry_after = answer->has_retry_after ? answer->retry_after : nullptr;
+    outcome->location = answer->status / 100 == 3 && answer->location[0] != '\0' ? answer->location : nullptr;
+    outcome->date = answer->has_date ? answer->date : nullptr;
+    outcome->delivery_control = answer->has_delivery_control ? answer->delivery_control : nullptr;
     plain_text_make(answer->head,
                     answer->body_bytes < HTTP_ANSWER_HEAD_BYTES ? answer->body_bytes : HTTP_ANSWER_HEAD_BYTES);
     if (call->secret) { // first, while it is whole
@@ -185,10 +185,10 @@ static void call_finish(struct call *call) {
         hide_words(call->secret_words, answer->location);
     }
     outcome->response_head = answer->head;
-    outcome->answer = answer->whole_max_bytes ? buffer_cstr(&answer->body) : NULL;
+    outcome->answer = answer->whole_max_bytes ? buffer_cstr(&answer->body) : nullptr;
     outcome->answer_length = answer->body.length;
     resolver_cancel(call->wait);
-    call->wait = NULL;
+    call->wait = nullptr;
     client->in_flight--;
     if (call->proxied) {
         watch_proxy(call);
@@ -219,7 +219,7 @@ static void finish_later(struct call *call) {
 
 static void release_connection(struct call *call, bool keep) {
     struct http_connection *connection = call->connection;
-    call->connection = NULL;
+    call->connection = nullptr;
     if (connection) {
         http_connection_release(connection, keep);
     }
@@ -370,7 +370,7 @@ static struct call *call_take(struct http_client *client) {
     DL_APPEND(client->active, call);
     client->in_flight++;
     call->outcome.failure = HTTP_OK;
-    call->outcome.code = NULL;
+    call->outcome.code = nullptr;
     call->outcome.proxy_pause_ms = 0;
     call->proxied = false;
     call->outcome.dns_ms = call->outcome.connect_ms = call->outcome.tls_ms = call->outcome.first_byte_ms = -1;
@@ -470,7 +470,7 @@ static void call_connect(struct call *call, const struct resolver_answer *answer
         .target = &call->url->target,
         .addresses = answer,
         .of_customer = call->of_customer,
-        .proxy = call->proxied ? client->proxy : NULL,
+        .proxy = call->proxied ? client->proxy : nullptr,
         .ca_pem = call->ca_pem,
         .certificate_pem = call->certificate_pem,
         .key_pem = call->key_pem,
@@ -489,7 +489,7 @@ static void call_connect(struct call *call, const struct resolver_answer *answer
 static void call_begin(struct call *call, struct resolver_answer *answer) {
     struct http_client *client = call->client;
     const struct egress_policy *egress = call->of_customer ? client->customer_egress : client->egress;
-    const char *rule = NULL;
+    const char *rule = nullptr;
     size_t allowed = 0;
     for (size_t i = 0; i < answer->count; i++) {
         if (egress_allows(egress, &answer->addresses[i].any, &rule)) {
@@ -516,7 +516,7 @@ static const char *const name_fault_codes[] = {
 static void on_resolved(void *arg, const struct resolver_answer *answer, const struct error *error) {
     struct call *call = arg;
     call->outcome.code = name_fault_codes[resolver_fault(call->wait)];
-    call->wait = NULL;
+    call->wait = nullptr;
     call->outcome.dns_ms = ms_since(call->started_ns);
     if (answer) {
         struct resolver_answer copy = *answer;
@@ -567,7 +567,7 @@ unsigned http_client_wait_ms(struct http_client *client, const char *url) {
     struct http_target target;
     struct known_url *known;
     HASH_FIND_STR(client->known_urls, url, known);
-    if (!known && !http_target_parse(url, true, &target, NULL)) {
+    if (!known && !http_target_parse(url, true, &target, nullptr)) {
         return 0; // http_client_send reports the error
     }
     const struct http_target *to = known ? &known->target : &target;
@@ -579,7 +579,7 @@ uv_loop_t *http_client_loop(const struct http_client *client) {
 }
 
 bool http_client_is_closing(const struct http_client *client) {
-    return client->closing != NULL;
+    return client->closing != nullptr;
 }
 
 size_t http_client_in_flight(const struct http_client *client) {
@@ -612,7 +612,7 @@ static void client_free(void *arg) {
 }
 
 static void tear_down(struct http_client *client) {
-    client->failed = NULL; // they are active too
+    client->failed = nullptr; // they are active too
     struct call *call;
     struct call *next;
     DL_FOREACH_SAFE(client->active, call, next) {
@@ -632,7 +632,7 @@ static void tear_down(struct http_client *client) {
 static void on_deferred(uv_timer_t *timer) {
     struct http_client *client = timer->data;
     struct call *failed = client->failed; // only those of this turn: done may send again
-    client->failed = NULL;
+    client->failed = nullptr;
     struct call *next;
     for (struct call *call = failed; call; call = next) {
         next = call->next_failed;

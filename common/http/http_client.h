@@ -8,7 +8,6 @@
 #include "common/http/http_proxy.h"
 #include "common/http/http_target.h"
 #include "common/net/egress.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>

@@ -37,7 +37,7 @@ static void listener_shed(struct http_listener *listener, int error) {
     }
     if (listener->reserve_fd >= 0) {
         close(listener->reserve_fd);
-        int fd = accept4(listener->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        int fd = accept4(listener->fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (fd >= 0) {
             close(fd);
         }
@@ -143,7 +143,7 @@ bool http_listener_open(struct http_listener *listener, uv_loop_t *loop, const c
 void http_listener_close(struct http_listener *listener) {
     listener->closed = true;
     socket_watch_close(listener->watch, free);
-    listener->watch = NULL;
+    listener->watch = nullptr;
     uv_timer_stop(&listener->pause);
     close(listener->fd);
     if (listener->reserve_fd >= 0) {

@@ -91,7 +91,7 @@ void http_peers_remove(struct http_peers *peers, struct http_peer_link *link) {
     if (!peer) {
         return;
     }
-    link->peer = NULL;
+    link->peer = nullptr;
     DL_DELETE(peer->links, link);
     hold(peers, peer, -1);
     if (peer->held == 0) {
@@ -112,12 +112,12 @@ static struct http_peer_link *oldest_of(const struct http_peer *peer,
             return link;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct http_peer_link *http_peers_oldest(const struct http_peer_link *link,
                                          bool (*may_close)(const struct http_peer_link *link)) {
-    return link->peer ? oldest_of(link->peer, may_close) : NULL;
+    return link->peer ? oldest_of(link->peer, may_close) : nullptr;
 }
 
 struct http_peer_link *http_peers_victim(const struct http_peers *peers,
@@ -131,5 +131,5 @@ struct http_peer_link *http_peers_victim(const struct http_peers *peers,
             }
         }
     }
-    return NULL;
+    return nullptr;
 }

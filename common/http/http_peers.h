@@ -1,7 +1,6 @@
 // http_peers: groups a server's connections by client address, to choose one to close when the server is full. IPv6 is
 // grouped by /64, because one host often owns a whole /64.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/socket.h>
 

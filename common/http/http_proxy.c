@@ -53,7 +53,7 @@ static bool url_read(struct http_proxy *proxy, const char *url, struct error *re
     size_t length = strcspn(host, blanks);
     char plain[sizeof proxy->at.origin + 8];
     snprintf(plain, sizeof plain, "http://%.*s", (int)length, host);
-    if (host[length + strspn(host + length, blanks)] || !http_target_parse(plain, true, &proxy->at, NULL) ||
+    if (host[length + strspn(host + length, blanks)] || !http_target_parse(plain, true, &proxy->at, nullptr) ||
         strcmp(proxy->at.resource, "/") != 0) {
         return error_set(ret_error, ERROR_USAGE,
                          "expected http://host:port or http://user:password@host:port, without a path");
@@ -91,7 +91,7 @@ static bool bypass_add(struct http_proxy *proxy, char *item, struct error *ret_e
         item++ [length - 1] = '\0';
     }
     struct egress_policy range = {0};
-    bool is_range = egress_policy_init(&range, &(struct config_list){(const char *[]){item}, 1}, NULL);
+    bool is_range = egress_policy_init(&range, &(struct config_list){(const char *[]){item}, 1}, nullptr);
     if (is_range) {
         proxy->ranges[proxy->range_count++] = range.allowed[0];
     }
@@ -103,7 +103,7 @@ static bool bypass_add(struct http_proxy *proxy, char *item, struct error *ret_e
     char url[300];
     struct http_target target;
     snprintf(url, sizeof url, "http://%s", name);
-    if (strpbrk(name, ":/?") || !http_target_parse(url, true, &target, NULL) || target.literal) {
+    if (strpbrk(name, ":/?") || !http_target_parse(url, true, &target, nullptr) || target.literal) {
         return error_set(ret_error, ERROR_USAGE,
                          "%.100s is not a name such as example.com, an address, or a range such as 10.1.0.0/16; leave "
                          "out schemes and ports",
@@ -197,7 +197,7 @@ const char *http_proxy_ignored_variable(const struct http_proxy *proxy) {
             return names[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void http_proxy_log(const struct http_proxy *proxy) {

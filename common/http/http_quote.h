@@ -1,6 +1,5 @@
 // http_quote: hides a secret that an answer quotes, as a receiver does that echoes its request.
 #pragma once
-#include <stdbool.h>
 
 // Puts asterisks where the text has the whole secret, as it is or with the escapes of JSON, URLs or HTML. A part of it
 // stays: whoever chooses the body of an echoed request could else guess the secret piece by piece. For the same reason,

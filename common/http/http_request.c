@@ -451,13 +451,13 @@ static int check_content_length(const char *value, uint64_t *ret_length) {
     if (strlen(value) > 9) {
         return 413;
     }
-    *ret_length = strtoull(value, NULL, 10);
+    *ret_length = strtoull(value, nullptr, 10);
     return *ret_length > HTTP_BODY_MAX_BYTES ? 413 : 0;
 }
 
 // The one value of a field that may come only once; false when it comes twice. *ret_value is NULL when absent.
 static bool single_header(const struct http_request *request, const char *name, const char **ret_value) {
-    *ret_value = NULL;
+    *ret_value = nullptr;
     for (size_t i = 0; i < request->header_count; i++) {
         if (strcmp(request->headers[i].name, name) != 0) {
             continue;
@@ -659,7 +659,7 @@ const char *http_request_header(const struct http_request *request, const char *
             return request->headers[i].value;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 // ---- query strings ----

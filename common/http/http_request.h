@@ -3,7 +3,6 @@
 // Content-Length, Content-Length with Transfer-Encoding, no Host in 1.1). RFC 9112.
 #pragma once
 #include "common/base/buffer.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 // A target has room for a ticket of 8 KiB beside its filters, and a head for as much again in cookies.

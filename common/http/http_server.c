@@ -177,7 +177,7 @@ const char *http_date_now(void) {
 
 static struct http_parser *parser_take(struct http_server *server) {
     struct http_parser *parser = server->spare_parser;
-    server->spare_parser = NULL;
+    server->spare_parser = nullptr;
     return parser ? parser : http_parser_new();
 }
 
@@ -272,7 +272,7 @@ static void connection_linger(struct http_connection *connection) {
 void http_refuse_in_text(struct http_exchange *exchange, int status) {
     char body[64];
     int length = snprintf(body, sizeof body, "%d %s\n", status, http_status_reason(status));
-    http_exchange_respond(exchange, status, "text/plain; charset=utf-8", status == 503 ? "Retry-After: 1\r\n" : NULL,
+    http_exchange_respond(exchange, status, "text/plain; charset=utf-8", status == 503 ? "Retry-After: 1\r\n" : nullptr,
                           body, (size_t)length);
 }
 
@@ -345,7 +345,7 @@ static void connection_read_first(struct http_connection *connection, int fd) {
 
 static void connection_written(struct http_connection *connection) {
     parser_give_back(connection->server, connection->parser);
-    connection->parser = NULL;
+    connection->parser = nullptr;
     buffer_free(&connection->output);
     if (!connection->keep_alive || connection->server->listener.closed) {
         connection_linger(connection);
@@ -467,8 +467,8 @@ uv_tcp_t *http_exchange_take(struct http_exchange *exchange) {
     uv_tcp_t *tcp = connection->tcp;
     assert(connection->state == HANDLING);
     uv_read_stop((uv_stream_t *)tcp);
-    tcp->data = NULL;
-    connection->tcp = NULL;
+    tcp->data = nullptr;
+    connection->tcp = nullptr;
     if (!connection->feeding) { // else when the handler returns, so that it may still look at the request
         connection_free(connection);
     }
@@ -514,7 +514,7 @@ static bool connection_is_due(const struct http_connection *connection, uint64_t
 static void on_sweep(uv_timer_t *timer) {
     struct http_server *server = timer->data;
     uint64_t now_ms = clock_ms();
-    struct http_connection *next = NULL;
+    struct http_connection *next = nullptr;
     if (!server->connections) {
         uv_timer_stop(timer);
     }
@@ -553,7 +553,7 @@ static bool waits_for_its_client(const struct http_peer_link *link) {
 
 // Returns false if the server is full and no connection can be closed.
 static bool server_make_room(struct http_server *server) {
-    struct http_peer_link *victim = NULL;
+    struct http_peer_link *victim = nullptr;
     if (server->connection_count < server->max_connections) {
         return true;
     }
@@ -561,12 +561,12 @@ static bool server_make_room(struct http_server *server) {
     if (victim) {
         connection_close(connection_of(victim));
     }
-    return victim != NULL;
+    return victim != nullptr;
 }
 
 // An address with more than half of the allowed connections loses its oldest waiting one.
 static void server_bound_peer(struct http_server *server, struct http_connection *connection) {
-    struct http_peer_link *oldest = NULL;
+    struct http_peer_link *oldest = nullptr;
     if (http_peers_held(&connection->link) > server->max_connections / 2 + 1) {
         oldest = http_peers_oldest(&connection->link, waits_for_its_client);
     }
@@ -620,7 +620,7 @@ struct http_server *http_server_new(uv_loop_t *loop, const struct http_server_op
     struct http_server *server = memory_alloc(sizeof *server);
     if (!http_listener_open(&server->listener, loop, options->listen, connection_new, server, ret_error)) {
         free(server);
-        return NULL;
+        return nullptr;
     }
     server->loop = loop;
     server->handle = options->handle;

@@ -4,7 +4,6 @@
 #pragma once
 #include "common/base/error.h"
 #include "common/http/http_request.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <uv.h>
 

@@ -44,7 +44,7 @@ static const char *name_problem(const char *host) {
             }
         }
         if (label[length] == '\0') {
-            return is_number(label) ? "the host reads as an address; write it as 192.0.2.1" : NULL;
+            return is_number(label) ? "the host reads as an address; write it as 192.0.2.1" : nullptr;
         }
         label += length + 1;
     }
@@ -53,7 +53,7 @@ static const char *name_problem(const char *host) {
 static const char *port_problem(const char *port) {
     size_t length = strlen(port);
     bool good = length >= 1 && length <= 5 && port[0] != '0' && strspn(port, "0123456789") == length;
-    return good && atoi(port) <= PORT_MOST ? NULL : "a port is 1 to 65535, without leading zeros";
+    return good && atoi(port) <= PORT_MOST ? nullptr : "a port is 1 to 65535, without leading zeros";
 }
 
 // host, host:port or [address]:port. Returns what is wrong.
@@ -98,7 +98,7 @@ static const char *authority_read(const char *text, size_t length, struct http_t
         snprintf(target->host, sizeof target->host, "%s", host);
     }
     snprintf(target->port, sizeof target->port, "%s", port);
-    return NULL;
+    return nullptr;
 }
 
 bool http_target_parse(const char *text, bool allow_http, struct http_target *ret_target, struct error *ret_error) {
@@ -132,7 +132,7 @@ bool http_target_parse(const char *text, bool allow_http, struct http_target *re
         return error_set(ret_error, ERROR_USAGE, "url: %s", problem);
     }
 
-    bool v6 = strchr(ret_target->host, ':') != NULL;
+    bool v6 = strchr(ret_target->host, ':') != nullptr;
     bool own_port = strcmp(ret_target->port, ret_target->secure ? "443" : "80") == 0;
     snprintf(ret_target->authority, sizeof ret_target->authority, v6 ? "[%s]%s%s" : "%s%s%s", ret_target->host,
              own_port ? "" : ":", own_port ? "" : ret_target->port);

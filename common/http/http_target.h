@@ -5,7 +5,6 @@
 // rowbell.url_problem has the same rules in SQL.
 #pragma once
 #include "common/base/error.h"
-#include <stdbool.h>
 
 enum { HTTP_URL_MAX_BYTES = 2048 };
 

@@ -59,7 +59,7 @@ static void line_free(void *arg) {
 static int line_leave(struct line **line) {
     int fd = (*line)->socket.fd;
     socket_watch_close(&(*line)->socket, line_free);
-    *line = NULL;
+    *line = nullptr;
     return fd;
 }
 
@@ -76,7 +76,7 @@ static struct line *line_open(struct http_tunnel *tunnel) {
     *(v6 ? &address.v6.sin6_port : &address.v4.sin_port) = htons((uint16_t)atoi(tunnel->options.proxy->at.port));
     int fd = socket(address.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) {
-        return NULL;
+        return nullptr;
     }
     struct line *line = memory_alloc(sizeof *line);
     bool started = connect(fd, &address.any, v6 ? sizeof address.v6 : sizeof address.v4) == 0 || errno == EINPROGRESS;
@@ -85,7 +85,7 @@ static struct line *line_open(struct http_tunnel *tunnel) {
         close(fd);
         free(line);
         errno = -status;
-        return NULL;
+        return nullptr;
     }
     line->tunnel = tunnel;
     socket_watch_want(&line->socket, UV_WRITABLE);
@@ -130,7 +130,7 @@ void http_tunnel_cancel(struct http_tunnel *tunnel) {
     resolver_cancel(tunnel->wait);
     line_close(&tunnel->line);
     line_close(&tunnel->probe);
-    struct closing *closing = closing_begin(free, tunnel, NULL, NULL);
+    struct closing *closing = closing_begin(free, tunnel, nullptr, nullptr);
     closing_handle(closing, &tunnel->timer);
     closing_handle(closing, &tunnel->probe_timer);
     closing_done(closing);
@@ -196,7 +196,7 @@ static void go_on(struct http_tunnel *tunnel) {
 static int status_of(const char *head) {
     bool good =
         strncmp(head, "HTTP/1.", 7) == 0 && strlen(head) > 12 && head[8] == ' ' && strspn(head + 9, "0123456789") == 3;
-    return good ? (int)strtol(head + 9, NULL, 10) : 0;
+    return good ? (int)strtol(head + 9, nullptr, 10) : 0;
 }
 
 static void answered(struct http_tunnel *tunnel, const char *head) {
@@ -217,12 +217,12 @@ static void answered(struct http_tunnel *tunnel, const char *head) {
         note(tunnel, CODE_PROXY_UPSTREAM, "could not connect to %.100s, port %s (status %d)", target->host,
              target->port, status);
     } else if (status == 401 || status == 407) {
-        note(tunnel, NULL, "%s (status %d): put the right user and password into --proxy",
+        note(tunnel, nullptr, "%s (status %d): put the right user and password into --proxy",
              *tunnel->options.proxy->login ? "refused the login" : "wants a login", status);
     } else if (status != 0) {
-        note(tunnel, NULL, "answered CONNECT with status %d: is --proxy an HTTP proxy?", status);
+        note(tunnel, nullptr, "answered CONNECT with status %d: is --proxy an HTTP proxy?", status);
     } else {
-        note(tunnel, NULL, "does not answer in HTTP: is --proxy an HTTP proxy?");
+        note(tunnel, nullptr, "does not answer in HTTP: is --proxy an HTTP proxy?");
     }
     if (tunnel->result.failure == HTTP_PROXY) {
         finish(tunnel); // the failure of another address would hide this answer
@@ -244,7 +244,7 @@ static void on_line_ready(struct socket_watch *socket, int events, bool failed) 
         return;
     }
     if (sending) {
-        note(tunnel, NULL, "cannot be reached: %s", strerror(errno));
+        note(tunnel, nullptr, "cannot be reached: %s", strerror(errno));
         go_on(tunnel);
         return;
     }
@@ -252,7 +252,7 @@ static void on_line_ready(struct socket_watch *socket, int events, bool failed) 
     if (state > 0) {
         answered(tunnel, buffer_cstr(&line->head));
     } else if (state < 0) {
-        note(tunnel, NULL, "gave no whole answer to CONNECT: is --proxy an HTTP proxy?");
+        note(tunnel, nullptr, "gave no whole answer to CONNECT: is --proxy an HTTP proxy?");
         go_on(tunnel);
     }
 }
@@ -274,12 +274,12 @@ static void on_timer(uv_timer_t *timer) {
         return;
     }
     if (tunnel->wait) {
-        note(tunnel, NULL, "cannot be reached: the name servers did not answer in time");
+        note(tunnel, nullptr, "cannot be reached: the name servers did not answer in time");
     } else if (tunnel->heard && tunnel->line->sent > 0) {
         note(tunnel, CODE_CONNECT_TIMEOUT, "did not connect to %.100s, port %s in time", tunnel->target.host,
              tunnel->target.port);
     } else {
-        note(tunnel, NULL, "does not answer");
+        note(tunnel, nullptr, "does not answer");
     }
     go_on(tunnel);
 }
@@ -308,7 +308,7 @@ static void request_write(struct http_tunnel *tunnel) {
 
 static void attempt(struct http_tunnel *tunnel) {
     while (!(tunnel->line = line_open(tunnel))) {
-        note(tunnel, NULL, "cannot be reached: %s", strerror(errno));
+        note(tunnel, nullptr, "cannot be reached: %s", strerror(errno));
         if (!advance(tunnel)) {
             finish(tunnel);
             return;
@@ -327,13 +327,13 @@ static void attempt(struct http_tunnel *tunnel) {
 
 static void on_resolved(void *arg, const struct resolver_answer *answer, const struct error *error) {
     struct http_tunnel *tunnel = arg;
-    tunnel->wait = NULL;
+    tunnel->wait = nullptr;
     if (answer) {
         tunnel->proxies = *answer;
         dead_addresses_put_last(&tunnel->proxies, atoi(tunnel->options.proxy->at.port));
         attempt(tunnel);
     } else {
-        note(tunnel, NULL, "cannot be reached: %.140s", error->text);
+        note(tunnel, nullptr, "cannot be reached: %.140s", error->text);
         finish(tunnel);
     }
 }
@@ -341,8 +341,8 @@ static void on_resolved(void *arg, const struct resolver_answer *answer, const s
 struct http_tunnel *http_tunnel_open(uv_loop_t *loop, const struct http_tunnel_options *options) {
     struct http_tunnel *tunnel = memory_alloc(sizeof *tunnel);
     tunnel->options = *options;
-    tunnel->options.target = NULL;
-    tunnel->options.addresses = NULL;
+    tunnel->options.target = nullptr;
+    tunnel->options.addresses = nullptr;
     tunnel->target = *options->target;
     tunnel->destinations = *options->addresses;
     dead_addresses_put_last(&tunnel->destinations, atoi(tunnel->target.port));

@@ -8,7 +8,7 @@ const struct embedded_file *page_file_find(const struct embedded_file *files, si
             return &files[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *page_file_type(const struct embedded_file *file) {

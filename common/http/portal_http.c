@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
-_Static_assert(HTTP_BODY_MAX_BYTES == 64 * 1024, "the answer 413 and openapi.json state this limit");
+static_assert(HTTP_BODY_MAX_BYTES == 64 * 1024, "the answer 413 and openapi.json state this limit");
 
 static const struct problem {
     int status; // 0: any other

@@ -1,6 +1,5 @@
 #include "common/http/retry_after.h"
 #include <curl/curl.h>
-#include <stdbool.h>
 #include <string.h>
 #include <time.h>
 
@@ -22,7 +21,7 @@ static bool parse_seconds(const char *text, uint64_t *ret_ms) {
 // curl_getdate also takes 31 February, a wrong weekday and other zones. So the time is written again in HTTP's three
 // formats, and one of them must equal the text.
 static bool parse_date(const char *text, time_t *ret_time) {
-    *ret_time = curl_getdate(text, NULL);
+    *ret_time = curl_getdate(text, nullptr);
     struct tm parts;
     char again[40];
     return *ret_time != -1 && gmtime_r(ret_time, &parts) &&

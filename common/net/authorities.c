@@ -1,7 +1,6 @@
 #include "common/net/authorities.h"
 #include <openssl/err.h>
 #include <openssl/x509.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -18,7 +17,7 @@ static const char usual_directory[] = "/etc/ssl/certs";
 
 static const char *variable(const char *name) {
     const char *value = getenv(name);
-    return value && *value ? value : NULL;
+    return value && *value ? value : nullptr;
 }
 
 static bool is_usable(const char *path) {
@@ -35,21 +34,21 @@ static const char *usual_file(void) {
             return usual_files[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *authorities_file(void) {
     const char *named = variable("SSL_CERT_FILE");
-    return !named ? usual_file() : is_usable(named) ? named : NULL;
+    return !named ? usual_file() : is_usable(named) ? named : nullptr;
 }
 
 const char *authorities_replaced_file(void) {
-    return variable("SSL_CERT_FILE") ? usual_file() : NULL;
+    return variable("SSL_CERT_FILE") ? usual_file() : nullptr;
 }
 
 const char *authorities_extra_file(void) {
     const char *named = getenv("SSL_CERT_FILE"); // OpenSSL takes even an empty name
-    return is_usable(named ? named : X509_get_default_cert_file()) ? NULL : authorities_file();
+    return is_usable(named ? named : X509_get_default_cert_file()) ? nullptr : authorities_file();
 }
 
 const char *authorities_directory(void) {

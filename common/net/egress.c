@@ -84,7 +84,7 @@ static const char *denied_by(int family, const unsigned char *address) {
             return rows[i].name;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool allowed_by(const struct egress_policy *policy, const unsigned char address[16]) {
@@ -113,7 +113,7 @@ static const struct embedding *embedding_of(const unsigned char address[16]) {
             return &embeddings[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool egress_allows(const struct egress_policy *policy, const struct sockaddr *address, const char **ret_range) {
@@ -131,8 +131,8 @@ bool egress_allows(const struct egress_policy *policy, const struct sockaddr *ad
     }
 
     bool mapped = memcmp(bytes, mapped_prefix, sizeof mapped_prefix) == 0;
-    const char *range = mapped ? NULL : denied_by(AF_INET6, bytes);
-    const struct embedding *embedding = range ? NULL : embedding_of(bytes);
+    const char *range = mapped ? nullptr : denied_by(AF_INET6, bytes);
+    const struct embedding *embedding = range ? nullptr : embedding_of(bytes);
     if (embedding) {
         unsigned char inner[16];
         map_ipv4(inner, bytes + 12);
@@ -178,7 +178,7 @@ static bool parse_range(const char *text, struct egress_range *ret_range, struct
         if (length == 0 || length > 3 || strspn(digits, "0123456789") != length) {
             goto bad;
         }
-        bits = (unsigned)strtoul(digits, NULL, 10);
+        bits = (unsigned)strtoul(digits, nullptr, 10);
         if (bits > family_bits) {
             goto bad;
         }

@@ -3,7 +3,6 @@
 #include "common/base/config.h"
 #include "common/base/error.h"
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <sys/socket.h>
 
 struct egress_range {

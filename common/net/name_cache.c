@@ -136,7 +136,7 @@ struct name *name_cache_next(struct name_cache *cache, uint64_t now_ms) {
         name->quick = false;
         cache->suspect_count++;
     } else {
-        return NULL;
+        return nullptr;
     }
     cache->looking_count++;
     name->state = NAME_LOOKING;

@@ -11,7 +11,6 @@
 // Names whose last look-up failed wait in a queue of their own. Names with an answer, and our own servers, go first.
 #pragma once
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uthash.h>

@@ -109,7 +109,7 @@ struct resolver {
     uint64_t conf_looked_ms;
 };
 
-static _Thread_local struct resolver *resolvers;
+static thread_local struct resolver *resolvers;
 static char *given_servers;
 
 // ---- answers
@@ -120,8 +120,8 @@ static void on_ready(uv_timer_t *timer) {
     while (resolver->ready && resolver->ready->turn <= turn) {
         struct resolver_wait *wait = resolver->ready;
         DL_DELETE(resolver->ready, wait);
-        wait->done(wait->arg, wait->answer.count > 0 ? &wait->answer : NULL,
-                   wait->answer.count > 0 ? NULL : &wait->error);
+        wait->done(wait->arg, wait->answer.count > 0 ? &wait->answer : nullptr,
+                   wait->answer.count > 0 ? nullptr : &wait->error);
         free(wait);
     }
 }
@@ -160,7 +160,7 @@ static void waits_settle(struct resolver *resolver, uint64_t now_ms) {
             continue;
         }
         DL_DELETE(resolver->waits, wait);
-        wait->name = NULL;
+        wait->name = nullptr;
         if (verdict == NAME_KNOWN) {
             wait_answer(wait, &name->answer);
         } else {
@@ -203,7 +203,7 @@ static void query_give_up(struct query *query, enum name_fault fault, uint64_t n
     if (query->name) {
         name_failed(&query->resolver->cache, query->name, fault, now_ms);
     }
-    query->name = NULL;
+    query->name = nullptr;
 }
 
 // Stores the results received so far in the cache.
@@ -223,10 +223,10 @@ static void query_settle(struct query *query, uint64_t now_ms) {
         }
         ttl_ms = half->ttl_ms < ttl_ms ? half->ttl_ms : ttl_ms;
     }
-    struct name *name = query->name, *late = NULL;
-    query->name = NULL;
+    struct name *name = query->name, *late = nullptr;
+    query->name = nullptr;
     if (!name && (late = name_cache_find(&resolver->cache, query->host)) && late->state == NAME_LOOKING) {
-        late = NULL; // another query has it now
+        late = nullptr; // another query has it now
     }
     if (merged.count == 0 && name) {
         name_failed(&resolver->cache, name, query_fault(query), now_ms);
@@ -299,7 +299,7 @@ static void query_pass_on(struct query *query, uint64_t now_ms) {
     next->exists = query->exists || (query->source > 0 && query->halves[0].status == ARES_ENODATA);
     bool one_label = strchr(query->question, '.') == strrchr(query->question, '.'); // systemd-resolved takes none
     next->failure = !one_label && is_server_failure(query->halves[0].status) ? query->halves[0].status : query->failure;
-    query->name = NULL;
+    query->name = nullptr;
     query->passed = true;
     query_send(next);
 }
@@ -365,9 +365,9 @@ static void half_ask(struct half *half) {
     half->pending = true;
     half->unasked = false;
     if (resolver->channels[half->channel].ares) {
-        ares_getaddrinfo(resolver->channels[half->channel].ares, half->query->question, NULL, &hints, on_half, half);
+        ares_getaddrinfo(resolver->channels[half->channel].ares, half->query->question, nullptr, &hints, on_half, half);
     } else {
-        on_half(half, ARES_ENOTINITIALIZED, 0, NULL);
+        on_half(half, ARES_ENOTINITIALIZED, 0, nullptr);
     }
 }
 
@@ -439,7 +439,7 @@ static void channel_open(struct resolver *resolver, enum channel which) {
         return;
     }
     log_error("dns_unusable", LOG_TEXT("reason", ares_strerror(status)));
-    channel->ares = NULL;
+    channel->ares = nullptr;
 }
 
 static void channels_close(struct resolver *resolver) {
@@ -447,7 +447,7 @@ static void channels_close(struct resolver *resolver) {
         if (resolver->channels[i].ares) {
             ares_destroy(resolver->channels[i].ares); // on_half with ARES_EDESTRUCTION for all that is in flight
         }
-        resolver->channels[i].ares = NULL;
+        resolver->channels[i].ares = nullptr;
     }
 }
 
@@ -569,16 +569,16 @@ static struct name *name_want(struct resolver *resolver, const char *host, bool 
     size_t length = strlen(host);
     *ret_fault = NAME_INVALID;
     if (length == 0 || length > HOST_MOST_BYTES || strpbrk(host, " \t\r\n/\\%:@")) {
-        return NULL;
+        return nullptr;
     }
     *ret_fault = NAME_NXDOMAIN;
     if (length >= 8 && strcasecmp(host + length - 8, ".invalid") == 0) { // RFC 6761
-        return NULL;
+        return nullptr;
     }
     *ret_fault = NAME_BUSY;
     struct name *name = name_cache_add(&resolver->cache, host);
     if (!name) {
-        return NULL;
+        return nullptr;
     }
     name->used = true;
     name->ours |= ours;
@@ -667,7 +667,7 @@ unsigned resolver_wait_ms(struct resolver *resolver, const char *host) {
 bool resolver_set_servers(const char *servers, struct error *ret_error) {
     ares_channel ares;
     free(given_servers);
-    given_servers = NULL;
+    given_servers = nullptr;
     if (!servers || !*servers) {
         return true;
     }
@@ -717,7 +717,7 @@ void resolver_release(struct resolver *resolver) {
     DL_FOREACH_SAFE(resolver->queries, query, next)
     query_free(query);
     name_cache_close(&resolver->cache);
-    struct closing *closing = closing_begin(free, resolver, NULL, NULL);
+    struct closing *closing = closing_begin(free, resolver, nullptr, nullptr);
     closing_handle(closing, &resolver->tick);
     closing_handle(closing, &resolver->ready_timer);
     closing_done(closing);

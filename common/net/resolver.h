@@ -6,7 +6,6 @@
 #pragma once
 #include "common/base/error.h"
 #include "common/net/name_cache.h"
-#include <stdbool.h>
 #include <uv.h>
 
 struct resolver;

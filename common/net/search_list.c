@@ -23,21 +23,21 @@ static void domains_read(struct search_list *list, const char *text) {
 static void options_read(struct search_list *list, const char *text) {
     while (text && (text = strstr(text, "ndots:"))) {
         text += strlen("ndots:");
-        list->ndots = strtol(text, NULL, 10);
+        list->ndots = strtol(text, nullptr, 10);
     }
 }
 
 // The rest of a line that begins with the keyword, or NULL.
 static const char *value_of(const char *line, const char *keyword) {
     size_t length = strlen(keyword);
-    return strcspn(line, blanks) == length && strncmp(line, keyword, length) == 0 ? line + length : NULL;
+    return strcspn(line, blanks) == length && strncmp(line, keyword, length) == 0 ? line + length : nullptr;
 }
 
 void search_list_read(struct search_list *ret_list, const char *path) {
     *ret_list = (struct search_list){.ndots = 1};
     char line[4096] = "";
-    const char *dot = gethostname(line, SEARCH_NAME_BYTES) == 0 ? strchr(line, '.') : NULL;
-    domains_read(ret_list, dot ? dot + 1 : NULL);
+    const char *dot = gethostname(line, SEARCH_NAME_BYTES) == 0 ? strchr(line, '.') : nullptr;
+    domains_read(ret_list, dot ? dot + 1 : nullptr);
     FILE *file = fopen(path, "re");
     if (file) {
         while (fgets(line, sizeof line, file)) {

@@ -1,6 +1,5 @@
 // search_list: the names under which a host is looked for in the DNS, by the rules of resolv.conf(5).
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { SEARCH_DOMAINS_MOST = 32, SEARCH_NAME_BYTES = 256 };

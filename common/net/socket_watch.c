@@ -29,7 +29,7 @@ void socket_watch_want(struct socket_watch *watch, int events) {
 }
 
 void socket_watch_close(struct socket_watch *watch, void (*release)(void *watch)) {
-    struct closing *closing = closing_begin(release, watch, NULL, NULL);
+    struct closing *closing = closing_begin(release, watch, nullptr, nullptr);
     closing_handle(closing, &watch->poll);
     closing_done(closing);
 }

@@ -3,7 +3,6 @@
 // A watch is the first member of a heap object. That object stays valid until libuv has released the handle, so a
 // callback may close its own watch.
 #pragma once
-#include <stdbool.h>
 #include <uv.h>
 
 struct socket_watch;

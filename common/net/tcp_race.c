@@ -31,7 +31,7 @@ struct tcp_race {
 // Takes a runner out of the race, and returns its open socket.
 static int runner_leave(struct runner *runner) {
     int fd = runner->socket.fd;
-    runner->race->runners[runner->index] = NULL;
+    runner->race->runners[runner->index] = nullptr;
     runner->race->running--;
     socket_watch_close(&runner->socket, free);
     return fd;
@@ -49,7 +49,7 @@ void tcp_race_cancel(struct tcp_race *race) {
     for (size_t i = 0; i < race->started; i++) {
         give_up(race, i);
     }
-    struct closing *closing = closing_begin(free, race, NULL, NULL);
+    struct closing *closing = closing_begin(free, race, nullptr, nullptr);
     closing_handle(closing, &race->next);
     closing_handle(closing, &race->deadline);
     closing_done(closing);

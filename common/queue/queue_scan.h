@@ -12,7 +12,6 @@
 // and returns after a cheap sweep. Steps alternate with the other claims. Usually the base is 0, and there are no
 // steps. Nothing here is a cursor: work that no hint names is found by a claim from the base, or by a sweep.
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -112,11 +112,11 @@ static void address_free(struct redis_address *address) {
 }
 
 static char *url_part(CURLU *handle, CURLUPart part, unsigned flags) {
-    char *value = NULL;
+    char *value = nullptr;
     if (curl_url_get(handle, part, &value, flags) != CURLUE_OK || !value) {
-        return NULL;
+        return nullptr;
     }
-    char *copy = *value ? memory_copy_text(value) : NULL;
+    char *copy = *value ? memory_copy_text(value) : nullptr;
     curl_free(value);
     return copy;
 }
@@ -175,7 +175,7 @@ static bool address_read(struct redis_address *address, const char *url, struct 
     }
     bool tls = good;
     char names[200];
-    url_strange_parameters(url ? url : "", NULL, NULL, names, sizeof names);
+    url_strange_parameters(url ? url : "", nullptr, nullptr, names, sizeof names);
     address_free(address);
     if (tls) {
         return false;
@@ -252,8 +252,8 @@ static void clean_up(void *arg) {
     if (watch->context->data) {
         watch->conn->sent_wrong = watch->guard.refused;
     }
-    watch->context->ev.data = NULL;
-    watch->context = NULL;
+    watch->context->ev.data = nullptr;
+    watch->context = nullptr;
     socket_watch_close(&watch->socket, free);
 }
 
@@ -286,7 +286,7 @@ static bool command_send(struct redis_conn *conn, redisCallbackFn *callback, int
         copy[i] = words[i];
         lengths[i] = strlen(words[i]);
     }
-    return redisAsyncCommandArgv(conn->context, callback, NULL, count, copy, lengths) == REDIS_OK;
+    return redisAsyncCommandArgv(conn->context, callback, nullptr, count, copy, lengths) == REDIS_OK;
 }
 
 // Not by redisAsyncCommand: a subscribed context would keep a callback for each PING for ever (hiredis 0.14).
@@ -362,7 +362,7 @@ static void context_error(const redisAsyncContext *context, struct error *ret_er
     const struct redis_conn *conn = context->data;
     bool refused = text && (text_has_prefix(text, "NOAUTH") || text_has_prefix(text, "NOPERM"));
     char word[24];
-    const char *problem = conn ? redis_tls_problem(conn->tls) : NULL;
+    const char *problem = conn ? redis_tls_problem(conn->tls) : nullptr;
     if (problem) {
         error_set(ret_error, ERROR_CONNECT, "TLS: certificate verify failed: %s%s", problem,
                   conn->options.ca_file ? "" : authorities_hint());
@@ -402,13 +402,13 @@ static void refused(struct redis_conn *conn, const char *command, const redisRep
 static struct redis_conn *reply_owner(redisAsyncContext *context, const redisReply *reply, const char *command) {
     struct redis_conn *conn = context->data;
     if (!conn || !reply) {
-        return NULL;
+        return nullptr;
     }
     if (reply->type != REDIS_REPLY_ERROR) {
         return conn;
     }
     refused(conn, command, reply);
-    return NULL;
+    return nullptr;
 }
 
 static void on_auth(redisAsyncContext *context, void *reply, void *arg) {
@@ -475,7 +475,7 @@ static void on_connected(const redisAsyncContext *context, int status) {
     }
     struct error error;
     context_error(context, &error);
-    conn->context = NULL; // hiredis frees it
+    conn->context = nullptr; // hiredis frees it
     conn_drop(conn, &error);
 }
 
@@ -486,7 +486,7 @@ static void on_disconnected(const redisAsyncContext *context, int status) {
     }
     struct error error;
     context_error(context, &error);
-    conn->context = NULL; // hiredis frees it
+    conn->context = nullptr; // hiredis frees it
     conn_drop(conn, &error);
 }
 
@@ -530,7 +530,7 @@ static void conn_open(struct redis_conn *conn, const char *ip) {
     conn->context = context;
     conn->unanswered = 0;
     conn->sent_wrong = conn->info_refused = false;
-    conn->tls = NULL;
+    conn->tls = nullptr;
     if (conn->address.tls && !redis_tls_start(context, conn->address.host, conn->options.ca_file, &conn->tls, &error)) {
         conn_drop(conn, &error);
         return;
@@ -545,7 +545,7 @@ static void conn_open(struct redis_conn *conn, const char *ip) {
 
 static void on_looked_up(void *arg, const struct resolver_answer *answer, const struct error *error) {
     struct redis_conn *conn = arg;
-    conn->wait = NULL;
+    conn->wait = nullptr;
     if (!answer) {
         conn_drop(conn, error);
         return;
@@ -556,7 +556,7 @@ static void on_looked_up(void *arg, const struct resolver_answer *answer, const 
     const union resolver_address *address = &conn->peer;
     char ip[NI_MAXHOST];
     socklen_t size = address->any.sa_family == AF_INET6 ? sizeof address->v6 : sizeof address->v4;
-    if (getnameinfo(&address->any, size, ip, sizeof ip, NULL, 0, NI_NUMERICHOST) == 0) {
+    if (getnameinfo(&address->any, size, ip, sizeof ip, nullptr, 0, NI_NUMERICHOST) == 0) {
         conn_open(conn, ip);
         return;
     }
@@ -584,13 +584,13 @@ static void conn_start(struct redis_conn *conn) {
 static void conn_disconnect(struct redis_conn *conn) {
     uv_timer_stop(&conn->timer);
     resolver_cancel(conn->wait);
-    conn->wait = NULL;
+    conn->wait = nullptr;
     if (conn->context) {
         // From inside a reply's callback hiredis frees it afterwards.
         redisAsyncContext *context = conn->context;
-        conn->context = NULL;
-        context->data = NULL;
-        conn->tls = NULL;
+        conn->context = nullptr;
+        context->data = nullptr;
+        conn->tls = nullptr;
         redisAsyncFree(context);
     }
 }
@@ -669,7 +669,7 @@ struct redis_conn *redis_conn_new(uv_loop_t *loop, const struct redis_conn_optio
     struct redis_conn *conn = memory_alloc(sizeof *conn);
     conn->loop = loop;
     conn->options = *options;
-    conn->options.url = rotation_is_followed(options->url) ? options->url : NULL;
+    conn->options.url = rotation_is_followed(options->url) ? options->url : nullptr;
     conn->options.channel = memory_copy_text(options->channel);
     conn->resolver = resolver_get(loop);
     conn->options.ca_file = memory_copy_text(options->ca_file);
@@ -702,7 +702,7 @@ bool redis_conn_publish(struct redis_conn *conn, const char *channel, const char
     }
     const char *words[] = {"PUBLISH", channel, bytes};
     const size_t lengths[] = {7, strlen(channel), length};
-    if (redisAsyncCommandArgv(conn->context, on_published, NULL, 3, words, lengths) != REDIS_OK) {
+    if (redisAsyncCommandArgv(conn->context, on_published, nullptr, 3, words, lengths) != REDIS_OK) {
         return false;
     }
     conn->unanswered++;

@@ -4,7 +4,6 @@
 // redis_guard limits its replies, and error texts that may quote our commands are not repeated.
 #pragma once
 #include "common/base/error.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <uv.h>
 

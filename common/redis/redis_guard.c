@@ -49,35 +49,35 @@ static const redisReplyObjectFunctions *defaults(const redisReadTask *task) {
 
 // NULL makes hiredis close the connection.
 static void *create_string(const redisReadTask *task, char *text, size_t length) {
-    return fits(task, task->type == REDIS_REPLY_STRING ? text : NULL, length, 0)
+    return fits(task, task->type == REDIS_REPLY_STRING ? text : nullptr, length, 0)
                ? defaults(task)->createString(task, text, length)
-               : NULL;
+               : nullptr;
 }
 
 static void *create_integer(const redisReadTask *task, long long value) {
-    return fits(task, NULL, 0, 0) ? defaults(task)->createInteger(task, value) : NULL;
+    return fits(task, nullptr, 0, 0) ? defaults(task)->createInteger(task, value) : nullptr;
 }
 
 static void *create_nil(const redisReadTask *task) {
-    return fits(task, NULL, 0, 0) ? defaults(task)->createNil(task) : NULL;
+    return fits(task, nullptr, 0, 0) ? defaults(task)->createNil(task) : nullptr;
 }
 
 #if HIREDIS_MAJOR >= 1
 static void *create_array(const redisReadTask *task, size_t elements) {
-    return fits(task, NULL, 0, (size_t)elements) ? defaults(task)->createArray(task, elements) : NULL;
+    return fits(task, nullptr, 0, (size_t)elements) ? defaults(task)->createArray(task, elements) : nullptr;
 }
 
 // RESP3 types. We never request that protocol.
 static void *create_double(const redisReadTask *task, double value, char *text, size_t length) {
-    return NULL;
+    return nullptr;
 }
 
 static void *create_bool(const redisReadTask *task, int value) {
-    return NULL;
+    return nullptr;
 }
 #else
 static void *create_array(const redisReadTask *task, int elements) {
-    return fits(task, NULL, 0, (size_t)elements) ? defaults(task)->createArray(task, elements) : NULL;
+    return fits(task, nullptr, 0, (size_t)elements) ? defaults(task)->createArray(task, elements) : nullptr;
 }
 #endif
 

@@ -3,7 +3,6 @@
 // on its channel.
 #pragma once
 #include <hiredis/async.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { REDIS_REPLY_MAX_BYTES = 2 << 20 };

@@ -17,16 +17,16 @@ static SSL *handle_new(const char *host, const char *ca_file, struct error *ret_
     unsigned char address[sizeof(struct in6_addr)];
     bool is_address = inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1;
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    SSL *ssl = NULL;
+    SSL *ssl = nullptr;
     bool good = context && SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1 &&
                 (!ca_file || SSL_CTX_load_verify_file(context, ca_file) == 1);
     if (good && !ca_file) {
         authorities_load(SSL_CTX_get_cert_store(context));
     }
     if (good) {
-        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
         ssl = SSL_new(context);
-        X509_VERIFY_PARAM *rules = ssl ? SSL_get0_param(ssl) : NULL;
+        X509_VERIFY_PARAM *rules = ssl ? SSL_get0_param(ssl) : nullptr;
         good = ssl && (is_address ? X509_VERIFY_PARAM_set1_ip_asc(rules, host) == 1
                                   : SSL_set1_host(ssl, host) == 1 && SSL_set_tlsext_host_name(ssl, host) == 1);
         if (rules) {
@@ -35,7 +35,7 @@ static SSL *handle_new(const char *host, const char *ca_file, struct error *ret_
     }
     if (!good) {
         SSL_free(ssl);
-        ssl = NULL;
+        ssl = nullptr;
         const char *reason = ERR_reason_error_string(ERR_get_error());
         error_set(ret_error, ERROR_CONNECT, "prepare TLS%s%s: %s", ca_file ? " with " : "", ca_file ? ca_file : "",
                   reason ? reason : "OpenSSL gave no reason");
@@ -61,7 +61,7 @@ bool redis_tls_start(redisAsyncContext *context, const char *host, const char *c
 
 const char *redis_tls_problem(const struct ssl_st *handle) {
     long result = handle ? SSL_get_verify_result(handle) : X509_V_OK;
-    return result == X509_V_OK ? NULL : X509_verify_cert_error_string(result);
+    return result == X509_V_OK ? nullptr : X509_verify_cert_error_string(result);
 }
 #else
 bool redis_tls_is_possible(struct error *ret_error) {
@@ -76,6 +76,6 @@ bool redis_tls_start(redisAsyncContext *context, const char *host, const char *c
 }
 
 const char *redis_tls_problem(const struct ssl_st *handle) {
-    return NULL;
+    return nullptr;
 }
 #endif

@@ -3,7 +3,6 @@
 #pragma once
 #include "common/base/error.h"
 #include <hiredis/async.h>
-#include <stdbool.h>
 
 struct ssl_st;
 

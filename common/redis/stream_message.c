@@ -80,12 +80,12 @@ static EVP_MAC_CTX *hmac_sha256(void) {
     if (mac) {
         return mac;
     }
-    EVP_MAC *algorithm = EVP_MAC_fetch(NULL, "HMAC", NULL);
-    mac = algorithm ? EVP_MAC_CTX_new(algorithm) : NULL;
+    EVP_MAC *algorithm = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
+    mac = algorithm ? EVP_MAC_CTX_new(algorithm) : nullptr;
     EVP_MAC_free(algorithm);
     OSSL_PARAM parameters[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, (char[]){"SHA256"}, 0),
                                OSSL_PARAM_construct_end()};
-    return mac && EVP_MAC_CTX_set_params(mac, parameters) ? mac : NULL;
+    return mac && EVP_MAC_CTX_set_params(mac, parameters) ? mac : nullptr;
 }
 
 static void signature_of(const struct stream_key *key, const char *channel, const char *bytes, size_t length,
@@ -93,7 +93,7 @@ static void signature_of(const struct stream_key *key, const char *channel, cons
     EVP_MAC_CTX *mac = hmac_sha256();
     unsigned char digest[EVP_MAX_MD_SIZE];
     size_t size = 0;
-    bool signed_ = mac && EVP_MAC_init(mac, key->bytes, sizeof key->bytes, NULL) &&
+    bool signed_ = mac && EVP_MAC_init(mac, key->bytes, sizeof key->bytes, nullptr) &&
                    EVP_MAC_update(mac, (const unsigned char *)"rowbell-stream 2\n", sizeof "rowbell-stream 2\n" - 1) &&
                    EVP_MAC_update(mac, (const unsigned char *)channel, strlen(channel)) &&
                    EVP_MAC_update(mac, (const unsigned char *)"\n", 1) &&
@@ -195,7 +195,7 @@ static bool read_field(struct reader *reader, char end, const char **ret_text) {
     char *out = start;
     if (reader->end - start >= 3 && memcmp(start, "\\N", 2) == 0 && start[2] == end) {
         reader->at += 3;
-        *ret_text = NULL;
+        *ret_text = nullptr;
         return true;
     }
     while (reader->at < reader->end) {

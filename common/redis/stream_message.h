@@ -12,7 +12,6 @@
 // database. The keys are in rowbell.stream_keys; several are valid at a time, so that they can be rotated.
 #pragma once
 #include "common/base/buffer.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

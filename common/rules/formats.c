@@ -10,13 +10,13 @@ const struct format format_table[] = {
 const char *const format_names[] = {
 #define FORMAT(word, ...) #word,
 #include "common/rules/formats.def"
-    NULL};
+    nullptr};
 
 const char *const format_names_of_webhooks[] = {
 #define FORMAT(word, ...) #word,
 #define BROKER_FORMAT(...)
 #include "common/rules/formats.def"
-    NULL};
+    nullptr};
 
 const struct format *format_find(const char *name) {
     const struct format *format = format_table;

@@ -1,6 +1,5 @@
 // formats: the formats of a body, made from formats.def.
 #pragma once
-#include <stdbool.h>
 
 // What a member of an envelope holds.
 enum format_fact {

@@ -1,6 +1,5 @@
 #include "common/rules/index_names.h"
 #include <openssl/sha.h>
-#include <stdbool.h>
 #include <string.h>
 
 enum { BULK_ID_MAX_BYTES = 512, MEILISEARCH_ID_MAX_BYTES = 400 };

@@ -12,7 +12,7 @@ const struct kind *kind_find(const char *name) {
             return kind;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const struct kind *kind_lane(const struct kind *kind) {

@@ -1,6 +1,5 @@
 // kinds: the kinds of subscription, made from kinds.def.
 #pragma once
-#include <stdbool.h>
 
 // A lane's advisory locks are its shards and, above them, one that counts its dispatchers.
 enum { KIND_LOCK_SPAN = 128 };

@@ -31,7 +31,7 @@ static bool read_number(const struct option_rule *rule, json_object *value, void
     if (value && !is_in_range(rule, value)) {
         return error_set(ret_error, ERROR_USAGE, "must be %.10g to %.10g", rule->least, rule->most);
     }
-    double number = value ? json_object_get_double(value) : strtod(rule->fallback ? rule->fallback : "0", NULL);
+    double number = value ? json_object_get_double(value) : strtod(rule->fallback ? rule->fallback : "0", nullptr);
     if (rule->type == VALUE_RATE) {
         *(double *)field = number;
     } else {

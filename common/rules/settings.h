@@ -2,7 +2,6 @@
 #pragma once
 #include "common/base/error.h"
 #include "common/rules/options.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct json_object;

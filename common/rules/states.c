@@ -5,13 +5,13 @@
 #define ROW(constant, name, ...) name,
 const char *const attempt_class_names[] = {
 #include "common/rules/attempt_classes.def"
-    NULL};
+    nullptr};
 const char *const job_state_names[] = {
 #include "common/rules/job_states.def"
-    NULL};
+    nullptr};
 const char *const event_state_names[] = {
 #include "common/rules/event_states.def"
-    NULL};
+    nullptr};
 #undef ROW
 
 #define ROW(constant, name, ...) const char constant[] = name;

@@ -1,6 +1,5 @@
 // states: attempt classes and codes, job states and event states, each made from the .def file of that name.
 #pragma once
-#include <stdbool.h>
 
 #define ROW(constant, ...) constant,
 enum attempt_class {

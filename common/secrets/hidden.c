@@ -71,7 +71,7 @@ static bool open_url(const struct seal_keys *keys, struct hidden_place place, st
     }
     struct buffer url = {0};
     buffer_append(&url, place.url, (size_t)(resource - place.url));
-    bool ok = open_value(keys, place, NULL, colon + 1, &url, ret_error);
+    bool ok = open_value(keys, place, nullptr, colon + 1, &url, ret_error);
     if (ok) {
         set_text(settings->json, "url", buffer_cstr(&url));
         settings->url = text_at(settings->json, "url");
@@ -159,7 +159,7 @@ void hidden_add_twins(const struct seal_keys *keys, struct hidden_place place, j
 
     json_object *twins = json_object_new_object();
     if (may_be_secret) {
-        add_twin(keys, place, NULL, resource_of(place.url), twins);
+        add_twin(keys, place, nullptr, resource_of(place.url), twins);
     }
     add_header_twins(keys, place, json_object_object_get(options, "headers"), twins);
     add_header_twins(keys, place, json_object_object_get(options, "add_headers"), twins);

@@ -19,7 +19,7 @@ static bool reseal_one(struct resealing *resealing, struct seal_place place, jso
     }
     struct buffer text = {0}, after = {0};
     bool is_old = end_s != INT64_MAX;
-    if (!seal_open(resealing->opening, place, form, &text, is_old ? NULL : ret_error)) {
+    if (!seal_open(resealing->opening, place, form, &text, is_old ? nullptr : ret_error)) {
         return is_old;
     }
     resealing->has_changed = true;

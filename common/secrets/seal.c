@@ -98,8 +98,8 @@ static void gcm_seal(const struct seal_key *key, const struct buffer *head, cons
     unsigned char *cipher = ret_bytes + NONCE_BYTES;
     int written = 0;
     int done = RAND_bytes(ret_bytes, NONCE_BYTES) == 1 &&
-               EVP_EncryptInit_ex2(context, EVP_aes_256_gcm(), key->bytes, ret_bytes, NULL) &&
-               EVP_EncryptUpdate(context, NULL, &written, (const unsigned char *)head->bytes, (int)head->length) &&
+               EVP_EncryptInit_ex2(context, EVP_aes_256_gcm(), key->bytes, ret_bytes, nullptr) &&
+               EVP_EncryptUpdate(context, nullptr, &written, (const unsigned char *)head->bytes, (int)head->length) &&
                EVP_EncryptUpdate(context, cipher, &written, (const unsigned char *)text, (int)length) &&
                EVP_EncryptFinal_ex(context, cipher + written, &written) &&
                EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, cipher + length);
@@ -112,8 +112,8 @@ static bool gcm_open(const struct seal_key *key, const struct buffer *head, unsi
     EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
     const unsigned char *cipher = bytes + NONCE_BYTES;
     int written = 0;
-    bool done = EVP_DecryptInit_ex2(context, EVP_aes_256_gcm(), key->bytes, bytes, NULL) &&
-                EVP_DecryptUpdate(context, NULL, &written, (const unsigned char *)head->bytes, (int)head->length) &&
+    bool done = EVP_DecryptInit_ex2(context, EVP_aes_256_gcm(), key->bytes, bytes, nullptr) &&
+                EVP_DecryptUpdate(context, nullptr, &written, (const unsigned char *)head->bytes, (int)head->length) &&
                 EVP_DecryptUpdate(context, ret_text, &written, cipher, (int)text_length) &&
                 EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, TAG_BYTES, bytes + NONCE_BYTES + text_length) &&
                 EVP_DecryptFinal_ex(context, ret_text + written, &written) == 1;
@@ -133,7 +133,7 @@ const char *seal_split(const char *stored, int64_t *ret_end_s) {
     if (length == 0 || length > 15 || digits[length] != ';') {
         return stored;
     }
-    *ret_end_s = strtoll(digits, NULL, 10);
+    *ret_end_s = strtoll(digits, nullptr, 10);
     return digits + length + 1;
 }
 
@@ -156,7 +156,7 @@ static const struct seal_key *key_find(const struct seal_keys *keys, const char 
             return &keys->keys[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool seal_open(const struct seal_keys *keys, struct seal_place place, const char *form, struct buffer *ret_text,

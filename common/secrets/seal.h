@@ -12,7 +12,6 @@
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/error.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { SEAL_KEYS_MAX = 8, SEAL_KEY_ID_BYTES = 17, SEAL_TEXT_MAX_BYTES = 8192 };

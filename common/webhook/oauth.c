@@ -55,7 +55,7 @@ struct request {
 
 static void add_encoded(struct buffer *text, const char *prefix, const char *value) {
     if (value) {
-        char *encoded = curl_easy_escape(NULL, value, 0);
+        char *encoded = curl_easy_escape(nullptr, value, 0);
         assert(encoded);
         buffer_format(text, "%s%s", prefix, encoded);
         explicit_bzero(encoded, strlen(encoded));
@@ -257,7 +257,7 @@ static void on_fetched(void *arg, const struct http_outcome *fetch) {
     struct http_outcome failed = {0};
     bool has_token = take_token(oauth, fetch, &failed);
     struct request *waiting = oauth->waiting, *request, *next;
-    oauth->waiting = NULL; // a callback may send the next request
+    oauth->waiting = nullptr; // a callback may send the next request
     DL_FOREACH_SAFE(waiting, request, next) {
         uv_timer_stop(&request->deadline);
         if (has_token && !http_client_is_closing(request->client)) {
@@ -271,7 +271,7 @@ static void on_fetched(void *arg, const struct http_outcome *fetch) {
 
 static void fetch_start(struct oauth *oauth, const struct request *request) {
     const char *headers[] = {"content-type: application/x-www-form-urlencoded", "accept: application/json",
-                             oauth->authorization.bytes, NULL};
+                             oauth->authorization.bytes, nullptr};
     struct http_call call = request->call;
     call.url = oauth->url;
     call.url_is_secret = false;

@@ -84,7 +84,7 @@ static const char *error_find(const char *name, bool is_standard) {
             return errors[i].name;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *error_of_transport(const struct http_outcome *outcome) {
@@ -115,7 +115,7 @@ __attribute__((format(printf, 3, 4))) static struct oauth_token *fail(struct oau
     vsnprintf(failure->text, sizeof failure->text, format, arguments);
     va_end(arguments);
     failure->error = error;
-    return NULL;
+    return nullptr;
 }
 
 // ---- the answer
@@ -124,7 +124,7 @@ __attribute__((format(printf, 3, 4))) static struct oauth_token *fail(struct oau
 static const char *member(const struct json_value *answer, const char *name, const char *other_name) {
     const struct json_value *value = json_member(answer, name);
     value = value ? value : json_member(answer, other_name);
-    return value ? value->text : NULL;
+    return value ? value->text : nullptr;
 }
 
 // Servers have many names for a bearer token, so only the types that are known to be something else are refused. These
@@ -165,7 +165,7 @@ static bool fits_header(const char *text, size_t length) {
 }
 
 static uint64_t lifetime_ms_of(const char *expires_in) {
-    double seconds = expires_in ? strtod(expires_in, NULL) : 0;
+    double seconds = expires_in ? strtod(expires_in, nullptr) : 0;
     return (uint64_t)(1000 * (seconds > 0 ? MIN(seconds, OAUTH_LIFETIME_MOST_S) : OAUTH_LIFETIME_DEFAULT_S));
 }
 
@@ -198,9 +198,9 @@ struct oauth_token *oauth_token_read(const struct http_outcome *outcome, struct 
         return fail(ret_failure, error_of_transport(outcome), "%s", outcome->error);
     }
     struct json_document *document = json_read(outcome->answer, outcome->answer_length, &(struct error){0});
-    const struct json_value *answer = document ? json_root(document) : NULL;
+    const struct json_value *answer = document ? json_root(document) : nullptr;
     const char *code = error_find(member(answer, "error", "ErrorCode"), true); // any other text could quote a secret
-    struct oauth_token *token = NULL;
+    struct oauth_token *token = nullptr;
     int status = outcome->status;
     if (status / 100 != 2 || code) {
         bool status_decides = !code || status / 100 == 3 || status == 429;

@@ -19,7 +19,7 @@ bool pem_certificates_check(const char *text, const char *what, struct error *re
     BIO *bio = BIO_new_mem_buf(text, (int)strlen(text));
     int count = 0;
     X509 *certificate;
-    while ((certificate = PEM_read_bio_X509(bio, NULL, no_passphrase, NULL))) {
+    while ((certificate = PEM_read_bio_X509(bio, nullptr, no_passphrase, nullptr))) {
         X509_free(certificate);
         count++;
     }
@@ -35,10 +35,10 @@ bool pem_pair_check(const char *certificate, const char *key, struct error *ret_
         return false;
     }
     BIO *bio = BIO_new_mem_buf(certificate, (int)strlen(certificate));
-    X509 *leaf = PEM_read_bio_X509(bio, NULL, no_passphrase, NULL);
+    X509 *leaf = PEM_read_bio_X509(bio, nullptr, no_passphrase, nullptr);
     BIO_free(bio);
     bio = BIO_new_mem_buf(key, (int)strlen(key));
-    EVP_PKEY *private_key = PEM_read_bio_PrivateKey(bio, NULL, no_passphrase, NULL);
+    EVP_PKEY *private_key = PEM_read_bio_PrivateKey(bio, nullptr, no_passphrase, nullptr);
     BIO_free(bio);
     bool good =
         private_key || error_set(ret_error, ERROR_USAGE, "client_key: not a private key in PEM without a passphrase");
@@ -53,10 +53,10 @@ bool pem_pair_check(const char *certificate, const char *key, struct error *ret_
 
 // Counts the certificates as OpenSSL loads a file of authorities, which is all or nothing. Takes the BIO.
 static int count_authorities(BIO *bio) {
-    STACK_OF(X509_INFO) *entries = bio ? PEM_X509_INFO_read_bio(bio, NULL, no_passphrase, NULL) : NULL;
+    STACK_OF(X509_INFO) *entries = bio ? PEM_X509_INFO_read_bio(bio, nullptr, no_passphrase, nullptr) : nullptr;
     int count = 0;
     for (int i = 0; i < sk_X509_INFO_num(entries); i++) {
-        count += sk_X509_INFO_value(entries, i)->x509 != NULL;
+        count += sk_X509_INFO_value(entries, i)->x509 != nullptr;
     }
     sk_X509_INFO_pop_free(entries, X509_INFO_free);
     BIO_free(bio);

@@ -1,7 +1,6 @@
 // pem: certificates and keys as text, checked before they are stored and before they are used.
 #pragma once
 #include "common/base/error.h"
-#include <stdbool.h>
 
 enum { PEM_MAX_BYTES = 65536, PEM_AUTHORITIES_MAX_BYTES = 4 << 20 };
 

@@ -3,7 +3,6 @@
 #pragma once
 #include "common/base/error.h"
 #include <json-c/json.h>
-#include <stdbool.h>
 
 enum { STATUS_POLICY_MAX = 50 };
 

@@ -47,14 +47,14 @@ static struct token_refusals *refusals_of(struct token_rule *rule, int status) {
 // The pause that holds back the successor of an expired token, if the receiver has refused all tokens for long.
 static struct token_pause *expiry_pause(struct token_rule *rule) {
     bool is_futile = rule->refused_tokens >= REFUSED_TOKENS_MOST && !rule->is_dropped;
-    return is_futile ? &refusals_of(rule, rule->last_refusal)->pause : NULL;
+    return is_futile ? &refusals_of(rule, rule->last_refusal)->pause : nullptr;
 }
 
 // ---- asking for a token
 
 // Returns the step of a request that needs a new token.
 static struct token_step ask(struct token_rule *rule, const struct token_use *use, uint64_t now_ms) {
-    const struct token_pause *futile = use->is_requested ? NULL : expiry_pause(rule);
+    const struct token_pause *futile = use->is_requested ? nullptr : expiry_pause(rule);
     uint64_t failing_ms = MAX(rule->failures.until_ms, rule->retry_after_until_ms);
     if (rule->is_fetching) {
         return (struct token_step){.action = TOKEN_WAIT};

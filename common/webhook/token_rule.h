@@ -15,7 +15,6 @@
 // A failed token request is followed by a pause that doubles from 1 s to 1 min, or to 6 h if the server has reported a
 // success with no token that we can use. A requested delivery need not wait for it, but Retry-After holds for all.
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct token_pause {

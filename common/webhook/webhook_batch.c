@@ -4,7 +4,7 @@
 #include <string.h>
 
 static const char *if_same(const char *text, const char *other) {
-    return text && other && strcmp(text, other) == 0 ? text : NULL;
+    return text && other && strcmp(text, other) == 0 ? text : nullptr;
 }
 
 void webhook_batch_add(struct webhook_batch *batch, const struct settings *settings,

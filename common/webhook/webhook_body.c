@@ -21,7 +21,7 @@ static const char *value_of(const struct format_member *member, const struct web
                                  [FACT_SUBJECT] = event->subject,
                                  [FACT_TRACEPARENT] = event->traceparent,
                                  [FACT_SOURCE] = event->source ? event->source : "rowbell",
-                                 [FACT_TEST] = event->is_sample ? "true" : NULL,
+                                 [FACT_TEST] = event->is_sample ? "true" : nullptr,
                                  [FACT_DATA] = event->data,
                                  [FACT_SCOPE] = event->scope};
     return facts[member->fact];

@@ -16,7 +16,7 @@ const char *const webhook_reserved_headers[] = {"accept-encoding",
                                                 "transfer-encoding",
                                                 "upgrade",
                                                 "x-hub-signature-256",
-                                                NULL};
+                                                nullptr};
 
 static bool is_reserved(const char *name) {
     for (const char *const *reserved = webhook_reserved_headers; *reserved; reserved++) {

@@ -1,7 +1,6 @@
 // webhook_header: checks a custom header of a webhook or a broker, both when it is stored and before it is sent.
 #pragma once
 #include "common/base/error.h"
-#include <stdbool.h>
 #include <stddef.h>
 
 struct json_object;

@@ -14,7 +14,7 @@ enum {
     OWN_HEADERS = 11, // content type; id, timestamp and signature, each twice; type, source, scope and traceparent
 };
 
-_Static_assert(2 * WEBHOOK_HEADERS_MAX + OWN_HEADERS < HTTP_CALL_MAX_HEADERS, "a call must take these and a token");
+static_assert(2 * WEBHOOK_HEADERS_MAX + OWN_HEADERS < HTTP_CALL_MAX_HEADERS, "a call must take these and a token");
 
 // ---- settings
 
@@ -54,7 +54,7 @@ static bool read_tls(struct webhook_settings *settings, const char *seal_id, con
     if (values->client_key && !seal_open(keys, place, values->client_key, &settings->client_key, ret_error)) {
         return error_wrap(ret_error, "client_key");
     }
-    bool has_certificate = values->client_certificate != NULL, has_key = settings->client_key.length > 0;
+    bool has_certificate = values->client_certificate != nullptr, has_key = settings->client_key.length > 0;
     if (has_certificate != has_key) {
         return error_set(ret_error, ERROR_USAGE, "client_certificate and client_key need each other");
     }
@@ -95,7 +95,7 @@ static bool read_secrets(struct webhook_settings *settings, char *const *stored,
     int count = 0;
     for (int i = 0; i < stored_count && good; i++) {
         const char *form = seal_split(stored[i], &ends_s[count]);
-        if (seal_open(keys, place, form, &opened[count], i == 0 ? ret_error : NULL)) {
+        if (seal_open(keys, place, form, &opened[count], i == 0 ? ret_error : nullptr)) {
             secrets[count] = buffer_cstr(&opened[count]);
             settings->secret_has_blanks |= typed_has_blanks(secrets[count]);
             count++;
@@ -110,14 +110,14 @@ static bool read_secrets(struct webhook_settings *settings, char *const *stored,
     }
     if (good) {
         settings->signer = webhook_signer_new_for(values, secrets, count, ret_error);
-        good = settings->signer != NULL;
+        good = settings->signer != nullptr;
     }
     if (good && webhook_signer_sent_secret(settings->signer) && strncasecmp(values->url, "https:", 6) != 0) {
         good = error_set(ret_error, ERROR_USAGE, "the signature secret cannot be used without https");
     }
     if (good && values->standard_headers && values->signature && strcmp(values->signature, "standard") != 0) {
         settings->beside = webhook_signer_new_beside(secrets, count, ret_error);
-        good = settings->beside != NULL;
+        good = settings->beside != nullptr;
     }
     for (int i = 1; i < count && good; i++) {
         webhook_signer_end(settings->signer, i, ends_s[i]);
@@ -240,7 +240,7 @@ static void list_headers(const struct webhook_settings *settings, const struct w
     for (size_t i = 0; i < settings->header_count; i++) {
         ret_list[count++] = settings->headers[i];
     }
-    ret_list[count] = NULL;
+    ret_list[count] = nullptr;
 }
 
 struct http_call webhook_settings_call(const struct webhook_settings *settings, const struct webhook_event *event,
@@ -260,6 +260,6 @@ struct http_call webhook_settings_call(const struct webhook_settings *settings, 
         .secret = webhook_signer_sent_secret(settings->signer),
         .ca_pem = settings->values.ca,
         .certificate_pem = settings->values.client_certificate,
-        .key_pem = settings->values.client_certificate ? settings->client_key.bytes : NULL,
+        .key_pem = settings->values.client_certificate ? settings->client_key.bytes : nullptr,
     };
 }

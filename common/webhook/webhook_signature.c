@@ -48,7 +48,7 @@ static const struct style styles[] = {
      "seconds"},
     {"timestamp", "webhook-signature", read_text, "{timestamp}.{body}", "t={timestamp},", "v1=", ',', "hex", "sha256",
      "seconds"},
-    {"body", "x-hub-signature-256", read_text, "{body}", "", NULL, 0, "hex", "sha256", "seconds"},
+    {"body", "x-hub-signature-256", read_text, "{body}", "", nullptr, 0, "hex", "sha256", "seconds"},
     {"secret", "webhook-signature", read_sent, "", "", "", 0, "", "", "seconds"},
 };
 
@@ -71,7 +71,7 @@ static bool skip(const char **text, const char *word) {
 static void hmac_key(struct key *key, const char *digest, const unsigned char *bytes, size_t length) {
     static EVP_MAC *hmac; // for the life of the process
     if (!hmac) {
-        hmac = EVP_MAC_fetch(NULL, "HMAC", NULL);
+        hmac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
     }
     key->hmac = EVP_MAC_CTX_new(hmac);
     OSSL_PARAM params[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, (char *)digest, 0),
@@ -126,7 +126,7 @@ static bool read_ed25519(struct key *key, const char *secret, struct error *ret_
             ret_error, ERROR_USAGE,
             "secret: whsk_ must be followed by the base64 of a 32-byte seed, or of the seed and its public key");
     }
-    key->ed25519 = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, bytes, ED25519_SEED_BYTES);
+    key->ed25519 = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, nullptr, bytes, ED25519_SEED_BYTES);
     assert(key->ed25519);
     unsigned char public_key[32];
     size_t public_length = sizeof public_key;
@@ -155,7 +155,7 @@ static bool read_standard(struct key *key, const char *secret, const char *diges
 
 static size_t sign_hmac(const struct key *key, const struct buffer *content, unsigned char *ret_signature) {
     size_t length = 0;
-    int done = EVP_MAC_init(key->hmac, NULL, 0, NULL) && // the key of before
+    int done = EVP_MAC_init(key->hmac, nullptr, 0, nullptr) && // the key of before
                EVP_MAC_update(key->hmac, (const unsigned char *)buffer_cstr(content), content->length) &&
                EVP_MAC_final(key->hmac, ret_signature, &length, MAX_SIGNATURE_BYTES);
     assert(done);
@@ -166,7 +166,7 @@ static size_t sign_ed25519(const struct key *key, const struct buffer *content, 
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     size_t length = MAX_SIGNATURE_BYTES;
     int done =
-        EVP_DigestSignInit(context, NULL, NULL, NULL, key->ed25519) &&
+        EVP_DigestSignInit(context, nullptr, nullptr, nullptr, key->ed25519) &&
         EVP_DigestSign(context, ret_signature, &length, (const unsigned char *)buffer_cstr(content), content->length);
     assert(done);
     EVP_MD_CTX_free(context);
@@ -179,7 +179,7 @@ static struct webhook_signer *signer_new(struct style style, const char *const *
                                          struct error *ret_error) {
     if (secret_count < 1 || secret_count > MAX_SECRETS) {
         error_set(ret_error, ERROR_USAGE, "secret: there are %d, but only 1 to %d can sign", secret_count, MAX_SECRETS);
-        return NULL;
+        return nullptr;
     }
     struct webhook_signer *signer = memory_alloc(sizeof *signer);
     signer->style = style;
@@ -193,7 +193,7 @@ static struct webhook_signer *signer_new(struct style style, const char *const *
     }
     if (!ok) {
         webhook_signer_free(signer);
-        return NULL;
+        return nullptr;
     }
     return signer;
 }
@@ -221,7 +221,7 @@ struct webhook_signer *webhook_signer_new_for(const struct settings *settings, c
         return signer_new(style, secrets, secret_count, ret_error);
     }
     error_set(ret_error, ERROR_USAGE, "signature: %.40s is not one of standard, timestamp, body, secret", name);
-    return NULL;
+    return nullptr;
 }
 
 struct webhook_signer *webhook_signer_new(const char *style, const char *const *secrets, int secret_count,

@@ -12,7 +12,6 @@
 #include "common/base/buffer.h"
 #include "common/base/error.h"
 #include "common/rules/settings.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

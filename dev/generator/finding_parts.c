@@ -1,5 +1,4 @@
 #include "dev/generator/finding_parts.h"
-#include <stdbool.h>
 #include <string.h>
 
 // findings.def explains the fields. A row has one of topic, name and variant.

@@ -50,7 +50,7 @@ static void *run(void *arg) {
         }
         pthread_mutex_unlock(&errands->mutex);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void errand_free(struct errand *errand) {
@@ -66,17 +66,17 @@ static struct errand *errand_new(struct errands *errands) {
     sigset_t all, before; // signals are for the loop's thread
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    bool started = errands->running < THREADS_MOST && pthread_create(&errand->thread, NULL, run, errand) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    bool started = errands->running < THREADS_MOST && pthread_create(&errand->thread, nullptr, run, errand) == 0;
+    pthread_sigmask(SIG_SETMASK, &before, nullptr);
     if (!started) {
         errand_free(errand);
-        return NULL;
+        return nullptr;
     }
     return errand;
 }
 
 static void spare_add(struct errand *errand) {
-    errand->work = NULL;
+    errand->work = nullptr;
     LL_PREPEND(errand->errands->spare, errand);
     errand->errands->spare_count++;
 }
@@ -93,7 +93,7 @@ static void spare_trim(struct errands *errands, int most) {
     while (errands->spare_count > most) {
         struct errand *errand = spare_take(errands);
         uv_sem_post(&errand->begin);
-        pthread_join(errand->thread, NULL);
+        pthread_join(errand->thread, nullptr);
         errand_free(errand);
     }
 }
@@ -122,7 +122,7 @@ static void on_wake(uv_async_t *wake) {
     struct errands *errands = wake->data;
     pthread_mutex_lock(&errands->mutex);
     struct errand *ended = errands->ended;
-    errands->ended = NULL;
+    errands->ended = nullptr;
     pthread_mutex_unlock(&errands->mutex);
     for (struct errand *errand = ended, *next; errand; errand = next) {
         next = errand->next;
@@ -138,7 +138,7 @@ static void on_wake(uv_async_t *wake) {
 
 struct errands *errands_new(uv_loop_t *loop) {
     struct errands *errands = memory_alloc(sizeof *errands);
-    pthread_mutex_init(&errands->mutex, NULL);
+    pthread_mutex_init(&errands->mutex, nullptr);
     uv_async_init(loop, &errands->wake, on_wake);
     uv_timer_init(loop, &errands->patience);
     errands->wake.data = errands->patience.data = errands;

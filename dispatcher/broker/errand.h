@@ -1,7 +1,6 @@
 // errand: runs a blocking function on a thread of its own, and reports its end on the loop. libuv's pool has four
 // threads, so four silent brokers would stop all others.
 #pragma once
-#include <stdbool.h>
 #include <uv.h>
 
 struct errands;

@@ -125,11 +125,11 @@ static void batch_answer(const struct batch *batch, const struct broker_fault *f
         outcome.verdict = verdicts[result];
         outcome.unsent = result == BROKER_OPEN;
         outcome.class = why ? why->class : CLASS_DELIVERED;
-        outcome.code = why ? why->code : result == BROKER_DROPPED ? CODE_UNROUTED : NULL;
+        outcome.code = why ? why->code : result == BROKER_DROPPED ? CODE_UNROUTED : nullptr;
         if (result == BROKER_STORED && send->message.replicas_unknown) {
             outcome.code = CODE_REPLICAS_UNKNOWN;
         }
-        outcome.error = why ? why->text : NULL;
+        outcome.error = why ? why->text : nullptr;
         outcome.of_destination = why && why->of_destination;
         outcome.after_ms =
             fault ? 0 : destinations_learn(destinations, &send->message, send->route, batch->took_ms, now_ms);
@@ -152,13 +152,13 @@ static void batch_retire(struct batch *batch, struct errands *errands) {
 
 static void batch_take_client(struct batch *batch) {
     batch->broker = batch->line->broker;
-    batch->line->broker.client = NULL;
+    batch->line->broker.client = nullptr;
 }
 
 static void batch_publish(void *arg) {
     struct batch *batch = arg;
     size_t count = count_of(batch);
-    struct broker_message **messages = (struct broker_message **)memory_resize(NULL, count, sizeof *messages);
+    struct broker_message **messages = (struct broker_message **)memory_resize(nullptr, count, sizeof *messages);
     for (size_t i = 0; i < count; i++) {
         messages[i] = &sends_of(batch)[i].message;
     }
@@ -175,12 +175,12 @@ static void batch_published(void *arg) {
     struct line *line = batch->line;
     struct brokers *brokers = line->outlet->brokers;
     if (line->running == batch) { // else it was given up
-        line->running = NULL;
+        line->running = nullptr;
         line->used_ms = clock_ms();
         line->broker = batch->broker;
-        batch->broker.client = NULL;
+        batch->broker.client = nullptr;
         uv_idle_start(&brokers->soon, on_soon);
-        batch_answer(batch, NULL);
+        batch_answer(batch, nullptr);
     }
     batch_retire(batch, brokers->errands);
 }
@@ -197,7 +197,7 @@ static void line_give_up(struct line *line, enum attempt_class class, const char
     struct batch *batch = line->running;
     struct broker_fault fault;
     broker_fault_set(&fault, class, "%s", why);
-    line->running = NULL;
+    line->running = nullptr;
     batch_answer(batch, &fault);
 }
 
@@ -208,7 +208,7 @@ static void line_start(struct line *line) {
     }
     struct errands *errands = line->outlet->brokers->errands;
     struct batch *batch = line->running = line->gathering;
-    line->gathering = NULL;
+    line->gathering = nullptr;
     batch_take_client(batch);
     if (!errand_start(errands, batch_publish, batch_published, batch)) {
         line_give_up(line, CLASS_CONNECT, "this dispatcher cannot start another thread");
@@ -235,7 +235,7 @@ static void line_stop(struct line *line) {
     if (line->gathering) {
         batch_answer(line->gathering, &stopped);
         batch_free(line->gathering);
-        line->gathering = NULL;
+        line->gathering = nullptr;
     }
     line_disconnect(line);
 }
@@ -281,7 +281,7 @@ static bool brokers_prepare(void *arg, struct subscription *subscription, struct
     }
     DL_APPEND(brokers->outlets, outlet);
     struct broker_stored stored = {.settings = subscription->settings,
-                                   .secret = subscription->secret_count > 0 ? subscription->secrets[0] : NULL,
+                                   .secret = subscription->secret_count > 0 ? subscription->secrets[0] : nullptr,
                                    .seal_id = subscription->seal_id,
                                    .source = subscription->source,
                                    .of_operator = subscription->of_operator};
@@ -301,7 +301,7 @@ static void brokers_forget(void *arg, struct subscription *subscription) {
         line_disconnect(&outlet->lines[i]);
     }
     outlet_release(outlet);
-    subscription->sink_state = NULL;
+    subscription->sink_state = nullptr;
 }
 
 static void brokers_send(void *arg, const struct delivery *delivery, sink_done *done, void *done_arg) {
@@ -323,7 +323,7 @@ static void brokers_send(void *arg, const struct delivery *delivery, sink_done *
 static void brokers_free(void *arg) {
     struct brokers *brokers = arg;
     for (struct outlet *outlet = brokers->outlets; outlet; outlet = outlet->next) {
-        outlet->brokers = NULL; // the lane forgets them later
+        outlet->brokers = nullptr; // the lane forgets them later
     }
     seal_keys_close(&brokers->keys);
     free(brokers);

@@ -114,7 +114,7 @@ static struct attempt_outcome outcome_of_problem(struct index_queue *queue, cons
 
 static void take_row(struct batch *batch, const PGresult *rows, int row) {
     int64_t seq = db_int64(rows, row, COLUMN_SEQ);
-    struct index_item *item, *taken = NULL;
+    struct index_item *item, *taken = nullptr;
     DL_SEARCH_SCALAR(batch->items, item, delivery->event_seq, seq);
     if (!item) {
         return;

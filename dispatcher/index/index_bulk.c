@@ -18,7 +18,7 @@ static const char *name_fault(const char *index) {
     if (strspn(index, "abcdefghijklmnopqrstuvwxyz0123456789._-") != length || strchr("._-", index[0])) {
         return "lowercase letters, digits, . _ -, and a letter or digit first";
     }
-    return NULL;
+    return nullptr;
 }
 
 static void write_item(const struct index_target *target, const struct index_document *document, struct buffer *body) {
@@ -54,7 +54,8 @@ static size_t build(const struct index_target *target, const struct index_docume
 
 static const char *text_of(struct json_object *object, const char *key) {
     struct json_object *value;
-    const char *text = object && json_object_object_get_ex(object, key, &value) ? json_object_get_string(value) : NULL;
+    const char *text =
+        object && json_object_object_get_ex(object, key, &value) ? json_object_get_string(value) : nullptr;
     return text ? text : "";
 }
 
@@ -86,15 +87,15 @@ static bool is_fault_of_index(const char *type, const char *reason) {
 // "[ID]: version conflict, current version [9] is higher than the one provided [3]". 0: the reason is another.
 static int64_t stored_version(const char *reason) {
     static const char words[] = "current version [";
-    const char *last = NULL; // the id may contain the words too
+    const char *last = nullptr; // the id may contain the words too
     for (const char *at = reason; (at = strstr(at, words)); at++) {
         last = at;
     }
-    return last ? strtoll(last + sizeof words - 1, NULL, 10) : 0;
+    return last ? strtoll(last + sizeof words - 1, nullptr, 10) : 0;
 }
 
 static bool judge_item(struct index_document *document, struct json_object *item) {
-    struct json_object *result = NULL, *status_value = NULL, *error = NULL;
+    struct json_object *result = nullptr, *status_value = nullptr, *error = nullptr;
     if (!json_object_is_type(item, json_type_object)) {
         return false;
     }
@@ -113,9 +114,9 @@ static bool judge_item(struct index_document *document, struct json_object *item
     snprintf(problem, sizeof problem, "the target says %d %.80s: %.280s", status, type, reason);
     if (status == 409 && stored_version(reason) > 0) {
         document->stored_version = stored_version(reason);
-        index_document_judge(document, DOCUMENT_WRITTEN, NULL);
+        index_document_judge(document, DOCUMENT_WRITTEN, nullptr);
     } else if ((status >= 200 && status < 300) || (status == 404 && !document->body)) {
-        index_document_judge(document, DOCUMENT_WRITTEN, NULL);
+        index_document_judge(document, DOCUMENT_WRITTEN, nullptr);
     } else if (status != 400 || is_fault_of_index(type, reason)) {
         index_document_judge(document, DOCUMENT_RETRY, problem);
     } else {
@@ -126,7 +127,7 @@ static bool judge_item(struct index_document *document, struct json_object *item
 
 static enum index_judgement judge(struct index_document *documents, size_t count, const char *answer, int64_t *ret_task,
                                   char **ret_problem) {
-    struct json_object *root = json_tokener_parse(answer), *items = NULL;
+    struct json_object *root = json_tokener_parse(answer), *items = nullptr;
     bool good = json_object_is_type(root, json_type_object) && json_object_object_get_ex(root, "items", &items) &&
                 json_object_is_type(items, json_type_array) && json_object_array_length(items) == count;
     for (size_t i = 0; good && i < count; i++) {
@@ -158,7 +159,7 @@ static void build_sweep(const struct index_target *target, const char *table, in
 }
 
 static bool judge_sweep(const char *answer, bool *ret_more) {
-    struct json_object *root = json_tokener_parse(answer), *total = NULL, *failures = NULL;
+    struct json_object *root = json_tokener_parse(answer), *total = nullptr, *failures = nullptr;
     bool good = json_object_is_type(root, json_type_object) && json_object_object_get_ex(root, "total", &total) &&
                 (!json_object_object_get_ex(root, "failures", &failures) ||
                  (json_object_is_type(failures, json_type_array) && json_object_array_length(failures) == 0));
@@ -177,7 +178,7 @@ static void build_highest(const struct index_target *target, const char *table, 
 }
 
 static bool judge_highest(const char *answer, int64_t *ret_version) {
-    struct json_object *root = json_tokener_parse(answer), *timed_out = NULL, *version = NULL;
+    struct json_object *root = json_tokener_parse(answer), *timed_out = nullptr, *version = nullptr;
     bool good = json_object_object_get_ex(root, "timed_out", &timed_out) && !json_object_get_boolean(timed_out);
     bool found = good && json_pointer_get(root, "/hits/hits/0/sort/0", &version) == 0;
     // A document without the field sorts as the lowest number.

@@ -3,7 +3,6 @@
 // An engine (index_bulk.c, index_meilisearch.c) only builds requests and judges answers; index_write.c sends them.
 #pragma once
 #include "common/base/buffer.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

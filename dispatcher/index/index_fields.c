@@ -29,7 +29,7 @@ void index_fields_write(unsigned set, struct buffer *json) {
 }
 
 static struct json_object *member(struct json_object *object, const char *key) {
-    struct json_object *value = NULL;
+    struct json_object *value = nullptr;
     json_object_object_get_ex(object, key, &value);
     return value;
 }

@@ -1,7 +1,6 @@
 // index_fields: the mapping of Rowbell's own fields in OpenSearch and Elasticsearch.
 #pragma once
 #include "common/base/buffer.h"
-#include <stdbool.h>
 
 enum { INDEX_FIELD_KEY = 1, INDEX_FIELD_SCOPE = 2, INDEX_FIELD_SEQ = 4, INDEX_FIELDS_ALL = 7 };
 

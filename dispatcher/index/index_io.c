@@ -17,7 +17,7 @@ static void on_wait_timer(uv_timer_t *timer) {
 
 void index_io_fire_waits(struct index_io *io) {
     uint64_t now = clock_ms();
-    struct index_wait *wait, *next, *due = NULL;
+    struct index_wait *wait, *next, *due = nullptr;
     DL_FOREACH_SAFE(io->waits, wait, next) {
         if (wait->due_ms <= now || io->state == INDEX_CLOSING) {
             DL_DELETE(io->waits, wait);
@@ -85,7 +85,7 @@ bool index_io_send(struct index_io *io, const struct index_target *target, struc
     bool open = io->state != INDEX_CLOSING;
     struct buffer url = {0};
     buffer_format(&url, "%s%s", target->url, request->path.bytes);
-    const char *headers[] = {target->authorization, request->content_type, NULL};
+    const char *headers[] = {target->authorization, request->content_type, nullptr};
     if (open) {
         http_client_send(io->http,
                          &(struct http_call){.url = url.bytes,

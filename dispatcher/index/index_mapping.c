@@ -37,14 +37,14 @@ static void check_fail(struct check *check, const char *why) {
 
 static void check_pass(struct check *check) {
     index_target_note_mapping(check->target, check->table);
-    check_end(check, index_outcome_delivered(), NULL);
+    check_end(check, index_outcome_delivered(), nullptr);
 }
 
 // ---- Requests
 
 static void check_send(struct check *check, struct index_request *request, http_done *done) {
     if (!index_io_send(check->io, check->target, request, done, check)) {
-        check_end(check, index_outcome_retry(CLASS_LOST, "the process is closing"), NULL);
+        check_end(check, index_outcome_retry(CLASS_LOST, "the process is closing"), nullptr);
     }
 }
 
@@ -74,7 +74,7 @@ static bool accept_answer(struct check *check, const struct http_outcome *http) 
     } else if (status == 400) {
         check_fail(check, outcome.error);
     } else {
-        check_end(check, outcome, NULL);
+        check_end(check, outcome, nullptr);
     }
     return false;
 }
@@ -119,7 +119,7 @@ static void on_read(void *arg, const struct http_outcome *http) {
     }
     struct index_fields fields;
     if (!index_fields_judge(http->answer, &fields)) {
-        check_end(check, index_outcome_retry(CLASS_HTTP_5XX, "the target's answer is not a mapping"), NULL);
+        check_end(check, index_outcome_retry(CLASS_HTTP_5XX, "the target's answer is not a mapping"), nullptr);
         return;
     }
     if (fields.wrong & INDEX_FIELD_SEQ) { // a sweep would remove the wrong documents

@@ -18,7 +18,7 @@ static const char word_characters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNO
 static const char *name_fault(const char *index) {
     size_t length = strlen(index);
     return length > 0 && length <= NAME_MAX_BYTES && strspn(index, word_characters) == length
-               ? NULL
+               ? nullptr
                : "letters, digits, _ -, at most 400 bytes";
 }
 
@@ -65,7 +65,7 @@ static enum index_judgement failed(char **ret_problem, const char *text) {
 
 static enum index_judgement judge(struct index_document *documents, size_t count, const char *answer, int64_t *ret_task,
                                   char **ret_problem) {
-    struct json_object *root = json_tokener_parse(answer), *task = NULL;
+    struct json_object *root = json_tokener_parse(answer), *task = nullptr;
     bool good = json_object_is_type(root, json_type_object) && json_object_object_get_ex(root, "taskUid", &task) &&
                 json_object_is_type(task, json_type_int);
     if (good) {
@@ -82,7 +82,8 @@ static void build_task(int64_t task, struct index_request *request) {
 
 static const char *text_of(struct json_object *object, const char *key) {
     struct json_object *value;
-    const char *text = object && json_object_object_get_ex(object, key, &value) ? json_object_get_string(value) : NULL;
+    const char *text =
+        object && json_object_object_get_ex(object, key, &value) ? json_object_get_string(value) : nullptr;
     return text ? text : "";
 }
 
@@ -108,7 +109,7 @@ static bool is_fault_of_index(const char *code) {
 static enum index_judgement judge_status(struct index_document *documents, size_t count, struct json_object *task,
                                          char **ret_problem) {
     const char *status = text_of(task, "status");
-    struct json_object *error = NULL;
+    struct json_object *error = nullptr;
     json_object_object_get_ex(task, "error", &error);
     if (strcmp(status, "enqueued") == 0 || strcmp(status, "processing") == 0) {
         return JUDGED_TASK;
@@ -118,7 +119,7 @@ static enum index_judgement judge_status(struct index_document *documents, size_
     bool nothing = refused && !documents[0].body && strcmp(text_of(error, "code"), "index_not_found") == 0;
     if (strcmp(status, "succeeded") == 0 || nothing) {
         for (size_t i = 0; i < count; i++) {
-            index_document_judge(&documents[i], DOCUMENT_WRITTEN, NULL);
+            index_document_judge(&documents[i], DOCUMENT_WRITTEN, nullptr);
         }
         return JUDGED_DONE;
     }
@@ -157,7 +158,7 @@ static void build_list(const struct index_target *target, const char *table, int
 }
 
 static bool judge_list(const char *answer, struct buffer *keys, size_t *ret_count) {
-    struct json_object *root = json_tokener_parse(answer), *results = NULL;
+    struct json_object *root = json_tokener_parse(answer), *results = nullptr;
     bool good = json_object_is_type(root, json_type_object) && json_object_object_get_ex(root, "results", &results) &&
                 json_object_is_type(results, json_type_array);
     size_t count = good ? json_object_array_length(results) : 0;

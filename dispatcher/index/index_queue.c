@@ -73,9 +73,9 @@ static bool is_serial(const struct index_item *item) {
 
 struct index_item *index_queue_take_batch(struct index_queue *queue) {
     if (queue->batch_is_reading) {
-        return NULL;
+        return nullptr;
     }
-    struct index_item *batch = NULL, *item, *next;
+    struct index_item *batch = nullptr, *item, *next;
     size_t count = 0;
     queue->batch_number++;
     DL_FOREACH_SAFE(queue->rows, item, next) {
@@ -111,7 +111,7 @@ void index_queue_finish(struct index_queue *queue, struct index_item *item, cons
 void index_queue_finish_all(struct index_queue *queue, struct index_item **items,
                             const struct attempt_outcome *outcome) {
     struct index_item *list = *items, *item, *next;
-    *items = NULL;
+    *items = nullptr;
     DL_FOREACH_SAFE(list, item, next) {
         index_queue_finish(queue, item, outcome);
     }

@@ -72,7 +72,7 @@ static const char *text_setting(struct json_object *settings, const char *key) {
     struct json_object *value;
     return json_object_object_get_ex(settings, key, &value) && json_object_is_type(value, json_type_string)
                ? json_object_get_string(value)
-               : NULL;
+               : nullptr;
 }
 
 static bool read_engine(struct index_target *target, const char *name, struct error *ret_error) {
@@ -142,7 +142,7 @@ struct index_target *index_target_new(const struct subscription *subscription, c
         return target;
     }
     index_target_unref(target);
-    return NULL;
+    return nullptr;
 }
 
 bool index_target_has_documents(const struct index_target *target, const char *table) {

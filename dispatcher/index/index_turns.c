@@ -54,13 +54,13 @@ static void on_reply(void *arg, const struct db_reply *reply, const struct error
     struct index_turn *turn = arg;
     struct index_turns *turns = turn->turns;
     turn->owner->used_ms += MAX(clock_ms() - turn->began_ms, 1);
-    turn->done(turn->arg, reply ? &(struct db_reply){.results = &reply->results[reply->count - 1], .count = 1} : NULL,
-               error);
+    turn->done(turn->arg,
+               reply ? &(struct db_reply){.results = &reply->results[reply->count - 1], .count = 1} : nullptr, error);
     for (int i = 0; i < turn->value_count; i++) {
         free(turn->values[i]);
     }
     free(turn);
-    turns->running = NULL;
+    turns->running = nullptr;
     advance(turns);
 }
 

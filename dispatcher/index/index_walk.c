@@ -58,7 +58,7 @@ static void step_begin(void *arg);
 
 static void step_clear(struct index_walk *walk) {
     index_documents_free(walk->documents, walk->document_count);
-    walk->documents = NULL;
+    walk->documents = nullptr;
     walk->document_count = 0;
     db_array_begin(&walk->refused_rows);
     if (walk->write_lock == WRITE_LOCK_HELD) {
@@ -70,7 +70,7 @@ static void step_clear(struct index_walk *walk) {
 
 static void walk_finish(struct index_walk *walk, struct attempt_outcome outcome) {
     outcome.total_ms = (double)(clock_ms() - walk->started_ms);
-    walk->queue->walk = NULL;
+    walk->queue->walk = nullptr;
     index_queue_finish(walk->queue, walk->item, &outcome);
     step_clear(walk);
     buffer_free(&walk->refused_rows);
@@ -159,7 +159,7 @@ static void on_response(void *arg, const struct http_outcome *http) {
         walk->versions_unknown = false;
         step_end(walk);
     } else if (status == 404) { // no index, so nothing to sweep
-        save(walk, PHASE_DONE, NULL, 0);
+        save(walk, PHASE_DONE, nullptr, 0);
     } else if (outcome.verdict == VERDICT_DELIVERED) {
         walk->on_answer(walk, http->answer);
     } else if (status == 400 || status == 403) {
@@ -215,12 +215,12 @@ static void on_written(void *arg, struct attempt_outcome overall) {
     } else if (count < walk->document_count) {
         walk_wait(walk, walk->documents[count].problem);
     } else if (walk->phase == PHASE_ROWS) {
-        save(walk, PHASE_SWEEP, NULL, count);
+        save(walk, PHASE_SWEEP, nullptr, count);
     } else if (walk->more) {
         walk->list_offset -= (int64_t)count; // later documents have moved up
         step_end(walk);
     } else {
-        save(walk, PHASE_DONE, NULL, 0);
+        save(walk, PHASE_DONE, nullptr, 0);
     }
 }
 
@@ -245,7 +245,7 @@ static void on_swept(struct index_walk *walk, const char *answer) {
     } else if (walk->more) {
         step_end(walk);
     } else {
-        save(walk, PHASE_DONE, NULL, 0);
+        save(walk, PHASE_DONE, nullptr, 0);
     }
 }
 
@@ -263,7 +263,7 @@ static void on_keys_read(struct index_walk *walk, const PGresult *rows) {
     walk->documents = memory_alloc(sizeof *walk->documents * ((size_t)PQntuples(rows) + 1));
     for (int row = 0; row < PQntuples(rows); row++) {
         if (!db_bool(rows, row, EXISTS)) {
-            add_document(walk, db_text(rows, row, KEY), NULL, NULL);
+            add_document(walk, db_text(rows, row, KEY), nullptr, nullptr);
         }
     }
     index_write_start(walk->io, walk->target, walk->documents, walk->document_count, walk->reading, on_written, walk);
@@ -381,7 +381,7 @@ static void on_mapping_checked(void *arg, struct attempt_outcome overall, const 
 static void step_begin(void *arg) {
     struct index_walk *walk = arg;
     const struct index_engine *engine = walk->target->engine;
-    char *name_fault = engine->in_database ? NULL : index_target_name_fault(walk->target, walk->table);
+    char *name_fault = engine->in_database ? nullptr : index_target_name_fault(walk->target, walk->table);
     const char *id = DB_INT(walk->queue->subscription_id), *seq = DB_INT(walk->item->delivery->event_seq);
     if (walk->io->state != INDEX_RUNNING) {
         struct attempt_outcome outcome = index_outcome_retry(CLASS_LOST, "the process is stopping");
@@ -423,7 +423,7 @@ void index_walk_advance(struct index_queue *queue) {
                                     .table = item->delivery->subject,
                                     .started_ms = clock_ms()};
         if (strcmp(item->delivery->type, "rowbell.index.rebuild") == 0) { // the index may be new to us
-            walk->versions_unknown = walk->target->engine->build_highest != NULL;
+            walk->versions_unknown = walk->target->engine->build_highest != nullptr;
             index_target_forget_mapping(walk->target, walk->table);
         }
         step_next(walk, 0);

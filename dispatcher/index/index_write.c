@@ -115,7 +115,7 @@ static void take_answer(struct index_write *write, const struct http_outcome *ht
         write_end(write, write->last_answer);
         return;
     }
-    char *problem = NULL;
+    char *problem = nullptr;
     switch (judge(write->documents + write->sent.first, write->sent.count, http->answer, &write->task, &problem)) {
     case JUDGED_DONE:
         settle_conflicts(write);

@@ -23,7 +23,7 @@ static struct job *find(struct job *list, const struct claimed_job *claimed) {
             return job;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 // The lane can claim a job that it is still sending, if it lost the lease while it had no session. It does not send
@@ -234,7 +234,7 @@ static enum job_stage judge(struct lane *lane, struct job *job, const struct att
     metric_add(METRIC_OWN_ATTEMPTS, lane->options.name, attempt_class_name(outcome->class),
                !job->version->subscription.customer);
     if (outcome->code && strcmp(outcome->code, CODE_UNROUTED) == 0) {
-        metric_add(METRIC_MESSAGES_UNROUTED, NULL, NULL, 1);
+        metric_add(METRIC_MESSAGES_UNROUTED, nullptr, nullptr, 1);
     }
     metric_observe(METRIC_ATTEMPT_SECONDS, lane->options.name, (double)(lane->now_ms - job->end.started_ms) / 1000);
     if (outcome->class == CLASS_LOST) {
@@ -252,7 +252,7 @@ static enum job_stage judge(struct lane *lane, struct job *job, const struct att
 
 static void end_job(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
     enum job_stage stage = judge(lane, job, outcome);
-    struct job *later = job->version->subscription.is_pulled ? NULL : job_of_link(job->link.later);
+    struct job *later = job->version->subscription.is_pulled ? nullptr : job_of_link(job->link.later);
     if (stage != JOB_ENDED || job->end.fate != JOB_DELIVERED) {
         give_back_from(lane, later);
     } else if (later && later->stage == JOB_BEHIND) {
@@ -289,7 +289,7 @@ static void end_batch(struct lane *lane, struct job *first, struct attempt_outco
         first->was_split = true;
         first->end.pause_ms = outcome.pause_endpoint ? outcome.after_ms : 0;
         queue_wake(first->queue, first->claim.event_seq);
-        metric_add(METRIC_BATCHES_SPLIT, NULL, NULL, 1);
+        metric_add(METRIC_BATCHES_SPLIT, nullptr, nullptr, 1);
         log_info("batch_split", LOG_INT("subscription_id", first->queue->id), LOG_INT("events", count),
                  LOG_INT("status", outcome.status));
     }

@@ -29,7 +29,7 @@ static struct chain *chain_of(struct chain **chains, int subscription_id, const 
 void chain_join(struct chain **chains, struct chain_link *link, int subscription_id, const char *subject) {
     struct chain *chain = chain_of(chains, subscription_id, subject);
     *link = (struct chain_link){
-        .chain = chain, .earlier = chain->last, .ahead = chain->slots, .follows = chain->last != NULL};
+        .chain = chain, .earlier = chain->last, .ahead = chain->slots, .follows = chain->last != nullptr};
     if (chain->last) {
         chain->last->later = link;
     }

@@ -2,7 +2,6 @@
 // before it is delivered. A job stays in its chain until its end or return is committed, so the chain knows all that a
 // claim cannot see in the database yet. README.md has the rules.
 #pragma once
-#include <stdbool.h>
 
 struct chain;
 

@@ -2,7 +2,6 @@
 #include <assert.h>
 #include <limits.h>
 #include <math.h>
-#include <stdbool.h>
 #include <sys/param.h>
 
 static const double half_life_ms = 60000;
@@ -189,7 +188,7 @@ static int next_level(const struct slot_want *want) {
 
 // Grants slots one by one, lowest level first. Returns what is left of the room.
 static int fill(struct slot_pool *pool, int room, struct slot_want *wants, size_t count) {
-    struct slot_want *open = NULL; // those that may get more
+    struct slot_want *open = nullptr; // those that may get more
     for (size_t i = count; i-- > 0;) {
         wants[i].next = open;
         open = &wants[i];

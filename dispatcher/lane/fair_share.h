@@ -25,7 +25,6 @@
 // request can last. So a receiver that has been quick before may borrow a few slots, until it has been slow several
 // times in a row. At most an eighth of the slots is lent.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 // A receiver that becomes much slower or faster for another reason loses its headroom too. It is then measured again,
 // and regains it.
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 // Moving averages of the latest answers' times.

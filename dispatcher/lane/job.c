@@ -46,7 +46,7 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
     job->bytes = pack(&job->claim_texts,
                       (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at, &claim->subject,
                                         &claim->scope, &claim->scoped_subject, &claim->data, &claim->traceparent,
-                                        &claim->denied, &claim->backfill_table, &claim->row_version, NULL});
+                                        &claim->denied, &claim->backfill_table, &claim->row_version, nullptr});
     job->delivery = (struct delivery){.event_seq = claim->event_seq,
                                       .attempt = claim->attempt,
                                       .is_requested = claim->is_requested,
@@ -88,9 +88,9 @@ void job_move(struct job_lists *lists, struct job *job, enum job_stage to, uint6
         } else {
             queue_return_slot(job->queue, job->version, job->bytes, job->end.started_ms, now_ms);
         }
-        job->queue = NULL;
-        job->version = NULL;
-        job->delivery.subscription = NULL;
+        job->queue = nullptr;
+        job->version = nullptr;
+        job->delivery.subscription = nullptr;
     }
     DL_DELETE(lists->first[job->stage], job);
     lists->count[job->stage]--;
@@ -152,7 +152,7 @@ static void keep_outcome(struct job *job, const struct attempt_outcome *outcome)
     struct job_end *end = &job->end;
     end->outcome = *outcome;
     pack(&job->end_texts, (const char **[]){&end->outcome.peer, &end->outcome.response_head,
-                                            &end->outcome.guarded_answer, &end->outcome.error, NULL});
+                                            &end->outcome.guarded_answer, &end->outcome.error, nullptr});
 }
 
 // As in schema/jobs/trouble.sql: a customer's trouble is its own, unless Rowbell has lost or refused the attempt.
@@ -169,7 +169,7 @@ void job_decide(struct job *job, const struct attempt_outcome *outcome, double u
     end->fate = outcome->verdict == VERDICT_RETRY ? fate_of_failure(job, outcome, unit) : final_fates[outcome->verdict];
     end->of_customer = is_customers_trouble(job, outcome);
     end->pause_ms = outcome->pause_endpoint ? outcome->after_ms : 0;
-    end->subject = job->version->subscription.ordered ? job_order_key(job) : NULL;
+    end->subject = job->version->subscription.ordered ? job_order_key(job) : nullptr;
     keep_outcome(job, outcome);
 }
 
@@ -188,19 +188,19 @@ void job_note_batch(struct job *first, const char *batch_id) {
     buffer_char(&seqs, '}');
     first->end.batch_id = batch_id;
     first->end.batch_seqs = buffer_cstr(&seqs);
-    pack(&first->batch_texts, (const char **[]){&first->end.batch_id, &first->end.batch_seqs, NULL});
+    pack(&first->batch_texts, (const char **[]){&first->end.batch_id, &first->end.batch_seqs, nullptr});
     buffer_free(&seqs);
 }
 
 void job_repeat(struct job *job) {
     job->end.fate = JOB_WAITING;
     job->end.outcome.class = CLASS_LOST;
-    job->end.outcome.code = NULL;
+    job->end.outcome.code = nullptr;
     job->end.outcome.error = "it arrived, but is sent again, because an earlier event of its subject may be";
 }
 
 void job_strip(struct job *job) {
-    job->end.outcome.peer = job->end.outcome.response_head = job->end.outcome.error = NULL;
-    job->end.outcome.guarded_answer = NULL;
+    job->end.outcome.peer = job->end.outcome.response_head = job->end.outcome.error = nullptr;
+    job->end.outcome.guarded_answer = nullptr;
     job->end.outcome.withheld = false;
 }

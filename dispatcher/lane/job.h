@@ -23,7 +23,6 @@
 #include "dispatcher/lane/job_store.h"
 #include "dispatcher/lane/queue.h"
 #include "dispatcher/lane/sink.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct lane;
@@ -74,12 +73,12 @@ struct job_lists {
 
 // NULL for NULL.
 static inline struct job *job_of_link(struct chain_link *link) {
-    return link ? (void *)((char *)link - offsetof(struct job, link)) : NULL;
+    return link ? (void *)((char *)link - offsetof(struct job, link)) : nullptr;
 }
 
 // The next job of its batch, or NULL. Valid until the batch has its outcome.
 static inline struct job *job_next_in_batch(const struct job *job) {
-    return job->delivery.next ? (void *)((char *)job->delivery.next - offsetof(struct job, delivery)) : NULL;
+    return job->delivery.next ? (void *)((char *)job->delivery.next - offsetof(struct job, delivery)) : nullptr;
 }
 
 static inline bool job_stage_holds_slot(enum job_stage stage) {

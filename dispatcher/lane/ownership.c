@@ -116,7 +116,7 @@ void ownership_stood(struct lane *lane, const struct store_answer *answer) {
 
 void ownership_changed(struct lane *lane, const struct store_answer *answer) {
     int owned = shard_count(shard_set_owned(&lane->shards));
-    metric_set(METRIC_SHARDS_OWNED, lane->options.name, NULL, owned);
+    metric_set(METRIC_SHARDS_OWNED, lane->options.name, nullptr, owned);
     log_info("shards_owned", LOG_TEXT("lane", lane->options.name), LOG_INT("owned", owned));
 }
 
@@ -202,7 +202,7 @@ void ownership_loaded(struct lane *lane, const struct store_answer *answer) {
 
 // Records whether the owner of these leases has a session. Returns true when it has had none for ABSENT_MS.
 static bool owner_is_gone(struct lane *lane, const struct store_item *leases) {
-    struct absence *unused = NULL;
+    struct absence *unused = nullptr;
     for (struct absence *absence = lane->absences; absence < lane->absences + MOST_ABSENCES; absence++) {
         if (absence->seen_ms == 0 || absence->seen_ms + 3 * SURVEY_MS <= lane->now_ms) {
             unused = absence;

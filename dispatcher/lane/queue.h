@@ -17,7 +17,6 @@
 #include "dispatcher/lane/rate_limit.h"
 #include "dispatcher/lane/shard.h"
 #include "dispatcher/lane/subscription.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uthash.h>

@@ -4,7 +4,6 @@
 // less than one a second) ever holds more than the rate. Slow rates go one by one; quick ones in groups about 20 ms
 // apart, to save rounds.
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct rate_limit {

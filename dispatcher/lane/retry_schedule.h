@@ -5,7 +5,6 @@
 // failed together does not return together.
 #pragma once
 #include "common/rules/settings.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct retry_schedule {

@@ -12,7 +12,6 @@
 // (shard_set_init). A set of shards is a mask with one bit for each.
 #pragma once
 #include "common/rules/shards.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ALL_SHARDS UINT64_MAX

@@ -3,7 +3,6 @@
 #pragma once
 #include "common/base/error.h"
 #include "common/rules/states.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -22,7 +22,7 @@ void standing_update(struct standing *standing, struct standing_view view, uint6
         standing->state = MAX(standing->state, STANDING_FAULTY);
     } else if (standing->state != STANDING_ASIDE || view.peers == 0 ||
                now_ms >= standing->fault_ms + standing->return_ms) {
-        standing->fault = NULL;
+        standing->fault = nullptr;
         standing->state = STANDING_COUNTED;
     }
     if (standing->state == STANDING_FAULTY && gives_way(standing, now_ms)) {

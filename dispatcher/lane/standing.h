@@ -7,7 +7,6 @@
 // Dispatchers divide the shards among those that are counted. The others keep what they have, and take what nobody
 // else would. So a fault that all replicas share moves no shard, and leaves none without an owner.
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -91,7 +91,7 @@ static bool is_our_failure(const struct http_outcome *http) {
 }
 
 struct attempt_outcome outcome_of_answer(const struct http_outcome *http, int64_t now_s) {
-    return outcome_by_policy(http, NULL, now_s);
+    return outcome_by_policy(http, nullptr, now_s);
 }
 
 struct attempt_outcome outcome_by_policy(const struct http_outcome *http, const struct status_policy *policy,
@@ -104,8 +104,8 @@ struct attempt_outcome outcome_by_policy(const struct http_outcome *http, const 
         .tls_ms = http->tls_ms,
         .first_byte_ms = http->first_byte_ms,
         .total_ms = http->total_ms,
-        .peer = http->peer[0] ? http->peer : NULL,
-        .response_head = http->response_head && *http->response_head ? http->response_head : NULL,
+        .peer = http->peer[0] ? http->peer : nullptr,
+        .response_head = http->response_head && *http->response_head ? http->response_head : nullptr,
     };
     if (http->failure == HTTP_OK) {
         judge_status(&outcome, http, policy, now_s);

@@ -43,13 +43,13 @@ static void probe_machine(struct way_out *way) {
     char host[sizeof way->reached];
     bool v6 = sscanf(way->reached, "[%63[^]]", host) == 1 && uv_ip6_addr(host, 1, &address.v6) == 0;
     bool v4 = !v6 && sscanf(way->reached, "%63[^:]", host) == 1 && uv_ip4_addr(host, 1, &address.v4) == 0;
-    const char *fault = NULL;
+    const char *fault = nullptr;
     int fd = socket(address.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0) {
-        fault = errno == EMFILE || errno == ENFILE ? "way out: no file descriptor is left" : NULL;
+        fault = errno == EMFILE || errno == ENFILE ? "way out: no file descriptor is left" : nullptr;
     } else {
         bool failed = (v4 || v6) && connect(fd, &address.any, v6 ? sizeof address.v6 : sizeof address.v4) < 0;
-        fault = failed && (errno == ENETUNREACH || errno == EHOSTUNREACH) ? "way out: the route is gone" : NULL;
+        fault = failed && (errno == ENETUNREACH || errno == EHOSTUNREACH) ? "way out: the route is gone" : nullptr;
         close(fd);
     }
     way->probes[PROBE_MACHINE].fault = fault;
@@ -58,9 +58,9 @@ static void probe_machine(struct way_out *way) {
 static void on_resolved(void *arg, const struct resolver_answer *answer, const struct error *error) {
     struct way_out *way = arg;
     enum name_fault fault = resolver_fault(way->wait);
-    way->wait = NULL;
+    way->wait = nullptr;
     bool silent = fault == NAME_TIMEOUT || fault == NAME_UNREACHABLE;
-    way->probes[PROBE_NAMES_ANSWER].fault = silent ? "way out: no name server answers" : NULL;
+    way->probes[PROBE_NAMES_ANSWER].fault = silent ? "way out: no name server answers" : nullptr;
 }
 
 // The name does not exist (RFC 6761), and any answer will do.
@@ -74,14 +74,14 @@ static void probe_names(struct way_out *way) {
 
 static void on_tunnel(void *arg, const struct http_tunnel_result *result) {
     struct way_out *way = arg;
-    way->tunnel = NULL;
+    way->tunnel = nullptr;
     if (result->fd >= 0) {
         close(result->fd);
     }
     const char *fault = result->status == 0                              ? "way out: the proxy does not answer"
                         : result->status == 401 || result->status == 407 ? "way out: the proxy refuses the login"
-                                                                         : NULL;
-    way->probes[PROBE_PROXY].fault = result->failure == HTTP_PROXY ? fault : NULL;
+                                                                         : nullptr;
+    way->probes[PROBE_PROXY].fault = result->failure == HTTP_PROXY ? fault : nullptr;
 }
 
 // Asks the proxy for a tunnel to itself. It may well refuse that.
@@ -130,12 +130,12 @@ static const char *find_fault(void *arg) {
     static void (*const starts[PROBES])(struct way_out *way) = {probe_machine, probe_names, probe_proxy};
     struct way_out *way = arg;
     bool due = clock_ms() >= way->due_ms;
-    const char *fault = NULL;
+    const char *fault = nullptr;
     for (int id = 0; id < PROBES; id++) {
         struct probe *probe = &way->probes[id];
         // A name server or a proxy may ignore only the probe.
         if (way->answered_ms > probe->failed_ms + DISPROVED_MS) {
-            probe->fault = NULL;
+            probe->fault = nullptr;
         }
         if (due && (probe->wanted || probe->fault)) {
             probe->wanted = false;
@@ -155,7 +155,8 @@ struct lane_way_out way_out_port(struct way_out *way) {
 
 struct way_out *way_out_new(uv_loop_t *loop, const struct http_proxy *proxy) {
     struct way_out *way = memory_alloc(sizeof *way);
-    *way = (struct way_out){.loop = loop, .proxy = proxy && proxy->used ? proxy : NULL, .resolver = resolver_get(loop)};
+    *way =
+        (struct way_out){.loop = loop, .proxy = proxy && proxy->used ? proxy : nullptr, .resolver = resolver_get(loop)};
     return way;
 }
 

@@ -4,7 +4,6 @@
 // transaction (G3, G5). It uses the main session, so it never waits behind claims or chores.
 #pragma once
 #include "common/db/db_conn.h"
-#include <stdbool.h>
 #include <uv.h>
 
 struct stream_append;

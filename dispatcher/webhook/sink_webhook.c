@@ -76,7 +76,7 @@ static bool webhook_prepare(void *arg, struct subscription *subscription, struct
     if (!good) {
         webhook_settings_close(settings);
         free(prepared);
-        settings = NULL;
+        settings = nullptr;
     } else if (settings->oauth) {
         share_oauth(webhook, prepared);
     }
@@ -87,7 +87,7 @@ static bool webhook_prepare(void *arg, struct subscription *subscription, struct
                 LOG_TEXT("name", subscription->name),
                 LOG_TEXT("why", "a space, line end or byte order mark at its start or end is part of the secret")));
     }
-    if (settings && settings->skipped_until_s > time(NULL)) {
+    if (settings && settings->skipped_until_s > time(nullptr)) {
         log_warn("old_secret_skipped", LOG_TEXT("name", subscription->name),
                  LOG_TEXT("why", "ROWBELL_SECRET_KEY does not open it, so the receiver needs the new secret now"));
     }
@@ -104,7 +104,7 @@ static void webhook_forget(void *arg, struct subscription *subscription) {
         webhook_settings_close(&prepared->settings);
     }
     free(prepared);
-    subscription->sink_state = NULL;
+    subscription->sink_state = nullptr;
 }
 
 static unsigned webhook_wait_ms(void *arg, const struct subscription *subscription) {
@@ -138,11 +138,11 @@ static void write_batch(struct webhook_batch *batch, const struct settings *sett
 // what the error says instead. The outcome borrows redirect, which may be empty.
 static const char *withhold_answer(struct attempt_outcome *outcome, const char *redirect, bool keeps) {
     const char *answer = *redirect && outcome->status / 100 == 3 ? redirect : outcome->response_head;
-    outcome->response_head = NULL;
+    outcome->response_head = nullptr;
     if (!keeps) {
         return "its answer is not kept, because it may quote row values: see the option keep_answers";
     }
-    outcome->guarded_answer = outcome->status ? answer : NULL;
+    outcome->guarded_answer = outcome->status ? answer : nullptr;
     return answer ? "its answer is kept apart, because it may quote row values: see rowbell job show" : "";
 }
 
@@ -165,7 +165,7 @@ static void on_answer(void *arg, const struct http_outcome *http) {
         outcome.withheld = send->has_values && *detail;
     }
     char batch_id[sizeof send->batch_id]; // a copy, because done may use the send again
-    outcome.batch_id = *send->batch_id ? memcpy(batch_id, send->batch_id, sizeof batch_id) : NULL;
+    outcome.batch_id = *send->batch_id ? memcpy(batch_id, send->batch_id, sizeof batch_id) : nullptr;
     sink_done *done = send->done;
     void *done_arg = send->done_arg;
     send->next_free = send->webhook->free_sends;
@@ -202,7 +202,7 @@ static bool has_document(const struct delivery *delivery) {
     while (delivery && !delivery->has_document) {
         delivery = delivery->next;
     }
-    return delivery != NULL;
+    return delivery != nullptr;
 }
 
 static void webhook_send(void *arg, const struct delivery *delivery, sink_done *done, void *done_arg) {
@@ -220,14 +220,14 @@ static void webhook_send(void *arg, const struct delivery *delivery, sink_done *
         if (settings->values.batch_size > 0) {
             memcpy(send->batch_id, webhook->batch.shared.id, sizeof send->batch_id);
         }
-        send->has_values = settings->values.include != NULL || has_document(delivery);
+        send->has_values = settings->values.include != nullptr || has_document(delivery);
         call = webhook_settings_call(settings, &webhook->batch.shared, occasion.now_s, &webhook->batch.body,
                                      &webhook->headers, headers);
         send->statuses = settings->statuses;
         send->keeps_answers = settings->values.keep_answers;
     }
     call.of_customer = delivery->subscription->customer != 0;
-    oauth_send(settings ? settings->oauth : NULL, webhook->client, &call, occasion, on_answer, send);
+    oauth_send(settings ? settings->oauth : nullptr, webhook->client, &call, occasion, on_answer, send);
 }
 
 // ---- life
@@ -243,7 +243,7 @@ static void on_client_closed(void *arg) {
     }
     for (size_t i = 0; i < OAUTH_LISTS; i++) { // the lane forgets its subscriptions later
         for (struct prepared *prepared = webhook->with_oauth[i]; prepared; prepared = prepared->next) {
-            prepared->list = NULL;
+            prepared->list = nullptr;
         }
     }
     webhook_batch_close(&webhook->batch);

@@ -24,7 +24,7 @@ struct auth *auth_new(uv_loop_t *loop, const struct gateway_config *config, stru
     assert(auth->method || strcmp(config->auth, "none") == 0); // config.def lists the same names
     if (auth->method && !auth->state) {
         free(auth);
-        return NULL;
+        return nullptr;
     }
     return auth;
 }
@@ -46,7 +46,7 @@ void auth_try_server(struct auth *auth, struct auth_trial trial) {
     if (auth->method && auth->method->try_server) {
         auth->method->try_server(auth->state, trial);
     } else {
-        trial.done(trial.arg, NULL);
+        trial.done(trial.arg, nullptr);
     }
 }
 

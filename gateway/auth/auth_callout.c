@@ -46,13 +46,13 @@ static bool take_url(void *arg, const char *url, struct error *ret_error) {
 static void *start(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error) {
     if (!http_url_check(config->callout_url, true, ret_error)) {
         error_wrap(ret_error, "--callout-url");
-        return NULL;
+        return nullptr;
     }
-    rotation_allow(config->callout_url, take_url, NULL);
+    rotation_allow(config->callout_url, take_url, nullptr);
     struct callout_method *method = memory_alloc(sizeof *method);
     // The operator chose the URL, so private addresses are allowed.
     struct config_list anywhere = {.items = (const char *[]){"0.0.0.0/0", "::/0"}, .count = 2};
-    egress_policy_init(&method->egress, &anywhere, NULL);
+    egress_policy_init(&method->egress, &anywhere, nullptr);
     method->config = config;
     method->client = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell-gateway",
                                                                          .egress = &method->egress,
@@ -100,7 +100,7 @@ static bool read_lasts_ms(const struct json_value *expires_in, int64_t *ret_ms) 
     if (!expires_in || json_is(expires_in, JSON_NULL)) {
         return true;
     }
-    double seconds = json_is(expires_in, JSON_NUMBER) ? strtod(expires_in->text, NULL) : 0;
+    double seconds = json_is(expires_in, JSON_NUMBER) ? strtod(expires_in->text, nullptr) : 0;
     if (!(seconds > 0)) {
         return false;
     }
@@ -263,7 +263,7 @@ static void on_tried(void *arg, const struct http_outcome *outcome) {
 static void try_server(void *state, struct auth_trial trial) {
     struct callout_method *method = state;
     method->trial = trial;
-    ask(method, (const char *[]){accept_json, NULL}, on_tried, method);
+    ask(method, (const char *[]){accept_json, nullptr}, on_tried, method);
 }
 
 const struct auth_method auth_callout = {"callout", start, check, stop, try_server};

@@ -19,7 +19,7 @@ static void *start(uv_loop_t *loop, const struct gateway_config *config, struct 
     if (!egress_policy_init(&method->peers, &config->trusted_peers, ret_error)) {
         error_wrap(ret_error, "--trusted-peer");
         free(method);
-        return NULL;
+        return nullptr;
     }
     method->config = config;
     return method;
@@ -35,7 +35,7 @@ static void stop(void *state) {
 static bool decode(const char *text, size_t length, struct buffer *ret_scope) {
     buffer_append(ret_scope, text, length);
     return percent_decode(ret_scope->bytes, &ret_scope->length) && strlen(ret_scope->bytes) == ret_scope->length &&
-           u8_check((const uint8_t *)ret_scope->bytes, ret_scope->length) == NULL;
+           u8_check((const uint8_t *)ret_scope->bytes, ret_scope->length) == nullptr;
 }
 
 static bool read_scopes(const char *text, bool every_scope, struct grant *grant) {
@@ -72,7 +72,7 @@ static bool read_grants(const char *text, bool every_scope, struct grant *grant)
 static void check(void *state, struct auth_request *request) {
     const struct header_method *method = state;
     const struct gateway_config *config = method->config;
-    const char *scopes = NULL, *subject = NULL, *grants = NULL;
+    const char *scopes = nullptr, *subject = nullptr, *grants = nullptr;
     struct grant grant = {0};
     if (!egress_policy_lists(&method->peers, http_exchange_peer(request->exchange))) {
         auth_refuse(request, 403, "only the proxy may connect here");
@@ -98,4 +98,4 @@ static void check(void *state, struct auth_request *request) {
     }
 }
 
-const struct auth_method auth_header = {"header", start, check, stop, NULL};
+const struct auth_method auth_header = {"header", start, check, stop, nullptr};

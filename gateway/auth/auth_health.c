@@ -1,5 +1,4 @@
 #include "gateway/auth/auth_health.h"
-#include <stdbool.h>
 
 // FORGET_MS is above the longest pause between two reads of a JWK Set that fails.
 enum { GRACE_MS = 10000, FORGET_MS = 120000 };

@@ -51,7 +51,7 @@ static void wake_waiters(struct auth_jwks *jwks, struct auth_jwks_waiter **list,
     // A waiter may wait again from its callback, on the other list.
     struct auth_jwks_waiter *woken = *list;
     struct auth_jwks_waiter *waiter, *following;
-    *list = NULL;
+    *list = nullptr;
     DL_FOREACH_SAFE(woken, waiter, following) {
         jwks->waiters--;
         waiter->done(waiter, fresh);
@@ -136,7 +136,7 @@ static void on_fetched(void *arg, const struct http_outcome *outcome) {
 }
 
 static void fetch(struct auth_jwks *jwks) {
-    static const char *const headers[] = {"accept: application/jwk-set+json, application/json", NULL};
+    static const char *const headers[] = {"accept: application/jwk-set+json, application/json", nullptr};
     http_client_send(jwks->client,
                      &(struct http_call){
                          .url = jwks->source,
@@ -163,7 +163,7 @@ static void on_timer(uv_timer_t *timer) {
     jwks->reading = jwks->is_url;
     jwks->started_ms = clock_ms();
     DL_CONCAT(jwks->now, jwks->next);
-    jwks->next = NULL;
+    jwks->next = nullptr;
     if (jwks->is_url) {
         fetch(jwks);
     } else {
@@ -194,7 +194,7 @@ struct auth_jwks *auth_jwks_new(uv_loop_t *loop, const struct gateway_config *co
     if (jwks->is_url ? !http_url_check(jwks->source, true, ret_error) : !jwks->file) {
         error_wrap(ret_error, "--jwt-jwks");
         free(jwks);
-        return NULL;
+        return nullptr;
     }
     uv_timer_init(loop, &jwks->timer);
     jwks->timer.data = jwks;
@@ -203,7 +203,7 @@ struct auth_jwks *auth_jwks_new(uv_loop_t *loop, const struct gateway_config *co
         rotation_allow(jwks->source, take_url, jwks);
         // The operator chose the URL, so private addresses are allowed.
         struct config_list anywhere = {.items = (const char *[]){"0.0.0.0/0", "::/0"}, .count = 2};
-        egress_policy_init(&jwks->egress, &anywhere, NULL);
+        egress_policy_init(&jwks->egress, &anywhere, nullptr);
         jwks->client = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell-gateway",
                                                                            .egress = &jwks->egress,
                                                                            .max_connections = 2,
@@ -245,7 +245,7 @@ void auth_jwks_try(struct auth_jwks *jwks, struct auth_trial trial) {
     if (jwks && jwks->is_url) {
         jwks->trial = trial;
     } else {
-        trial.done(trial.arg, NULL);
+        trial.done(trial.arg, nullptr);
     }
 }
 

@@ -6,7 +6,6 @@
 #include "gateway/auth/auth_request.h"
 #include "gateway/auth/jwt_keys.h"
 #include "gateway/config.h"
-#include <stdbool.h>
 #include <uv.h>
 
 struct auth_jwks;

@@ -66,7 +66,7 @@ static bool use_keys(struct jwt_method *method, struct jwt_keys *keys, bool read
 static bool use_secrets(struct jwt_method *method, const char *first, const char *second, struct error *ret_error) {
     struct jwt_keys keys = {0};
     char *lines = memory_copy_text(first);
-    char *line_end = rotation_is_followed(method->config->jwt_secret) ? strchr(lines, '\n') : NULL;
+    char *line_end = rotation_is_followed(method->config->jwt_secret) ? strchr(lines, '\n') : nullptr;
     if (line_end) {
         *line_end++ = '\0';
     }
@@ -127,12 +127,12 @@ static void *start(uv_loop_t *loop, const struct gateway_config *config, struct 
                   error_wrap(ret_error, "--jwt-key");
     } else {
         method->jwks = auth_jwks_new(loop, config, ret_error);
-        started = method->jwks != NULL;
+        started = method->jwks != nullptr;
     }
     if (!started) {
         ret_error->code = ERROR_USAGE;
         stop(method);
-        return NULL;
+        return nullptr;
     }
     return method;
 }
@@ -178,17 +178,17 @@ static const char *find_token(const struct jwt_method *method, const struct http
     }
     if (authorization && strncasecmp(authorization, "bearer ", 7) == 0) {
         buffer_text(ret_token, authorization + 7 + strspn(authorization + 7, " "));
-        return ret_token->length > 0 ? NULL : "the Authorization header has no token";
+        return ret_token->length > 0 ? nullptr : "the Authorization header has no token";
     }
     if (ticket) {
         buffer_text(ret_token, ticket);
-        return ret_token->length > 0 ? NULL : "the ticket is empty";
+        return ret_token->length > 0 ? nullptr : "the ticket is empty";
     }
     struct buffer cookies = {0};
     auth_cookies(request, &cookies);
     bool clear = find_cookie(buffer_cstr(&cookies), method->config->jwt_cookie, ret_token);
     buffer_free(&cookies);
-    return clear ? NULL : "there are two cookies of that name";
+    return clear ? nullptr : "there are two cookies of that name";
 }
 
 // Answers the request. Returns false, without an answer, if the token's key is unknown.

@@ -9,12 +9,12 @@ static int compare_tables(const void *a, const void *b) {
 
 static bool has_table(const struct event_filter *filter, const char *table) {
     struct subject wanted = {.table = (char *)table};
-    return bsearch(&wanted, filter->entries, filter->count, sizeof wanted, compare_tables) != NULL;
+    return bsearch(&wanted, filter->entries, filter->count, sizeof wanted, compare_tables) != nullptr;
 }
 
 static bool has_entry(const struct event_filter *filter, const char *table, const char *key) {
     struct subject wanted = {(char *)table, (char *)key};
-    return bsearch(&wanted, filter->entries, filter->count, sizeof wanted, subject_compare) != NULL;
+    return bsearch(&wanted, filter->entries, filter->count, sizeof wanted, subject_compare) != nullptr;
 }
 
 void event_filter_add_none(struct event_filter **filter) {
@@ -35,7 +35,7 @@ void event_filter_add(struct event_filter **filter, const struct subject *entry)
     }
     grown->entries[at] = subject_copy(entry);
     grown->count++;
-    grown->row_count += entry->key != NULL;
+    grown->row_count += entry->key != nullptr;
     *filter = grown;
 }
 
@@ -50,7 +50,7 @@ bool event_filter_holds(const struct event_filter *filter, const struct event_ad
     if (!event->key || filter->row_count == 0) {
         return has_table(filter, event->table);
     }
-    return has_entry(filter, event->table, event->key) || has_entry(filter, event->table, NULL);
+    return has_entry(filter, event->table, event->key) || has_entry(filter, event->table, nullptr);
 }
 
 void event_filter_narrow(struct event_filter **filter, const struct event_filter *allowed) {
@@ -58,7 +58,7 @@ void event_filter_narrow(struct event_filter **filter, const struct event_filter
         return;
     }
     const struct event_filter *asked = *filter ? *filter : allowed;
-    struct event_filter *narrowed = NULL;
+    struct event_filter *narrowed = nullptr;
     event_filter_add_none(&narrowed);
     for (size_t i = 0; i < asked->count; i++) {
         if (has_table(allowed, asked->entries[i].table)) {

@@ -163,7 +163,7 @@ void grant_narrow_filter(const struct grant *grant, struct event_filter **filter
 }
 
 static uint64_t entry_digest(const char *kind, const char *scope, const struct subject *subject) {
-    const char *parts[] = {kind, scope, subject ? subject->table : NULL, subject ? subject->key : NULL};
+    const char *parts[] = {kind, scope, subject ? subject->table : nullptr, subject ? subject->key : nullptr};
     unsigned char digest[SHA256_DIGEST_LENGTH];
     struct buffer text = {0};
     for (size_t i = 0; i < sizeof parts / sizeof parts[0] && parts[i]; i++) {
@@ -183,14 +183,14 @@ uint64_t grant_rule_digest(const struct grant_rule *rule) {
 }
 
 uint64_t grant_access_digest(const struct grant *grant) {
-    uint64_t sum = grant->every_scope ? entry_digest("every scope", NULL, NULL) : 0;
+    uint64_t sum = grant->every_scope ? entry_digest("every scope", nullptr, nullptr) : 0;
     for (size_t at = 0; at < grant->scopes_size; at += strlen(grant->scopes + at) + 1) {
-        sum += entry_digest("scope", grant->scopes + at, NULL);
+        sum += entry_digest("scope", grant->scopes + at, nullptr);
     }
     for (const struct grant_rule *rule = grant->rules; rule && rule < grant->rules + grant->rule_count; rule++) {
         sum += rule->kind == RULE_SUBJECT ? 0 : grant_rule_digest(rule);
     }
-    sum += grant->tables ? entry_digest("some tables", NULL, NULL) : 0;
+    sum += grant->tables ? entry_digest("some tables", nullptr, nullptr) : 0;
     for (size_t i = 0; grant->tables && i < grant->tables->count; i++) {
         sum += entry_digest("table", "", &grant->tables->entries[i]);
     }

@@ -2,7 +2,6 @@
 #pragma once
 #include "common/base/json_read.h"
 #include "gateway/auth/event_filter.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -36,14 +36,14 @@ struct token {
 static struct json_document *decode_object(const char *text, size_t length) {
     size_t decoded;
     unsigned char *bytes = memory_alloc(length + 1);
-    struct json_document *document = NULL;
+    struct json_document *document = nullptr;
     if (base64url_decode(text, length, bytes, &decoded)) {
-        document = json_read((const char *)bytes, decoded, NULL);
+        document = json_read((const char *)bytes, decoded, nullptr);
     }
     free(bytes);
     if (document && !json_is(json_root(document), JSON_OBJECT)) {
         json_free(document);
-        document = NULL;
+        document = nullptr;
     }
     return document;
 }
@@ -54,7 +54,7 @@ static const char *token_split(const char *text, struct token *token) {
         return "the token is longer than 8 KiB";
     }
     const char *payload = strchr(text, '.');
-    const char *signature = payload ? strchr(payload + 1, '.') : NULL;
+    const char *signature = payload ? strchr(payload + 1, '.') : nullptr;
     if (!signature || strchr(signature + 1, '.')) {
         return "not a token of three parts";
     }
@@ -70,7 +70,7 @@ static const char *token_split(const char *text, struct token *token) {
         return "the token's header cannot be read";
     }
     token->payload = decode_object(payload + 1, (size_t)(signature - payload - 1));
-    return token->payload ? NULL : "the token's payload cannot be read";
+    return token->payload ? nullptr : "the token's payload cannot be read";
 }
 
 // ---- signatures ----
@@ -92,9 +92,9 @@ static bool choose_pss(EVP_PKEY_CTX *context) {
 static bool verify_public(const struct token *token, const struct jwt_key *key, const struct jwt_algorithm *algorithm,
                           const unsigned char *signature, size_t length) {
     EVP_MD_CTX *context = EVP_MD_CTX_new();
-    EVP_PKEY_CTX *key_context = NULL;
-    const EVP_MD *digest = algorithm->digest ? algorithm->digest() : NULL;
-    bool valid = context && EVP_DigestVerifyInit(context, &key_context, digest, NULL, key->public_key) == 1 &&
+    EVP_PKEY_CTX *key_context = nullptr;
+    const EVP_MD *digest = algorithm->digest ? algorithm->digest() : nullptr;
+    bool valid = context && EVP_DigestVerifyInit(context, &key_context, digest, nullptr, key->public_key) == 1 &&
                  (!(algorithm->bit & JWT_ALL_PS) || choose_pss(key_context)) &&
                  EVP_DigestVerify(context, signature, length, (const unsigned char *)token->signed_part,
                                   token->signed_length) == 1;
@@ -110,8 +110,8 @@ static bool verify_curve(const struct token *token, const struct jwt_key *key, c
         return false;
     }
     ECDSA_SIG *pair = ECDSA_SIG_new();
-    ECDSA_SIG_set0(pair, BN_bin2bn(token->signature, half, NULL), BN_bin2bn(token->signature + half, half, NULL));
-    unsigned char *der = NULL;
+    ECDSA_SIG_set0(pair, BN_bin2bn(token->signature, half, nullptr), BN_bin2bn(token->signature + half, half, nullptr));
+    unsigned char *der = nullptr;
     int length = i2d_ECDSA_SIG(pair, &der);
     bool valid = length > 0 && verify_public(token, key, algorithm, der, (size_t)length);
     OPENSSL_free(der);
@@ -160,7 +160,7 @@ static enum jwt_verdict check_signature(const struct token *token, const struct 
     if (json_member(header, "crit") || (kid && !json_is(kid, JSON_STRING))) {
         return JWT_REFUSED;
     }
-    const char *name = keys->named && kid ? kid->text : NULL;
+    const char *name = keys->named && kid ? kid->text : nullptr;
     bool known = name && count_named(keys, name) > 0;
     size_t tried = 0;
     *ret_problem = "the token's algorithm does not match the key";
@@ -175,7 +175,7 @@ static enum jwt_verdict check_signature(const struct token *token, const struct 
         }
         tried++;
         if (verify(token, key, algorithm)) {
-            *ret_problem = NULL;
+            *ret_problem = nullptr;
             return JWT_VALID;
         }
         *ret_problem = "the token's signature is wrong";
@@ -194,7 +194,7 @@ static bool read_date_ms(const struct json_value *value, int64_t *ret_ms) {
     if (!json_is(value, JSON_NUMBER)) {
         return false;
     }
-    double ms = strtod(value->text, NULL) * 1000;
+    double ms = strtod(value->text, nullptr) * 1000;
     if (!isfinite(ms) || ms < -latest_ms) {
         return false;
     }
@@ -212,7 +212,7 @@ static bool is_listed(const struct json_value *value, const struct jwt_names *na
 }
 
 static bool names_audience(const struct json_value *aud, const struct jwt_names *audiences) {
-    for (const struct json_value *item = json_is(aud, JSON_ARRAY) ? aud->first : NULL; item; item = item->next) {
+    for (const struct json_value *item = json_is(aud, JSON_ARRAY) ? aud->first : nullptr; item; item = item->next) {
         if (is_listed(item, audiences)) {
             return true;
         }
@@ -235,7 +235,7 @@ static const char *check_dates(const struct json_value *claims, const struct jwt
     if (nbf && !read_date_ms(nbf, &nbf_ms)) {
         return "the token's nbf is not a date";
     }
-    return nbf && now_ms < nbf_ms - rules->leeway_ms ? "the token is not valid yet" : NULL;
+    return nbf && now_ms < nbf_ms - rules->leeway_ms ? "the token is not valid yet" : nullptr;
 }
 
 static const char *check_parties(const struct json_value *claims, const struct jwt_rules *rules) {
@@ -249,7 +249,7 @@ static const char *check_parties(const struct json_value *claims, const struct j
     if (rules->issuers.count > 0 && !is_listed(json_member(claims, "iss"), &rules->issuers)) {
         return "the token is from another issuer";
     }
-    return NULL;
+    return nullptr;
 }
 
 // ---- scopes ----
@@ -282,10 +282,10 @@ static const struct json_value *find_child(const struct json_value *value, const
     }
     size_t digits = strspn(reference, "0123456789");
     if (digits == 0 || reference[digits] != '\0' || (reference[0] == '0' && digits > 1)) {
-        return NULL;
+        return nullptr;
     }
     const struct json_value *item = value->first;
-    for (unsigned long index = strtoul(reference, NULL, 10); item && index > 0; index--) {
+    for (unsigned long index = strtoul(reference, nullptr, 10); item && index > 0; index--) {
         item = item->next;
     }
     return item;
@@ -310,7 +310,7 @@ static const char *read_scopes(const struct json_value *claims, const struct jwt
     if (!grant_add_scopes(grant, find_claim(claims, rules->claim), rules->every_scope)) {
         return "the token's scopes claim has an entry that is not a valid scope, scope_prefix, subject or subject_prefix";
     }
-    return grant->overflow ? "the token has too many scopes, prefixes or subjects" : NULL;
+    return grant->overflow ? "the token has too many scopes, prefixes or subjects" : nullptr;
 }
 
 // A subject is unique per issuer (RFC 7519, 4.1.2). Without `sub`, the token itself is the subject.

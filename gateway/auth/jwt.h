@@ -6,7 +6,6 @@
 #pragma once
 #include "gateway/auth/grant.h"
 #include "gateway/auth/jwt_keys.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { JWT_MAX_BYTES = 8192 };

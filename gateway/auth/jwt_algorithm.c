@@ -8,7 +8,7 @@ static const struct jwt_algorithm algorithms[] = {
     {"PS256", JWT_PS256, JWT_KEY_RSA, EVP_sha256},    {"PS384", JWT_PS384, JWT_KEY_RSA, EVP_sha384},
     {"PS512", JWT_PS512, JWT_KEY_RSA, EVP_sha512},    {"ES256", JWT_ES256, JWT_KEY_P256, EVP_sha256},
     {"ES384", JWT_ES384, JWT_KEY_P384, EVP_sha384},   {"ES512", JWT_ES512, JWT_KEY_P521, EVP_sha512},
-    {"EdDSA", JWT_EDDSA, JWT_KEY_EDWARDS, NULL},      {"Ed25519", JWT_EDDSA, JWT_KEY_EDWARDS, NULL}, // RFC 9864
+    {"EdDSA", JWT_EDDSA, JWT_KEY_EDWARDS, nullptr},   {"Ed25519", JWT_EDDSA, JWT_KEY_EDWARDS, nullptr}, // RFC 9864
 };
 
 const struct jwt_algorithm *jwt_algorithm_find(const char *name) {
@@ -17,5 +17,5 @@ const struct jwt_algorithm *jwt_algorithm_find(const char *name) {
             return &algorithms[i];
         }
     }
-    return NULL;
+    return nullptr;
 }

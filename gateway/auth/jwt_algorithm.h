@@ -1,7 +1,6 @@
 // jwt_algorithm: the signature algorithms of tokens (RFC 7518, 8037, 9864), and the type of key that each needs.
 #pragma once
 #include <openssl/evp.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 enum jwt_key_type { JWT_KEY_SECRET, JWT_KEY_RSA, JWT_KEY_P256, JWT_KEY_P384, JWT_KEY_P521, JWT_KEY_EDWARDS };

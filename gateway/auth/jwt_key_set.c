@@ -24,30 +24,30 @@ static const struct json_value *member(const struct json_value *jwk, const char 
     const struct json_value *value = json_member(jwk, name);
     bool empty = json_is(value, JSON_NULL) || (json_is(value, JSON_STRING) && value->text[0] == '\0') ||
                  (json_is(value, JSON_ARRAY) && value->count == 0);
-    return empty ? NULL : value;
+    return empty ? nullptr : value;
 }
 
 static unsigned char *member_bytes(const struct json_value *jwk, const char *name, size_t *ret_length) {
     const char *text = json_member_text(jwk, name);
-    return text ? base64_decode_key(text, strlen(text), ret_length) : NULL;
+    return text ? base64_decode_key(text, strlen(text), ret_length) : nullptr;
 }
 
 // As a number, because some libraries add a leading zero and others drop those that RFC 7518 asks for.
 static BIGNUM *member_number(const struct json_value *jwk, const char *name) {
     size_t length;
     unsigned char *bytes = member_bytes(jwk, name, &length);
-    BIGNUM *number = bytes ? BN_bin2bn(bytes, (int)length, NULL) : NULL;
+    BIGNUM *number = bytes ? BN_bin2bn(bytes, (int)length, nullptr) : nullptr;
     free(bytes);
     return number;
 }
 
 static EVP_PKEY *key_from_parameters(const char *type, OSSL_PARAM_BLD *builder) {
-    EVP_PKEY *public_key = NULL;
+    EVP_PKEY *public_key = nullptr;
     OSSL_PARAM *parameters = OSSL_PARAM_BLD_to_param(builder);
-    EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_name(NULL, type, NULL);
+    EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_name(nullptr, type, nullptr);
     if (parameters && context && EVP_PKEY_fromdata_init(context) == 1 &&
         EVP_PKEY_fromdata(context, &public_key, EVP_PKEY_PUBLIC_KEY, parameters) != 1) {
-        public_key = NULL;
+        public_key = nullptr;
     }
     EVP_PKEY_CTX_free(context);
     OSSL_PARAM_free(parameters);
@@ -87,7 +87,7 @@ static void read_edwards(const struct jwk_kind *kind, const struct json_value *j
     size_t length;
     unsigned char *x = member_bytes(jwk, "x", &length);
     if (x && length == (size_t)kind->coordinate_bytes) {
-        key->public_key = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, x, length);
+        key->public_key = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, nullptr, x, length);
     }
     free(x);
 }
@@ -97,12 +97,12 @@ static void read_secret(const struct jwk_kind *kind, const struct json_value *jw
 }
 
 static const struct jwk_kind kinds[] = {
-    {"RSA", NULL, JWT_KEY_RSA, 0, read_rsa},
+    {"RSA", nullptr, JWT_KEY_RSA, 0, read_rsa},
     {"EC", "P-256", JWT_KEY_P256, 32, read_curve},
     {"EC", "P-384", JWT_KEY_P384, 48, read_curve},
     {"EC", "P-521", JWT_KEY_P521, 66, read_curve},
     {"OKP", "Ed25519", JWT_KEY_EDWARDS, 32, read_edwards}, // RFC 8037
-    {"oct", NULL, JWT_KEY_SECRET, 0, read_secret},
+    {"oct", nullptr, JWT_KEY_SECRET, 0, read_secret},
 };
 
 // NULL: a key for something else.
@@ -114,7 +114,7 @@ static const struct jwk_kind *kind_of(const struct json_value *jwk) {
             return &kinds[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool is_text(const struct json_value *value, const char *text) {
@@ -127,7 +127,7 @@ static bool is_for_signatures(const struct json_value *jwk) {
     if (use && !is_text(use, "sig")) {
         return false;
     }
-    for (const struct json_value *each = operations ? operations->first : NULL; each; each = each->next) {
+    for (const struct json_value *each = operations ? operations->first : nullptr; each; each = each->next) {
         if (is_text(each, "verify") || is_text(each, "sign")) {
             return true;
         }
@@ -172,13 +172,13 @@ static void add_named(struct jwt_keys *keys, struct jwt_key *key, bool usable, c
 static void add_jwk(struct jwt_keys *keys, const struct json_value *jwk, bool secrets) {
     const struct jwk_kind *kind = kind_of(jwk);
     const struct json_value *alg = member(jwk, "alg"), *kid = member(jwk, "kid");
-    const struct jwt_algorithm *algorithm = alg ? jwt_algorithm_find(alg->text) : NULL;
+    const struct jwt_algorithm *algorithm = alg ? jwt_algorithm_find(alg->text) : nullptr;
     if (!kind || !is_for_signatures(jwk) || (kind->type == JWT_KEY_SECRET && !secrets) ||
         (alg && (!algorithm || algorithm->key_type != kind->type))) {
         return;
     }
     struct jwt_key key = {0};
-    add_named(keys, &key, read_jwk(kind, jwk, algorithm, &key), kid ? kid->text : NULL);
+    add_named(keys, &key, read_jwk(kind, jwk, algorithm, &key), kid ? kid->text : nullptr);
 }
 
 // Firebase publishes {"KID": "-----BEGIN CERTIFICATE-----..."}. Of a chain, only the first key signs tokens.

@@ -27,7 +27,7 @@ unsigned char *base64_decode_key(const char *text, size_t length, size_t *ret_le
     unsigned char *bytes = memory_alloc(count + 1);
     if (count == 0 || !base64url_decode(plain, count, bytes, ret_length)) {
         free(bytes);
-        bytes = NULL;
+        bytes = nullptr;
     }
     OPENSSL_cleanse(plain, length);
     free(plain);
@@ -109,7 +109,7 @@ bool jwt_key_classify(struct jwt_key *key, struct error *ret_error) {
         return classify(key, JWT_KEY_EDWARDS, JWT_EDDSA, 0);
     }
     if (EVP_PKEY_is_a(key->public_key, "EC")) {
-        EVP_PKEY_get_utf8_string_param(key->public_key, OSSL_PKEY_PARAM_GROUP_NAME, group, sizeof group, NULL);
+        EVP_PKEY_get_utf8_string_param(key->public_key, OSSL_PKEY_PARAM_GROUP_NAME, group, sizeof group, nullptr);
     }
     for (size_t i = 0; i < sizeof curves / sizeof curves[0]; i++) {
         if (strcmp(curves[i].group, group) == 0) {
@@ -136,13 +136,13 @@ EVP_PKEY *jwt_public_key_read(const char *base64, size_t length) {
     size_t size;
     unsigned char *der = base64_decode_key(base64, length, &size);
     if (!der) {
-        return NULL;
+        return nullptr;
     }
-    X509 *certificate = d2i_X509(NULL, &(const unsigned char *){der}, (long)size);
+    X509 *certificate = d2i_X509(nullptr, &(const unsigned char *){der}, (long)size);
     EVP_PKEY *public_key =
-        certificate ? X509_get_pubkey(certificate) : d2i_PUBKEY(NULL, &(const unsigned char *){der}, (long)size);
+        certificate ? X509_get_pubkey(certificate) : d2i_PUBKEY(nullptr, &(const unsigned char *){der}, (long)size);
     if (!public_key) {
-        public_key = d2i_PublicKey(EVP_PKEY_RSA, NULL, &(const unsigned char *){der}, (long)size);
+        public_key = d2i_PublicKey(EVP_PKEY_RSA, nullptr, &(const unsigned char *){der}, (long)size);
     }
     X509_free(certificate);
     OPENSSL_cleanse(der, size); // it may have been a private key
@@ -196,7 +196,7 @@ static bool add_blocks(struct jwt_keys *keys, char *text, struct error *ret_erro
             continue;
         }
         char *label_end = strstr(label, dashes);
-        char *body_end = label_end ? strstr(label_end + strlen(dashes), end) : NULL;
+        char *body_end = label_end ? strstr(label_end + strlen(dashes), end) : nullptr;
         if (!body_end) {
             return error_set(ret_error, ERROR_USAGE, "a PEM block is damaged: it has no END line");
         }

@@ -6,7 +6,6 @@
 #include "common/base/error.h"
 #include "gateway/auth/jwt_algorithm.h"
 #include <openssl/evp.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { JWT_SECRET_MIN_BYTES = 32, JWT_RSA_MIN_BITS = 2048, JWT_RSA_MAX_BITS = 8192, JWT_KEYS_MAX = 64 };

@@ -94,7 +94,7 @@ static const struct seat *first_seat_that_sees(const struct scope_rights *rights
             return &rights->seats[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 // Several seats of a member may see the event, and only the first counts. exact: this is the list of the event's own
@@ -113,7 +113,7 @@ static void each_seat(const struct seat *seats, bool exact, const struct event_a
 void scope_index_each(const struct scope_index *index, const struct event_address *event, member_visit *each,
                       void *arg) {
     const struct scope *scope;
-    each_seat(index->sees_every, event->scope != NULL, event, each, arg);
+    each_seat(index->sees_every, event->scope != nullptr, event, each, arg);
     if (is_for_all(index, event->scope)) {
         for (scope = index->scopes; scope; scope = scope->hh.next) {
             each_seat(scope->seats, false, event, each, arg);
@@ -150,14 +150,14 @@ static struct scope *scope_intern(struct scope_index *index, const char *name) {
 static void seat_take(struct scope_rights *rights, const char *name) {
     struct seat *seat = &rights->seats[rights->count++];
     seat->rights = rights;
-    seat->scope = name ? scope_intern(rights->index, name) : NULL;
+    seat->scope = name ? scope_intern(rights->index, name) : nullptr;
     struct seat **list = name ? &seat->scope->seats : &rights->index->sees_every;
     DL_APPEND(*list, seat);
 }
 
 struct scope_rights *scope_rights_new(struct scope_index *index, const struct grant *grant, void *member) {
     if (grant->open) {
-        return NULL;
+        return nullptr;
     }
     size_t scope_count = grant->overflow ? 0 : grant->every_scope ? 1 : grant->count;
     size_t rule_count = grant->overflow ? 0 : grant->rule_count;
@@ -168,12 +168,12 @@ struct scope_rights *scope_rights_new(struct scope_index *index, const struct gr
     rights->scope_count = (uint16_t)scope_count;
     rights->every_scope = grant->every_scope && scope_count > 0;
     if (rights->every_scope) {
-        seat_take(rights, NULL);
+        seat_take(rights, nullptr);
     }
     for (const char *name = grant->scopes; rights->count < scope_count; name += strlen(name) + 1) {
         seat_take(rights, name);
     }
-    rights->rules = rule_count > 0 ? memory_alloc(rule_count * sizeof *rights->rules) : NULL;
+    rights->rules = rule_count > 0 ? memory_alloc(rule_count * sizeof *rights->rules) : nullptr;
     for (size_t i = 0; i < rule_count; i++) {
         const struct grant_rule *rule = &grant->rules[i];
         rights->rules[i] = (struct grant_rule){rule->kind, memory_copy_text(rule->scope), subject_copy(&rule->subject)};
@@ -216,7 +216,7 @@ bool scope_rights_see_whole(const struct scope_rights *rights, const char *scope
 
 const struct grant_rule *scope_rights_rules(const struct scope_rights *rights, size_t *ret_count) {
     *ret_count = rights ? rights->count - rights->scope_count : 0;
-    return rights ? rights->rules : NULL;
+    return rights ? rights->rules : nullptr;
 }
 
 uint64_t scope_rights_end_ms(const struct scope_rights *rights) {
@@ -225,7 +225,7 @@ uint64_t scope_rights_end_ms(const struct scope_rights *rights) {
 
 const char *scope_rights_array(const struct scope_rights *rights, struct buffer *array) {
     if (!rights || rights->every_scope) {
-        return NULL;
+        return nullptr;
     }
     db_array_begin(array);
     for (size_t i = 0; i < rights->scope_count; i++) {

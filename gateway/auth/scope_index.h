@@ -7,7 +7,6 @@
 #pragma once
 #include "common/base/buffer.h"
 #include "gateway/auth/grant.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

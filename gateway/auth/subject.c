@@ -28,7 +28,7 @@ static bool is_key(const char *key, bool is_prefix) {
 
 bool subject_parse(const char *text, bool is_prefix, struct subject *ret_subject) {
     size_t table_length = strcspn(text, "/* \t\r\n");
-    const char *key = text[table_length] == '/' ? text + table_length + 1 : NULL;
+    const char *key = text[table_length] == '/' ? text + table_length + 1 : nullptr;
     if (table_length == 0 || table_length > SUBJECT_TABLE_BYTES_MAX) {
         return false;
     }
@@ -56,7 +56,7 @@ int subject_compare(const void *a, const void *b) {
     if (order != 0) {
         return order;
     }
-    return left->key && right->key ? strcmp(left->key, right->key) : (left->key != NULL) - (right->key != NULL);
+    return left->key && right->key ? strcmp(left->key, right->key) : (left->key != nullptr) - (right->key != nullptr);
 }
 
 bool parts_start_with(const char *text, const char *prefix, char separator) {

@@ -1,6 +1,5 @@
 // subject: the name of a row, `table/key`, as requests and grants write it (docs/browsers/rows.md). Pure.
 #pragma once
-#include <stdbool.h>
 
 enum { SUBJECT_TABLE_BYTES_MAX = 190, SUBJECT_KEY_BYTES_MAX = 1024 }; // as in publish and capture
 

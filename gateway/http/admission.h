@@ -6,7 +6,6 @@
 #include "gateway/auth/grant.h"
 #include "gateway/config.h"
 #include "gateway/http/client_address.h"
-#include <stdbool.h>
 
 struct admission;
 struct admission_share;

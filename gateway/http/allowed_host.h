@@ -2,7 +2,6 @@
 // name at this address passes the browser's origin check, but its requests still carry its own name.
 #pragma once
 #include "gateway/config.h"
-#include <stdbool.h>
 
 // host is "name:port", or NULL if the header is absent (browsers always send it). Accepts localhost and its subdomains,
 // IP addresses, and the names of --allow-host.

@@ -6,7 +6,6 @@
 #pragma once
 #include "common/http/http_request.h"
 #include "common/net/egress.h"
-#include <stdbool.h>
 
 struct client_address {
     unsigned char bytes[16]; // IPv4-mapped, or the /64 of IPv6, because one host has a whole /64

@@ -31,7 +31,7 @@ bool accept_allows_stream(const char *accept) {
             for (at += strcspn(at, ";,"); *at == ';'; at += strcspn(at, ";,")) {
                 at += strspn(at, "; \t");
                 if (strncasecmp(at, "q=", 2) == 0) {
-                    return strspn(at + 2, "0.") == 0 || strtod(at + 2, NULL) > 0;
+                    return strspn(at + 2, "0.") == 0 || strtod(at + 2, nullptr) > 0;
                 }
             }
             return true;
@@ -86,7 +86,7 @@ static bool take_parameter(struct route_request *route, const char *name, const 
     if (is_row || strcmp(name, "table") == 0) {
         return take_filter(&stream->filter, is_row, value, ret_error);
     }
-    bool *flag = strcmp(name, "ping") == 0 ? &stream->ping : strcmp(name, "control") == 0 ? &stream->control : NULL;
+    bool *flag = strcmp(name, "ping") == 0 ? &stream->ping : strcmp(name, "control") == 0 ? &stream->control : nullptr;
     if (flag) {
         *flag = strcmp(value, "1") == 0;
         return *flag || strcmp(value, "0") == 0 ||
@@ -133,8 +133,8 @@ static bool needs_position(const struct route_request *route, const char *obstac
 static void respond_and_close(const struct route_request *route, const char *obstacle) {
     struct buffer *text = stream_head(route);
     if (obstacle) {
-        metric_add(METRIC_STREAM_OPENED, "refused", NULL, 1);
-        metric_add(METRIC_STREAM_REFUSED, obstacle, NULL, 1);
+        metric_add(METRIC_STREAM_OPENED, "refused", nullptr, 1);
+        metric_add(METRIC_STREAM_REFUSED, obstacle, nullptr, 1);
     }
     if (!is_head(route)) {
         subscribers_append_refusal(route->routes->sockets.subscribers, text, needs_position(route, obstacle),
@@ -154,7 +154,7 @@ static const char *find_obstacle(const struct routes *routes) {
     if (subscribers_have_outage(routes->sockets.subscribers)) {
         return outage;
     }
-    return subscribers_count(routes->sockets.subscribers) < (size_t)routes->config->max_connections ? NULL : "full";
+    return subscribers_count(routes->sockets.subscribers) < (size_t)routes->config->max_connections ? nullptr : "full";
 }
 
 static void request_free(struct events_request *request) {
@@ -181,7 +181,7 @@ static void on_auth(struct auth_request *auth, const struct auth_answer *answer)
         request->stream.grant = answer->grant;
         grant_narrow_filter(answer->grant, &request->stream.filter);
         stream_socket_open(&routes->sockets, http_exchange_take(auth->exchange), &request->stream, ticket);
-        request->stream.filter = NULL;
+        request->stream.filter = nullptr;
     }
     request_free(request);
 }
@@ -196,7 +196,7 @@ static bool may_ask_auth(struct route_request *route) {
     struct client_address client = route_client(route);
     const char *obstacle = find_obstacle(route->routes);
     if (needs_position(route, obstacle)) {
-        obstacle = NULL; // until it is authorized
+        obstacle = nullptr; // until it is authorized
     }
     if (obstacle || route->routes->streams_in_auth == IN_AUTH_MOST ||
         !admission_ask(route->routes->admission, &client, IN_AUTH_PER_ADDRESS_MOST, &route->place)) {

@@ -2,7 +2,6 @@
 // parameters. These are ignored, because a 400 ends an EventSource permanently. A misspelled filter is refused, because
 // ignoring it would widen the stream.
 #pragma once
-#include <stdbool.h>
 
 // Compares letters and digits, ignoring case and punctuation: Last-Event-ID equals last_event_id.
 bool parameter_name_same(const char *name, const char *ours);

@@ -40,9 +40,9 @@ struct forward {
 
 static void respond_problem(struct http_exchange *exchange, int status) {
     struct buffer json = {0};
-    portal_problem_append(&json, status, NULL);
+    portal_problem_append(&json, status, nullptr);
     http_exchange_respond(exchange, status, PORTAL_PROBLEM_TYPE,
-                          status == 503 ? "Cache-Control: no-store\r\nRetry-After: 1\r\n" : NULL, json.bytes,
+                          status == 503 ? "Cache-Control: no-store\r\nRetry-After: 1\r\n" : nullptr, json.bytes,
                           json.length);
     buffer_free(&json);
 }
@@ -66,7 +66,7 @@ static void respond_answer(const struct forward *forward, struct http_exchange *
         }
     }
     const struct buffer *body = &forward->answer.body;
-    http_exchange_respond(exchange, forward->answer.status, NULL, headers.bytes, buffer_cstr(body), body->length);
+    http_exchange_respond(exchange, forward->answer.status, nullptr, headers.bytes, buffer_cstr(body), body->length);
     buffer_free(&headers);
 }
 
@@ -90,7 +90,7 @@ static void finish(struct forward *forward, const char *failure) {
     if (!exchange) {
         return;
     }
-    forward->exchange = NULL;
+    forward->exchange = nullptr;
     forward->route->open--;
     if (failure && is_given_up(forward, exchange)) {
         respond_problem(exchange, 503);
@@ -99,7 +99,7 @@ static void finish(struct forward *forward, const char *failure) {
     } else {
         respond_answer(forward, exchange);
     }
-    struct closing *closing = closing_begin(forward_free, forward, NULL, NULL);
+    struct closing *closing = closing_begin(forward_free, forward, nullptr, nullptr);
     closing_handle(closing, &forward->tcp);
     closing_handle(closing, &forward->check);
     closing_done(closing);
@@ -121,7 +121,7 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buf) {
     }
     enum http_answer_state state = http_answer_read(&forward->answer, buf->base, (size_t)count);
     if (state != HTTP_ANSWER_MORE) {
-        finish(forward, state == HTTP_ANSWER_DONE  ? NULL
+        finish(forward, state == HTTP_ANSWER_DONE  ? nullptr
                         : state == HTTP_ANSWER_CUT ? "the answer is too large"
                                                    : forward->answer.reason);
     }
@@ -131,7 +131,7 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buf) {
 static void on_connect(uv_connect_t *connect, int error) {
     struct forward *forward = connect->data;
     uv_buf_t buf = uv_buf_init(forward->request.bytes, (unsigned)forward->request.length);
-    error = error ? error : uv_write(&forward->write, connect->handle, &buf, 1, NULL);
+    error = error ? error : uv_write(&forward->write, connect->handle, &buf, 1, nullptr);
     error = error ? error : uv_read_start(connect->handle, on_alloc, on_read);
     if (error) {
         finish(forward, uv_strerror(error));
@@ -200,7 +200,7 @@ struct portal_route *portal_route_new(uv_loop_t *loop, const char *address, stru
     char host[64];
     int port;
     if (!config_parse_address(address, host, sizeof host, &port, ret_error)) {
-        return NULL;
+        return nullptr;
     }
     struct portal_route *route = memory_alloc(sizeof *route);
     route->loop = loop;

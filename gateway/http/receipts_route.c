@@ -199,7 +199,7 @@ static void on_conn_up(void *arg) {
 static bool take_parameter(struct route_request *route, const char *name, const char *value, struct error *ret_error) {
     struct waiter *waiter = (struct waiter *)route;
     if (strcmp(name, "wait") == 0) {
-        return (config_parse_duration_ms(value, &waiter->wait_ms, NULL) && waiter->wait_ms >= 0) ||
+        return (config_parse_duration_ms(value, &waiter->wait_ms, nullptr) && waiter->wait_ms >= 0) ||
                error_set(ret_error, ERROR_USAGE, "query parameter wait takes a duration such as 2s or 500ms");
     }
     if (strcmp(name, "for") == 0) {
@@ -288,7 +288,7 @@ void receipts_route_close(struct receipts_route *receipts) {
         route_fail(&waiter->route, 503, "the gateway is restarting");
         waiter_remove(receipts, waiter);
     }
-    uv_close((uv_handle_t *)&receipts->timer, NULL);
+    uv_close((uv_handle_t *)&receipts->timer, nullptr);
 }
 
 void receipts_route_free(struct receipts_route *receipts) {

@@ -40,21 +40,21 @@ static const struct route {
     {RECEIPTS_PATH, .get = receipts_route_get, .is_prefix = true},
     {"/healthz", .get = health_get, .any_host = true},
     {"/readyz", .get = ready_get, .any_host = true},
-    {"/openapi.json", NULL, "openapi.json", "application/json", .demo = false},
-    {"/", NULL, "index.html", "text/html; charset=utf-8", .demo = true},
-    {"/demo.js", NULL, "demo.js", "text/javascript; charset=utf-8", .demo = true},
-    {"/rowbell.js", NULL, "rowbell.js", "text/javascript; charset=utf-8", .demo = true},
-    {"/demo.css", NULL, "demo.css", "text/css; charset=utf-8", .demo = true},
+    {"/openapi.json", nullptr, "openapi.json", "application/json", .demo = false},
+    {"/", nullptr, "index.html", "text/html; charset=utf-8", .demo = true},
+    {"/demo.js", nullptr, "demo.js", "text/javascript; charset=utf-8", .demo = true},
+    {"/rowbell.js", nullptr, "rowbell.js", "text/javascript; charset=utf-8", .demo = true},
+    {"/demo.css", nullptr, "demo.css", "text/css; charset=utf-8", .demo = true},
 };
 
 static const struct route *find_route(const char *path, bool demo) {
     for (const struct route *route = table; route < table + sizeof table / sizeof table[0]; route++) {
         size_t length = strlen(route->path);
         if (strncmp(route->path, path, length) == 0 && (route->is_prefix || path[length] == '\0')) {
-            return demo || !route->demo ? route : NULL;
+            return demo || !route->demo ? route : nullptr;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void serve_file(const struct route_request *request, const struct route *route) {
@@ -79,7 +79,7 @@ void router_handle(void *arg, struct http_exchange *exchange, const struct http_
     } else if (!route) {
         route_fail(&request, 404, "nothing here; the stream is at /events");
     } else if (strcmp(http->method, "OPTIONS") == 0) {
-        route_respond(&request, 204, NULL, "Allow: GET, HEAD, OPTIONS\r\n", "", 0);
+        route_respond(&request, 204, nullptr, "Allow: GET, HEAD, OPTIONS\r\n", "", 0);
     } else if (strcmp(http->method, "GET") != 0 && strcmp(http->method, "HEAD") != 0) {
         route_fail(&request, 405, "only GET, HEAD and OPTIONS");
     } else if (route->get) {

@@ -24,7 +24,7 @@ static size_t text_size(const char *text) {
 
 // Copies text to *room, and moves *room past it.
 static const char *place_text(char **room, const char *text) {
-    const char *copy = text ? memcpy(*room, text, text_size(text)) : NULL;
+    const char *copy = text ? memcpy(*room, text, text_size(text)) : nullptr;
     *room += text_size(text);
     return copy;
 }
@@ -100,7 +100,7 @@ void frame_append_position(struct buffer *buffer, int64_t position, unsigned beh
 
 static void append_granted_rows(struct buffer *buffer, const struct scope_rights *rights) {
     size_t count = 0;
-    const struct grant_rule *rules = rights ? scope_rights_rules(rights, &count) : NULL;
+    const struct grant_rule *rules = rights ? scope_rights_rules(rights, &count) : nullptr;
     struct buffer row = {0};
     for (size_t i = 0; i < count; i++) {
         if (rules[i].kind == RULE_SUBJECT) {

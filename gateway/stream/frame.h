@@ -7,7 +7,6 @@
 #include "common/redis/stream_message.h"
 #include "gateway/auth/scope_index.h"
 #include "gateway/auth/subject.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

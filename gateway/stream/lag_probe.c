@@ -33,8 +33,8 @@ void lag_probe_ask(struct lag_probe *probe) {
     char at_most[32];
     probe->asked_ms = clock_ms();
     snprintf(at_most, sizeof at_most, "%.3f", probe->seconds + (double)(probe->asked_ms - probe->measured_ms) / 1000);
-    db_query(probe->conn, &sql_stream_lag, DB_VALUES(probe->measured_ms > 0 ? at_most : NULL), DEADLINE_MS, on_answer,
-             probe);
+    db_query(probe->conn, &sql_stream_lag, DB_VALUES(probe->measured_ms > 0 ? at_most : nullptr), DEADLINE_MS,
+             on_answer, probe);
 }
 
 void lag_probe_init(struct lag_probe *probe, uv_loop_t *loop, struct db_conn *conn,

@@ -55,7 +55,7 @@ static void move_to(struct replay_request *request, enum request_state state) {
 static void finish(struct replay_request *request, const struct replay_answer *answer, const struct error *error) {
     DL_DELETE(request->replay->requests[request->state], request);
     if (request->done) {
-        metric_observe(METRIC_REPLAY_SECONDS, NULL, (double)waited_ms(request) / 1000);
+        metric_observe(METRIC_REPLAY_SECONDS, nullptr, (double)waited_ms(request) / 1000);
         request->done(request->arg, answer, error);
     }
     free(request);
@@ -64,7 +64,7 @@ static void finish(struct replay_request *request, const struct replay_answer *a
 static void apply_deadlines(struct replay_request *request, const struct error *error) {
     request->read.primary |= waited_ms(request) > LAG_MS;
     if (waited_ms(request) > PATIENCE_MS) {
-        finish(request, NULL, error);
+        finish(request, nullptr, error);
     }
 }
 
@@ -107,7 +107,7 @@ static void decide(struct replay_request *request, const struct stream_page *pag
         }
         frame_free(frame);
     }
-    finish(request, &answer, NULL);
+    finish(request, &answer, nullptr);
     buffer_free(&answer.frames);
 }
 
@@ -116,7 +116,7 @@ static void on_read(void *arg, const struct stream_page *page, const struct erro
     struct replay *replay = request->replay;
     replay->in_flight--;
     if (!request->done || (error && error->code != ERROR_CONNECT)) {
-        finish(request, NULL, error);
+        finish(request, nullptr, error);
     } else if (error) {
         replay->log_down = true;
         retry_later(request, error);
@@ -183,7 +183,7 @@ struct replay_request *replay_start(struct replay *replay, int64_t after, int64_
     };
     DL_APPEND(replay->requests[QUEUED], request);
     if (after > head) {
-        retry_later(request, NULL); // gives the ring time to get there, since the caller asks again until it has
+        retry_later(request, nullptr); // gives the ring time to get there, since the caller asks again until it has
     }
     send_queued(replay);
     return request;
@@ -191,9 +191,9 @@ struct replay_request *replay_start(struct replay *replay, int64_t after, int64_
 
 void replay_cancel(struct replay_request *request) {
     if (request) {
-        request->done = NULL;
+        request->done = nullptr;
         if (request->state != READING) {
-            finish(request, NULL, NULL);
+            finish(request, nullptr, nullptr);
         }
     }
 }

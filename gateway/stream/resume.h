@@ -1,7 +1,6 @@
 // resume: decides from a Last-Event-ID whether a client starts fresh, gets a replay, or is reset. Pure. The rules are
 // in docs/browsers/stream.md.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -29,7 +29,7 @@ static struct frame **slot(const struct ring *ring, uint64_t sequence) {
 static void drop(struct ring *ring, uint64_t sequence) {
     struct frame **frame = slot(ring, sequence);
     frame_free(*frame);
-    *frame = NULL;
+    *frame = nullptr;
 }
 
 void ring_free(struct ring *ring) {

@@ -5,7 +5,6 @@
 // entry, so the ring can serve a client that resumes from it.
 #pragma once
 #include "gateway/stream/frame.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

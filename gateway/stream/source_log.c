@@ -55,10 +55,10 @@ static void on_notify_requested(void *arg, const struct db_reply *reply, const s
 
 static void on_follow_up(void *arg, struct db_conn *conn) {
     struct source_log *source = arg;
-    db_query(conn, &sql_presence, 0, NULL, READ_DEADLINE_MS, NULL, NULL);
+    db_query(conn, &sql_presence, 0, nullptr, READ_DEADLINE_MS, nullptr, nullptr);
     lag_probe_ask(&source->lag); // before the first read, so that the first client is told
     if (source->needs_notify) {
-        db_query(conn, &sql_request_notify, 0, NULL, READ_DEADLINE_MS, on_notify_requested, arg);
+        db_query(conn, &sql_request_notify, 0, nullptr, READ_DEADLINE_MS, on_notify_requested, arg);
     } else {
         source->listener.on_up(source->listener.arg);
     }
@@ -72,15 +72,15 @@ static void on_follow_down(void *arg, struct db_conn *conn, const struct error *
 static void on_notify(void *arg, const char *channel, const char *payload) {
     struct source_log *source = arg;
     if (strcmp(channel, CHANNEL_FANNED) != 0) {
-        source->listener.on_news(source->listener.arg, strtoll(payload, NULL, 10));
+        source->listener.on_news(source->listener.arg, strtoll(payload, nullptr, 10));
     } else if (source->readers->on_fanned) {
         source->readers->on_fanned(source->readers->arg, payload);
     }
 }
 
 static void feed_start(void *arg, const struct stream_listener *listener) {
-    static const char *const with_redis[] = {CHANNEL_STREAM, CHANNEL_FANNED, NULL};
-    static const char *const without_redis[] = {CHANNEL_STREAM, CHANNEL_STREAM_NO_REDIS, CHANNEL_FANNED, NULL};
+    static const char *const with_redis[] = {CHANNEL_STREAM, CHANNEL_FANNED, nullptr};
+    static const char *const without_redis[] = {CHANNEL_STREAM, CHANNEL_STREAM_NO_REDIS, CHANNEL_FANNED, nullptr};
     struct source_log *source = arg;
     source->listener = *listener;
     source->follow = db_conn_new(source->loop, &(struct db_conn_options){
@@ -105,7 +105,7 @@ static bool feed_is_up(void *arg) {
 
 static void feed_close(void *arg) {
     struct source_log *source = arg;
-    struct closing *closing = closing_begin(free, source, NULL, NULL);
+    struct closing *closing = closing_begin(free, source, nullptr, nullptr);
     heartbeat_close(&source->heartbeat, closing);
     lag_probe_close(&source->lag, closing);
     db_conn_close(source->follow, closing_done, closing_add(closing));
@@ -126,7 +126,7 @@ static void on_keys(void *arg, const struct db_reply *reply, const struct error 
         channel = PQgetvalue(reply->results[0], row, 0);
         stream_keys_add(&keys, PQgetvalue(reply->results[0], row, 1), PQgetvalue(reply->results[0], row, 2));
     }
-    pending->keys_done(pending->arg, channel, error ? NULL : &keys, error);
+    pending->keys_done(pending->arg, channel, error ? nullptr : &keys, error);
     stream_keys_clear(&keys);
     free(pending);
 }
@@ -173,11 +173,11 @@ static struct stream_page page_of(const PGresult *result, struct stream_entry *e
 static void on_read(void *arg, const struct db_reply *reply, const struct error *error) {
     struct pending_read *pending = arg;
     if (error) {
-        pending->done(pending->arg, NULL, error);
+        pending->done(pending->arg, nullptr, error);
     } else {
         struct stream_entry *entries = memory_alloc((size_t)PQntuples(reply->results[0]) * sizeof *entries);
         struct stream_page page = page_of(reply->results[0], entries);
-        pending->done(pending->arg, &page, NULL);
+        pending->done(pending->arg, &page, nullptr);
         free(entries);
     }
     free(pending);
@@ -191,7 +191,7 @@ static const char *start_obstacle(const char *state) {
     if (strcmp(state, "off") == 0) {
         return "an open transaction publishes a table or declares a type";
     }
-    return strcmp(state, "starting") == 0 ? "an open transaction is making jobs" : NULL;
+    return strcmp(state, "starting") == 0 ? "an open transaction is making jobs" : nullptr;
 }
 
 // A start usually takes START_STEPS calls, so their reads are repeated at once. Later ones wait for the next check.
@@ -208,7 +208,7 @@ static void on_start_step(void *arg, const struct db_reply *reply, const struct 
             log_warn("stream_start_delayed", LOG_TEXT("reason", obstacle));
         }
     }
-    pending->done(pending->arg, NULL, &not_on);
+    pending->done(pending->arg, nullptr, &not_on);
     free(pending);
 }
 
@@ -222,10 +222,10 @@ static void on_follow_read(void *arg, const struct db_reply *reply, const struct
         if (source->start_calls == 0) {
             log_info("stream_starting");
         }
-        db_query(source->follow, &sql_stream_start, 0, NULL, READ_DEADLINE_MS, on_start_step, pending);
+        db_query(source->follow, &sql_stream_start, 0, nullptr, READ_DEADLINE_MS, on_start_step, pending);
     } else {
         source->start_calls = 0;
-        on_read(pending, reply, NULL);
+        on_read(pending, reply, nullptr);
     }
 }
 
@@ -267,13 +267,13 @@ static void read_missed(struct source_log *source, const struct stream_read *rea
     struct db_conn *conn = readers_use(source->readers, read->primary ? READER_REPLAY_ON_PRIMARY : READER_REPLAY);
     bool by_rows = arrays_fill(read, arrays);
     const char *scopes = scope_rights_array(read->rights, &arrays[SCOPES]);
-    const char *unscoped = scope_rights_see_whole(read->rights, NULL) ? "t" : "f";
+    const char *unscoped = scope_rights_see_whole(read->rights, nullptr) ? "t" : "f";
     const char *values[] = {
         DB_INT(STREAM_ID),
         DB_INT(read->after),
         DB_INT(read->head),
         DB_INT(read->limit),
-        read->filter ? db_array_end(&arrays[TABLES]) : NULL,
+        read->filter ? db_array_end(&arrays[TABLES]) : nullptr,
         DB_INT(ROWS_LOOKED_AT_MOST),
         scopes || by_rows ? scopes : unscoped, // replay.sql has no parameter for scopes
         unscoped,

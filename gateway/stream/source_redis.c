@@ -49,7 +49,7 @@ static void report_change(struct source_redis *source) {
 
 static void reject(struct source_redis *source, enum stream_message_fault fault) {
     uint64_t now = clock_ms();
-    metric_add(METRIC_STREAM_REJECTED, stream_message_fault_name(fault), NULL, 1);
+    metric_add(METRIC_STREAM_REJECTED, stream_message_fault_name(fault), nullptr, 1);
     source->rejected++;
     if (source->rejected_logged_ms == 0 || now - source->rejected_logged_ms >= REJECTED_LOG_MS) {
         log_warn("redis_message_rejected", LOG_TEXT("reason", stream_message_fault_name(fault)),
@@ -82,19 +82,19 @@ static void on_message(void *arg, const char *bytes, size_t length) {
 static void on_redis_up(void *arg) {
     struct source_redis *source = arg;
     source->misses = 0;
-    metric_set(METRIC_REDIS_CONNECTED, NULL, NULL, 1);
+    metric_set(METRIC_REDIS_CONNECTED, nullptr, nullptr, 1);
     report_change(source);
 }
 
 static void on_redis_down(void *arg, const struct error *error) {
     struct source_redis *source = arg;
-    metric_set(METRIC_REDIS_CONNECTED, NULL, NULL, 0);
+    metric_set(METRIC_REDIS_CONNECTED, nullptr, nullptr, 0);
     report_change(source);
 }
 
 static void feed_overlooked(void *arg, size_t count) {
     struct source_redis *source = arg;
-    metric_add(METRIC_STREAM_GAP_FILLS, NULL, NULL, (double)count);
+    metric_add(METRIC_STREAM_GAP_FILLS, nullptr, nullptr, (double)count);
     if (!source->conn || !redis_conn_is_up(source->conn)) {
         return;
     }
@@ -119,9 +119,9 @@ static void subscribe(struct source_redis *source, const char *channel) {
     }
     snprintf(source->channel, sizeof source->channel, "%s", channel);
     if (source->conn) {
-        redis_conn_close(source->conn, NULL, NULL);
-        source->conn = NULL;
-        on_redis_down(source, NULL);
+        redis_conn_close(source->conn, nullptr, nullptr);
+        source->conn = nullptr;
+        on_redis_down(source, nullptr);
     }
     source->conn = redis_conn_new(source->loop, &(struct redis_conn_options){
                                                     .url = source->url,
@@ -218,7 +218,7 @@ static void source_free(void *arg) {
 
 static void feed_close(void *arg) {
     struct source_redis *source = arg;
-    struct closing *closing = closing_begin(source_free, source, NULL, NULL);
+    struct closing *closing = closing_begin(source_free, source, nullptr, nullptr);
     source->log.close(source->log.feed);
     redis_conn_close(source->conn, closing_done, closing_add(closing));
     closing_handle(closing, &source->keys_timer);
@@ -234,7 +234,7 @@ struct stream_source source_redis_new(uv_loop_t *loop, const char *url, const ch
     port.feed = source;
     port.start = feed_start;
     port.overlooked = feed_overlooked;
-    port.is_up = NULL;
+    port.is_up = nullptr;
     port.check_ms = feed_check_ms;
     port.close = feed_close;
     return port;

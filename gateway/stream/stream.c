@@ -349,7 +349,7 @@ void stream_tick(struct stream *stream) {
     stream->gap_asked = stream->stash_count > 0 ? stream->stash[0]->position : 0;
     struct stream_read read = {READ_AFTER, .limit = page_size(stream), .after = ring_head(ring),
                                .since = ring_log_oldest(ring)};
-    int64_t *positions = NULL;
+    int64_t *positions = nullptr;
     if (stream->state == BEGINNING) {
         read = (struct stream_read){READ_BEGIN, .limit = ring_capacity(ring)};
     } else if (stream->state == REWINDING) {

@@ -6,7 +6,6 @@
 #include "gateway/stream/resume.h"
 #include "gateway/stream/ring.h"
 #include "gateway/stream/stream_source.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -7,7 +7,6 @@
 #include "common/redis/stream_message.h"
 #include "gateway/auth/event_filter.h"
 #include "gateway/auth/scope_index.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 // they do not, all clients are refused again and again, and need authorization when the database is back. So a few
 // clients get a short delay, and a crowd gets one that makes it return at about OUTAGE_CLIENTS_PER_S.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

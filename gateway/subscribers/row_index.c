@@ -28,7 +28,7 @@ struct row_member {
 
 static struct row *row_find(const struct row_index *index, const struct subject *subject) {
     struct row *const *found = (struct row *const *)tfind(subject, &index->rows, subject_compare);
-    return found ? *found : NULL;
+    return found ? *found : nullptr;
 }
 
 static struct row *row_intern(struct row_index *index, const struct subject *subject) {
@@ -75,7 +75,7 @@ void row_index_remove(struct row_index *index, void *member) {
 
 void row_index_each(const struct row_index *index, const struct event_address *event, member_visit *each, void *arg) {
     const struct row *row = row_find(index, &(struct subject){(char *)event->table, (char *)event->key});
-    for (const struct row_seat *seat = row ? row->seats : NULL; seat; seat = seat->next) {
+    for (const struct row_seat *seat = row ? row->seats : nullptr; seat; seat = seat->next) {
         each(arg, seat->member);
     }
 }

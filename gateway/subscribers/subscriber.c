@@ -53,7 +53,7 @@ static int64_t newest_id(const struct subscriber *subscriber, uint64_t end) {
         return newest;
     }
     int64_t milestone = ring_milestone(ring, newest);
-    const struct event_filter *granted = subscriber->has_granted_tables ? subscriber->filter : NULL;
+    const struct event_filter *granted = subscriber->has_granted_tables ? subscriber->filter : nullptr;
     for (; end > ring_begin(ring) && ring_at(ring, end - 1)->position > milestone; end--) {
         const struct frame *frame = ring_at(ring, end - 1);
         if (scope_rights_see(subscriber->rights, &frame->address) && event_filter_holds(granted, &frame->address)) {
@@ -71,10 +71,10 @@ void subscriber_close(struct subscriber *subscriber, const char *reason) {
         return;
     }
     replay_cancel(subscriber->joining);
-    subscriber->joining = NULL;
+    subscriber->joining = nullptr;
     subscriber->state = SUBSCRIBER_CLOSED;
     shared->on_closed(shared->set, subscriber);
-    metric_add(METRIC_STREAM_DISCONNECTS, reason, NULL, 1);
+    metric_add(METRIC_STREAM_DISCONNECTS, reason, nullptr, 1);
     log_debug("stream_closed", LOG_TEXT("reason", reason), LOG_INT("position", subscriber->position));
     shared->port.close(subscriber);
 }
@@ -288,7 +288,7 @@ static void subscriber_reset_from(struct subscriber *subscriber, enum reset_reas
     const struct ring *ring = subscriber->shared->ring;
     struct buffer text = {0};
     subscriber->id = MAX(newest_id(subscriber, ring_end(ring)), MIN(least, ring_head(ring)));
-    metric_add(METRIC_STREAM_RESETS, reset_reason_name(reason), NULL, 1);
+    metric_add(METRIC_STREAM_RESETS, reset_reason_name(reason), nullptr, 1);
     frame_append_reset(&text, subscriber->id, reset_reason_name(reason));
     bool is_open = subscriber_send(subscriber, text.bytes, text.length);
     buffer_free(&text);
@@ -307,7 +307,7 @@ static void on_replay(void *arg, const struct replay_answer *answer, const struc
     struct subscriber *subscriber = arg;
     const struct subscriber_shared *shared = subscriber->shared;
     const struct ring *ring = shared->ring;
-    subscriber->joining = NULL;
+    subscriber->joining = nullptr;
     shared->flush(shared->set); // the next flush must not offer it the frames that are in the ring now
     if (error) {
         log_warn("replay_failed", LOG_TEXT("error", error->text));
@@ -353,11 +353,11 @@ static void subscriber_resume(struct subscriber *subscriber, int64_t position) {
     uint64_t sequence;
     subscriber->id = subscriber->position = position;
     if (position < ring_retained(ring) || !ring_find(ring, position, &sequence)) {
-        metric_add(METRIC_STREAM_OPENED, "log", NULL, 1);
+        metric_add(METRIC_STREAM_OPENED, "log", nullptr, 1);
         subscriber_join(subscriber);
         return;
     }
-    metric_add(METRIC_STREAM_OPENED, "ring", NULL, 1);
+    metric_add(METRIC_STREAM_OPENED, "ring", nullptr, 1);
     uint64_t first;
     if (count_visible(subscriber, sequence, ring_end(ring), &first) > shared->max_replay) {
         subscriber_reset(subscriber, RESET_REPLAY_LIMIT);
@@ -385,11 +385,11 @@ void subscriber_start(struct subscriber *subscriber, struct buffer *head, struct
     }
     switch (ask.kind) {
     case RESUME_ASK_FRESH:
-        metric_add(METRIC_STREAM_OPENED, "fresh", NULL, 1);
+        metric_add(METRIC_STREAM_OPENED, "fresh", nullptr, 1);
         subscriber_begin_at_id(subscriber);
         break;
     case RESUME_ASK_UNREADABLE:
-        metric_add(METRIC_STREAM_OPENED, "ring", NULL, 1);
+        metric_add(METRIC_STREAM_OPENED, "ring", nullptr, 1);
         subscriber_reset(subscriber, RESET_ID_UNREADABLE);
         break;
     case RESUME_ASK_POSITION:
@@ -400,6 +400,6 @@ void subscriber_start(struct subscriber *subscriber, struct buffer *head, struct
 
 void subscriber_leave(struct subscriber *subscriber) {
     replay_cancel(subscriber->joining);
-    subscriber->joining = NULL;
+    subscriber->joining = nullptr;
     subscriber->state = SUBSCRIBER_LEAVING;
 }

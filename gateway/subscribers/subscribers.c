@@ -61,7 +61,8 @@ static void batch_make(struct subscribers *subscribers, uint64_t begin, uint64_t
 static void count_damage_markers(const struct subscribers *subscribers, uint64_t begin, uint64_t end) {
     for (uint64_t sequence = begin; sequence < end; sequence++) {
         if (!ring_at(subscribers->shared.ring, sequence)->address.table) {
-            metric_add(METRIC_STREAM_RESETS, reset_reason_name(RESET_STREAM_DAMAGED), NULL, (double)subscribers->count);
+            metric_add(METRIC_STREAM_RESETS, reset_reason_name(RESET_STREAM_DAMAGED), nullptr,
+                       (double)subscribers->count);
         }
     }
 }
@@ -188,7 +189,7 @@ void subscribers_open(struct subscribers *subscribers, struct subscriber *subscr
         .filter = request->filter,
         .rights = by_row ? row_rights_new(subscribers, grant, subscriber)
                          : scope_rights_new(subscribers->index, grant, subscriber),
-        .has_granted_tables = grant->tables != NULL,
+        .has_granted_tables = grant->tables != nullptr,
         .by_row = by_row,
         .state = SUBSCRIBER_JOINING,
         .ping = request->ping,

@@ -9,7 +9,7 @@ __attribute__((weak)) int sasl_set_path(int path_type, char *path);
 
 __attribute__((constructor)) static void isolate_libraries(void) {
     // Without a configuration, OpenSSL uses only the provider that is built into it.
-    OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL);
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
     // librdkafka makes Cyrus SASL load every plugin, although it implements PLAIN and SCRAM itself.
     if (sasl_set_path) {
         sasl_set_path(SASL_PATH_TYPE_PLUGIN, (char[]){"/dev/null"});

@@ -26,7 +26,7 @@ END_TEST
 
 START_TEST(test_status_watch) {
     set_up();
-    struct daemon *status = daemon_start("rowbell", (const char *const[]){"status", "--watch", "--json", NULL});
+    struct daemon *status = daemon_start("rowbell", (const char *const[]){"status", "--watch", "--json", nullptr});
     daemon_wait_log(status, "\"events_pending\":0", HANG_MS);
     sql_run(conn, "select rowbell.declare_type('a.b'); select rowbell.record('a.b', 's')");
     daemon_wait_log(status, "\"events_pending\":1", HANG_MS);
@@ -77,8 +77,8 @@ START_TEST(test_doctor) {
         conn,
         "delete from rowbell.published where name = 'k'; select rowbell.set_wake('poll'); delete from rowbell.events; "
         "delete from rowbell.events_set_aside");
-    daemon_wait_log(daemon_start("rowbell-relay", (const char *const[]){NULL}), "relay_started", HANG_MS);
-    daemon_wait_log(daemon_start("rowbell-dispatcher", (const char *const[]){NULL}), "dispatcher_started", HANG_MS);
+    daemon_wait_log(daemon_start("rowbell-relay", (const char *const[]){nullptr}), "relay_started", HANG_MS);
+    daemon_wait_log(daemon_start("rowbell-dispatcher", (const char *const[]){nullptr}), "dispatcher_started", HANG_MS);
     expect_status(RUN("doctor"), 0);
     ck_assert_str_eq(out, "nothing is wrong\n");
 }
@@ -106,7 +106,7 @@ static pid_t child_of(struct daemon *daemon, const char *name) {
 }
 
 static struct daemon *start_dev(void) {
-    static const char *const arguments[] = {"dev", "--listen", "127.0.0.1:0", NULL};
+    static const char *const arguments[] = {"dev", "--listen", "127.0.0.1:0", nullptr};
     struct daemon *daemon = daemon_start("rowbell", arguments);
     daemon_wait_log(daemon, "event=relay_started", HANG_MS);
     daemon_wait_log(daemon, "event=dispatcher_started", HANG_MS);
@@ -122,7 +122,7 @@ static bool is_gone(pid_t pid) {
     if (!file) {
         return true;
     }
-    bool read = fgets(stat, sizeof stat, file) != NULL;
+    bool read = fgets(stat, sizeof stat, file) != nullptr;
     fclose(file);
     const char *state = strrchr(stat, ')');
     return !read || !state || state[2] == 'Z';
@@ -244,7 +244,7 @@ static bool screen_shows(void *arg) {
     size_t length = strlen(screen->text);
     ssize_t got = read(screen->fd, screen->text + length, sizeof screen->text - 1 - length);
     screen->text[length + (size_t)(got > 0 ? got : 0)] = '\0';
-    return strstr(screen->text, screen->wanted) != NULL;
+    return strstr(screen->text, screen->wanted) != nullptr;
 }
 
 START_TEST(a_long_command_shows_progress_only_on_a_terminal) {
@@ -261,14 +261,14 @@ START_TEST(a_long_command_shows_progress_only_on_a_terminal) {
     if (pid == 0) {
         dup2(terminal, STDOUT_FILENO);
         dup2(terminal, STDERR_FILENO);
-        execl(program, program, "prune", "--database-url", database_url, (char *)NULL);
+        execl(program, program, "prune", "--database-url", database_url, (char *)nullptr);
         _exit(127);
     }
     wait_for(screen_shows, &screen, HANG_MS, "the wait to be shown");
     sql_run(holder, "rollback");
     screen.wanted = "\r\033[K0 events pruned";
     wait_for(screen_shows, &screen, HANG_MS, "the result in place of the progress");
-    ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
+    ck_assert_int_eq(waitpid(pid, nullptr, 0), pid);
     close(terminal);
     close(screen.fd);
     expect_status(RUN("prune"), 0);

@@ -62,7 +62,7 @@ static PGresult *step(PGconn *conn, const struct search *search, const char *cur
     bool uses_brin = search->statement == &sql_attempt_list;
     sql_run(conn, uses_brin ? "begin" : "begin; set local enable_bitmapscan = off");
     int64_t before = rows_read(conn);
-    PGresult *result = PQexecParams(conn, search->statement->sql, FILTER_VALUES, NULL, values, NULL, NULL, 0);
+    PGresult *result = PQexecParams(conn, search->statement->sql, FILTER_VALUES, nullptr, values, nullptr, nullptr, 0);
     ck_assert_msg(PQntuples(result) > 0, "%s", PQerrorMessage(conn));
     int64_t reads = rows_read(conn) - before;
     ck_assert_msg(uses_brin || reads <= MAX_READS, "%s %s: %lld rows read", search->statement->name, search->value,
@@ -76,7 +76,7 @@ static void walk(PGconn *conn, const struct search *search) {
     char cursor[120] = "";
     int found = 0, steps = 0;
     do {
-        PGresult *result = step(conn, search, *cursor ? cursor : NULL);
+        PGresult *result = step(conn, search, *cursor ? cursor : nullptr);
         for (int row = 0; row < PQntuples(result) && !PQgetisnull(result, row, 1); row++, found++) {
             int seq = db_int(result, row, PQfnumber(result, "seq"));
             ck_assert(!seen[seq]);

@@ -21,7 +21,7 @@ static void *serve(void *arg) {
     struct script_server *server = arg;
     const char *const *answer = server->answers;
     int client;
-    while ((client = accept(server->fd, NULL, NULL)) >= 0) {
+    while ((client = accept(server->fd, nullptr, nullptr)) >= 0) {
         char *request = server->requests[server->count];
         size_t length = 0;
         ssize_t got = 0;
@@ -31,11 +31,11 @@ static void *serve(void *arg) {
         }
         server->count += server->count < 7;
         send(client, *answer, strlen(*answer), MSG_NOSIGNAL);
-        answer += answer[1] != NULL;
+        answer += answer[1] != nullptr;
         shutdown(client, SHUT_RDWR);
         close(client);
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *server_start(struct script_server *server, const char *const *answers, char *url, size_t size) {
@@ -47,14 +47,14 @@ static const char *server_start(struct script_server *server, const char *const 
     ck_assert_int_eq(listen(server->fd, 10), 0);
     ck_assert_int_eq(getsockname(server->fd, (struct sockaddr *)&address, &length), 0);
     server->port = ntohs(address.sin_port);
-    ck_assert_int_eq(pthread_create(&server->thread, NULL, serve, server), 0);
+    ck_assert_int_eq(pthread_create(&server->thread, nullptr, serve, server), 0);
     snprintf(url, size, "http://127.0.0.1:%d/events", server->port);
     return url;
 }
 
 static void server_stop(struct script_server *server) {
     shutdown(server->fd, SHUT_RDWR);
-    pthread_join(server->thread, NULL);
+    pthread_join(server->thread, nullptr);
     close(server->fd);
 }
 
@@ -68,7 +68,7 @@ START_TEST(test_tail_reconnects_with_the_last_id) {
         "HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
         STREAM "event: change\nid: 12\ndata: {\"table\":\"posts\",\"key\":null,\"op\":\"delete\"}\n\n"
                "event: reset\nid: 13\ndata: {\"reason\":\"history_expired\"}\n\nevent: change\nid: 14\ndata: {}\n\n",
-        NULL};
+        nullptr};
     struct script_server server;
     char url[100];
     server_start(&server, answers, url, sizeof url);
@@ -90,7 +90,7 @@ END_TEST
 START_TEST(test_tail_json) {
     set_up();
     static const char *const answers[] = {
-        STREAM "event: change\nid: 11\ndata: {\"table\":\"posts\",\"key\":\"p1\",\"op\":\"update\"}\n\n", NULL};
+        STREAM "event: change\nid: 11\ndata: {\"table\":\"posts\",\"key\":\"p1\",\"op\":\"update\"}\n\n", nullptr};
     struct script_server server;
     char url[100];
     server_start(&server, answers, url, sizeof url);

@@ -31,7 +31,7 @@ static const char *time_read(const char *text) {
     error = (struct error){0};
     if (!parameter_time_text(&cli, "since", text, &time, &error)) {
         ck_assert_msg(error.code == ERROR_USAGE, "%s: %s", text, error.text);
-        return NULL;
+        return nullptr;
     }
     snprintf(shown, sizeof shown, "%s", time);
     free(time);

@@ -21,7 +21,7 @@ void expect_text(const char *text, const char *part) {
 void expect_json(const char *condition) {
     char sql[1000];
     snprintf(sql, sizeof sql, "select (%s)::text from (select $1::jsonb as j) as output", condition);
-    PGresult *result = PQexecParams(conn, sql, 1, NULL, &out, NULL, NULL, 0);
+    PGresult *result = PQexecParams(conn, sql, 1, nullptr, &out, nullptr, nullptr, 0);
     ck_assert_msg(PQresultStatus(result) == PGRES_TUPLES_OK, "%s\n%s", PQerrorMessage(conn), out);
     ck_assert_msg(strcmp(PQgetvalue(result, 0, 0), "true") == 0, "not so: %s\n%s", condition, out);
     PQclear(result);

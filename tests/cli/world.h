@@ -2,7 +2,7 @@
 #pragma once
 #include "tests/support/fixture.h"
 
-#define RUN(...) run((const char *const[]){__VA_ARGS__ __VA_OPT__(, ) NULL})
+#define RUN(...) run((const char *const[]){__VA_ARGS__ __VA_OPT__(, ) nullptr})
 
 extern const char *out, *err; // of the last command
 extern PGconn *conn;

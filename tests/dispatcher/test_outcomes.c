@@ -41,7 +41,7 @@ END_TEST
 START_TEST(a_failure_is_tried_again_with_the_same_id) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 500, NULL, 0);
+    receiver_answer(receiver, 500, nullptr, 0);
     queue(conn, webhook(conn, "w", receiver, ", \"retry\": [300, 3600000, 300]"), 1);
     start(plain);
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.jobs_waiting where attempts = 2");
@@ -51,7 +51,7 @@ START_TEST(a_failure_is_tried_again_with_the_same_id) {
     ck_assert_str_eq(sql_text(conn, "select run_at - max(started_at) between interval '47 min' and interval '73 min' "
                                     "from rowbell.jobs_waiting, rowbell.attempts group by run_at"),
                      "t");
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     sql_run(conn, "select rowbell.retry_job('w', event_seq) from rowbell.jobs_waiting");
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.attempts where class = 'delivered'");
     ck_assert_int_eq(distinct_ids(receiver), 1);
@@ -70,11 +70,11 @@ static const int passing_statuses[] = {404, 302, 400, 401, 413};
 START_TEST(a_3xx_or_4xx_is_tried_again) { // G4: a proxy answers so while its service is down
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, passing_statuses[_i], NULL, 0);
+    receiver_answer(receiver, passing_statuses[_i], nullptr, 0);
     queue(conn, webhook(conn, "w", receiver, ", \"retry\": [20, 3600000]"), 1);
     start(webhook_only);
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.jobs_waiting where state = 'waiting' and attempts = 2");
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     sql_run(conn, "select rowbell.retry_job('w', event_seq) from rowbell.jobs_waiting");
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.attempts where class = 'delivered'");
 }
@@ -83,7 +83,7 @@ END_TEST
 START_TEST(what_only_a_customer_can_mend_is_a_detail_in_the_log) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 400, NULL, 0);
+    receiver_answer(receiver, 400, nullptr, 0);
     int rejecting = webhook(conn, "rejecting", receiver, ", \"signature\": \"body\"" REJECTS_400);
     int own = webhook(conn, "own", receiver, REJECTS_400), unusable = webhook(conn, "unusable", receiver, "");
     // The host must mend the settings. The customer has chosen the blank in its secret.
@@ -112,7 +112,7 @@ END_TEST
 START_TEST(the_last_failure_poisons) { // G4: never silently
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 503, NULL, 0);
+    receiver_answer(receiver, 503, nullptr, 0);
     int subscription = webhook(conn, "w", receiver, ", \"retry\": [20, 20]");
     queue(conn, subscription, 3);
     struct daemon *daemon = start(plain);
@@ -123,7 +123,7 @@ START_TEST(the_last_failure_poisons) { // G4: never silently
     ck_assert_str_eq(sql_text(conn, "select string_agg(distinct last_class || attempts, '') from rowbell.jobs_waiting"),
                      "http_5xx3");
     // A requeue restarts the schedule, and its notification is enough.
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     sql_run(conn, "select rowbell.requeue_jobs()");
     sql_wait(conn, WAIT_MS, "select count(*) = 3 from rowbell.attempts where class = 'delivered'");
     sql_wait(conn, WAIT_MS, "select count(*) = 0 from rowbell.jobs_waiting");
@@ -133,12 +133,12 @@ END_TEST
 START_TEST(a_status_rule_poisons_at_once_and_410_disables) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 400, NULL, 0);
+    receiver_answer(receiver, 400, nullptr, 0);
     int subscription = webhook(conn, "w", receiver, ", \"max_in_flight\": 1" REJECTS_400);
     queue(conn, subscription, 1);
     start(plain);
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.jobs_waiting where state = 'poisoned'");
-    receiver_answer(receiver, 410, NULL, 0);
+    receiver_answer(receiver, 410, nullptr, 0);
     queue(conn, subscription, 5);
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.subscriptions where name = 'w' and state = 'disabled'");
     sql_wait(conn, WAIT_MS, NO_JOBS);
@@ -150,7 +150,7 @@ END_TEST
 START_TEST(a_resend_never_reuses_a_number_nor_uses_up_a_retry) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 500, NULL, 0);
+    receiver_answer(receiver, 500, nullptr, 0);
     queue(conn, webhook(conn, "w", receiver, ", \"retry\": [20, 20]"), 1);
     start(webhook_only);
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.jobs_waiting where state = 'poisoned' and attempts = 3");
@@ -185,8 +185,8 @@ END_TEST
 START_TEST(alerts_are_events_that_never_alert_about_themselves) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start(), *alarm = receiver_start();
-    receiver_answer(receiver, 400, NULL, 0);
-    receiver_answer(alarm, 400, NULL, 0); // the alert's endpoint also refuses
+    receiver_answer(receiver, 400, nullptr, 0);
+    receiver_answer(alarm, 400, nullptr, 0); // the alert's endpoint also refuses
     char sql[500];
     snprintf(
         sql, sizeof sql,
@@ -197,7 +197,7 @@ START_TEST(alerts_are_events_that_never_alert_about_themselves) {
     int subscription = webhook(conn, "w", receiver, REJECTS_400);
     queue(conn, subscription, 3);
     start(webhook_only);
-    daemon_start("rowbell-relay", (const char *const[]){NULL});
+    daemon_start("rowbell-relay", (const char *const[]){nullptr});
     sql_wait(conn, WAIT_MS,
              "select count(*) = 3 from rowbell.jobs_waiting w join rowbell.subscriptions s on s.id = "
              "w.subscription_id where s.name = 'w' and w.state = 'poisoned'");
@@ -205,7 +205,7 @@ START_TEST(alerts_are_events_that_never_alert_about_themselves) {
     struct received got = receiver_get(alarm, 0);
     ck_assert_ptr_nonnull(strstr(got.body, "\"type\":\"rowbell.job.poisoned\""));
     ck_assert_ptr_nonnull(strstr(got.body, "\"subscription\": \"w\""));
-    receiver_answer(receiver, 410, NULL, 0);
+    receiver_answer(receiver, 410, nullptr, 0);
     queue(conn, subscription, 1);
     sql_wait(conn, WAIT_MS,
              "select count(*) > 0 from rowbell.events e join rowbell.event_types t on t.id = e.type_id where "

@@ -14,7 +14,7 @@ START_TEST(once_drains_and_exits) {
             "limit 1; delete from rowbell.jobs j using rowbell.jobs_waiting w where j.event_seq = w.event_seq and "
             "j.subscription_id = w.subscription_id; update rowbell.jobs_waiting set run_at = now()");
     const char *out, *err;
-    const char *const arguments[] = {"--once", "--allow-egress", "127.0.0.1", NULL};
+    const char *const arguments[] = {"--once", "--allow-egress", "127.0.0.1", nullptr};
     ck_assert_int_eq(program_run("rowbell-dispatcher", arguments, &out, &err), 0);
     ck_assert_int_eq(sql_int(conn, "select (select count(*) from rowbell.jobs) + count(*) from rowbell.jobs_waiting"),
                      0);
@@ -28,11 +28,11 @@ START_TEST(discard_takes_the_whole_path) {
     struct receiver *receiver = receiver_start();
     queue(conn, webhook(conn, "w", receiver, ""), 5000);
     const char *out, *err;
-    const char *const arguments[] = {"--once", "--sink", "discard", "--allow-discard", NULL};
+    const char *const arguments[] = {"--once", "--sink", "discard", "--allow-discard", nullptr};
     ck_assert_int_eq(program_run("rowbell-dispatcher", arguments, &out, &err), 0);
     ck_assert_int_eq(attempts(conn, "delivered"), 5000);
     ck_assert_int_eq(receiver_count(receiver), 0);
-    ck_assert_int_eq(program_run("rowbell-dispatcher", (const char *const[]){"--help", NULL}, &out, &err), 0);
+    ck_assert_int_eq(program_run("rowbell-dispatcher", (const char *const[]){"--help", nullptr}, &out, &err), 0);
     ck_assert_msg(strstr(out, "--once") && !strstr(out, "discard"), "%s", out);
 }
 END_TEST
@@ -45,13 +45,13 @@ static bool is_ready(void *url) {
 START_TEST(least_privilege_is_enough) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 410, NULL, 0);
+    receiver_answer(receiver, 410, nullptr, 0);
     queue(conn, webhook(conn, "w", receiver, ""), 3);
     queue(conn, (int)sql_int(conn, "select id from rowbell.subscriptions where name = 'stream'"), 3);
     sql_run(conn, "update rowbell.streams set timeline = '00000000'");
     const char *url = fixture_login("rowbell_dispatcher");
     struct daemon *daemon = start((const char *const[]){"--allow-egress", "127.0.0.1", "--database-url", url,
-                                                        "--admin-listen", "127.0.0.1:0", NULL});
+                                                        "--admin-listen", "127.0.0.1:0", nullptr});
     sql_wait(conn, WAIT_MS, "select count(*) = 3 from rowbell.stream_log where event_seq > 0");
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.subscriptions where state = 'disabled'");
     sql_wait(conn, WAIT_MS, "select count(*) = 3 from rowbell.attempts");
@@ -93,7 +93,7 @@ START_TEST(bad_starts_say_why) {
     }
     fixture_empty_database();
     const char *out, *err;
-    ck_assert_int_eq(program_run("rowbell-dispatcher", NULL, &out, &err), 4);
+    ck_assert_int_eq(program_run("rowbell-dispatcher", nullptr, &out, &err), 4);
     ck_assert_ptr_nonnull(strstr(err, "rowbell migrate"));
 }
 END_TEST

@@ -68,7 +68,8 @@ static const char *url_of(const char *program, const char *way) {
 }
 
 #define ADDRESSES(program)                                                                                             \
-    "--database-url", url_of(program, "other"), has_pooler ? "--direct-database-url" : NULL, url_of(program, "direct")
+    "--database-url", url_of(program, "other"), has_pooler ? "--direct-database-url" : nullptr,                        \
+        url_of(program, "direct")
 
 static void wait_numbers(PGconn *conn, const char *program, struct numbers numbers) {
     wait_sessions(conn, text("%s.direct", program), numbers.direct);
@@ -145,7 +146,7 @@ START_TEST(a_lane_has_sessions_only_while_its_kind_has_subscriptions) {
     PGconn *conn = fresh();
     struct daemon *daemon = start(WITH("--lanes", "index"));
     const char *metrics = text("http://127.0.0.1:%d/metrics", daemon_log_port(daemon, "admin"));
-    daemon_start("rowbell-relay", NULL);
+    daemon_start("rowbell-relay", nullptr);
     sql_wait(conn, HANG_MS, "select count(*) from rowbell.processes where program = 'rowbell-dispatcher'");
     for (int round = 1; round <= 2; round++) {
         wait_sessions(conn, "rowbell-dispatcher%", manual(WITH("dispatcher", "+ housekeeping")).other);

@@ -11,7 +11,7 @@ static const struct {
     const char *program, *lanes, *application, *table, *index;
     const char *add, *finish, *is_empty;
 } queues[] = {
-    {"rowbell-relay", NULL, "rowbell-relay", "events", "events_claim", EVENTS "select seq, " POST ", null",
+    {"rowbell-relay", nullptr, "rowbell-relay", "events", "events_claim", EVENTS "select seq, " POST ", null",
      "delete from rowbell.events", "select count(*) = count(fanned_out_at) from rowbell.events"},
     {"rowbell-dispatcher", "webhook", "rowbell-dispatcher", "jobs", "jobs_pkey",
      "insert into rowbell.jobs select 2, seq", "delete from rowbell.jobs", NO_JOBS},
@@ -65,7 +65,7 @@ START_TEST(no_claim_reads_all_finished_rows) { // G2, G4, G5
 
     // The first claims know nothing about the finished rows.
     daemon_start(queues[_i].program,
-                 queues[_i].lanes ? WITH("--allow-egress", "127.0.0.1", "--lanes", queues[_i].lanes) : NULL);
+                 queues[_i].lanes ? WITH("--allow-egress", "127.0.0.1", "--lanes", queues[_i].lanes) : nullptr);
     sql_wait(conn, HANG_MS, "select count(*) > 10 from claims");
     add(conn, _i, WORK); // without a NOTIFY
     sql_wait(conn, 5 * HANG_MS, queues[_i].is_empty);
@@ -96,7 +96,7 @@ START_TEST(a_new_process_begins_at_the_stored_start) {
 
     add(conn, _i, _i == 0 ? "abs(200001)" : "abs(200000)");
     daemon_start(queues[_i].program,
-                 queues[_i].lanes ? WITH("--allow-egress", "127.0.0.1", "--lanes", queues[_i].lanes) : NULL);
+                 queues[_i].lanes ? WITH("--allow-egress", "127.0.0.1", "--lanes", queues[_i].lanes) : nullptr);
     sql_wait(conn, HANG_MS, queues[_i].is_empty);
     ck_assert_int_le(sql_int(conn, "select entries from claims order by n limit 1"), 100);
 }

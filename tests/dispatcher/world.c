@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *const plain[] = {"--allow-egress", "127.0.0.1", "--allow-customer-egress", "127.0.0.1", NULL};
+const char *const plain[] = {"--allow-egress", "127.0.0.1", "--allow-customer-egress", "127.0.0.1", nullptr};
 const char *const webhook_only[] = {"--allow-egress", "127.0.0.1", "--allow-customer-egress", "127.0.0.1", "--lanes",
-                                    "webhook",        NULL};
-const char *const sse_only[] = {"--lanes", "sse", NULL};
+                                    "webhook",        nullptr};
+const char *const sse_only[] = {"--lanes", "sse", nullptr};
 
 static const char setup[] = "alter sequence rowbell.events_seq_seq restart 4294967296;"
                             "create table posts (id int primary key, title text); select rowbell.publish('posts');"

@@ -3,7 +3,6 @@
 // dict/NAME. Built twice: with libFuzzer, for dev/fuzz (fuzz_engine.c), and all into one test program that runs the
 // seeds (fuzz_seeds.c).
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -24,7 +23,7 @@ static inline _Noreturn void require_failed(const char *file, int line, const ch
 // A copy of exactly this size, so that the sanitizer sees a read beyond it. Owned by the caller.
 static inline char *input_copy(const void *bytes, size_t length) {
     char *copy = malloc(length > 0 ? length : 1);
-    require(copy != NULL);
+    require(copy != nullptr);
     if (length > 0) {
         memcpy(copy, bytes, length);
     }
@@ -34,7 +33,7 @@ static inline char *input_copy(const void *bytes, size_t length) {
 // The same with a NUL at its end.
 static inline char *input_text(const void *bytes, size_t length) {
     char *text = malloc(length + 1);
-    require(text != NULL);
+    require(text != nullptr);
     if (length > 0) {
         memcpy(text, bytes, length);
     }
@@ -45,12 +44,12 @@ static inline char *input_text(const void *bytes, size_t length) {
 // The input as several texts: takes the next line of it, or NULL at the end. Owned by the caller.
 static inline char *input_line(const uint8_t **bytes, size_t *length) {
     if (*length == 0) {
-        return NULL;
+        return nullptr;
     }
     const uint8_t *end = memchr(*bytes, '\n', *length);
     size_t line = end ? (size_t)(end - *bytes) : *length;
     char *text = input_text(*bytes, line);
-    size_t taken = line + (end != NULL);
+    size_t taken = line + (end != nullptr);
     *bytes += taken;
     *length -= taken;
     return text;

@@ -15,8 +15,8 @@ struct sample {
 static const struct config_option options[] = {
     {CONFIG_INT, offsetof(struct sample, count), "count", "200", "N", "a number"},
     {CONFIG_DURATION, offsetof(struct sample, pause_ms), "pause", "60s", "DURATION", "a time"},
-    {CONFIG_FLAG, offsetof(struct sample, once), "once", NULL, NULL, "a flag"},
-    {CONFIG_STRING, offsetof(struct sample, redis_url), "redis-url", NULL, "URL", "a text"},
+    {CONFIG_FLAG, offsetof(struct sample, once), "once", nullptr, nullptr, "a flag"},
+    {CONFIG_STRING, offsetof(struct sample, redis_url), "redis-url", nullptr, "URL", "a text"},
     {CONFIG_STRING, offsetof(struct sample, auth), "auth", "none", "none|jwt", "a choice"},
     {CONFIG_LIST, offsetof(struct sample, egress), "allow-egress", "10.0.0.0/8, ::1", "CIDR", "a list"},
 };
@@ -77,7 +77,7 @@ FUZZ_TARGET(config) {
         require(!exits && sample.count >= 0 && sample.count <= INT32_MAX && sample.pause_ms >= 0);
         require(strcmp(sample.auth, "none") == 0 || strcmp(sample.auth, "jwt") == 0);
         for (size_t i = 0; i < sample.egress.count; i++) {
-            require(sample.egress.items[i] != NULL);
+            require(sample.egress.items[i] != nullptr);
         }
         config_free(&program, &sample);
     } else if (!asks) {

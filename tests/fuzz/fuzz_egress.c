@@ -6,7 +6,7 @@
 
 static bool allows_ipv4(const struct egress_policy *policy, const unsigned char *address) {
     struct sockaddr_in ipv4 = {.sin_family = AF_INET};
-    const char *range = NULL;
+    const char *range = nullptr;
     memcpy(&ipv4.sin_addr, address, 4);
     bool allowed = egress_allows(policy, (struct sockaddr *)&ipv4, &range);
     require(allowed || range);
@@ -15,7 +15,7 @@ static bool allows_ipv4(const struct egress_policy *policy, const unsigned char 
 
 static bool allows_ipv6(const struct egress_policy *policy, const unsigned char *address) {
     struct sockaddr_in6 ipv6 = {.sin6_family = AF_INET6};
-    const char *range = NULL;
+    const char *range = nullptr;
     memcpy(&ipv6.sin6_addr, address, 16);
     bool allowed = egress_allows(policy, (struct sockaddr *)&ipv6, &range);
     require(allowed || range);

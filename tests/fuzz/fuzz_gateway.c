@@ -28,10 +28,10 @@ static void check_forwarded(const char *text) {
     static const struct egress_policy none;
     struct egress_policy trusted;
     struct config_list list = {(const char **)proxies, 1};
-    require(egress_policy_init(&trusted, &list, NULL));
+    require(egress_policy_init(&trusted, &list, nullptr));
     for (size_t i = 0; i < 2; i++) {
         char seen[64], *value = malloc(strlen(text) + sizeof seen + 2);
-        require(value != NULL);
+        require(value != nullptr);
         client_of(&trusted, ways[i].header, text);
         // Without a proxy that is trusted it is not looked at, and left of the address that one has seen neither.
         require_same(client_of(&none, ways[i].header, text), client_of(&none, ways[i].header, ""));
@@ -53,7 +53,7 @@ static void check_host(const char *host) {
     }
     // No part of it is of another host: name or address, then at most a port.
     const char *port = host[0] == '[' ? strchr(host, ']') : host + strcspn(host, ":");
-    require(port != NULL);
+    require(port != nullptr);
     port += host[0] == '[';
     require(host[0] == '[' ? strspn(host + 1, "0123456789abcdefABCDEF:.") == (size_t)(port - host - 2)
                            : strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") ==
@@ -75,14 +75,14 @@ static void check_position(const char *text) {
 // A valid subject selects its own row and no other.
 static void check_subject(const char *text) {
     struct subject row;
-    struct event_filter *filter = NULL;
+    struct event_filter *filter = nullptr;
     if (!subject_parse(text, false, &row)) {
         return;
     }
     require(parts_start_with(text, row.table, '/') && strcmp(text + strlen(row.table) + 1, row.key) == 0);
     event_filter_add(&filter, &row);
-    require(event_filter_holds(filter, &(struct event_address){NULL, row.table, row.key}));
-    require(!event_filter_holds(filter, &(struct event_address){NULL, row.table, row.key + 1}));
+    require(event_filter_holds(filter, &(struct event_address){nullptr, row.table, row.key}));
+    require(!event_filter_holds(filter, &(struct event_address){nullptr, row.table, row.key + 1}));
     event_filter_free(filter);
     subject_free(&row);
 }

@@ -35,7 +35,7 @@ static struct head read_head(const char *text, const char *end) {
         text++;
     }
     const char *line = memmem(text, (size_t)(end - text), "\r\n", 2);
-    const char *space = line ? memchr(text, ' ', (size_t)(line - text)) : NULL;
+    const char *space = line ? memchr(text, ' ', (size_t)(line - text)) : nullptr;
     if (!space) {
         return head;
     }
@@ -52,13 +52,13 @@ static struct head read_head(const char *text, const char *end) {
         while (line_end && line_is_folded(line_end, end)) {
             line_end = memmem(line_end + 2, (size_t)(end - line_end - 2), "\r\n", 2);
         }
-        const char *colon = line_end ? memchr(line, ':', (size_t)(line_end - line)) : NULL;
+        const char *colon = line_end ? memchr(line, ':', (size_t)(line_end - line)) : nullptr;
         if (!colon) {
             return head;
         }
         size_t name = (size_t)(colon - line);
         if (name == 14 && strncasecmp(line, "content-length", name) == 0) {
-            head.length = strtoll(colon + 1, NULL, 10);
+            head.length = strtoll(colon + 1, nullptr, 10);
         }
         if (name == 17 && strncasecmp(line, "transfer-encoding", name) == 0) {
             head.coded = true;
@@ -74,25 +74,25 @@ static const char *chunks_end(const char *at, const char *end) {
         unsigned long long size = strtoull(at, &digits_end, 16);
         const char *line = memmem(at, (size_t)(end - at), "\r\n", 2);
         if (!line || digits_end == at) {
-            return NULL;
+            return nullptr;
         }
         at = line + 2;
         if (size > (size_t)(end - at)) {
-            return NULL;
+            return nullptr;
         }
         if (size == 0) {
             break;
         }
         at += size;
         if (end - at < 2 || memcmp(at, "\r\n", 2) != 0) {
-            return NULL;
+            return nullptr;
         }
         at += 2;
     }
     for (;;) { // trailers
         const char *line = memmem(at, (size_t)(end - at), "\r\n", 2);
         if (!line) {
-            return NULL;
+            return nullptr;
         }
         bool last = line == at;
         at = line + 2;
@@ -109,15 +109,15 @@ static const char *answer_end(const char *text, const char *end) {
         head = read_head(head.end, end);
     }
     if (!head.end) {
-        return NULL;
+        return nullptr;
     }
     if (head.status == 204 || head.status == 304) {
         return head.end;
     }
     if (head.coded) {
-        return head.chunked ? chunks_end(head.end, end) : NULL;
+        return head.chunked ? chunks_end(head.end, end) : nullptr;
     }
-    return head.length >= 0 && head.length <= end - head.end ? head.end + head.length : NULL;
+    return head.length >= 0 && head.length <= end - head.end ? head.end + head.length : nullptr;
 }
 
 // Up to the end of an answer, in pieces of these sizes.

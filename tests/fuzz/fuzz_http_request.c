@@ -24,7 +24,7 @@ static void check_request(const struct http_request *request) {
         require(!strpbrk(value, "\r\n"));
         require(*value == '\0' || (!strchr(" \t", value[0]) && !strchr(" \t", value[strlen(value) - 1])));
     }
-    http_query_each(request->query, accept_pair, NULL);
+    http_query_each(request->query, accept_pair, nullptr);
 }
 
 static void append_request(struct buffer *text, const struct http_request *request) {

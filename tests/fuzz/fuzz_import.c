@@ -18,7 +18,7 @@ FUZZ_TARGET(import) {
         last = number;
         const char *problem = import_line_text(line, "problem");
         const char *shown = problem ? problem : json_object_to_json_string(line);
-        require(u8_check((const uint8_t *)shown, strlen(shown)) == NULL && !strchr(shown, '\033'));
+        require(u8_check((const uint8_t *)shown, strlen(shown)) == nullptr && !strchr(shown, '\033'));
     }
     json_object_put(lines);
     free(text);

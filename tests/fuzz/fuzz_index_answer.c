@@ -7,7 +7,7 @@
 enum { DOCUMENTS = 2 };
 
 static void check_documents(struct index_document *documents, enum index_judgement judgement, char *problem) {
-    require((judgement == JUDGED_FAILED || judgement == JUDGED_SPLIT) == (problem != NULL));
+    require((judgement == JUDGED_FAILED || judgement == JUDGED_SPLIT) == (problem != nullptr));
     for (size_t i = 0; i < DOCUMENTS; i++) {
         require(judgement != JUDGED_DONE || documents[i].state != DOCUMENT_PENDING);
         index_document_clear(&documents[i]);
@@ -17,7 +17,7 @@ static void check_documents(struct index_document *documents, enum index_judgeme
 
 static void judge_as(const struct index_engine *engine, const char *answer, bool task) {
     struct index_document documents[DOCUMENTS] = {0};
-    char *problem = NULL;
+    char *problem = nullptr;
     int64_t number = 0;
     enum index_judgement judgement =
         (task ? engine->judge_task : engine->judge)(documents, DOCUMENTS, answer, &number, &problem);

@@ -8,10 +8,10 @@
 
 static void look_at(const struct json_value *value, unsigned depth) {
     require(depth <= JSON_DEPTH_MAX);
-    require((value->text != NULL) == (value->kind == JSON_STRING || value->kind == JSON_NUMBER));
+    require((value->text != nullptr) == (value->kind == JSON_STRING || value->kind == JSON_NUMBER));
     size_t count = 0;
     for (const struct json_value *item = value->first; item; item = item->next) {
-        require((item->name != NULL) == (value->kind == JSON_OBJECT));
+        require((item->name != nullptr) == (value->kind == JSON_OBJECT));
         require(!item->name || json_member(value, item->name) == item); // no other member has its name
         look_at(item, depth + 1);
         count++;
@@ -25,7 +25,7 @@ static void count_visit(void *arg, void *member) {
 
 // No grant sees a tenant that it does not name (JSON cannot spell \377), and the index agrees with the rights.
 static void read_grant(const struct json_value *value) {
-    static const char *const scopes[] = {"\377", "\377\037red", "\037red", "acme", "acme\037red", "*", NULL};
+    static const char *const scopes[] = {"\377", "\377\037red", "\037red", "acme", "acme\037red", "*", nullptr};
     enum { FOREIGN = 3 };
     struct grant grant = {0};
     grant_add_scopes(&grant, value, false);
@@ -35,7 +35,7 @@ static void read_grant(const struct json_value *value) {
     for (size_t i = 0; i < sizeof scopes / sizeof scopes[0]; i++) {
         struct event_address event = {scopes[i], "posts", "p1"};
         visits = 0;
-        scope_index_each(index, &event, count_visit, NULL);
+        scope_index_each(index, &event, count_visit, nullptr);
         require(visits == (int)scope_rights_see(rights, &event) && (i >= FOREIGN || visits == 0));
     }
     scope_rights_free(rights);
@@ -59,7 +59,7 @@ static void read_set(const char *text, size_t length) {
     bool read = jwt_keys_from_jwks(&keys, text, length, true, &error);
     require(read == (keys.count > 0));
     for (size_t i = 0; i < keys.count; i++) {
-        require((keys.keys[i].public_key != NULL) == (keys.keys[i].type != JWT_KEY_SECRET));
+        require((keys.keys[i].public_key != nullptr) == (keys.keys[i].type != JWT_KEY_SECRET));
         require(keys.keys[i].public_key || keys.keys[i].secret_length >= JWT_SECRET_MIN_BYTES);
     }
     jwt_keys_free(&keys);
@@ -71,9 +71,9 @@ static void check_token(const char *token) {
     static struct jwt_keys keys;
     struct grant grant = {0};
     int64_t end_ms;
-    const char *problem = NULL;
+    const char *problem = nullptr;
     if (keys.count == 0) {
-        require(jwt_keys_from_secret(&keys, "b3e1f7c4d2a90586b3e1f7c4d2a90586!", NULL));
+        require(jwt_keys_from_secret(&keys, "b3e1f7c4d2a90586b3e1f7c4d2a90586!", nullptr));
         keys.named = true; // both ways of choosing a key
     }
     require(jwt_check(token, &keys, &rules, 0, &grant, &end_ms, &problem) != JWT_VALID);

@@ -6,22 +6,22 @@
 #include <unistr.h>
 
 static void check_input(const struct input *input, const struct route *route, const struct http_request *request) {
-    struct json_document *parameters = json_read(input->parameters.bytes, strlen(input->parameters.bytes), NULL);
+    struct json_document *parameters = json_read(input->parameters.bytes, strlen(input->parameters.bytes), nullptr);
     require(parameters && json_is(json_root(parameters), JSON_OBJECT));
     for (const struct json_value *member = json_root(parameters)->first; member; member = member->next) {
         require(member->kind == JSON_STRING);
     }
     const char *hole = strstr(route->pattern, "{endpoint}");
-    if (hole && u8_check((const uint8_t *)request->path, strlen(request->path)) == NULL) {
+    if (hole && u8_check((const uint8_t *)request->path, strlen(request->path)) == nullptr) {
         const char *segment = request->path + (hole - route->pattern);
         const char *endpoint = json_member_text(json_root(parameters), "endpoint");
         require(strlen(endpoint) == strcspn(segment, "/") && strncmp(endpoint, segment, strlen(endpoint)) == 0);
     }
     json_free(parameters);
     require(!input->body || (strlen(input->body) == request->body_length &&
-                             u8_check((const uint8_t *)input->body, request->body_length) == NULL));
+                             u8_check((const uint8_t *)input->body, request->body_length) == nullptr));
     require(!input->idempotency_key ||
-            u8_check((const uint8_t *)input->idempotency_key, strlen(input->idempotency_key)) == NULL);
+            u8_check((const uint8_t *)input->idempotency_key, strlen(input->idempotency_key)) == nullptr);
 }
 
 static void check_request(const struct http_request *request) {

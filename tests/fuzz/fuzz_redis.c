@@ -43,13 +43,13 @@ static void run(int listener, const uint8_t *bytes, size_t length, bool subscrib
     require(context && context->err == 0);
     context->data = &client;
     redisAsyncSetDisconnectCallback(context, on_gone);
-    redis_guard_attach(&client.guard, context, subscriber ? channel : NULL);
-    int peer = accept(listener, NULL, NULL);
+    redis_guard_attach(&client.guard, context, subscriber ? channel : nullptr);
+    int peer = accept(listener, nullptr, nullptr);
     require(peer >= 0);
     if (subscriber) {
-        redisAsyncCommand(context, on_reply, NULL, "SUBSCRIBE %s", channel);
+        redisAsyncCommand(context, on_reply, nullptr, "SUBSCRIBE %s", channel);
     } else {
-        redisAsyncCommand(context, on_reply, NULL, "PING");
+        redisAsyncCommand(context, on_reply, nullptr, "PING");
     }
     redisAsyncHandleWrite(context);
     for (size_t at = 0; at < length && !client.gone;) {

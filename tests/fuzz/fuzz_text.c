@@ -26,7 +26,7 @@ static void check_json(const char *text, size_t length) {
     struct json_document *document = json_read(json.bytes, json.length, &error);
     bool whole = length < JSON_TEXT_MAX_BYTES / 8 && !memchr(text, '\0', length);
     require(!whole || document);
-    if (document && u8_check((const uint8_t *)text, length) == NULL) {
+    if (document && u8_check((const uint8_t *)text, length) == nullptr) {
         require(json_is(json_root(document), JSON_STRING) && strlen(json_root(document)->text) == length &&
                 memcmp(json_root(document)->text, text, length) == 0);
     }
@@ -66,7 +66,7 @@ FUZZ_TARGET(text) {
     check_json(exact, length);
     check_env_line(text);
     plain_text_make(text, length);
-    require(strlen(text) == length && u8_check((const uint8_t *)text, length) == NULL);
+    require(strlen(text) == length && u8_check((const uint8_t *)text, length) == nullptr);
     for (const char *c = text; *c; c++) {
         require(((unsigned char)*c >= ' ' && *c != 0x7f) || strchr("\t\r\n", *c));
     }

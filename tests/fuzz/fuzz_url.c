@@ -8,7 +8,7 @@
 #include <strings.h>
 
 static char *part(CURLU *url, CURLUPart which, unsigned flags) {
-    char *text = NULL;
+    char *text = nullptr;
     require(curl_url_get(url, which, &text, flags) == CURLUE_OK && text);
     return text;
 }
@@ -37,7 +37,7 @@ static void compare(const char *text, const struct http_target *target) {
     CURLU *url = curl_url();
     require(url && curl_url_set(url, CURLUPART_URL, text, CURLU_PATH_AS_IS) == CURLUE_OK);
     char *host = part(url, CURLUPART_HOST, 0), *port = part(url, CURLUPART_PORT, CURLU_DEFAULT_PORT);
-    char *path = part(url, CURLUPART_PATH, 0), *user = NULL;
+    char *path = part(url, CURLUPART_PATH, 0), *user = nullptr;
     if (host[0] == '[') {
         host[strcspn(host, "]")] = '\0';
         require(target->literal && same_address(AF_INET6, host + 1, target->host));

@@ -9,7 +9,7 @@
 static bool names_json(const char *key, json_object *value) {
     struct file_keys keys;
     bool negated;
-    for (const char *const *place = (const char *const[]){"types", "schedules", "webhook", NULL}; *place; place++) {
+    for (const char *const *place = (const char *const[]){"types", "schedules", "webhook", nullptr}; *place; place++) {
         file_keys_init(&keys, *place);
         const struct file_key *found = file_keys_find(&keys, key, &negated);
         if (found && (found->rule.type == VALUE_TEMPLATES ||

@@ -5,7 +5,7 @@
 
 START_TEST(requests_that_are_wrong) {
     fresh_database();
-    struct gateway gateway = gateway_start(NULL);
+    struct gateway gateway = gateway_start(nullptr);
     int port = gateway.port;
     const char *tail = "Host: localhost\r\nConnection: close\r\n\r\n";
     const char *answer = request(port, "GET /events?tabel=posts HTTP/1.1\r\n%s", tail);
@@ -97,7 +97,7 @@ START_TEST(starts_that_cannot_work) {
     char wrong[300];
     snprintf(wrong, sizeof wrong, "postgres://postgres:wrong-password@127.0.0.1:%s/%s", PQport(db), PQdb(db));
     check_start(3, WITH("--auth", "none", "--listen", "127.0.0.1:0", "--database-url", wrong), "password");
-    struct gateway gateway = gateway_start(NULL);
+    struct gateway gateway = gateway_start(nullptr);
     char taken[40];
     snprintf(taken, sizeof taken, "127.0.0.1:%d", gateway.port);
     check_start(1, WITH("--auth", "none", "--listen", taken), "address already in use");

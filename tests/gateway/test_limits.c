@@ -10,8 +10,8 @@
 START_TEST(heartbeats_are_comments_or_pings) {
     fresh_database();
     struct gateway gateway = gateway_start(WITH("--heartbeat", "300ms"));
-    struct sse_client *plain = sse_open(gateway.port, "/events", NULL);
-    struct sse_client *pinged = sse_open(gateway.port, "/events?ping=1", NULL);
+    struct sse_client *plain = sse_open(gateway.port, "/events", nullptr);
+    struct sse_client *pinged = sse_open(gateway.port, "/events?ping=1", nullptr);
     sse_wait(plain, "\n\n:\n\n:\n\n", SOON_MS);
     sse_wait(pinged, "\n\nevent: ping\ndata: {}\n\nevent: ping\ndata: {}\n\n", SOON_MS);
     ck_assert_int_eq(count_of(body_of(plain), "ping"), 1);
@@ -34,7 +34,7 @@ static void page_read(struct page *page, const char *body) {
         if (!id || id > end) {
             continue;
         }
-        int64_t position = strtoll(id + 4, NULL, 10);
+        int64_t position = strtoll(id + 4, nullptr, 10);
         if (strncmp(body, "event: change", 13) == 0) {
             ck_assert_msg(position > page->last_id, "%" PRId64 " after %" PRId64, position, page->last_id);
             page->seen = reallocarray(page->seen, (size_t)page->changes + 1, sizeof page->seen[0]);
@@ -73,7 +73,7 @@ static int64_t append_wide(int count, int key_bytes) {
 
 START_TEST(a_slow_reader_is_disconnected_and_loses_nothing) { // G5, G7
     fresh_database();
-    struct gateway gateway = gateway_start(NULL);
+    struct gateway gateway = gateway_start(nullptr);
     int64_t start = log_newest();
     struct sse_client *slow = open_at(&gateway, start);
     struct sse_client *quick = open_at(&gateway, start);
@@ -153,7 +153,7 @@ START_TEST(random_readers_see_everything_or_a_reset) { // G5, G6
             page_read(&pages[r], bytes);
             free(bytes);
             sse_close(clients[r]);
-            clients[r] = NULL;
+            clients[r] = nullptr;
         }
     }
     int64_t newest = append_wide(1, 20);
@@ -176,11 +176,11 @@ END_TEST
 START_TEST(beyond_the_cap_clients_are_told_to_wait) {
     fresh_database();
     struct gateway gateway = gateway_start(WITH("--max-connections", "2"));
-    struct sse_client *first = sse_open(gateway.port, "/events", NULL);
-    struct sse_client *second = sse_open(gateway.port, "/events", NULL);
+    struct sse_client *first = sse_open(gateway.port, "/events", nullptr);
+    struct sse_client *second = sse_open(gateway.port, "/events", nullptr);
     sse_wait(first, "\nid: ", SOON_MS);
     sse_wait(second, "\nid: ", SOON_MS);
-    struct sse_client *third = sse_open(gateway.port, "/events", NULL);
+    struct sse_client *third = sse_open(gateway.port, "/events", nullptr);
     wait_for(stream_is_closed, third, SOON_MS, "the end of a stream beyond the cap");
     check_has(sse_bytes(third), "HTTP/1.1 200 OK\r\n");
     check_has(sse_bytes(third), "text/event-stream");
@@ -192,13 +192,13 @@ START_TEST(beyond_the_cap_clients_are_told_to_wait) {
     while (gateway_metric(&gateway, "rowbell_stream_subscribers") > 1) {
         ck_assert_msg(clock_ms() < end, "the gateway does not notice that a client left");
     }
-    sse_wait(sse_open(gateway.port, "/events", NULL), "\nid: ", SOON_MS);
+    sse_wait(sse_open(gateway.port, "/events", nullptr), "\nid: ", SOON_MS);
 }
 END_TEST
 
 static void open_streams(const struct gateway *gateway, struct sse_client *clients[], int count) {
     for (int i = 0; i < count; i++) {
-        clients[i] = sse_open(gateway->port, "/events", NULL);
+        clients[i] = sse_open(gateway->port, "/events", nullptr);
         sse_wait(clients[i], "\nid: ", SOON_MS);
     }
 }
@@ -217,7 +217,7 @@ START_TEST(sigterm_tells_each_stream_when_to_come_back) {
         wait_for(stream_is_closed, clients[i], SOON_MS, "a close");
         const char *retry = strstr(body_of(clients[i]), "\n\nretry: ");
         ck_assert_msg(retry, "no retry in: %s", body_of(clients[i]));
-        long retry_ms = strtol(retry + 9, NULL, 10);
+        long retry_ms = strtol(retry + 9, nullptr, 10);
         ck_assert_int_ge(retry_ms, 1500);
         ck_assert_int_le(retry_ms, 4500);
         different += retry_ms != before;

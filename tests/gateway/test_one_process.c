@@ -200,7 +200,7 @@ static bool log_is_up(void *feed) {
     return true;
 }
 static void log_read_keys(void *arg, stream_keys_done *done, void *done_arg) {
-    done(done_arg, "channel", &(struct stream_keys){0}, NULL);
+    done(done_arg, "channel", &(struct stream_keys){0}, nullptr);
 }
 static void log_close(void *feed) {
 }
@@ -209,7 +209,7 @@ static struct stream_source redis_start_at(const char *url, int *changes) {
     struct stream_source log = {.read_keys = log_read_keys, .start = log_start, .is_up = log_is_up, .close = log_close};
     uv_loop_init(&loop);
     metrics_init(gateway_metrics, GATEWAY_METRIC_COUNT);
-    struct stream_source feed = source_redis_new(&loop, url, NULL, log);
+    struct stream_source feed = source_redis_new(&loop, url, nullptr, log);
     feed.start(feed.feed, &(struct stream_listener){.arg = changes,
                                                     .on_entry = ignore_entry,
                                                     .on_news = ignore_news,

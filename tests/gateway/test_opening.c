@@ -6,8 +6,8 @@
 
 START_TEST(fresh_stream_to_the_byte) {
     fresh_database();
-    struct gateway gateway = gateway_start(NULL);
-    struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+    struct gateway gateway = gateway_start(nullptr);
+    struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
     int64_t opened = log_newest();
     wait_position(client, opened);
     char head[1000];
@@ -20,7 +20,7 @@ START_TEST(fresh_stream_to_the_byte) {
              date + 6, opened);
     ck_assert_str_eq(sse_bytes(client), head);
 
-    struct sse_client *pinged = sse_open(gateway.port, "/events?ping=1", NULL);
+    struct sse_client *pinged = sse_open(gateway.port, "/events?ping=1", nullptr);
     check_body(pinged, "retry: 3000\n: rowbell\n\nevent: ping\ndata: {}\nid: %" PRId64 "\n\n", opened);
 }
 END_TEST
@@ -31,10 +31,10 @@ START_TEST(empty_and_zero_are_fresh) {
         const char *header;
     } cases[] = {{"/events", "Last-Event-ID:\r\n"},
                  {"/events", "Last-Event-ID: 0\r\n"},
-                 {"/events?last_event_id=", NULL},
-                 {"/events?lastEventId=0", NULL}};
+                 {"/events?last_event_id=", nullptr},
+                 {"/events?lastEventId=0", nullptr}};
     fresh_database();
-    struct gateway gateway = gateway_start(NULL);
+    struct gateway gateway = gateway_start(nullptr);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct sse_client *client = sse_open(gateway.port, cases[i].target, cases[i].header);
         check_body(client, "retry: 3000\n: rowbell\n\nevent: ping\ndata: {}\nid: %" PRId64 "\n\n", log_newest());
@@ -44,8 +44,8 @@ END_TEST
 
 START_TEST(change_arrives_live_to_the_byte) { // G5
     fresh_database();
-    struct gateway gateway = gateway_start(NULL);
-    struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+    struct gateway gateway = gateway_start(nullptr);
+    struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
     int64_t opened = log_newest();
     wait_position(client, opened);
     int64_t position = log_append("posts", "p1", 1);
@@ -63,14 +63,14 @@ START_TEST(table_parameter_filters_live_and_replay) {
     fresh_database();
     struct gateway gateway = gateway_start(WITH("--ring", "2"));
     int64_t start = log_newest();
-    struct sse_client *live = sse_open(gateway.port, "/events?table=a&table=c", NULL);
+    struct sse_client *live = sse_open(gateway.port, "/events?table=a&table=c", nullptr);
     wait_position(live, start);
     log_append("a", "first", 1);
     int64_t hidden = log_append("b", "hidden", 5);
     int64_t last = log_append("c", "last", 1);
     char target[100];
     snprintf(target, sizeof target, "/events?table=a&table=c&last_event_id=%" PRId64, start);
-    struct sse_client *replayed = sse_open(gateway.port, target, NULL); // past the ring: from the log
+    struct sse_client *replayed = sse_open(gateway.port, target, nullptr); // past the ring: from the log
     struct sse_client *clients[] = {live, replayed};
     for (int i = 0; i < 2; i++) {
         wait_position(clients[i], last);

@@ -28,15 +28,15 @@ static int start_gateway_with(const char *const *arguments) {
     return daemon_log_port(daemon, "listen");
 }
 static int start_gateway(void) {
-    return start_gateway_with((const char *const[]){"--listen", "127.0.0.1:0", "--auth", "none", NULL});
+    return start_gateway_with((const char *const[]){"--listen", "127.0.0.1:0", "--auth", "none", nullptr});
 }
 static struct daemon *start_relay(void) {
-    struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){NULL});
+    struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){nullptr});
     daemon_wait_log(daemon, "relay_started", WAIT_MS);
     return daemon;
 }
 static struct daemon *start_dispatcher(void) {
-    struct daemon *daemon = daemon_start("rowbell-dispatcher", (const char *const[]){NULL});
+    struct daemon *daemon = daemon_start("rowbell-dispatcher", (const char *const[]){nullptr});
     daemon_wait_log(daemon, "dispatcher_started", WAIT_MS);
     return daemon;
 }
@@ -245,7 +245,7 @@ START_TEST(over_the_cap_the_answer_comes_at_once) {
     wait_for(all_of_them, waiters, WAIT_MS, "answers to all");
     int fanned_out = 0; // what is not said when a wait ends
     for (int i = 0; i < CAP + OVER; i++) {
-        fanned_out += strstr(answer(waiters[i]), "\"fanned_out\":true") != NULL;
+        fanned_out += strstr(answer(waiters[i]), "\"fanned_out\":true") != nullptr;
     }
     ck_assert_int_eq(fanned_out, CAP);
 }
@@ -277,7 +277,7 @@ END_TEST
 START_TEST(who_may_not_subscribe_learns_nothing) {
     PGconn *conn = fresh();
     int port = start_gateway_with((const char *const[]){"--listen", "127.0.0.1:0", "--auth", "header", "--trusted-peer",
-                                                        "127.0.0.1", "--cors-origin", "https://app.example", NULL});
+                                                        "127.0.0.1", "--cors-origin", "https://app.example", nullptr});
     const char *receipt = write_post(conn, "insert into posts values (1)"),
                *page = "Origin: https://app.example\r\nX-Rowbell-Scopes: t1\r\n";
     const char *text = answer(open_get(port, receipt, ""));
@@ -306,7 +306,7 @@ START_TEST(the_gateway_ends_with_waiters) {
     PGconn *conn = fresh();
     struct daemon *daemon = daemon_start(
         "rowbell-gateway", (const char *const[]){"--listen", "127.0.0.1:0", "--auth", "none", "--drain", "1s",
-                                                 "--database-url", fixture_login("rowbell_gateway"), NULL});
+                                                 "--database-url", fixture_login("rowbell_gateway"), nullptr});
     daemon_wait_log(daemon, "stream_ready", WAIT_MS);
     int port = daemon_log_port(daemon, "listen");
     const char *body, *receipt = write_post(conn, "insert into posts values (1)");
@@ -398,7 +398,7 @@ START_TEST(open_jobs_of_other_lanes_do_not_hide_an_index_job) {
     char sql[300];
     snprintf(sql, sizeof sql, "select (sse, index, indexed) from rowbell.receipt_status('%s')",
              write_post(conn, "insert into notes select generate_series(1, 1100); insert into posts values (1)"));
-    ck_assert_int_eq(program_run("rowbell-relay", (const char *const[]){"--once", NULL}, &out, &err), 0);
+    ck_assert_int_eq(program_run("rowbell-relay", (const char *const[]){"--once", nullptr}, &out, &err), 0);
     ck_assert_str_eq(sql_text(conn, sql), "(1000,1,f)");
 }
 END_TEST
@@ -409,7 +409,7 @@ START_TEST(an_upgrade_keeps_the_grants_on_functions) {
     const char *out, *err;
     sql_run(conn, "grant execute on all routines in schema rowbell to pg_monitor;"
                   "update rowbell.migrations set checksum = 'other' where name = 'functions/receipt'");
-    const char *const arguments[] = {"migrate", "--verbose", fixture_has_roles() ? NULL : "--no-roles", NULL};
+    const char *const arguments[] = {"migrate", "--verbose", fixture_has_roles() ? nullptr : "--no-roles", nullptr};
     ck_assert_int_eq(program_run("rowbell", arguments, &out, &err), 0);
     HAS(out, "applied functions/receipt");
     ck_assert_str_eq(sql_text(conn, "select string_agg(proname, ' ') from pg_proc "

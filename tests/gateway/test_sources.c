@@ -38,7 +38,7 @@ START_TEST(redis_carries_and_the_log_completes) { // G5, G9
     redis_start(&redis);
     struct gateway gateway = gateway_start(WITH("--redis-url", redis.url));
     daemon_wait_log(gateway.daemon, "redis_connected", SOON_MS);
-    struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+    struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
     int64_t start = log_newest();
     wait_position(client, start);
 
@@ -90,7 +90,7 @@ START_TEST(a_message_larger_than_the_ring_loses_nothing) { // G5
     redis_start(&redis);
     struct gateway gateway = gateway_start(WITH("--redis-url", redis.url, "--ring", "10"));
     daemon_wait_log(gateway.daemon, "redis_connected", SOON_MS);
-    struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+    struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
     int64_t start = log_newest();
     wait_position(client, start);
     int64_t newest = log_append_quietly("posts", "p", COUNT, 5);
@@ -116,7 +116,7 @@ START_TEST(garbage_on_the_channel_changes_nothing) {
     redis_start(&redis);
     struct gateway gateway = gateway_start(WITH("--redis-url", redis.url));
     daemon_wait_log(gateway.daemon, "redis_connected", SOON_MS);
-    struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+    struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
     int64_t start = log_newest();
     wait_position(client, start);
     char channel[200];
@@ -135,7 +135,7 @@ END_TEST
 START_TEST(redis_that_is_not_there_only_slows) { // G9; how often the log is looked at then: test_one_process.c
     fresh_database();
     struct gateway gateway = gateway_start(WITH("--redis-url", "redis://127.0.0.1:1"));
-    struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+    struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
     wait_position(client, log_newest());
     for (int i = 0; i < 5; i++) {
         wait_position(client, log_append_quietly("posts", "p", 1, 4));
@@ -149,8 +149,8 @@ END_TEST
 
 START_TEST(database_away_and_back_loses_nothing) { // G5
     fresh_database();
-    struct gateway gateway = gateway_start(NULL);
-    struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+    struct gateway gateway = gateway_start(nullptr);
+    struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
     wait_position(client, log_newest());
     sql_run(db, "select pg_terminate_backend(pid) from pg_stat_activity"
                 " where application_name = 'rowbell-gateway' and datname = current_database()");

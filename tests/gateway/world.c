@@ -152,7 +152,7 @@ void each_position(void (*each)(void *arg, int64_t position, int64_t prev, const
     PGresult *result = PQexec(db, sql);
     ck_assert_int_eq(PQresultStatus(result), PGRES_TUPLES_OK);
     for (int row = 0; row < PQntuples(result); row++) {
-        each(arg, strtoll(PQgetvalue(result, row, 0), NULL, 10), strtoll(PQgetvalue(result, row, 1), NULL, 10),
+        each(arg, strtoll(PQgetvalue(result, row, 0), nullptr, 10), strtoll(PQgetvalue(result, row, 1), nullptr, 10),
              PQgetvalue(result, row, 2));
     }
     PQclear(result);

@@ -2,7 +2,6 @@
 #pragma once
 #include "tests/support/fixture.h"
 #include "tests/support/gateway.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { SOON_MS = HANG_MS };

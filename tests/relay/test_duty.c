@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 // With these, only the reserve's own poll can find an event that no NOTIFY announces.
-static const char *const relay_flags[] = {"--poll", "0s", "--sweep", "1h", NULL};
-static const char *const dispatcher_flags[] = {"--lanes", "sse", NULL};
+static const char *const relay_flags[] = {"--poll", "0s", "--sweep", "1h", nullptr};
+static const char *const dispatcher_flags[] = {"--lanes", "sse", nullptr};
 
 static void post_and_wait(PGconn *conn, int id) {
     char sql[100];

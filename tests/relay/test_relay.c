@@ -252,8 +252,9 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) {
     sql_run(fixture_admin(), "create or replace function rowbell.net_is_flagged(fanout_via bigint[]) returns boolean "
                              "language plpgsql as $$ begin perform pg_advisory_xact_lock_shared(4242); return false; "
                              "end $$");
-    struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){"--poll", "20ms", "--database-url",
-                                                                                fixture_login("rowbell_relay"), NULL});
+    struct daemon *daemon =
+        daemon_start("rowbell-relay", (const char *const[]){"--poll", "20ms", "--database-url",
+                                                            fixture_login("rowbell_relay"), nullptr});
     daemon_wait_log(daemon, "relay_started", 10000);
     if (kind == CONDITIONS) {
         sql_run(conn, "select rowbell.add_webhook('picky', 'https://example.com/', '{posts.*}', null, "
@@ -355,7 +356,7 @@ START_TEST(sigterm_ends_at_once_and_once_drains) {
     ck_assert_int_eq(daemon_wait_exit(daemon, 5000), 0);
     sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 450) i");
     const char *out, *err;
-    ck_assert_int_eq(program_run("rowbell-relay", (const char *const[]){"--once", NULL}, &out, &err), 0);
+    ck_assert_int_eq(program_run("rowbell-relay", (const char *const[]){"--once", nullptr}, &out, &err), 0);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 450);
 }
 END_TEST
@@ -367,12 +368,12 @@ START_TEST(bad_starts_are_one_line_with_a_remedy) {
         int status;
         const char *says;
     } starts[] = {
-        {{"--database-url", "postgres://nobody@127.0.0.1:1/x", NULL}, 3, "--database-url"},
-        {{"--database-url", "nonsense", NULL}, 2, "postgres://"},
-        {{"--sweep", "2h", NULL}, 2, "--sweep"},
-        {{"--poll", "5", NULL}, 2, "200ms"},
-        {{"--frobnicate", NULL}, 2, "--frobnicate"},
-        {{"--admin-listen", "127.0.0.1:99999", NULL}, 2, "--admin-listen"},
+        {{"--database-url", "postgres://nobody@127.0.0.1:1/x", nullptr}, 3, "--database-url"},
+        {{"--database-url", "nonsense", nullptr}, 2, "postgres://"},
+        {{"--sweep", "2h", nullptr}, 2, "--sweep"},
+        {{"--poll", "5", nullptr}, 2, "200ms"},
+        {{"--frobnicate", nullptr}, 2, "--frobnicate"},
+        {{"--admin-listen", "127.0.0.1:99999", nullptr}, 2, "--admin-listen"},
     };
     for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
         const char *out, *err;
@@ -383,7 +384,7 @@ START_TEST(bad_starts_are_one_line_with_a_remedy) {
     }
     const char *out, *err;
     fixture_empty_database();
-    ck_assert_int_eq(program_run("rowbell-relay", (const char *const[]){NULL}, &out, &err), 4);
+    ck_assert_int_eq(program_run("rowbell-relay", (const char *const[]){nullptr}, &out, &err), 4);
     ck_assert_ptr_nonnull(strstr(err, "rowbell migrate"));
 }
 END_TEST
@@ -553,7 +554,7 @@ START_TEST(plain_events_and_those_with_a_condition_share_batches) { // G3
                   "insert into posts select i, 'x', case i % 3 when 0 then 'a' when 1 then 'b' else 'tenant-' || i end "
                   "from generate_series(1, 150) i");
     const char *out, *err;
-    ck_assert_int_eq(program_run("rowbell-relay", (const char *const[]){"--once", NULL}, &out, &err), 0);
+    ck_assert_int_eq(program_run("rowbell-relay", (const char *const[]){"--once", nullptr}, &out, &err), 0);
     ck_assert_str_eq(sql_text(conn, "select string_agg(s.name || ' ' || n, ' ' order by s.name) from (select "
                                     "subscription_id, count(*) as n from rowbell.jobs group by 1) j join "
                                     "rowbell.subscriptions s on s.id = subscription_id"),
@@ -591,7 +592,8 @@ START_TEST(a_sleeping_relay_is_woken_by_a_writer_and_by_nobody_else) {
     PGconn *conn = fresh();
     sql_run(conn, "select rowbell.set_wake('notify'); listen rowbell_events");
     // No fallback poll, and a sweep an hour away: only NOTIFY can wake it.
-    struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1h", NULL});
+    struct daemon *daemon =
+        daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1h", nullptr});
     daemon_wait_log(daemon, "listen_working", 10000);
     // No lock is not enough: it is taken on another connection than the passes, so perhaps later.
 #define SLEEPS                                                                                                         \
@@ -616,7 +618,7 @@ START_TEST(a_sleeping_relay_is_woken_by_a_writer_and_by_nobody_else) {
     }
     sql_run(conn, "begin; insert into posts values (9, 'x', null); rollback; update posts set title = title");
     sql_run(conn, "select pg_notify('rowbell_events', 'last')");
-    PGnotify *notify = NULL;
+    PGnotify *notify = nullptr;
     while (!notify) {
         ck_assert_int_eq(PQconsumeInput(conn), 1);
         notify = PQnotifies(conn);
@@ -629,7 +631,8 @@ END_TEST
 START_TEST(the_awake_lock_is_released_after_a_reconnect_while_awake) {
     PGconn *conn = fresh();
     PGconn *blocker = fixture_connect();
-    struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1h", NULL});
+    struct daemon *daemon =
+        daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1h", nullptr});
     daemon_wait_log(daemon, "listen_working", HANG_MS);
     sql_run(blocker, "begin; lock rowbell.events in exclusive mode"); // no pass ends, so the relay stays awake
 #define PASSES "from pg_stat_activity where datname = current_database() and application_name = 'rowbell-relay'"
@@ -663,7 +666,8 @@ END_TEST
 
 START_TEST(a_lost_notify_is_healed_by_the_sweep) {
     PGconn *conn = fresh();
-    struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1s", NULL});
+    struct daemon *daemon =
+        daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1s", nullptr});
     daemon_wait_log(daemon, "listen_working", 10000);
     sql_wait(conn, 10000, SLEEPS);
     sql_run(conn, "select rowbell.set_wake('poll'); insert into posts values (1, 'x', null)"); // sends no NOTIFY
@@ -692,14 +696,14 @@ START_TEST(behind_a_transaction_pooler_it_polls_says_so_and_leaves_no_lock) {
              PQdb(conn));
     // Told of a direct connection, everything works, and passes go through the pooler.
     struct daemon *daemon = daemon_start(
-        "rowbell-relay", (const char *const[]){"--database-url", pooled, "--direct-database-url", direct, NULL});
+        "rowbell-relay", (const char *const[]){"--database-url", pooled, "--direct-database-url", direct, nullptr});
     daemon_wait_log(daemon, "listen_working", 15000);
     sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 500) i");
     sql_wait(conn, 10000, ALL_FANNED);
     daemon_signal(daemon, SIGTERM);
     ck_assert_int_eq(daemon_wait_exit(daemon, 5000), 0);
     // Not told, it finds out.
-    daemon = daemon_start("rowbell-relay", (const char *const[]){"--database-url", pooled, "--poll", "50ms", NULL});
+    daemon = daemon_start("rowbell-relay", (const char *const[]){"--database-url", pooled, "--poll", "50ms", nullptr});
     daemon_wait_log(daemon, "listen_not_working", 20000);
     ck_assert_int_eq((int)relay_metric(daemon, "rowbell_listen_working"), 0);
     sql_run(conn, "insert into posts values (1000, 'x', null)");

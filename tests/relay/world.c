@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *const fast[] = {"--poll", "20ms", NULL};
+const char *const fast[] = {"--poll", "20ms", nullptr};
 
 PGconn *fresh(void) {
     prepared_database("alter sequence rowbell.events_seq_seq restart 4294967296;"
@@ -29,5 +29,5 @@ double relay_metric(struct daemon *daemon, const char *name) {
     snprintf(line, sizeof line, "\n%s ", name);
     const char *found = strstr(body, line);
     ck_assert_ptr_nonnull(found);
-    return strtod(found + strlen(line), NULL);
+    return strtod(found + strlen(line), nullptr);
 }

@@ -30,14 +30,14 @@ static int cluster_count;
 
 // PostgreSQL does not run as root.
 static void become_postgres(void) {
-    const struct passwd *user = geteuid() == 0 ? getpwnam("postgres") : NULL;
+    const struct passwd *user = geteuid() == 0 ? getpwnam("postgres") : nullptr;
     if (user && (setgid(user->pw_gid) != 0 || setuid(user->pw_uid) != 0)) {
         _exit(126);
     }
 }
 
 static const char *program_path(const char *program) {
-    char *path = NULL;
+    char *path = nullptr;
     ck_assert_int_gt(asprintf(&path, "%s/%s", support_env("ROWBELL_TEST_PG_BIN"), program), 0);
     return support_keep(path);
 }
@@ -75,7 +75,7 @@ static void program_end(pid_t pid, const char *what, const char *log) {
     int status = support_wait_child(pid, HANG_MS, what);
     ck_assert_msg(WIFEXITED(status) && WEXITSTATUS(status) == 0, "%s failed; see %s", what, log);
 }
-#define RUN(cluster, ...) run((cluster), (char *const[]){__VA_ARGS__, NULL})
+#define RUN(cluster, ...) run((cluster), (char *const[]){__VA_ARGS__, nullptr})
 static void run(const struct cluster *cluster, char *const argv[]) {
     char log[100];
     snprintf(log, sizeof log, "%s/log", cluster->directory);
@@ -110,7 +110,7 @@ static void start_the_remover(void) {
     int null = open("/dev/null", O_WRONLY);
     dup2(null, STDOUT_FILENO);
     dup2(null, STDERR_FILENO);
-    execl("/bin/sh", "sh", "-c", command, NULL);
+    execl("/bin/sh", "sh", "-c", command, nullptr);
     _exit(127);
 }
 
@@ -124,7 +124,7 @@ struct cluster *cluster_new(void) {
     prefix_of(getpid(), cluster->directory, sizeof cluster->directory - 4);
     snprintf(cluster->directory + strlen(cluster->directory), 4, "%d", cluster_count++);
     ck_assert_int_eq(mkdir(cluster->directory, 0700), 0);
-    const struct passwd *user = geteuid() == 0 ? getpwnam("postgres") : NULL;
+    const struct passwd *user = geteuid() == 0 ? getpwnam("postgres") : nullptr;
     if (user) {
         ck_assert_int_eq(chown(cluster->directory, user->pw_uid, user->pw_gid), 0);
     }
@@ -136,13 +136,13 @@ int cluster_port(const struct cluster *cluster) {
 }
 
 static char *data_path(const struct cluster *cluster) {
-    char *path = NULL;
+    char *path = nullptr;
     ck_assert_int_gt(asprintf(&path, "%s/data", cluster->directory), 0);
     return support_keep(path);
 }
 
 static char *url_of(const struct cluster *cluster) {
-    char *url = NULL;
+    char *url = nullptr;
     ck_assert_int_gt(asprintf(&url, "postgresql://postgres@127.0.0.1:%d/postgres?connect_timeout=60", cluster->port),
                      0);
     return support_keep(url);
@@ -163,13 +163,13 @@ static void server_start(struct cluster *cluster) {
     char port[16];
     snprintf(log, sizeof log, "%s/log", cluster->directory);
     snprintf(port, sizeof port, "%d", cluster->port);
-    char *const argv[] = {"postgres", "-D", data_path(cluster), "-p", port, NULL};
+    char *const argv[] = {"postgres", "-D", data_path(cluster), "-p", port, nullptr};
     cluster->postmaster = program_start(log, argv, SIGQUIT);
     wait_answers(cluster);
 }
 
 static FILE *open_in_data(const struct cluster *cluster, const char *name, const char *mode) {
-    char *path = NULL;
+    char *path = nullptr;
     ck_assert_int_gt(asprintf(&path, "%s/%s", data_path(cluster), name), 0);
     FILE *file = fopen(support_keep(path), mode);
     ck_assert_ptr_nonnull(file);
@@ -262,12 +262,12 @@ void cluster_start_again(struct cluster *cluster) {
 const char *clusters_url(struct cluster *const *list, int count, const char *target_session_attrs) {
     char *url = strdup("postgresql://postgres@");
     for (int i = 0; i < count; i++) {
-        char *longer = NULL;
+        char *longer = nullptr;
         ck_assert_int_gt(asprintf(&longer, "%s%s127.0.0.1:%d", url, i == 0 ? "" : ",", list[i]->port), 0);
         free(url);
         url = longer;
     }
-    char *whole = NULL;
+    char *whole = nullptr;
     ck_assert_int_gt(asprintf(&whole, "%s/postgres?target_session_attrs=%s", url, target_session_attrs), 0);
     free(url);
     return support_keep(whole);

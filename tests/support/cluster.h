@@ -2,7 +2,6 @@
 // replication, failover, switchover. They die with the test's process; their files go at its exit.
 #pragma once
 #include <libpq-fe.h>
-#include <stdbool.h>
 
 struct cluster;
 

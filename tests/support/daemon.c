@@ -21,7 +21,7 @@ static int daemon_count;
 
 static const char *binary_path(const char *binary) {
     const char *directory = strncmp(binary, "rowbell-", 8) == 0 ? binary + 8 : "cli";
-    char *path = NULL;
+    char *path = nullptr;
     ck_assert_int_gt(asprintf(&path, "%s/%s/%s", support_env("ROWBELL_TEST_BIN"), directory, binary), 0);
     if (access(path, X_OK) != 0) {
         ck_abort_msg("%s: %s", path, strerror(errno));
@@ -44,7 +44,7 @@ static void command_line(const char *binary, const char *const *arguments, char 
         argv[count++] = (char *)"--database-url";
         argv[count++] = (char *)support_database_url();
     }
-    argv[count] = NULL;
+    argv[count] = nullptr;
 }
 
 static pid_t spawn(char *const argv[], int out, int err) {
@@ -69,7 +69,7 @@ static pid_t spawn(char *const argv[], int out, int err) {
 
 static char *log_path_new(const char *binary) {
     const char *directory = getenv("ROWBELL_TEST_LOGS");
-    char *path = NULL;
+    char *path = nullptr;
     ck_assert_int_gt(
         asprintf(&path, "%s/%d-%d-%s.log", !directory ? "/tmp" : directory, (int)getpid(), daemon_count, binary), 0);
     return path;
@@ -162,7 +162,7 @@ void daemon_wait_log(struct daemon *daemon, const char *text, unsigned deadline_
 }
 
 int daemon_log_port(struct daemon *daemon, const char *key) {
-    char *pattern = NULL;
+    char *pattern = nullptr;
     ck_assert_int_gt(asprintf(&pattern, " %s=", key), 0);
     daemon_wait_log(daemon, pattern, HANG_MS);
     const char *value = strstr(daemon->log, pattern) + strlen(pattern);
@@ -207,7 +207,7 @@ void support_stop_daemons(void) {
         struct daemon *daemon = daemons[i];
         if (!has_ended(daemon)) {
             kill(daemon->pid, SIGKILL); // a stopped one too
-            waitpid(daemon->pid, NULL, 0);
+            waitpid(daemon->pid, nullptr, 0);
         }
         close(daemon->log_fd);
         unlink(log_paths[i]);

@@ -4,7 +4,6 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,7 +40,7 @@ static void put16(struct message *message, unsigned value) {
 }
 
 static struct rule *rule_find(struct dns_server *server, const char *name, bool exact) {
-    struct rule *best = NULL;
+    struct rule *best = nullptr;
     for (int i = 0; i < server->rule_count; i++) {
         struct rule *rule = &server->rules[i];
         size_t suffix = strlen(rule->name) - 1, length = strlen(name);
@@ -167,7 +166,7 @@ static void serve_udp(struct dns_server *server) {
 static void serve_tcp(struct dns_server *server) {
     struct message query, answers[2];
     unsigned char prefix[2];
-    int fd = accept(server->tcp, NULL, NULL);
+    int fd = accept(server->tcp, nullptr, nullptr);
     struct timeval patience = {.tv_sec = 5};
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
     while (recv(fd, prefix, 2, MSG_WAITALL) == 2) {
@@ -197,7 +196,7 @@ static void *run(void *arg) {
                                  {.fd = server->tcp, .events = POLLIN}};
         poll(polls, 3, -1);
         if (polls[0].revents) {
-            return NULL;
+            return nullptr;
         }
         if (polls[1].revents) {
             serve_udp(server);
@@ -230,8 +229,8 @@ struct dns_server *dns_server_start(void) {
     }
     ck_assert(bound);
     ck_assert_int_eq(pipe(server->wake), 0);
-    pthread_mutex_init(&server->lock, NULL);
-    ck_assert_int_eq(pthread_create(&server->thread, NULL, run, server), 0);
+    pthread_mutex_init(&server->lock, nullptr);
+    ck_assert_int_eq(pthread_create(&server->thread, nullptr, run, server), 0);
     return server;
 }
 
@@ -264,7 +263,7 @@ int dns_server_count(struct dns_server *server, const char *name) {
 
 void dns_server_stop(struct dns_server *server) {
     ck_assert_int_eq(write(server->wake[1], "x", 1), 1);
-    pthread_join(server->thread, NULL);
+    pthread_join(server->thread, nullptr);
     close(server->udp);
     close(server->tcp);
     close(server->wake[0]);

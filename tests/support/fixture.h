@@ -10,7 +10,6 @@
 #pragma once
 #include <check.h>
 #include <libpq-fe.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -53,7 +52,7 @@ void sql_wait(PGconn *conn, unsigned deadline_ms, const char *sql);
 void wait_for(bool (*condition)(void *arg), void *arg, unsigned deadline_ms, const char *what);
 
 // A list of arguments.
-#define WITH(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define WITH(...) ((const char *const[]){__VA_ARGS__, nullptr})
 
 // One of our programs, run with these arguments (NULL-terminated, without argv[0]) plus --database-url unless given.
 struct daemon {

@@ -48,7 +48,7 @@ static char *url_of(const char *database) {
     while (length > 0 && base[length - 1] == '/' && !(length > 1 && base[length - 2] == '/')) {
         length--;
     }
-    char *url = NULL;
+    char *url = nullptr;
     if (asprintf(&url, "%.*s/%s%s", (int)length, base, database, !query ? "" : query) < 0) {
         abort(); // not by Check: it is called outside of tests too
     }
@@ -57,7 +57,7 @@ static char *url_of(const char *database) {
 
 // The same as the tests' login.
 static char *login_url_of(const char *database) {
-    char *url = url_of(database), *own = NULL;
+    char *url = url_of(database), *own = nullptr;
     if (fixture_is_superuser()) {
         return url;
     }
@@ -91,9 +91,9 @@ static PGconn *keep_connection(PGconn *conn) {
 
 // Returns its name, owned.
 static char *database_create(PGconn *server, const char *template) {
-    char *name = NULL;
+    char *name = nullptr;
     ck_assert_int_gt(asprintf(&name, "t_%d_%d_%d", (int)getppid(), (int)getpid(), ++serial), 0);
-    char *sql = NULL;
+    char *sql = nullptr;
     // Without a disk, copying the files costs less than passing each block through the shared buffers.
     const char *strategy = PQserverVersion(server) >= 150000 ? "strategy file_copy" : "";
     ck_assert_int_gt(asprintf(&sql, "create database %s template %s %s %s%s", name, template, strategy,
@@ -163,7 +163,7 @@ static void template_make(PGconn *server, const char *template, const char *setu
 
 const char *prepared_database(const char *setup) {
     PGconn *server = connect_to_server();
-    char *literal = PQescapeLiteral(server, setup, strlen(setup)), *ask = NULL, sql[200];
+    char *literal = PQescapeLiteral(server, setup, strlen(setup)), *ask = nullptr, sql[200];
     ck_assert_int_gt(asprintf(&ask, "select 'prepared_%s_' || md5(%s)", wake_mode(), literal), 0);
     PQfreemem(literal);
     const char *template = sql_text(server, support_keep(ask));
@@ -183,7 +183,7 @@ const char *prepared_database(const char *setup) {
 }
 
 const char *support_database_url(void) {
-    return database_count == 0 ? NULL : urls[database_count - 1];
+    return database_count == 0 ? nullptr : urls[database_count - 1];
 }
 
 const char *fixture_redis(void) {
@@ -220,7 +220,7 @@ const char *fixture_login(const char *role) {
         snprintf(sql, sizeof sql, "select rowbell.grant_group('%s', '%s')", role, login);
         sql_run(conn, sql);
     }
-    char *url = NULL;
+    char *url = nullptr;
     ck_assert_int_gt(asprintf(&url, "postgres://%s:x@%s:%s/%s", login, PQhost(conn), PQport(conn), PQdb(conn)), 0);
     return support_keep(url);
 }
@@ -236,7 +236,7 @@ static void drop_named(const char *prefix) {
     PGconn *server = PQconnectdb(url);
     free(url);
     PQclear(PQexec(server, "set statement_timeout = '30s'"));
-    PGresult *drops = PQexecParams(server, list, 1, NULL, &prefix, NULL, NULL, 0);
+    PGresult *drops = PQexecParams(server, list, 1, nullptr, &prefix, nullptr, nullptr, 0);
     for (int i = 0; i < PQntuples(drops); i++) {
         PQclear(PQexec(server, PQgetvalue(drops, i, 0)));
     }
@@ -320,7 +320,7 @@ void sql_wait(PGconn *conn, unsigned deadline_ms, const char *sql) {
     for (int checks = 0;; checks++) {
         PGresult *result = sql_exec(conn, sql);
         const char *text = has_value(result) ? PQgetvalue(result, 0, 0) : "NULL";
-        bool holds = strcmp(text, "t") == 0 || strtod(text, NULL) > 0;
+        bool holds = strcmp(text, "t") == 0 || strtod(text, nullptr) > 0;
         if (!holds && support_gives_up(end)) {
             ck_abort_msg("after %u ms still %s: %s", deadline_ms, text, sql);
         }

@@ -33,7 +33,7 @@ double gateway_metric(const struct gateway *gateway, const char *name) {
     snprintf(pattern, sizeof pattern, "\n%s ", name);
     const char *line = strstr(body, pattern);
     ck_assert_msg(line || !strstr(name, "_total"), "the counter %s does not start at 0", name);
-    return line ? strtod(line + strlen(pattern), NULL) : 0;
+    return line ? strtod(line + strlen(pattern), nullptr) : 0;
 }
 
 void gateway_kill(struct gateway *gateway) {

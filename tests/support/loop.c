@@ -1,7 +1,6 @@
 #include "tests/support/loop.h"
 #include "tests/support/support.h"
 #include <check.h>
-#include <stdbool.h>
 
 static void on_late(uv_timer_t *timer) {
     *(bool *)timer->data = true;
@@ -18,7 +17,7 @@ static bool turn(uv_loop_t *loop, const int *count, int number, unsigned ms) {
     while ((!count || *count < number) && !late) {
         uv_run(loop, UV_RUN_ONCE);
     }
-    uv_close((uv_handle_t *)&timer, NULL);
+    uv_close((uv_handle_t *)&timer, nullptr);
     uv_run(loop, UV_RUN_NOWAIT);
     return count && *count >= number;
 }
@@ -31,5 +30,5 @@ void loop_turn_until(uv_loop_t *loop, const int *count, int number, unsigned dea
 }
 
 void loop_turn_for(uv_loop_t *loop, unsigned ms) {
-    turn(loop, NULL, 0, ms);
+    turn(loop, nullptr, 0, ms);
 }

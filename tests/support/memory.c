@@ -31,7 +31,7 @@ void support_forget_memory(void) {
         free(kept[i]);
     }
     free(kept);
-    kept = NULL;
+    kept = nullptr;
     kept_count = kept_capacity = 0;
 }
 
@@ -43,7 +43,7 @@ uint64_t support_now_ms(void) {
 
 void support_pause_after(int checks) {
     long ms = 2 + checks / 2;
-    nanosleep(&(struct timespec){.tv_nsec = (ms < 25 ? ms : 25) * 1000000}, NULL);
+    nanosleep(&(struct timespec){.tv_nsec = (ms < 25 ? ms : 25) * 1000000}, nullptr);
 }
 
 void support_pause(void) {
@@ -61,7 +61,7 @@ const char *support_env(const char *name) {
 uint64_t support_end_ms(unsigned deadline_ms) {
     const char *minute_s = getenv("ROWBELL_TEST_HANG_SECONDS");
     uint64_t wait_ms = deadline_ms < HANG_MS ? HANG_MS : deadline_ms;
-    return support_now_ms() + (minute_s ? wait_ms * strtoull(minute_s, NULL, 10) / 60 : wait_ms);
+    return support_now_ms() + (minute_s ? wait_ms * strtoull(minute_s, nullptr, 10) / 60 : wait_ms);
 }
 
 void support_note_hang(void) {

@@ -19,9 +19,9 @@ static void run(const char *config) {
     dup2(null, STDERR_FILENO);
     if (geteuid() == 0) { // it refuses to be root
         execlp("setpriv", "setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "--pdeathsig=KILL",
-               "pgbouncer", config, NULL);
+               "pgbouncer", config, nullptr);
     }
-    execlp("pgbouncer", "pgbouncer", config, NULL);
+    execlp("pgbouncer", "pgbouncer", config, nullptr);
     _exit(127);
 }
 
@@ -50,7 +50,7 @@ const char *pgbouncer_start(const char *pool_mode, int pool_size) {
     if (pid == 0) {
         run(path);
     }
-    char *url = NULL;
+    char *url = nullptr;
     ck_assert_int_gt(asprintf(&url, "postgres://%s@127.0.0.1:%d/%s", PQuser(database), port, PQdb(database)), 0);
     support_keep(url);
     wait_for(answers, url, 10000, "the pooler answers");
@@ -67,7 +67,7 @@ const char *pgbouncer_balance(const char *first, const char *second, int count) 
     }
     struct tcp_proxy *balancer = tcp_proxy_start("127.0.0.1", ports[0]);
     tcp_proxy_spread(balancer, ports, count + 1);
-    char *url = NULL;
+    char *url = nullptr;
     ck_assert_int_gt(
         asprintf(&url, "%.*s%d%s", (int)(first_port - first), first, tcp_proxy_port(balancer), strrchr(first, '/')), 0);
     support_keep(url);

@@ -104,7 +104,7 @@ const char *received_header(const struct received *received, const char *lower_c
             return text;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void answer_prepare(struct receiver *receiver, struct connection *connection, const struct received *request) {
@@ -122,14 +122,14 @@ static void answer_prepare(struct receiver *receiver, struct connection *connect
 // Takes one complete request off the connection's bytes; false if it is incomplete.
 static bool request_take(struct receiver *receiver, struct connection *connection) {
     const char *bytes = connection->bytes;
-    const char *blank = connection->length == 0 ? NULL : memmem(bytes, connection->length, "\r\n\r\n", 4);
+    const char *blank = connection->length == 0 ? nullptr : memmem(bytes, connection->length, "\r\n\r\n", 4);
     if (!blank) {
         return false;
     }
     size_t head_length = (size_t)(blank - bytes) + 4;
     char *head = text_of(bytes, head_length - 2);
     const char *length_header = strcasestr(head, "\r\ncontent-length:");
-    size_t body_length = !length_header ? 0 : strtoul(length_header + 17, NULL, 10);
+    size_t body_length = !length_header ? 0 : strtoul(length_header + 17, nullptr, 10);
     if (connection->length < head_length + body_length) {
         free(head);
         return false;
@@ -162,7 +162,7 @@ static bool request_take(struct receiver *receiver, struct connection *connectio
 
 static void request_ended(struct receiver *receiver, struct connection *connection) {
     free(connection->answer);
-    connection->answer = NULL;
+    connection->answer = nullptr;
     pthread_mutex_lock(&receiver->lock);
     receiver->in_flight--;
     pthread_mutex_unlock(&receiver->lock);
@@ -245,7 +245,7 @@ static int next_timeout_ms(struct receiver *receiver) {
 // out and repeats the request.
 static void accept_all(struct receiver *receiver) {
     while (receiver->connection_count < MAX_CONNECTIONS) {
-        int fd = accept4(receiver->listen_fd, NULL, NULL, SOCK_CLOEXEC);
+        int fd = accept4(receiver->listen_fd, nullptr, nullptr, SOCK_CLOEXEC);
         if (fd < 0) {
             return;
         }
@@ -296,7 +296,7 @@ static void *receiver_run(void *arg) {
     while (receiver->connection_count > 0) {
         connection_drop(receiver, 0);
     }
-    return NULL;
+    return nullptr;
 }
 
 struct receiver *receiver_start(void) {
@@ -314,8 +314,8 @@ struct receiver *receiver_start(void) {
     ck_assert_int_eq(pipe2(receiver->stop_pipe, O_CLOEXEC), 0);
     receiver->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     ck_assert_int_ge(receiver->wake, 0);
-    pthread_mutex_init(&receiver->lock, NULL);
-    ck_assert_int_eq(pthread_create(&receiver->thread, NULL, receiver_run, receiver), 0);
+    pthread_mutex_init(&receiver->lock, nullptr);
+    ck_assert_int_eq(pthread_create(&receiver->thread, nullptr, receiver_run, receiver), 0);
     receivers[receiver_total++] = receiver;
     return receiver;
 }
@@ -327,7 +327,7 @@ const char *receiver_url(const struct receiver *receiver) {
 void receiver_answer(struct receiver *receiver, int status, const char *headers, unsigned delay_ms) {
     pthread_mutex_lock(&receiver->lock);
     free(receiver->headers);
-    receiver->headers = !headers ? NULL : strdup(headers);
+    receiver->headers = !headers ? nullptr : strdup(headers);
     receiver->status = status;
     receiver->delay_ms = delay_ms;
     pthread_mutex_unlock(&receiver->lock);
@@ -394,7 +394,7 @@ void support_stop_receivers(void) {
     for (int i = 0; i < receiver_total; i++) {
         struct receiver *receiver = receivers[i];
         close(receiver->stop_pipe[1]);
-        pthread_join(receiver->thread, NULL);
+        pthread_join(receiver->thread, nullptr);
         close(receiver->stop_pipe[0]);
         close(receiver->wake);
         close(receiver->listen_fd);

@@ -37,7 +37,7 @@ void redis_start(struct redis *redis) {
             execlp("redis-server", "redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", "/tmp",
                    "--requirepass", redis->password ? redis->password : "", "--cluster-enabled",
                    redis->cluster ? "yes" : "no", "--cluster-port", bus_port, "--cluster-config-file", nodes,
-                   (char *)NULL);
+                   (char *)nullptr);
         }
         _exit(127);
     }
@@ -57,7 +57,7 @@ void redis_start(struct redis *redis) {
 
 void redis_kill(struct redis *redis) {
     kill(redis->pid, SIGKILL);
-    waitpid(redis->pid, NULL, 0);
+    waitpid(redis->pid, nullptr, 0);
     redis->pid = 0;
 }
 

@@ -1,7 +1,6 @@
 // redis_server: a Redis of the test's own, which can be killed and started again. It dies with the test's process.
 #pragma once
 #include <hiredis/hiredis.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct redis {

@@ -1,7 +1,6 @@
 // script_server: an HTTP peer on the test's own libuv loop that answers each request with given bytes, however wrong
 // they are, and then keeps, closes, drips or floods. For what a well-behaved receiver cannot be made to do.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <uv.h>
 

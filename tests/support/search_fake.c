@@ -118,14 +118,14 @@ static struct search_answer handle(struct search_fake *fake, char *head, const c
 
 // True while there was a whole request.
 static bool request_take(struct search_fake *fake, struct connection *connection) {
-    const char *blank = connection->length ? memmem(connection->bytes, connection->length, "\r\n\r\n", 4) : NULL;
+    const char *blank = connection->length ? memmem(connection->bytes, connection->length, "\r\n\r\n", 4) : nullptr;
     if (!blank || connection->deaf) {
         return false;
     }
     size_t head_length = (size_t)(blank - connection->bytes) + 4;
     char *head = strndup(connection->bytes, head_length);
     char value[32];
-    size_t length = head_line(head, "content-length", value, sizeof value) ? strtoul(value, NULL, 10) : 0;
+    size_t length = head_line(head, "content-length", value, sizeof value) ? strtoul(value, nullptr, 10) : 0;
     if (connection->length < head_length + length) {
         free(head);
         return false;
@@ -221,13 +221,13 @@ static void *fake_run(void *arg) {
         note_open(fake);
         requests_answer(fake);
         if (fds[0].revents) {
-            int fd = accept4(fake->listen_fd, NULL, NULL, SOCK_CLOEXEC);
+            int fd = accept4(fake->listen_fd, nullptr, nullptr, SOCK_CLOEXEC);
             if (fd >= 0) {
                 fake->connections[fake->connection_count++] = (struct connection){.fd = fd};
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 // ---- For tests. The thread ends with the test's process.
@@ -236,7 +236,7 @@ struct search_fake *search_fake_start(enum search_fake_kind kind, const char *au
     struct search_fake *fake = fakes[fake_count++] = calloc(1, sizeof *fake);
     fake->model.kind = kind;
     fake->real = search_real_new(kind);
-    fake->authorization = authorization ? strdup(authorization) : NULL;
+    fake->authorization = authorization ? strdup(authorization) : nullptr;
     fake->listen_fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof address;
@@ -244,8 +244,8 @@ struct search_fake *search_fake_start(enum search_fake_kind kind, const char *au
     ck_assert_int_eq(listen(fake->listen_fd, 128), 0);
     ck_assert_int_eq(getsockname(fake->listen_fd, (struct sockaddr *)&address, &size), 0);
     snprintf(fake->url, sizeof fake->url, "http://127.0.0.1:%d", ntohs(address.sin_port));
-    pthread_mutex_init(&fake->lock, NULL);
-    ck_assert_int_eq(pthread_create(&fake->thread, NULL, fake_run, fake), 0);
+    pthread_mutex_init(&fake->lock, nullptr);
+    ck_assert_int_eq(pthread_create(&fake->thread, nullptr, fake_run, fake), 0);
     return fake;
 }
 
@@ -309,13 +309,13 @@ static json_object *source_of(struct search_model *model, const char *index, con
             return json_object_get(document->source);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *search_fake_field(struct search_fake *fake, const char *index, const char *key, const char *field) {
     pthread_mutex_lock(&fake->lock);
     json_object *source = fake->real ? search_real_source(fake->real, index, key) : source_of(&fake->model, index, key);
-    const char *found = source ? support_keep_text(search_model_text(source, field)) : NULL;
+    const char *found = source ? support_keep_text(search_model_text(source, field)) : nullptr;
     json_object_put(source);
     pthread_mutex_unlock(&fake->lock);
     return found;

@@ -5,7 +5,6 @@
 // tasks, which run one after the other some requests later. A request that breaks a rule of the protocol is noted as a
 // complaint. A document whose column `_geo` is a JSON string is refused by itself, without a complaint.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 enum search_fake_kind { FAKE_BULK, FAKE_MEILISEARCH };

@@ -13,7 +13,7 @@ struct search_index *search_model_index(struct search_model *model, const char *
             return &model->indexes[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct search_index *search_model_add_index(struct search_model *model, const char *name) {
@@ -30,9 +30,9 @@ struct search_index *search_model_add_index(struct search_model *model, const ch
 void search_model_remove_index(struct search_model *model, const char *name) {
     for (size_t i = 0; i < model->document_count; i++) {
         if (strcmp(model->documents[i].index, name) == 0) {
-            search_model_store(&model->documents[i], -1, NULL);
+            search_model_store(&model->documents[i], -1, nullptr);
             json_object_put(model->documents[i].searchable);
-            model->documents[i].searchable = NULL;
+            model->documents[i].searchable = nullptr;
         }
     }
     struct search_index *index = search_model_index(model, name);
@@ -48,7 +48,7 @@ static struct search_document *find(struct search_model *model, const char *inde
             return &model->documents[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct search_document *search_model_document(struct search_model *model, const char *index, const char *id) {
@@ -77,12 +77,12 @@ bool search_model_is_unindexable(json_object *source) {
 
 json_object *search_model_at(json_object *root, const char *pointer) {
     json_object *value;
-    return root && json_pointer_get(root, pointer, &value) == 0 ? value : NULL;
+    return root && json_pointer_get(root, pointer, &value) == 0 ? value : nullptr;
 }
 
 const char *search_model_text(json_object *object, const char *key) {
     json_object *value;
-    return json_object_object_get_ex(object, key, &value) ? json_object_get_string(value) : NULL;
+    return json_object_object_get_ex(object, key, &value) ? json_object_get_string(value) : nullptr;
 }
 
 struct search_answer search_model_reply(int status, const char *format, ...) {
@@ -119,7 +119,7 @@ json_object *search_model_parse(const char *text, size_t length) {
     }
     if (json_tokener_get_error(tokener) != json_tokener_success || json_tokener_get_parse_end(tokener) < length) {
         json_object_put(object);
-        object = NULL;
+        object = nullptr;
     }
     json_tokener_free(tokener);
     return object;

@@ -58,7 +58,7 @@ static const char *map_dynamically(struct search_index *index, json_object *sour
                                        : "{\"type\":\"text\",\"fields\":{\"keyword\":{\"type\":\"keyword\"}}}"));
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct search_answer get_field_mappings(const struct search_index *index) {
@@ -108,7 +108,7 @@ static bool metadata_known(json_object *metadata) {
 // source NULL: a deletion.
 static struct item bulk_one(struct search_model *model, json_object *metadata, json_object *source) {
     const char *name = search_model_text(metadata, "_index"), *id = search_model_text(metadata, "_id");
-    int64_t version = strtoll(search_model_text(metadata, "version"), NULL, 10);
+    int64_t version = strtoll(search_model_text(metadata, "version"), nullptr, 10);
     if (!index_name_valid(name)) {
         return (struct item){400, "invalid_index_name_exception", "Invalid index name"};
     }
@@ -124,7 +124,7 @@ static struct item bulk_one(struct search_model *model, json_object *metadata, j
                              "object mapping for [_geo] tried to parse field [_geo] as object"};
     }
     struct item item = {0};
-    const char *unmapped = source ? map_dynamically(index, source) : NULL;
+    const char *unmapped = source ? map_dynamically(index, source) : nullptr;
     struct search_document *document = search_model_document(model, name, id);
     bool forgotten = !document->source && support_now_ms() > document->stored_ms + index->gc_deletes_ms;
     if (unmapped) {
@@ -151,7 +151,7 @@ static struct search_answer bulk(struct search_model *model, const char *body, s
     int count = 0;
     for (const char *at = body, *end = body + length; at < end;) {
         const char *eol = memchr(at, '\n', (size_t)(end - at));
-        json_object *line = search_model_parse(at, (size_t)(eol - at)), *metadata = NULL, *source = NULL;
+        json_object *line = search_model_parse(at, (size_t)(eol - at)), *metadata = nullptr, *source = nullptr;
         const char *action = "";
         at = eol + 1;
         if (json_object_is_type(line, json_type_object) && json_object_object_length(line) == 1) {
@@ -174,8 +174,8 @@ static struct search_answer bulk(struct search_model *model, const char *body, s
             bad = search_model_complain(model, 400, "an item without _index, _id or an external version");
         }
         if (!bad.body && index) {
-            eol = at < end ? memchr(at, '\n', (size_t)(end - at)) : NULL;
-            source = eol ? search_model_parse(at, (size_t)(eol - at)) : NULL;
+            eol = at < end ? memchr(at, '\n', (size_t)(end - at)) : nullptr;
+            source = eol ? search_model_parse(at, (size_t)(eol - at)) : nullptr;
             at = eol ? eol + 1 : end;
             if (!json_object_is_type(source, json_type_object)) {
                 bad = search_model_complain(model, 400, "the source of a document is not a JSON object on one line");
@@ -225,7 +225,7 @@ static struct search_answer delete_by_query(struct search_model *model, const ch
         json_object *seq;
         if (strcmp(document->index, index) == 0 && document->source && document->source == document->searchable &&
             json_object_object_get_ex(document->source, "rowbell_seq", &seq) && json_object_get_int64(seq) < below) {
-            search_model_store(document, document->version + 1, NULL);
+            search_model_store(document, document->version + 1, nullptr);
             deleted++;
         }
     }
@@ -331,7 +331,7 @@ static struct search_answer answer_index(struct search_model *model, const char 
     } else if (strcmp(route, "POST /_close") == 0 || strcmp(route, "POST /_open") == 0) {
         index->closed = strcmp(route, "POST /_close") == 0;
     } else if (strcmp(route, "PUT /_settings") == 0 && search_model_text(body, "gc_deletes")) {
-        index->gc_deletes_ms = 1000 * strtoull(search_model_text(body, "gc_deletes"), NULL, 10);
+        index->gc_deletes_ms = 1000 * strtoull(search_model_text(body, "gc_deletes"), nullptr, 10);
     } else {
         return index->closed ? refuse(400, "index_closed_exception", "closed")
                              : answer_query(model, index, route, request, body);

@@ -36,7 +36,8 @@ static void task_run_documents(struct search_model *model, struct search_task *t
     for (size_t i = 0; i < count && strcmp(task->status, "succeeded") == 0; i++) {
         json_object *element = json_object_array_get_idx(task->body, i);
         const char *id = removal ? json_object_get_string(element) : search_model_text(element, "rowbell_id");
-        search_model_store(search_model_document(model, task->index, id), 0, removal ? NULL : json_object_get(element));
+        search_model_store(search_model_document(model, task->index, id), 0,
+                           removal ? nullptr : json_object_get(element));
     }
 }
 

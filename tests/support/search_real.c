@@ -21,7 +21,7 @@ struct search_real *search_real_new(enum search_fake_kind kind) {
     static int made;
     const char *url = getenv(kind == FAKE_BULK ? "ROWBELL_TEST_OPENSEARCH" : "ROWBELL_TEST_MEILISEARCH");
     if (!url) {
-        return NULL;
+        return nullptr;
     }
     struct search_real *real = calloc(1, sizeof *real);
     *real = (struct search_real){.kind = kind, .url = url, .easy = curl_easy_init()};
@@ -61,7 +61,7 @@ static struct search_answer forward(struct search_real *real, const struct searc
     append_prefixed(real, request->body, request->length, real->kind == FAKE_BULK ? "{\"_index\":\"" : "{\"uid\":\"",
                     &body);
     buffer_format(&type, "content-type: %s", request->type);
-    struct curl_slist *headers = curl_slist_append(curl_slist_append(NULL, type.bytes), "expect:");
+    struct curl_slist *headers = curl_slist_append(curl_slist_append(nullptr, type.bytes), "expect:");
     curl_easy_reset(real->easy);
     curl_easy_setopt(real->easy, CURLOPT_URL, url.bytes);
     curl_easy_setopt(real->easy, CURLOPT_PROXY, "");
@@ -183,7 +183,7 @@ static json_object *ask(struct search_real *real, struct buffer *path, const cha
     struct search_answer answer = forward(real, &(struct search_request){"GET", path->bytes, "", "", "", 0});
     ck_assert_msg(answer.status == 200 || answer.status == 404 || answer.status == 503, "GET %s: %d %s", path->bytes,
                   answer.status, answer.body); // 503: the index is being created
-    json_object *root = answer.status == 200 ? json_tokener_parse(answer.body) : NULL;
+    json_object *root = answer.status == 200 ? json_tokener_parse(answer.body) : nullptr;
     json_object *value = json_object_get(search_model_at(root, pointer));
     json_object_put(root);
     free(answer.body);

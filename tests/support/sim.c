@@ -178,7 +178,7 @@ static void run_seed(const struct sim_world *world, uint64_t seed, unsigned remo
 
 static bool seeds_pass(const struct sim_world *world, uint64_t first, uint64_t last, unsigned removed) {
     snprintf(report->failure, sizeof report->failure, "an assert failed, or the process crashed or leaked");
-    fflush(NULL);
+    fflush(nullptr);
     pid_t child = fork();
     if (child == 0) {
         log_init("sim", LOG_OFF, LOG_LOGFMT);
@@ -228,11 +228,11 @@ static void print_failure(const struct sim_world *world, uint64_t seed) {
 
 static uint64_t setting(const char *name, uint64_t fallback) {
     const char *text = getenv(name);
-    return text ? strtoull(text, NULL, 10) : fallback;
+    return text ? strtoull(text, nullptr, 10) : fallback;
 }
 
 bool sim_run(const struct sim_world *world) {
-    report = mmap(NULL, sizeof *report, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    report = mmap(nullptr, sizeof *report, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (report == MAP_FAILED) {
         abort();
     }

@@ -5,7 +5,6 @@
 // fails, faults are removed from its schedule as long as it still fails; then that run is printed with its trace.
 #pragma once
 #include "common/base/random.h"
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

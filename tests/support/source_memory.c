@@ -146,7 +146,7 @@ static struct stream_page page_for(const struct source_memory *source, const str
 }
 
 bool source_memory_is_asked(const struct source_memory *source) {
-    return source->reads != NULL;
+    return source->reads != nullptr;
 }
 
 bool source_memory_answer(struct source_memory *source) {
@@ -156,10 +156,10 @@ bool source_memory_answer(struct source_memory *source) {
     }
     DL_DELETE(source->reads, read); // first: an answer may ask again
     if (source->down) {
-        read->done(read->done_arg, NULL, &away);
+        read->done(read->done_arg, nullptr, &away);
     } else {
         struct stream_page page = page_for(source, &read->ask);
-        read->done(read->done_arg, &page, NULL);
+        read->done(read->done_arg, &page, nullptr);
     }
     free((void *)read->ask.positions);
     free(read);
@@ -214,7 +214,7 @@ static void feed_close(void *feed) {
     struct source_memory *source = feed;
     struct read *read, *following;
     DL_FOREACH_SAFE(source->reads, read, following) {
-        read->done(read->done_arg, NULL, &cancelled);
+        read->done(read->done_arg, nullptr, &cancelled);
         free((void *)read->ask.positions);
         free(read);
     }

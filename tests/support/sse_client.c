@@ -34,7 +34,7 @@ struct sse_client *sse_open(int port, const char *target, const char *extra_head
     if (connect(client->fd, (struct sockaddr *)&address, sizeof address) != 0) {
         ck_abort_msg("connect to port %d: %s", port, strerror(errno));
     }
-    char *request = NULL;
+    char *request = nullptr;
     int length = asprintf(&request, "GET %s HTTP/1.1\r\nHost: 127.0.0.1:%d\r\nAccept: text/event-stream\r\n%s\r\n",
                           target, port, !extra_headers ? "" : extra_headers);
     ck_assert_int_eq(send(client->fd, request, (size_t)length, MSG_NOSIGNAL), length);

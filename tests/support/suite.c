@@ -53,7 +53,7 @@ static const char *why_skipped(const TCase *tcase) {
             return skipped_cases[i].why;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 TCase *suite_long_case(Suite *suite, const char *name, double timeout_s) {

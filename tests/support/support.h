@@ -1,6 +1,5 @@
 // support: what the files of this directory share and tests do not see.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -8,7 +8,6 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -84,7 +83,7 @@ static int server_connect(struct tcp_proxy *proxy) {
 }
 
 static void pair_accept(struct tcp_proxy *proxy) {
-    int client = accept4(proxy->listener, NULL, NULL, SOCK_CLOEXEC);
+    int client = accept4(proxy->listener, nullptr, nullptr, SOCK_CLOEXEC);
     if (client < 0) {
         return;
     }
@@ -196,7 +195,7 @@ static void *run(void *arg) {
     proxy->done = UINT_MAX; // the stopping thread may have missed its turn
     pthread_cond_broadcast(&proxy->changed);
     pthread_mutex_unlock(&proxy->lock);
-    return NULL;
+    return nullptr;
 }
 
 static void command(struct tcp_proxy *proxy, enum mode mode) {
@@ -224,10 +223,10 @@ struct tcp_proxy *tcp_proxy_start_at(const char *own_host, const char *host, int
     proxy->target = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
     ck_assert_int_eq(inet_pton(AF_INET, host, &proxy->target.sin_addr), 1);
     ck_assert_int_eq(pipe2(proxy->wake, O_CLOEXEC), 0);
-    pthread_mutex_init(&proxy->lock, NULL);
-    pthread_cond_init(&proxy->changed, NULL);
+    pthread_mutex_init(&proxy->lock, nullptr);
+    pthread_cond_init(&proxy->changed, nullptr);
     listener_open(proxy);
-    ck_assert_int_eq(pthread_create(&proxy->thread, NULL, run, proxy), 0);
+    ck_assert_int_eq(pthread_create(&proxy->thread, nullptr, run, proxy), 0);
     return proxy;
 }
 
@@ -275,7 +274,7 @@ void tcp_proxy_stop(struct tcp_proxy *proxy) {
     proxy->stopping = true;
     pthread_mutex_unlock(&proxy->lock);
     command(proxy, MODE_REFUSE);
-    pthread_join(proxy->thread, NULL);
+    pthread_join(proxy->thread, nullptr);
     while (proxy->pair_count > 0) {
         pair_close(proxy, 0, true);
     }

@@ -48,7 +48,7 @@ START_TEST(receiver_answers_and_records) {
     ck_assert_int_eq(http_get(url, &body), 200);
     ck_assert_str_eq(body, "ok");
     receiver_answer(receiver, 503, "Retry-After: 7\r\n", 20);
-    ck_assert_int_eq(http_get(url, NULL), 503);
+    ck_assert_int_eq(http_get(url, nullptr), 503);
     receiver_wait(receiver, 2, HANG_MS);
     struct received request = receiver_get(receiver, 1);
     ck_assert_str_eq(request.path, "/hook?x=1");

@@ -40,7 +40,7 @@ struct tinyproxy tinyproxy_start(int port, const char *more_config) {
         dup2(proxy.log_fd, STDOUT_FILENO);
         dup2(proxy.log_fd, STDERR_FILENO);
         closefrom(STDERR_FILENO + 1); // else it would keep the test's sockets open
-        execlp("tinyproxy", "tinyproxy", "-d", "-c", config, NULL);
+        execlp("tinyproxy", "tinyproxy", "-d", "-c", config, nullptr);
         _exit(127);
     }
     unlink(log);
@@ -57,6 +57,6 @@ int tinyproxy_tunnels(const struct tinyproxy *proxy, const char *host, int port)
 
 void tinyproxy_stop(struct tinyproxy *proxy) {
     kill(proxy->pid, SIGKILL);
-    waitpid(proxy->pid, NULL, 0);
+    waitpid(proxy->pid, nullptr, 0);
     close(proxy->log_fd);
 }

@@ -32,8 +32,8 @@ static X509 *make_certificate(EVP_PKEY *key, const char *name, long valid_s) {
     X509_set_issuer_name(certificate, subject);
     X509V3_CTX context;
     X509V3_set_ctx_nodb(&context);
-    X509V3_set_ctx(&context, certificate, certificate, NULL, NULL, 0);
-    X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, &context, NID_subject_alt_name, name);
+    X509V3_set_ctx(&context, certificate, certificate, nullptr, nullptr, 0);
+    X509_EXTENSION *extension = X509V3_EXT_conf_nid(nullptr, &context, NID_subject_alt_name, name);
     ck_assert_ptr_nonnull(extension);
     X509_add_ext(certificate, extension, -1);
     X509_EXTENSION_free(extension);
@@ -57,7 +57,7 @@ static void answer_with_report(SSL *ssl) {
 // One connection after the other is enough: requests end with their bodies' last byte, a closing brace.
 static void *accept_loop(void *arg) {
     struct acceptor *acceptor = arg;
-    for (int fd; (fd = accept(acceptor->listen_fd, NULL, NULL)) >= 0;) {
+    for (int fd; (fd = accept(acceptor->listen_fd, nullptr, nullptr)) >= 0;) {
         SSL *ssl = SSL_new(acceptor->context);
         SSL_set_fd(ssl, fd);
         char bytes[16384];
@@ -75,7 +75,7 @@ static void *accept_loop(void *arg) {
     }
     SSL_CTX_free(acceptor->context);
     free(acceptor);
-    return NULL;
+    return nullptr;
 }
 
 static char *pem_text(BIO *bio) {
@@ -93,7 +93,7 @@ void tls_identity_make(char **ret_certificate, char **ret_key) {
     ck_assert_int_eq(PEM_write_bio_X509(bio, certificate), 1);
     *ret_certificate = pem_text(bio);
     bio = BIO_new(BIO_s_mem());
-    ck_assert_int_eq(PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL), 1);
+    ck_assert_int_eq(PEM_write_bio_PrivateKey(bio, key, nullptr, nullptr, 0, nullptr, nullptr), 1);
     *ret_key = pem_text(bio);
     X509_free(certificate);
     EVP_PKEY_free(key);
@@ -101,11 +101,11 @@ void tls_identity_make(char **ret_certificate, char **ret_key) {
 
 static void ask_for(SSL_CTX *context, const char *client_certificate) {
     BIO *bio = BIO_new_mem_buf(client_certificate, -1);
-    X509 *certificate = PEM_read_bio_X509(bio, NULL, NULL, NULL);
+    X509 *certificate = PEM_read_bio_X509(bio, nullptr, nullptr, nullptr);
     BIO_free(bio);
     ck_assert_int_eq(X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate), 1);
     X509_free(certificate);
-    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
     SSL_CTX_set_max_proto_version(context, TLS1_2_VERSION); // so that a refusal ends the handshake, not what follows
 }
 
@@ -140,12 +140,12 @@ static void start(struct tls_server *server, const char *name, const char *clien
     ck_assert_int_eq(listen(acceptor->listen_fd, 16), 0);
     ck_assert_int_eq(getsockname(acceptor->listen_fd, (struct sockaddr *)&address, &length), 0);
     server->port = ntohs(address.sin_port);
-    ck_assert_int_eq(pthread_create(&server->thread, NULL, accept_loop, acceptor), 0);
+    ck_assert_int_eq(pthread_create(&server->thread, nullptr, accept_loop, acceptor), 0);
     server->listen_fd = acceptor->listen_fd;
 }
 
 void tls_server_start(struct tls_server *server, const char *name) {
-    start(server, name, NULL, answer_ok, 0, 3600);
+    start(server, name, nullptr, answer_ok, 0, 3600);
 }
 
 void tls_server_start_asking(struct tls_server *server, const char *name, const char *client_certificate) {
@@ -153,20 +153,20 @@ void tls_server_start_asking(struct tls_server *server, const char *name, const 
 }
 
 void tls_server_start_answering(struct tls_server *server, tls_server_answer *answer, int version) {
-    start(server, "IP:127.0.0.1", NULL, answer, version, 3600);
+    start(server, "IP:127.0.0.1", nullptr, answer, version, 3600);
 }
 
 void tls_server_start_reporting(struct tls_server *server, const char *name, int version) {
-    start(server, name, NULL, answer_with_report, version, 3600);
+    start(server, name, nullptr, answer_with_report, version, 3600);
 }
 
 void tls_server_start_expired(struct tls_server *server) {
-    start(server, "IP:127.0.0.1", NULL, answer_ok, 0, -60);
+    start(server, "IP:127.0.0.1", nullptr, answer_ok, 0, -60);
 }
 
 void tls_server_stop(struct tls_server *server) {
     shutdown(server->listen_fd, SHUT_RDWR);
-    pthread_join(server->thread, NULL);
+    pthread_join(server->thread, nullptr);
     close(server->listen_fd);
     unlink(server->ca_file);
 }

@@ -33,7 +33,7 @@ static void judge(struct kafka_producer *producer, struct broker_message *messag
     struct broker_fault fault;
     if (!code) {
         producer->reached = true;
-        broker_message_end(message, BROKER_STORED, NULL);
+        broker_message_end(message, BROKER_STORED, nullptr);
     } else if (is_about_content(code) && alone) {
         broker_fault_set(&fault, CLASS_REJECTED, "Kafka refuses this message of %zu bytes%s for the topic %s: %s",
                          message->value_length, message->key ? "" : " without a key", message->topic,
@@ -67,7 +67,7 @@ static void produce(struct kafka_producer *producer, struct broker_message *mess
     rd_kafka_resp_err_t code = rd_kafka_producev(
         producer->handle, RD_KAFKA_V_TOPIC(message->topic), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
         RD_KAFKA_V_KEY(message->key, message->key ? strlen(message->key) : 0),
-        RD_KAFKA_V_VALUE(tombstone ? NULL : (void *)message->value, tombstone ? 0 : message->value_length),
+        RD_KAFKA_V_VALUE(tombstone ? nullptr : (void *)message->value, tombstone ? 0 : message->value_length),
         RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_OPAQUE(message), RD_KAFKA_V_END);
     if (code) {
         rd_kafka_headers_destroy(headers);
@@ -77,8 +77,8 @@ static void produce(struct kafka_producer *producer, struct broker_message *mess
 
 // After the deadline. If the cluster still answers, the topics of the open messages are at fault.
 static void blame_silent_topics(struct kafka_producer *producer, struct broker_batch *batch, struct messages messages) {
-    const struct rd_kafka_metadata *metadata = NULL;
-    if (broker_left_ms(batch) > 0 || rd_kafka_metadata(producer->handle, 0, NULL, &metadata, BROKER_PING_MS)) {
+    const struct rd_kafka_metadata *metadata = nullptr;
+    if (broker_left_ms(batch) > 0 || rd_kafka_metadata(producer->handle, 0, nullptr, &metadata, BROKER_PING_MS)) {
         return;
     }
     rd_kafka_metadata_destroy(metadata);
@@ -162,7 +162,7 @@ static bool transaction_end(struct kafka_producer *producer, struct broker_batch
     ok = ok && (commits ? kafka_fence_commit(producer, batch)
                         : judge_transaction(producer, batch, messages) && kafka_fence_abort(producer, batch));
     for (size_t i = 0; i < stored && !(ok && commits); i++) {
-        broker_message_end(messages.list[i], BROKER_OPEN, NULL);
+        broker_message_end(messages.list[i], BROKER_OPEN, nullptr);
     }
     return ok;
 }
@@ -212,7 +212,7 @@ static bool kafka_publish(void *client, struct broker_batch *batch) {
     struct messages deletes = {.list = all.list, .tombstones = true};
     for (size_t i = 0; i < stored; i++) {
         if (all.list[i]->deletes) {
-            broker_message_end(all.list[i], BROKER_OPEN, NULL);
+            broker_message_end(all.list[i], BROKER_OPEN, nullptr);
             deletes.list[deletes.count++] = all.list[i];
         }
     }
@@ -223,7 +223,7 @@ static void *kafka_open(struct broker_batch *batch) {
     struct kafka_producer *producer = kafka_producer_new(batch, on_report);
     if (producer && batch->target->values.fence && !kafka_fence_take(producer, batch)) {
         kafka_producer_free(producer);
-        return NULL;
+        return nullptr;
     }
     return producer;
 }

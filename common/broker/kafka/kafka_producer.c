@@ -126,11 +126,11 @@ static bool set_security(rd_kafka_conf_t *conf, const struct broker_target *targ
     for (size_t i = 0; values->mechanism && i <= strlen(values->mechanism); i++) {
         mechanism[i] = (char)toupper(values->mechanism[i]);
     }
-    return set(conf, "security.protocol", protocols[values->user != NULL][target->url.tls], ret_fault) &&
+    return set(conf, "security.protocol", protocols[values->user != nullptr][target->url.tls], ret_fault) &&
            set(conf, "sasl.mechanism", mechanism, ret_fault) && set(conf, "sasl.username", values->user, ret_fault) &&
            set(conf, "sasl.password", target->password.bytes, ret_fault) &&
            set(conf, "ssl.ca.pem", target->authorities.bytes, ret_fault) &&
-           set(conf, "ssl.ca.location", target->authorities.bytes ? NULL : authorities_extra_file(), ret_fault) &&
+           set(conf, "ssl.ca.location", target->authorities.bytes ? nullptr : authorities_extra_file(), ret_fault) &&
            set(conf, "ssl.key.pem", target->client_key.bytes, ret_fault);
 }
 
@@ -162,7 +162,7 @@ bool kafka_producer_start(struct kafka_producer *producer, struct broker_batch *
     if (producer->handle) {
         rd_kafka_destroy(producer->handle);
     }
-    producer->handle = NULL;
+    producer->handle = nullptr;
     producer->spent = false;
     producer->trouble.text[0] = '\0';
     producer->created_ms = clock_ms();
@@ -176,7 +176,7 @@ bool kafka_producer_start(struct kafka_producer *producer, struct broker_batch *
     struct broker_identity identity;
     const char *path = broker_identity_open(&identity, batch->target);
     if (configure(conf, batch->target, &batch->fault) && set(conf, "ssl.certificate.location", path, &batch->fault) &&
-        set(conf, "ssl.certificate.pem", path ? NULL : batch->target->values.client_certificate, &batch->fault)) {
+        set(conf, "ssl.certificate.pem", path ? nullptr : batch->target->values.client_certificate, &batch->fault)) {
         char problem[400];
         producer->handle = rd_kafka_new(RD_KAFKA_PRODUCER, conf, problem, sizeof problem);
         if (!producer->handle) {
@@ -194,12 +194,12 @@ struct kafka_producer *kafka_producer_new(struct broker_batch *batch, kafka_repo
     struct kafka_producer *producer = memory_alloc(sizeof *producer);
     producer->target = batch->target;
     producer->on_report = on_report;
-    pthread_mutex_init(&producer->mutex, NULL);
+    pthread_mutex_init(&producer->mutex, nullptr);
     if (kafka_producer_start(producer, batch)) {
         return producer;
     }
     kafka_producer_free(producer);
-    return NULL;
+    return nullptr;
 }
 
 void kafka_producer_free(void *producer) {

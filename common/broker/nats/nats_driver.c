@@ -30,7 +30,7 @@ struct nats {
 };
 
 static const char *reason_of(natsStatus status) {
-    const char *text = nats_GetLastError(NULL), *after_place = text ? strstr(text, "): ") : NULL;
+    const char *text = nats_GetLastError(nullptr), *after_place = text ? strstr(text, "): ") : nullptr;
     return after_place ? after_place + 3 : natsStatus_GetText(status);
 }
 
@@ -67,7 +67,7 @@ static natsStatus set_tls(natsOptions *options, const struct broker_target *targ
     if (status == NATS_OK && target->url.tls) {
         status = natsOptions_SetSecure(options, true);
     }
-    const char *system_file = target->authorities.bytes ? NULL : authorities_extra_file();
+    const char *system_file = target->authorities.bytes ? nullptr : authorities_extra_file();
     if (status == NATS_OK && system_file) {
         status = natsOptions_LoadCATrustedCertificates(options, system_file);
     }
@@ -95,7 +95,7 @@ static natsStatus connect_with(struct nats *nats, natsOptions *options, const ch
     natsOptions_SetTimeout(options, time_ms);
     natsOptions_SetWriteDeadline(options, WRITE_MS);
     natsOptions_SetPingInterval(options, PING_MS);
-    natsOptions_SetErrorHandler(options, on_error, NULL);
+    natsOptions_SetErrorHandler(options, on_error, nullptr);
     natsStatus status = natsOptions_SetURL(options, url);
     status = status ? status : natsConnection_Connect(&nats->connection, options);
     status = status ? status : natsInbox_Create(&nats->inbox);
@@ -119,7 +119,7 @@ static void *nats_connect(struct broker_batch *batch, const struct broker_host *
     resolver_address_text(address, ip);
     snprintf(url, sizeof url, "nats://%s%s%s:%s", v6 ? "[" : "", ip, v6 ? "]" : "", host->port);
     struct nats *nats = memory_alloc(sizeof *nats);
-    natsOptions *options = NULL;
+    natsOptions *options = nullptr;
     natsStatus status = natsOptions_Create(&options);
     status = status ? status : set_login(options, batch->target);
     status = status ? status : set_tls(options, batch->target, host->name);
@@ -136,7 +136,7 @@ static void *nats_connect(struct broker_batch *batch, const struct broker_host *
         nats_close(nats);
     }
     natsOptions_Destroy(options);
-    return status ? NULL : nats;
+    return status ? nullptr : nats;
 }
 
 static void *nats_open(struct broker_batch *batch) {
@@ -172,7 +172,7 @@ static int send_message(struct nats *nats, struct broker_batch *batch, size_t in
     char reply[100], id[100];
     snprintf(reply, sizeof reply, "%s.%" PRIu64, nats->inbox, nats->number + 2 * index + again);
     snprintf(id, sizeof id, "%s:%s", message->id, batch->target->seal_id);
-    natsMsg *out = NULL;
+    natsMsg *out = nullptr;
     natsStatus status = natsMsg_Create(&out, message->topic, reply, message->value, (int)message->value_length);
     for (int i = 0; i < message->header_count && !status; i++) {
         status = set_header(out, message->headers[i].name, message->headers[i].value);
@@ -197,14 +197,14 @@ static int send_message(struct nats *nats, struct broker_batch *batch, size_t in
 // Only a seq above 0 means "stored". A replicated stream of NATS 2.10 notes an id with the seq 0 before it stores the
 // message, and keeps that note if it then refuses it (processClusteredInboundMsg in jetstream_cluster.go).
 static int read_answer(struct nats *nats, struct broker_batch *batch, natsMsg *answer) {
-    uint64_t number = strtoull(strrchr(natsMsg_GetSubject(answer), '.') + 1, NULL, 10) - nats->number;
+    uint64_t number = strtoull(strrchr(natsMsg_GetSubject(answer), '.') + 1, nullptr, 10) - nats->number;
     uint64_t index = number / 2;
     if (index >= batch->count || batch->messages[index]->result != BROKER_OPEN) {
         return 0;
     }
     struct broker_message *message = batch->messages[index];
-    struct json_document *json = json_read(natsMsg_GetData(answer), (size_t)natsMsg_GetDataLength(answer), NULL);
-    const struct json_value *root = json ? json_root(json) : NULL, *error = json_member(root, "error");
+    struct json_document *json = json_read(natsMsg_GetData(answer), (size_t)natsMsg_GetDataLength(answer), nullptr);
+    const struct json_value *root = json ? json_root(json) : nullptr, *error = json_member(root, "error");
     bool duplicate = json_is(json_member(root, "duplicate"), JSON_TRUE), had_id = number % 2 == 0;
     int64_t seq = 0;
     json_integer(json_member(root, "seq"), &seq);
@@ -224,7 +224,7 @@ static int read_answer(struct nats *nats, struct broker_batch *batch, natsMsg *a
     } else if (duplicate && had_id && (seq <= 0 || message->is_requested)) {
         change += broker_left_ms(batch) > 0 ? send_message(nats, batch, index, true) : 1;
     } else if (seq > 0) {
-        broker_message_end(message, BROKER_STORED, NULL);
+        broker_message_end(message, BROKER_STORED, nullptr);
     } else {
         struct broker_fault fault;
         broker_fault_set(&fault, CLASS_REJECTED, "the NATS stream of %s answers without a seq", message->topic);
@@ -260,8 +260,8 @@ static bool not_permitted(struct broker_batch *batch, const char *text) {
 
 static bool await_answers(struct nats *nats, struct broker_batch *batch, int due) {
     while (due > 0 && broker_left_ms(batch) > 0) {
-        natsMsg *answer = NULL;
-        const char *text = NULL;
+        natsMsg *answer = nullptr;
+        const char *text = nullptr;
         natsStatus status =
             natsSubscription_NextMsg(&answer, nats->replies, MAX(MIN(broker_left_ms(batch), WAIT_STEP_MS), 1));
         if (status == NATS_OK || status == NATS_NO_RESPONDERS) {

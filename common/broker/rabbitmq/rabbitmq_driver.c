@@ -44,15 +44,15 @@ static void confirm(struct flight *flight, uint64_t tag, bool multiple, bool sto
     for (uint64_t i = multiple ? flight->oldest : last; i <= last && last < flight->count; i++) {
         struct broker_message *message = flight->messages[i];
         if (message && message->result == BROKER_OPEN && stored) {
-            broker_message_end(message, BROKER_STORED, NULL);
+            broker_message_end(message, BROKER_STORED, nullptr);
         } else if (message && message->result == BROKER_OPEN) {
             struct broker_fault fault;
             broker_fault_set(&fault, CLASS_REJECTED, "a RabbitMQ queue refuses the routing key %s: it is full or down",
                              message->topic);
             broker_message_blame_destination(message, &fault);
         }
-        flight->unconfirmed -= message != NULL;
-        flight->messages[i] = NULL;
+        flight->unconfirmed -= message != nullptr;
+        flight->messages[i] = nullptr;
     }
     while (flight->oldest < flight->count && !flight->messages[flight->oldest]) {
         flight->oldest++;
@@ -61,7 +61,7 @@ static void confirm(struct flight *flight, uint64_t tag, bool multiple, bool sto
 
 static void end_unrouted(struct broker_message *message, const struct broker_target *target) {
     if (target->values.drop_unrouted) {
-        broker_message_end(message, BROKER_DROPPED, NULL);
+        broker_message_end(message, BROKER_DROPPED, nullptr);
         return;
     }
     const char *exchange = exchange_of(target);
@@ -219,7 +219,7 @@ static bool publish_some(struct rabbitmq_link *link, struct broker_batch *batch,
 
 static bool rabbitmq_publish(void *client, struct broker_batch *batch) {
     struct rabbitmq_link *link = client;
-    struct broker_message **sent = (struct broker_message **)memory_resize(NULL, batch->count, sizeof *sent);
+    struct broker_message **sent = (struct broker_message **)memory_resize(nullptr, batch->count, sizeof *sent);
     bool ok = true;
     for (size_t count = batch->count; ok && batch->count > 0 && broker_left_ms(batch) > 0; broker_drop_ended(batch)) {
         count = MIN(MAX(count, 1), batch->count);

@@ -167,7 +167,7 @@ static const void *await(struct rabbitmq_link *link, struct broker_batch *batch,
             break;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 // ---- connecting
@@ -223,7 +223,7 @@ static bool log_in(struct rabbitmq_link *link, struct broker_batch *batch, const
     if (!queue_virtual_host(link, batch->target->url.path)) {
         return fail(link, batch, CLASS_REJECTED, "the URL's virtual host has more than 255 bytes");
     }
-    return link->in_step = await(link, batch, AMQP_CONNECTION_OPEN_OK_METHOD) != NULL;
+    return link->in_step = await(link, batch, AMQP_CONNECTION_OPEN_OK_METHOD) != nullptr;
 }
 
 static bool open_channel(struct rabbitmq_link *link, struct broker_batch *batch) {
@@ -245,7 +245,7 @@ void *rabbitmq_link_connect(struct broker_batch *batch, const struct broker_host
     link->decoder = amqp_new_connection();
     assert(link->decoder);
     struct broker_batch greeting = {.target = batch->target, .deadline_ms = clock_ms() + (uint64_t)time_ms};
-    const amqp_connection_start_t *start = NULL;
+    const amqp_connection_start_t *start = nullptr;
     if (broker_socket_open(&link->socket, &greeting, host, address, greeting.deadline_ms)) {
         buffer_append(&link->socket.queued, "AMQP\0\0\x09\x01", 8);
         start = await(link, &greeting, AMQP_CONNECTION_START_METHOD);
@@ -261,7 +261,7 @@ void *rabbitmq_link_connect(struct broker_batch *batch, const struct broker_host
     batch->hangups = 0; // this connection never worked
     link->in_step = false;
     rabbitmq_link_close(link);
-    return NULL;
+    return nullptr;
 }
 
 // Sends a method that is no part of a batch, and waits briefly for its answer.

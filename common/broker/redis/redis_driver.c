@@ -53,7 +53,7 @@ static void *redis_open(struct broker_batch *batch) {
         return redis;
     }
     redis_close(redis);
-    return NULL;
+    return nullptr;
 }
 
 static bool redis_is_usable(void *client) {
@@ -96,7 +96,7 @@ static bool is_about_key(const char *error) {
 static bool judge(struct broker_batch *batch, struct broker_message *message, const redisReply *reply) {
     char what[300];
     if (reply->type == REDIS_REPLY_STRING) { // the entry's id, which xaddCommand sends only after it has appended
-        broker_message_end(message, BROKER_STORED, NULL);
+        broker_message_end(message, BROKER_STORED, nullptr);
         return true;
     }
     snprintf(what, sizeof what, "an entry of %zu bytes for %s", message->value_length, message->topic);
@@ -174,7 +174,7 @@ static bool commit_fenced(struct redis_link *link, struct broker_batch *batch) {
         queue_entry(link, &batch->target->values, batch->messages[i]);
     }
     QUEUE(link, "EXEC");
-    redisReply *reply = await_queued(link, batch) ? redis_link_reply(link, batch) : NULL;
+    redisReply *reply = await_queued(link, batch) ? redis_link_reply(link, batch) : nullptr;
     bool ran = reply && reply->type == REDIS_REPLY_ARRAY && (size_t)reply->elements == batch->count, ok = ran;
     for (size_t i = 0; ran && i < batch->count; i++) {
         ok = judge(batch, batch->messages[i], reply->element[i]) && ok;
@@ -231,7 +231,7 @@ static bool add_entries(const struct redis *redis, struct redis_link *link, stru
     if (!batch->target->values.fence) {
         return publish_plainly(link, batch);
     }
-    return redis->splits_fence ? publish_by_stream(link, batch) : publish_fenced(link, batch, NULL);
+    return redis->splits_fence ? publish_by_stream(link, batch) : publish_fenced(link, batch, nullptr);
 }
 
 // Lists the messages whose streams the node has, and returns their number.
@@ -267,7 +267,7 @@ static bool publish_at(struct redis *redis, struct redis_node *node, struct brok
     bool must_report = node->replicas_unknown;
     for (size_t i = 0, count = gather(redis, node, batch, list); i < count; i++) { // add_entries has changed the list
         if (!ok && list[i]->result == BROKER_STORED && (is_added || node->awaited > 0)) {
-            broker_message_end(list[i], BROKER_OPEN, NULL);
+            broker_message_end(list[i], BROKER_OPEN, nullptr);
         }
         if (must_report && list[i]->result == BROKER_STORED) {
             list[i]->replicas_unknown = true;
@@ -286,7 +286,7 @@ static bool publish_at(struct redis *redis, struct redis_node *node, struct brok
 
 static bool redis_publish(void *client, struct broker_batch *batch) {
     struct redis *redis = client;
-    struct broker_message **list = (struct broker_message **)memory_resize(NULL, batch->count, sizeof *list);
+    struct broker_message **list = (struct broker_message **)memory_resize(nullptr, batch->count, sizeof *list);
     bool ok = true;
     for (size_t i = 0; ok && i < redis->nodes.count && broker_left_ms(batch) > 0; i++) {
         ok = publish_at(redis, &redis->nodes.list[i], batch, list);

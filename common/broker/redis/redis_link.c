@@ -21,7 +21,7 @@ void *redis_link_connect(struct broker_batch *batch, const struct broker_host *h
         return link;
     }
     redis_link_close(link);
-    return NULL;
+    return nullptr;
 }
 
 void redis_link_close(void *link) {
@@ -39,8 +39,8 @@ bool redis_link_is_quiet(void *link) {
 // ---- commands
 
 void redis_link_queue(struct redis_link *link, int count, const char **words) {
-    char *command = NULL;
-    long long length = redisFormatCommandArgv(&command, count, words, NULL);
+    char *command = nullptr;
+    long long length = redisFormatCommandArgv(&command, count, words, nullptr);
     assert(length > 0);
     buffer_append(&link->socket.queued, command, (size_t)length);
     redisFreeCommand(command);
@@ -48,7 +48,7 @@ void redis_link_queue(struct redis_link *link, int count, const char **words) {
 
 // Redis buffers its replies while we write.
 redisReply *redis_link_reply(struct redis_link *link, struct broker_batch *batch) {
-    void *reply = NULL;
+    void *reply = nullptr;
     bool ok = broker_socket_flush(&link->socket, batch);
     for (size_t total = 0; ok && !reply;) {
         if (total > REPLY_MOST_BYTES || redisReaderGetReply(link->reader, &reply) != REDIS_OK) {
@@ -108,6 +108,6 @@ bool redis_refuses(struct broker_fault *fault, const char *what, const redisRepl
     }
     broker_fault_set(fault, CLASS_REJECTED, "Redis refuses %s: %.*s%s", what, quote ? (int)(quote - text) : 300, text,
                      advice);
-    fault->code = strncmp(text, "MOVED", 5) == 0 ? CODE_SLOT_MOVED : NULL;
+    fault->code = strncmp(text, "MOVED", 5) == 0 ? CODE_SLOT_MOVED : nullptr;
     return false;
 }

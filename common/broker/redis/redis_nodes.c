@@ -116,7 +116,7 @@ bool redis_node_prepare(struct redis_node *node, struct broker_batch *batch) {
 // NULL unless the reply is an array whose element has this type.
 static const redisReply *element(const redisReply *reply, size_t index, int type) {
     bool has = reply && reply->type == REDIS_REPLY_ARRAY && index < (size_t)reply->elements;
-    return has && reply->element[index]->type == type ? reply->element[index] : NULL;
+    return has && reply->element[index]->type == type ? reply->element[index] : nullptr;
 }
 
 static bool element_is(const redisReply *reply, size_t index, const char *text) {
@@ -173,7 +173,7 @@ static bool read_slots(struct redis_nodes *nodes, struct broker_batch *batch) {
     struct redis_link *link = nodes->list[0].link;
     QUEUE(link, "CLUSTER", "MYID");
     QUEUE(link, "CLUSTER", "SLOTS");
-    redisReply *own_id = redis_link_reply(link, batch), *ranges = own_id ? redis_link_reply(link, batch) : NULL;
+    redisReply *own_id = redis_link_reply(link, batch), *ranges = own_id ? redis_link_reply(link, batch) : nullptr;
     bool ok = ranges;
     if (ok && ranges->type == REDIS_REPLY_ARRAY) {
         nodes->by_slot = memory_alloc(SLOTS * sizeof *nodes->by_slot);
@@ -234,10 +234,10 @@ static long long count_replicas(const struct redis_node *node, struct broker_bat
     static const char field[] = "connected_slaves:";
     QUEUE(node->link, "INFO", "replication");
     redisReply *info = redis_link_reply(node->link, batch);
-    const char *found = info && info->type == REDIS_REPLY_STRING ? strstr(info->str, field) : NULL;
+    const char *found = info && info->type == REDIS_REPLY_STRING ? strstr(info->str, field) : nullptr;
     // WAIT answers as soon as it has the number that it was asked for, so ask for more than there are.
-    redisReply *waited = info && !found ? wait_for(node, batch, INT16_MAX, COUNTING_MS) : NULL;
-    long long count = found                                           ? strtoll(found + strlen(field), NULL, 10)
+    redisReply *waited = info && !found ? wait_for(node, batch, INT16_MAX, COUNTING_MS) : nullptr;
+    long long count = found                                           ? strtoll(found + strlen(field), nullptr, 10)
                       : waited && waited->type == REDIS_REPLY_INTEGER ? waited->integer
                                                                       : -1;
     freeReplyObject(info);
@@ -259,12 +259,12 @@ static const char *find_risk(struct redis_node *node, struct broker_batch *batch
     if (!batch->target->counts_replicas) {
         return count_replicas(node, batch) > node->awaited ? "Redis has more replicas than --wait-replicas, so a "
                                                              "failover can lose delivered entries: unset that option"
-                                                           : NULL;
+                                                           : nullptr;
     }
     return redis_node_await_replicas(node, batch) && node->replicas_unknown
                ? "Redis refuses INFO or WAIT; if it has replicas, a failover can lose delivered entries: "
                  "give the login +info +wait"
-               : NULL;
+               : nullptr;
 }
 
 bool redis_nodes_inspect(struct redis_nodes *nodes, struct broker_batch *batch, struct buffer *ret_text) {
@@ -274,7 +274,7 @@ bool redis_nodes_inspect(struct redis_nodes *nodes, struct broker_batch *batch, 
                                 "give the login +cluster|slots +cluster|myid on each node");
     }
     int primaries = 0;
-    const char *risk = NULL;
+    const char *risk = nullptr;
     for (size_t i = 0; i < nodes->count; i++) {
         if (!has_slots(nodes, i)) {
             continue;

@@ -28,7 +28,7 @@ static struct listing read_info(const char *info) {
         const char *lag = strstr(line, ",lag=");
         if (strstr(line, ",state=online")) {
             listing.online++;
-            listing.answering += !lag || strtoll(lag + strlen(",lag="), NULL, 10) < REDIS_REPLICA_GRACE_MS / 1000;
+            listing.answering += !lag || strtoll(lag + strlen(",lag="), nullptr, 10) < REDIS_REPLICA_GRACE_MS / 1000;
         }
     }
     return listing;

@@ -47,9 +47,9 @@ static bool keep(char *id, char *secret, char *token) {
     }
     bool is_whole = id && *id && secret && *secret;
     if (is_whole) {
-        aws_keys_set(&own.keys, id, secret, token && *token ? token : NULL);
+        aws_keys_set(&own.keys, id, secret, token && *token ? token : nullptr);
     }
-    aws_keys_set(&(struct aws_keys){id, secret, token}, NULL, NULL, NULL);
+    aws_keys_set(&(struct aws_keys){id, secret, token}, nullptr, nullptr, nullptr);
     return is_whole;
 }
 
@@ -110,7 +110,7 @@ static bool ask(const struct question *question, const struct broker_target *ask
     const char *ranges[] = {AWS_CONTAINER_ADDRESSES, "10.0.0.0/8", "100.64.0.0/10", "172.16.0.0/12", "192.168.0.0/16"};
     const struct http_target *endpoint = &question->endpoint;
     struct egress_policy egress;
-    egress_policy_init(&egress, &(struct config_list){ranges, sizeof ranges / sizeof *ranges}, NULL);
+    egress_policy_init(&egress, &(struct config_list){ranges, sizeof ranges / sizeof *ranges}, nullptr);
     struct broker_target source = {.url = {.kind = BROKER_SQS, .tls = endpoint->secure, .host_count = 1},
                                    .egress = &egress,
                                    .authorities = asker->values.ca ? (struct buffer){0} : asker->authorities};
@@ -118,7 +118,7 @@ static bool ask(const struct question *question, const struct broker_target *ask
     memcpy(source.url.hosts[0].port, endpoint->port, sizeof endpoint->port);
     struct broker_batch batch = {.target = &source, .title = "their source", .deadline_ms = clock_ms() + REQUEST_MS};
     bool ok = aws_link_send(link, &batch, endpoint, buffer_cstr(&question->headers),
-                            question->form.bytes ? &question->form : NULL) &&
+                            question->form.bytes ? &question->form : nullptr) &&
               aws_link_receive(link, &batch);
     egress_policy_close(&egress);
     if (!ok && batch.fault.class == CLASS_EGRESS_DENIED) {
@@ -131,7 +131,7 @@ static bool ask(const struct question *question, const struct broker_target *ask
 static int64_t read_expiry_s(const struct aws_link *link) {
     char *text = aws_link_field(link, "Expiration", "Expiration");
     struct tm parts = {0}, zone = {0};
-    const char *rest = text ? strptime(text, "%Y-%m-%dT%T", &parts) : NULL;
+    const char *rest = text ? strptime(text, "%Y-%m-%dT%T", &parts) : nullptr;
     if (rest) {
         rest += strspn(rest, ".0123456789");
     }

@@ -16,7 +16,7 @@ static const char *const sqs_hosts[] = {
 
 const char *aws_variable(const char *name) {
     const char *value = getenv(name);
-    return value && *value ? value : NULL;
+    return value && *value ? value : nullptr;
 }
 
 static const char *variable_or(const char *name, const char *fallback) {
@@ -45,7 +45,7 @@ bool aws_hosts_is_trusted(const struct http_target *endpoint) {
     char region[AWS_REGION_BYTES];
     struct http_target named;
     return (endpoint->secure && aws_hosts_region(endpoint->authority, region)) ||
-           (url && http_target_parse(url, true, &named, NULL) && strcmp(named.origin, endpoint->origin) == 0);
+           (url && http_target_parse(url, true, &named, nullptr) && strcmp(named.origin, endpoint->origin) == 0);
 }
 
 bool aws_hosts_sts(const char *region, struct http_target *ret_endpoint, struct error *ret_error) {
@@ -66,7 +66,7 @@ bool aws_hosts_sts(const char *region, struct http_target *ret_endpoint, struct 
 static bool is_on_this_machine(const char *host) {
     const char *addresses[] = {AWS_CONTAINER_ADDRESSES};
     struct egress_policy policy;
-    egress_policy_init(&policy, &(struct config_list){addresses, sizeof addresses / sizeof *addresses}, NULL);
+    egress_policy_init(&policy, &(struct config_list){addresses, sizeof addresses / sizeof *addresses}, nullptr);
     bool is_listed = egress_policy_lists(&policy, host);
     egress_policy_close(&policy);
     return is_listed || strcmp(host, "localhost") == 0;

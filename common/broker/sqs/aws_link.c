@@ -10,7 +10,7 @@ static void disconnect(struct broker_socket **sock) {
     if (*sock) {
         broker_socket_close(*sock);
         free(*sock);
-        *sock = NULL;
+        *sock = nullptr;
     }
 }
 
@@ -80,7 +80,7 @@ char *aws_link_field(const struct aws_link *link, const char *member, const char
     char tag[40];
     snprintf(tag, sizeof tag, "<%s>", element);
     const char *at = strstr(body, tag);
-    return at ? strndup(at + strlen(tag), strcspn(at + strlen(tag), "<")) : NULL;
+    return at ? strndup(at + strlen(tag), strcspn(at + strlen(tag), "<")) : nullptr;
 }
 
 void aws_link_close(struct aws_link *link) {

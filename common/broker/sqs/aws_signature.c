@@ -38,7 +38,7 @@ static void sign(const char *secret, const char *const *texts, char ret_hex[AWS_
     struct buffer key = {0};
     buffer_format(&key, "AWS4%s", secret);
     for (; *texts; texts++) {
-        HMAC(EVP_sha256(), key.bytes, (int)key.length, (const unsigned char *)*texts, strlen(*texts), digest, NULL);
+        HMAC(EVP_sha256(), key.bytes, (int)key.length, (const unsigned char *)*texts, strlen(*texts), digest, nullptr);
         OPENSSL_cleanse(key.bytes, key.length);
         buffer_clear(&key);
         buffer_append(&key, digest, sizeof digest);
@@ -79,7 +79,7 @@ void aws_signature_write(struct buffer *headers, const struct aws_keys *keys, co
     aws_digest(canonical.bytes, canonical.length, hex);
     buffer_format(&scope, "%s/%s/sqs/aws4_request", day, call->region);
     buffer_format(&to_sign, "AWS4-HMAC-SHA256\n%s\n%s\n%s", stamp, scope.bytes, hex);
-    sign(keys->secret, (const char *[]){day, call->region, "sqs", "aws4_request", to_sign.bytes, NULL}, hex);
+    sign(keys->secret, (const char *[]){day, call->region, "sqs", "aws4_request", to_sign.bytes, nullptr}, hex);
     buffer_format(headers, "authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s\r\n",
                   keys->id, scope.bytes, names.bytes, hex);
     buffer_free(&canonical);

@@ -27,7 +27,7 @@ static const struct {
 // `code` and `message` may be NULL.
 static enum sqs_blame judge(int status, const char *code, const char *message, const char *queue,
                             struct broker_fault *ret_fault) {
-    const char *prefix_end = code ? strchr(code, '#') : NULL;
+    const char *prefix_end = code ? strchr(code, '#') : nullptr;
     code = prefix_end ? prefix_end + 1 : code ? code : "no error code";
     message = message ? message : "";
     enum sqs_blame blame = status == 413 ? SQS_BLAME_MESSAGE : SQS_BLAME_NOTHING;
@@ -52,23 +52,23 @@ static enum sqs_blame judge(int status, const char *code, const char *message, c
 
 static const struct json_value *find_entry(const struct json_value *list, size_t index) {
     const char wanted[] = {(char)('0' + index), '\0'};
-    for (const struct json_value *entry = list ? list->first : NULL; entry; entry = entry->next) {
+    for (const struct json_value *entry = list ? list->first : nullptr; entry; entry = entry->next) {
         const char *id = json_member_text(entry, "Id");
         if (id && strcmp(id, wanted) == 0) {
             return entry;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void apply_entries(const struct buffer *body, const struct sqs_request *request) {
     struct json_document *json = json_read(buffer_cstr(body), body->length, &(struct error){0});
-    const struct json_value *root = json ? json_root(json) : NULL;
+    const struct json_value *root = json ? json_root(json) : nullptr;
     for (size_t i = 0; i < request->count; i++) {
         struct broker_message *message = request->messages[i];
         const struct json_value *failed = find_entry(json_member(root, "Failed"), i);
         if (!failed && find_entry(json_member(root, "Successful"), i)) {
-            broker_message_end(message, BROKER_STORED, NULL);
+            broker_message_end(message, BROKER_STORED, nullptr);
             continue;
         }
         struct broker_fault fault;

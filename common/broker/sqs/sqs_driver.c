@@ -77,9 +77,9 @@ static void *sqs_open(struct broker_batch *batch) {
     struct sqs *sqs = memory_alloc(sizeof *sqs);
     if (!read_url(sqs, batch) || (!target->values.user && !may_use_own_keys(sqs, batch))) {
         free(sqs);
-        return NULL;
+        return nullptr;
     }
-    aws_keys_set(&sqs->keys, target->values.user, buffer_cstr(&target->password), NULL);
+    aws_keys_set(&sqs->keys, target->values.user, buffer_cstr(&target->password), nullptr);
     return sqs;
 }
 
@@ -92,7 +92,7 @@ static void sqs_close(void *client) {
     for (int i = 0; i < SLOTS; i++) {
         aws_link_close(&sqs->slots[i].link);
     }
-    aws_keys_set(&sqs->keys, NULL, NULL, NULL);
+    aws_keys_set(&sqs->keys, nullptr, nullptr, nullptr);
     free(sqs);
 }
 
@@ -122,7 +122,7 @@ static void send_next(struct pass *pass, struct slot *slot) {
         &headers, &sqs->keys,
         &(struct aws_call){sqs->endpoint.authority, sqs->region, "SendMessageBatch", &body, pass->now_s});
     const struct broker_socket *first = sqs->slots[0].link.sock;
-    batch->tls_context = first && first->ssl ? SSL_get_SSL_CTX(first->ssl) : NULL;
+    batch->tls_context = first && first->ssl ? SSL_get_SSL_CTX(first->ssl) : nullptr;
     if (!aws_link_send(&slot->link, batch, &sqs->endpoint, headers.bytes, &body)) {
         pass_fail(pass, &batch->fault);
         slot->request = (struct sqs_request){0};

@@ -78,7 +78,7 @@ static void write_deduplication(struct buffer *json, const struct broker_message
 }
 
 static void write_entry(struct entry *entry, const struct broker_message *message, const struct broker_target *target) {
-    const char *scope = NULL;
+    const char *scope = nullptr;
     buffer_text(&entry->json, "\"MessageBody\":");
     write_text(entry, message->value);
     buffer_text(&entry->json, ",\"MessageAttributes\":{");

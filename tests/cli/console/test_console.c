@@ -14,7 +14,8 @@ static char address[64]; // "http://127.0.0.1:PORT"
 static char bearer[600]; // "Authorization: Bearer ..."
 static char answer[262144], answer_head[4096];
 
-#define CONSOLE(...) start((const char *const[]){"console", "--listen", "127.0.0.1:0", __VA_ARGS__ __VA_OPT__(, ) NULL})
+#define CONSOLE(...)                                                                                                   \
+    start((const char *const[]){"console", "--listen", "127.0.0.1:0", __VA_ARGS__ __VA_OPT__(, ) nullptr})
 
 static void start(const char *const *arguments) {
     console = daemon_start("rowbell", arguments);
@@ -48,7 +49,7 @@ static long request(const char *path, const char *authorization, const char *bod
     snprintf(url, sizeof url, "%s%s", address, path);
     answer[0] = answer_head[0] = 0;
     CURL *curl = curl_easy_init();
-    struct curl_slist *headers = authorization ? curl_slist_append(NULL, authorization) : NULL;
+    struct curl_slist *headers = authorization ? curl_slist_append(nullptr, authorization) : nullptr;
     curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_NOPROXY, "*");
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
@@ -164,30 +165,30 @@ START_TEST(test_console_refuses) {
     }
     strcat(many, "]}");
     expect_run(many, 400);
-    ck_assert_int_eq(request("/run", bearer, NULL), 405);
+    ck_assert_int_eq(request("/run", bearer, nullptr), 405);
     ck_assert_int_eq(request("/", bearer, "{}"), 405);
-    ck_assert_int_eq(request("/../etc/passwd", bearer, NULL), 404);
+    ck_assert_int_eq(request("/../etc/passwd", bearer, nullptr), 404);
     expect_run("{\"command\":\"status\"}", 200); // it goes on
 }
 END_TEST
 
 // The page is public; its data needs the token.
 START_TEST(test_console_asks_for_its_token) {
-    static const char *const wrong[] = {NULL, "Authorization: Bearer", "Authorization: Bearer x",
+    static const char *const wrong[] = {nullptr, "Authorization: Bearer", "Authorization: Bearer x",
                                         "Authorization: Basic eDp5"};
     make_events();
     CONSOLE();
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         ck_assert_int_eq(request("/run", wrong[i], "{\"command\":\"status\"}"), 401);
     }
-    ck_assert_int_eq(request("/commands", NULL, "{}"), 401);
+    ck_assert_int_eq(request("/commands", nullptr, "{}"), 401);
     bearer[strlen(bearer) - 1] ^= 1;
     ck_assert_int_eq(request("/run", bearer, "{\"command\":\"status\"}"), 401);
-    ck_assert_int_eq(request("/", NULL, NULL), 200);
+    ck_assert_int_eq(request("/", nullptr, nullptr), 200);
     expect_text(answer, "<title>Rowbell console</title>");
     expect_text(answer_head, "Content-Security-Policy: default-src 'none'; script-src 'self';");
-    ck_assert_int_eq(request("/console.js", NULL, NULL), 200);
-    ck_assert_int_eq(request("/console.css", NULL, NULL), 200);
+    ck_assert_int_eq(request("/console.js", nullptr, nullptr), 200);
+    ck_assert_int_eq(request("/console.css", nullptr, nullptr), 200);
     ck_assert_ptr_null(strstr(console->log, "postgres://"));
 }
 END_TEST
@@ -354,7 +355,7 @@ START_TEST(test_console_caches_until_an_action) {
         snprintf(fresh, sizeof fresh, "\"backlog\":%d", tries);
         expect_run(history, 200);
     } while (strstr(answer, fresh));
-    ck_assert_int_eq(request("/run", NULL, history), 401);
+    ck_assert_int_eq(request("/run", nullptr, history), 401);
     expect_run("{\"command\":\"subscription pause\",\"arguments\":[\"a\"]}", 200);
     expect_run(history, 200);
     expect_text(answer, fresh);
@@ -469,7 +470,7 @@ START_TEST(the_body_that_is_shown_is_the_one_that_was_sent) {
                   "select rowbell.declare_type('order.paid', 'x', true);"
                   "select rowbell.record('order.paid', 'order/1', '{\"price\": 1.10, \"note\": \"a\\nb\"}');"
                   "select rowbell.record('order.paid', null)");
-    daemon_start("rowbell-relay", NULL);
+    daemon_start("rowbell-relay", nullptr);
     daemon_start("rowbell-dispatcher", WITH("--allow-egress", "127.0.0.1"));
     receiver_wait(receiver, 3, HANG_MS);
     for (int i = 0; i < 3; i++) {
@@ -482,7 +483,7 @@ END_TEST
 
 START_TEST(test_history_is_sampled_by_a_dispatcher) {
     set_up();
-    daemon_start("rowbell-dispatcher", NULL);
+    daemon_start("rowbell-dispatcher", nullptr);
     sql_wait(conn, HANG_MS, "select count(*) from rowbell.history");
     expect_status(RUN("history", "--json"), 0);
     expect_json("j -> 0 @> '{\"backlog\": 0, \"p99_ms\": null, \"events_per_second\": null}'");

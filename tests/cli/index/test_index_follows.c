@@ -6,8 +6,8 @@ static void index_all(const char *tables) {
     sql_run(conn, tables);
     sql_run(conn,
             "select rowbell.add_index('i', '{t.*}', options => '{\"target\": \"postgres\"}', all_scopes => true)");
-    daemon_start("rowbell-relay", (const char *const[]){NULL});
-    daemon_start("rowbell-dispatcher", (const char *const[]){NULL});
+    daemon_start("rowbell-relay", (const char *const[]){nullptr});
+    daemon_start("rowbell-dispatcher", (const char *const[]){nullptr});
 }
 
 // The keys of the documents, after all work is done.

@@ -30,7 +30,7 @@ static void create_films(void) {
 }
 
 static void start(void) {
-    daemon_start("rowbell-relay", (const char *const[]){NULL});
+    daemon_start("rowbell-relay", (const char *const[]){nullptr});
     daemon_start("rowbell-dispatcher", WITH("--lanes", "index"));
     sql_wait(conn, HANG_MS, IDLE);
 }

@@ -161,7 +161,7 @@ START_TEST(an_engine_is_reached_under_the_egress_rule_and_must_answer_as_one) {
                    {200, "not a JSON object: is the URL right?"},
                    {403, "the index's authorization must allow reading"}};
     for (size_t i = 0; i < sizeof answers / sizeof *answers; i++) {
-        receiver_answer(receiver, answers[i].status, NULL, 0);
+        receiver_answer(receiver, answers[i].status, nullptr, 0);
         expect_status(RUN("index", "verify", "i", "--repair"), 1);
         expect_text(err, answers[i].text);
         ck_assert_ptr_null(strstr(out, "missing"));
@@ -196,7 +196,7 @@ START_TEST(an_operator_needs_the_key_of_a_sealed_authorization) {
 END_TEST
 
 static void add_tests(Suite *suite) {
-    verify_cases_add(suite, "postgres", NULL);
+    verify_cases_add(suite, "postgres", nullptr);
     const char *opensearch = getenv("ROWBELL_TEST_OPENSEARCH"), *meilisearch = getenv("ROWBELL_TEST_MEILISEARCH");
     if (opensearch && meilisearch) { // dev/test --suite engines
         verify_cases_add(suite, "opensearch", opensearch);

@@ -16,7 +16,7 @@ static int target_count;
 static struct daemon *relay, *dispatcher;
 
 static void start_relay(void) {
-    relay = daemon_start("rowbell-relay", (const char *const[]){NULL});
+    relay = daemon_start("rowbell-relay", (const char *const[]){nullptr});
 }
 
 static void start_dispatcher(void) {
@@ -100,7 +100,7 @@ START_TEST(pending_work_is_no_difference_but_poisoned_work_is) {
     static const char three_pending[] = "t: 2 rows, 2 documents, 0 missing, 0 stale, 0 extra, 3 pending\n";
     index_table(
         _i, "create table t (id int primary key, n int); insert into t values (1), (2); select rowbell.publish('t')",
-        NULL);
+        nullptr);
     stop(relay);
     stop(dispatcher);
     sql_run(conn, "insert into t values (3); update t set n = 1 where id = 2; delete from t where id = 1");
@@ -131,7 +131,7 @@ START_TEST(a_writer_causes_no_false_difference) {
     index_table(
         _i,
         "create table t (id int primary key, n int); insert into t select generate_series(1, 8), 0; select rowbell.publish('t')",
-        NULL);
+        nullptr);
     PGconn *writer = fixture_connect();
     ck_assert(PQsendQuery(
         writer,
@@ -157,7 +157,7 @@ END_TEST
 START_TEST(a_walk_repairs_many_differences) {
     index_table(_i,
                 "create table t (id text primary key); insert into t values ('1'), ('x'); select rowbell.publish('t')",
-                NULL);
+                nullptr);
     sql_run(conn, UNSEEN("insert into t select generate_series(2, 1002)"));
     expect_status(VERIFY("--repair", "--json"), 5);
     expect_json(
@@ -169,7 +169,7 @@ END_TEST
 
 START_TEST(a_document_whose_key_no_longer_fits_its_type_is_removed) {
     index_table(_i, "create table t (id text primary key); insert into t values ('x'); select rowbell.publish('t')",
-                NULL);
+                nullptr);
     // A dispatcher would catch up by itself if it looked during the change, or if the new shape were not stored.
     stop(dispatcher);
     sql_run(
@@ -196,7 +196,7 @@ START_TEST(values_of_every_kind_equal_their_documents) {
         "insert into t select i, 'k', 9007199254740993, 0.12345678901234567890123 * i, 1e30 + 0.5, pi() ^ (i / 10.0), now(), '\\x00ff', "
         "  '{glad}', '{\"a\": [1.50, 2.5e-7], \"b\": {\"c\": null}, \"e\": {}}', e'\\\\u0000 \\x01 \"é😀' from generate_series(1, 200) i;"
         "select rowbell.publish('t')",
-        NULL);
+        nullptr);
     expect_status(VERIFY(), 0);
     expect_text(out, "200 rows, 200 documents");
     sql_run(conn,
@@ -213,7 +213,7 @@ START_TEST(large_rows_are_compared_in_smaller_steps) {
         _i,
         "create table t (id int primary key, body text); insert into t select i, repeat(' ', 900000) from generate_series(1, 22) i;"
         "select rowbell.publish('t')",
-        NULL);
+        nullptr);
     sql_run(conn,
             UNSEEN("update t set body = body || 'x' where id = 22; insert into t values (23, repeat(' ', 1100000))"));
     expect_status(VERIFY(), 5);
@@ -223,7 +223,7 @@ START_TEST(large_rows_are_compared_in_smaller_steps) {
 END_TEST
 
 START_TEST(an_index_that_was_never_written_has_no_documents) {
-    index_table(_i, "create table t (id int primary key); select rowbell.publish('t')", NULL);
+    index_table(_i, "create table t (id int primary key); select rowbell.publish('t')", nullptr);
     sql_run(conn, UNSEEN("insert into t values (1)"));
     expect_status(VERIFY(), 5);
     ck_assert_str_eq(out, "missing  t/1\nt: 1 rows, 0 documents, 1 missing, 0 stale, 0 extra, 0 pending\n");

@@ -17,7 +17,7 @@ START_TEST(batch_commits_together) {
     struct db_batch *batch = db_batch_begin(probe.conn);
     db_batch_add(batch, &insert_row, 1, (const char *const[]){"1"});
     db_batch_add(batch, &insert_row, 1, (const char *const[]){"2"});
-    db_batch_add(batch, &count_rows, 0, NULL);
+    db_batch_add(batch, &count_rows, 0, nullptr);
     db_batch_send(batch, HANG_MS, on_answer, &probe);
     turn_until(&probe.answers, 1, HANG_MS, "batch");
     ck_assert_msg(probe.last.good, "%s", probe.last.error.text);
@@ -38,7 +38,7 @@ START_TEST(batch_with_an_error_leaves_nothing_and_does_not_touch_its_neighbours)
     struct db_batch *batch = db_batch_begin(probe.conn);
     db_batch_add(batch, &insert_row, 1, (const char *const[]){"2"});
     db_batch_add(batch, &insert_row, 1, (const char *const[]){"1"}); // there already
-    db_batch_add(batch, &count_rows, 0, NULL);
+    db_batch_add(batch, &count_rows, 0, nullptr);
     db_batch_send(batch, HANG_MS, on_answer, &probe);
     ask(&probe, &insert_row, "3");
     turn_until(&probe.answers, 3, HANG_MS, "answers");
@@ -96,7 +96,7 @@ END_TEST
 START_TEST(parameters_null_empty_and_large) {
     struct probe probe = {0};
     probe_up(&probe, fixture_database());
-    db_query(probe.conn, &length_of, 1, (const char *const[]){NULL}, HANG_MS, on_answer, &probe);
+    db_query(probe.conn, &length_of, 1, (const char *const[]){nullptr}, HANG_MS, on_answer, &probe);
     ask(&probe, &length_of, "");
     size_t length = 8 << 20; // does not fit any socket buffer
     char *large = malloc(length + 1);
@@ -133,10 +133,10 @@ START_TEST(statements_are_prepared_once_and_again_after_a_reconnect) {
     probe_up(&probe, fixture_database());
     ask_text(&probe, &add_one, "1");
     ask_text(&probe, &add_one, "2");
-    ck_assert_str_eq(ask_text(&probe, &prepared_names, NULL), "test_add_one,test_names");
+    ck_assert_str_eq(ask_text(&probe, &prepared_names, nullptr), "test_add_one,test_names");
     db_conn_reset(probe.conn, "test");
     turn_until(&probe.ups, 2, HANG_MS, "on_up");
-    ck_assert_str_eq(ask_text(&probe, &prepared_names, NULL), "test_names");
+    ck_assert_str_eq(ask_text(&probe, &prepared_names, nullptr), "test_names");
     ck_assert_str_eq(ask_text(&probe, &add_one, "41"), "42");
     probe_close(&probe);
 }
@@ -147,8 +147,8 @@ START_TEST(failed_prepare_is_told_to_all_in_flight_and_tried_again) {
     struct probe probe = {0};
     probe_up(&probe, database_url);
     ask(&probe, &add_one, "1");
-    ask(&probe, &count_rows, NULL); // no such table
-    ask(&probe, &count_rows, NULL); // counts on the prepare ahead of it
+    ask(&probe, &count_rows, nullptr); // no such table
+    ask(&probe, &count_rows, nullptr); // counts on the prepare ahead of it
     ask(&probe, &add_one, "2");
     turn_until(&probe.answers, 4, HANG_MS, "answers");
     ck_assert_str_eq(probe.each[0].text, "2");
@@ -156,7 +156,7 @@ START_TEST(failed_prepare_is_told_to_all_in_flight_and_tried_again) {
     ck_assert_str_eq(probe.each[2].error.sqlstate, "42P01");
     ck_assert_str_eq(probe.each[3].text, "3");
     sql_run(pg, "create table public.numbers (n int)");
-    ck_assert_str_eq(ask_text(&probe, &count_rows, NULL), "0");
+    ck_assert_str_eq(ask_text(&probe, &count_rows, nullptr), "0");
     probe_close(&probe);
 }
 END_TEST
@@ -167,16 +167,16 @@ START_TEST(changed_result_type_fails_once_without_blaming_the_row) {
     sql_run(pg, "create table public.numbers (n int); insert into public.numbers values (7)");
     struct probe probe = {0};
     probe_up(&probe, database_url);
-    ck_assert_str_eq(ask_text(&probe, &read_all, NULL), "7");
+    ck_assert_str_eq(ask_text(&probe, &read_all, nullptr), "7");
     sql_run(pg, "alter table public.numbers alter n type text");
-    ask(&probe, &read_all, NULL);
-    ask(&probe, &read_all, NULL);
+    ask(&probe, &read_all, nullptr);
+    ask(&probe, &read_all, nullptr);
     turn_until(&probe.answers, 3, HANG_MS, "answers");
     for (int i = 1; i < 3; i++) {
         ck_assert(!probe.each[i].good);
         ck_assert(db_error_is_system(&probe.each[i].error));
     }
-    ck_assert_str_eq(ask_text(&probe, &read_all, NULL), "7");
+    ck_assert_str_eq(ask_text(&probe, &read_all, nullptr), "7");
     ck_assert_str_eq(ask_text(&probe, &add_one, "1"), "2");
     ck_assert_int_eq(probe.downs, 0);
     probe_close(&probe);
@@ -184,11 +184,11 @@ START_TEST(changed_result_type_fails_once_without_blaming_the_row) {
 END_TEST
 
 START_TEST(prepared_statements_dropped_by_somebody_else_come_back) {
-    static const struct db_statement discard = {NULL, "deallocate all"};
+    static const struct db_statement discard = {nullptr, "deallocate all"};
     struct probe probe = {0};
     probe_up(&probe, fixture_database());
     ask_text(&probe, &add_one, "1");
-    ask_text(&probe, &discard, NULL);
+    ask_text(&probe, &discard, nullptr);
     ask(&probe, &add_one, "1");
     turn_until(&probe.answers, 3, HANG_MS, "answer");
     ck_assert(!probe.last.good);
@@ -215,7 +215,7 @@ START_TEST(columns_arrive_as_arrays) {
     db_column_real(&columns[3], -1);
     db_column_text(&columns[4], "a,b");
     db_column_text(&columns[4], "");
-    db_column_text(&columns[4], NULL);
+    db_column_text(&columns[4], nullptr);
     open_database();
     struct probe probe = {0};
     probe_up(&probe, database_url);

@@ -62,7 +62,7 @@ static int reach(int who, const char *url, struct error *ret_error) {
         uv_run(&loop, UV_RUN_ONCE);
     }
     *ret_error = probe.down;
-    port = probe.ups ? atoi(ask_text(&probe, &port_of_server, NULL)) : 0;
+    port = probe.ups ? atoi(ask_text(&probe, &port_of_server, nullptr)) : 0;
     probe_close(&probe);
     return port;
 }
@@ -117,7 +117,7 @@ START_TEST(a_silent_address_and_an_unknown_name_are_passed_over) {
     silent_at("127.0.0.2", port);
     struct dns_server *dns = dns_server_start();
     dns_server_set(dns, "db.test", DNS_ANSWER, "127.0.0.2 127.0.0.1", 60);
-    ck_assert(resolver_set_servers(dns_server_address(dns), NULL));
+    ck_assert(resolver_set_servers(dns_server_address(dns), nullptr));
     expect_server(PROCESS, url_with("host=gone.test,db.test port=%d connect_timeout=15", port), port);
     dns_server_stop(dns);
 }
@@ -127,24 +127,24 @@ END_TEST
 static void *welcome_once(void *arg) {
     static const char welcome[] = "R\0\0\0\10\0\0\0\0Z\0\0\0\5I";
     char bytes[1000];
-    int fd = accept(listener, NULL, NULL);
+    int fd = accept(listener, nullptr, nullptr);
     bool open = read(fd, bytes, sizeof bytes) > 0 && write(fd, welcome, sizeof welcome - 1) > 0;
     while (open) {
         open = read(fd, bytes, sizeof bytes) > 0;
     }
     close(fd);
-    return NULL;
+    return nullptr;
 }
 
 START_TEST(a_host_that_falls_silent_after_the_login_is_passed_over) {
     pg = open_database();
     int first = silent_at("127.0.0.1", 0);
     pthread_t thread;
-    ck_assert_int_eq(pthread_create(&thread, NULL, welcome_once, NULL), 0);
+    ck_assert_int_eq(pthread_create(&thread, nullptr, welcome_once, nullptr), 0);
     expect_server(PROCESS,
                   url_with("host=127.0.0.1,127.0.0.1 port=%d,%s sslmode=disable connect_timeout=0", first, PQport(pg)),
                   atoi(PQport(pg)));
-    pthread_join(thread, NULL);
+    pthread_join(thread, nullptr);
 }
 END_TEST
 

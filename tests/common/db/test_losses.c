@@ -27,7 +27,7 @@ START_TEST(terminated_backend_is_replaced) {
     ck_assert_int_eq(probe.down.code, ERROR_CONNECT);
     ck_assert_str_eq(probe.down.sqlstate, "57P01");
     ck_assert(!probe.first);
-    ask(&probe, &sleep_long, NULL);
+    ask(&probe, &sleep_long, nullptr);
     ask(&probe, &add_one, "1");
     snprintf(sql, sizeof sql,
              "select pg_terminate_backend(pid) from pg_stat_activity where pid = %d and wait_event = 'PgSleep'",
@@ -183,7 +183,7 @@ static void socket_deafen(long port) {
 // G9. One session is idle. To the other, the server sends a notification that is never acknowledged.
 START_TEST(the_server_frees_the_locks_of_a_vanished_machine) {
     static const struct db_statement lock = {"test_lock", "select inet_client_port(), pg_advisory_lock_shared(1)"};
-    static const char *const channels[] = {"rowbell_events", NULL};
+    static const char *const channels[] = {"rowbell_events", nullptr};
     PGconn *pg = open_database();
     struct probe idle = {0}, listening = {0};
     probe_up(&idle, without_tcp_limits(database_url));
@@ -191,8 +191,8 @@ START_TEST(the_server_frees_the_locks_of_a_vanished_machine) {
     options.channels = channels;
     listening.conn = db_conn_new(&loop, &options);
     turn_until(&listening.ups, 1, HANG_MS, "on_up");
-    socket_deafen(strtol(ask_text(&idle, &lock, NULL), NULL, 10));
-    socket_deafen(strtol(ask_text(&listening, &lock, NULL), NULL, 10));
+    socket_deafen(strtol(ask_text(&idle, &lock, nullptr), nullptr, 10));
+    socket_deafen(strtol(ask_text(&listening, &lock, nullptr), nullptr, 10));
     sql_run(pg, "notify rowbell_events");
     sql_run(pg, "set lock_timeout = '90s'; select pg_advisory_lock(1)");
     probe_close(&idle);
@@ -205,7 +205,7 @@ START_TEST(tcp_gives_up_a_vanished_server_long_before_the_deadline) {
     open_database();
     struct probe probe = {0};
     probe_up(&probe, database_url);
-    socket_deafen(strtol(ask_text(&probe, &own_port, NULL), NULL, 10));
+    socket_deafen(strtol(ask_text(&probe, &own_port, nullptr), nullptr, 10));
     db_query(probe.conn, &add_one, DB_VALUES("1"), 600000, on_answer, &probe);
     turn_until(&probe.ups, 2, HANG_MS, "on_up");
     ck_assert_int_eq(probe.down.code, ERROR_CONNECT);
@@ -240,7 +240,7 @@ START_TEST(a_long_statement_survives_the_loss_of_another_session) {
     struct probe lost = {0}, busy = {0};
     probe_up(&lost, database_url);
     probe_up(&busy, database_url);
-    db_query(busy.conn, &slow, 0, NULL, 600000, on_answer, &busy);
+    db_query(busy.conn, &slow, 0, nullptr, 600000, on_answer, &busy);
     db_conn_reset(lost.conn, "a test");
     turn_until(&busy.answers, 1, 2 * HANG_MS, "answer");
     ck_assert_str_eq(busy.last.text, "slept");

@@ -7,7 +7,7 @@ static const struct db_statement own_pid = {"test_pid", "select pg_backend_pid()
 static void close_now(struct probe *probe) {
     if (probe->conn) {
         struct db_conn *conn = probe->conn;
-        probe->conn = NULL;
+        probe->conn = nullptr;
         db_conn_close(conn, on_closed, probe);
     }
 }
@@ -50,7 +50,7 @@ START_TEST(close_from_on_up) {
 END_TEST
 
 START_TEST(close_from_on_notify) {
-    static const char *const channels[] = {"rowbell_events", NULL};
+    static const char *const channels[] = {"rowbell_events", nullptr};
     PGconn *pg = open_database();
     struct probe probe = {.on_notify = close_now};
     struct db_conn_options options = options_for(&probe, database_url);
@@ -89,7 +89,7 @@ START_TEST(close_at_any_time_before_it_is_up) {
         }
         probe_close(&probe);
     }
-    db_conn_close(NULL, NULL, NULL);
+    db_conn_close(nullptr, nullptr, nullptr);
 }
 END_TEST
 
@@ -139,9 +139,9 @@ START_TEST(session_locks_are_free_after_a_reset) {
     PGconn *pg = open_database();
     struct probe probe = {0};
     probe_up(&probe, database_url);
-    ask_text(&probe, &lock, NULL);
+    ask_text(&probe, &lock, nullptr);
     ck_assert_str_eq(sql_text(pg, "select pg_try_advisory_lock(77)"), "f");
-    const char *pid = ask_text(&probe, &own_pid, NULL);
+    const char *pid = ask_text(&probe, &own_pid, nullptr);
     ck_assert_int_eq(atoi(pid), db_conn_backend_pid(probe.conn));
     db_conn_reset(probe.conn, "test");
     sql_wait(pg, HANG_MS, "select pg_try_advisory_lock(77)");

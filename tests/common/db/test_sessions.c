@@ -39,7 +39,7 @@ START_TEST(session_does_not_depend_on_the_database) {
     set_transaction_timeout(pg);
     struct probe probe = {0};
     probe_up(&probe, database_url);
-    ck_assert_str_eq(ask_text(&probe, &settings, NULL), settings_expected);
+    ck_assert_str_eq(ask_text(&probe, &settings, nullptr), settings_expected);
     probe_close(&probe);
 }
 END_TEST
@@ -52,9 +52,9 @@ START_TEST(pooled_batches_bring_their_settings_and_leave_none) {
     options.pooled = true;
     probe.conn = db_conn_new(&loop, &options);
     turn_until(&probe.ups, 1, HANG_MS, "on_up");
-    ck_assert_str_eq(ask_text(&probe, &settings, NULL), settings_expected);
+    ck_assert_str_eq(ask_text(&probe, &settings, nullptr), settings_expected);
     ck_assert_int_eq(probe.last.results, 1); // that of the settings is hidden
-    ck_assert_str_eq(ask_text(&probe, &prepared, NULL), "0");
+    ck_assert_str_eq(ask_text(&probe, &prepared, nullptr), "0");
     ask(&probe, &add_one, "x");
     ask(&probe, &add_one, "1");
     turn_until(&probe.answers, 4, HANG_MS, "answers");
@@ -81,7 +81,7 @@ START_TEST(behind_a_pooler_only_our_transactions_are_read_committed) {
     const char *url = pgbouncer_start(_i ? "session" : "transaction", 1);
     struct probe probe = {0};
     (_i ? session_up : probe_up)(&probe, url);
-    ck_assert_str_eq(ask_text(&probe, &settings, NULL), settings_expected);
+    ck_assert_str_eq(ask_text(&probe, &settings, nullptr), settings_expected);
     probe_close(&probe);
     PGconn *application = PQconnectdb(url);
     ck_assert_str_eq(sql_text(application, "show transaction_isolation"), "serializable");
@@ -97,7 +97,7 @@ START_TEST(a_batch_does_not_run_in_another_session_than_ours) {
     session_up(&probe, pgbouncer_balance(pooler, pgbouncer_start("transaction", 1), 100)); // no witness sees a thing
     PGconn *application = PQconnectdb(pooler);
     sql_run(application, "begin"); // takes the server connection that we had
-    ask(&probe, &lock, NULL);
+    ask(&probe, &lock, nullptr);
     turn_until(&probe.answers, 1, HANG_MS, "the answer");
     ck_assert(!probe.last.good);
     ck_assert_int_eq(probe.downs, 1);
@@ -126,14 +126,14 @@ START_TEST(a_stricter_commit_is_kept_and_an_error_ends_no_session) {
     ask(&probe, &add_one, "x");
     turn_until(&probe.answers, 1, HANG_MS, "the error");
     ck_assert_int_eq(probe.last.error.code, ERROR_SQL);
-    ck_assert_str_eq(ask_text(&probe, &commit, NULL), "remote_apply");
+    ck_assert_str_eq(ask_text(&probe, &commit, nullptr), "remote_apply");
     ck_assert_int_eq(probe.downs, 0);
     probe_close(&probe);
 }
 END_TEST
 
 START_TEST(notifications_arrive_also_after_a_reconnect) {
-    static const char *const channels[] = {"rowbell_events", "Odd \"name\"", NULL};
+    static const char *const channels[] = {"rowbell_events", "Odd \"name\"", nullptr};
     PGconn *pg = open_database();
     struct probe probe = {0};
     struct db_conn_options options = options_for(&probe, database_url);

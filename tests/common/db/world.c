@@ -50,12 +50,12 @@ void on_answer(void *arg, const struct db_reply *reply, const struct error *erro
     struct probe *probe = arg;
     struct answer *last = &probe->last;
     *last = (struct answer){.good = !error};
-    ck_assert((!reply) == (error != NULL));
+    ck_assert((!reply) == (error != nullptr));
     if (error) {
         last->error = *error;
     } else {
         last->results = reply->count;
-        const PGresult *result = reply->count ? reply->results[reply->count - 1] : NULL;
+        const PGresult *result = reply->count ? reply->results[reply->count - 1] : nullptr;
         if (result && PQntuples(result) > 0) {
             snprintf(last->text, sizeof last->text, "%s", PQgetvalue(result, 0, 0));
         }

@@ -22,7 +22,7 @@ struct looked_up {
 
 static void setup(void) {
     server = dns_server_start();
-    ck_assert(resolver_set_servers(dns_server_address(server), NULL));
+    ck_assert(resolver_set_servers(dns_server_address(server), nullptr));
     ck_assert_int_eq(uv_loop_init(&loop), 0);
     resolver = resolver_get(&loop);
 }
@@ -32,7 +32,7 @@ static void teardown(void) {
     uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     dns_server_stop(server);
-    resolver_set_servers(NULL, NULL);
+    resolver_set_servers(nullptr, nullptr);
 }
 
 static void on_looked_up(void *arg, const struct resolver_answer *answer, const struct error *error) {
@@ -72,13 +72,13 @@ static const struct {
     {DNS_TRUNCATED, "192.0.2.7", 1, "192.0.2.7", ""},
     {DNS_SPOOFED, "192.0.2.8", 1, "192.0.2.8", ""},
     {DNS_NO_AAAA, "192.0.2.9", 1, "192.0.2.9", ""},
-    {DNS_NODATA, NULL, 0, "", "dns nodata: name.example: the name has no address"},
-    {DNS_NXDOMAIN, NULL, 0, "", "dns nxdomain: name.example: there is no such name"},
-    {DNS_SERVFAIL, NULL, 0, "", "dns servfail: name.example: "},
-    {DNS_REFUSED, NULL, 0, "", "dns refused: name.example: "},
-    {DNS_MALFORMED, NULL, 0, "", "dns malformed: name.example: "},
-    {DNS_SILENT, NULL, 0, "", "dns timeout: name.example: "},
-    {DNS_GARBAGE, NULL, 0, "", "dns "}, // a timeout; with c-ares of Debian 13, malformed
+    {DNS_NODATA, nullptr, 0, "", "dns nodata: name.example: the name has no address"},
+    {DNS_NXDOMAIN, nullptr, 0, "", "dns nxdomain: name.example: there is no such name"},
+    {DNS_SERVFAIL, nullptr, 0, "", "dns servfail: name.example: "},
+    {DNS_REFUSED, nullptr, 0, "", "dns refused: name.example: "},
+    {DNS_MALFORMED, nullptr, 0, "", "dns malformed: name.example: "},
+    {DNS_SILENT, nullptr, 0, "", "dns timeout: name.example: "},
+    {DNS_GARBAGE, nullptr, 0, "", "dns "}, // a timeout; with c-ares of Debian 13, malformed
 };
 
 START_TEST(each_answer_and_fault) {
@@ -99,7 +99,7 @@ END_TEST
 
 START_TEST(a_closed_port_is_unreachable) {
     resolver_release(resolver);
-    ck_assert(resolver_set_servers("127.0.0.1:1", NULL));
+    ck_assert(resolver_set_servers("127.0.0.1:1", nullptr));
     uv_run(&loop, UV_RUN_DEFAULT);
     resolver = resolver_get(&loop);
     struct looked_up result = look_up("name.example");
@@ -139,7 +139,7 @@ END_TEST
 START_TEST(one_look_up_serves_all_who_wait) {
     struct looked_up results[100] = {0};
     dns_server_set(server, "name.example", DNS_ANSWER, "192.0.2.1", 60);
-    struct resolver_wait *second = NULL;
+    struct resolver_wait *second = nullptr;
     for (int i = 0; i < 100; i++) {
         struct resolver_wait *wait = resolver_lookup(resolver, "name.example", false, on_looked_up, &results[i]);
         second = i == 1 ? wait : second;
@@ -158,7 +158,7 @@ END_TEST
 // 2,000 silent names, and one that answers: it waits for none of them.
 START_TEST(silent_names_hold_up_no_other) {
     struct looked_up silent = {0};
-    dns_server_set(server, "*.silent.example", DNS_SILENT, NULL, 0);
+    dns_server_set(server, "*.silent.example", DNS_SILENT, nullptr, 0);
     dns_server_set(server, "name.example", DNS_ANSWER, "192.0.2.1", 60);
     struct resolver_wait *waits[2000];
     for (int i = 0; i < 2000; i++) {
@@ -176,7 +176,7 @@ END_TEST
 
 START_TEST(one_who_waits_for_a_silent_name_may_cancel_while_another_answers) {
     struct looked_up silent = {0};
-    dns_server_set(server, "silent.example", DNS_SILENT, NULL, 0);
+    dns_server_set(server, "silent.example", DNS_SILENT, nullptr, 0);
     dns_server_set(server, "name.example", DNS_ANSWER, "192.0.2.1", 60);
     struct resolver_wait *wait = resolver_lookup(resolver, "silent.example", false, on_looked_up, &silent);
     ck_assert_uint_gt(resolver_wait_ms(resolver, "silent.example"), 0);
@@ -205,18 +205,18 @@ START_TEST(the_first_source_with_an_address_decides_for_both_families) {
     setenv("RES_OPTIONS", "ndots:1", 1);
     resolver = resolver_get(&loop);
     dns_server_set(server, "*", DNS_ANSWER, "127.0.0.66 2001:db8::66", 60);
-    dns_server_set(server, "*.none.test", DNS_NXDOMAIN, NULL, 60);
+    dns_server_set(server, "*.none.test", DNS_NXDOMAIN, nullptr, 60);
     dns_server_set(server, "billing.first.test", DNS_ANSWER, "2001:db8::1", 60);
     dns_server_set(server, "shop.first.test", DNS_ANSWER, "127.0.2.2", 60);
-    dns_server_set(server, "bare.first.test", DNS_NODATA, NULL, 60);
+    dns_server_set(server, "bare.first.test", DNS_NODATA, nullptr, 60);
     dns_server_set(server, "bare.second.test", DNS_ANSWER, "127.0.2.3", 60);
-    dns_server_set(server, "failing.first.test", DNS_SERVFAIL, NULL, 60);
+    dns_server_set(server, "failing.first.test", DNS_SERVFAIL, nullptr, 60);
     dns_server_set(server, "failing.second.test", DNS_ANSWER, "127.0.2.4", 60);
-    dns_server_set(server, "refused.first.test", DNS_REFUSED, NULL, 60);
+    dns_server_set(server, "refused.first.test", DNS_REFUSED, nullptr, 60);
     dns_server_set(server, "refused.second.test", DNS_ANSWER, "127.0.2.5", 60);
-    dns_server_set(server, "lost.first.test", DNS_SERVFAIL, NULL, 60);
-    dns_server_set(server, "lost.second.test", DNS_NXDOMAIN, NULL, 60);
-    dns_server_set(server, "lost", DNS_NXDOMAIN, NULL, 60);
+    dns_server_set(server, "lost.first.test", DNS_SERVFAIL, nullptr, 60);
+    dns_server_set(server, "lost.second.test", DNS_NXDOMAIN, nullptr, 60);
+    dns_server_set(server, "lost", DNS_NXDOMAIN, nullptr, 60);
     struct looked_up result = look_up(cases[_i][0]);
     while (strstr(result.error, "dns timeout")) { // the machine has stalled
         result = look_up(cases[_i][0]);
@@ -273,7 +273,7 @@ START_TEST(servers_are_read) {
     static const char *const good[] = {"192.0.2.53", "192.0.2.53:5353,192.0.2.54", "[2001:db8::53]:53", ""};
     static const char *const bad[] = {"name.example", "192.0.2.53:x"};
     for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
-        ck_assert_msg(resolver_set_servers(good[i], NULL), "%s", good[i]);
+        ck_assert_msg(resolver_set_servers(good[i], nullptr), "%s", good[i]);
     }
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         struct error error;

@@ -82,7 +82,7 @@ static void probe_up(struct probe *probe, const char *url, const char *channel) 
 static void close_now(struct probe *probe) {
     if (probe->conn) {
         struct redis_conn *conn = probe->conn;
-        probe->conn = NULL;
+        probe->conn = nullptr;
         redis_conn_close(conn, on_closed, probe);
     }
 }
@@ -118,7 +118,7 @@ static void tear_down(void) {
 START_TEST(messages_arrive_as_they_are) {
     struct probe subscriber = {0}, publisher = {0};
     probe_up(&subscriber, fixture_redis(), channel());
-    probe_up(&publisher, fixture_redis(), NULL);
+    probe_up(&publisher, fixture_redis(), nullptr);
     ck_assert(redis_conn_publish(publisher.conn, channel(), "a\0b\r\n", 5));
     turn_until(&subscriber.messages, 1, HANG_MS, "message");
     ck_assert_uint_eq(subscriber.length, 5);
@@ -147,19 +147,19 @@ START_TEST(a_publisher_leaves_a_replica_until_it_is_the_primary_again) {
     redis_start(&primary);
     redis_start(&redis);
     struct probe publisher = {0}, late = {0};
-    probe_up(&publisher, redis.url, NULL);
+    probe_up(&publisher, redis.url, nullptr);
     uv_timer_t busy = {.data = &publisher};
     uv_timer_init(&loop, &busy);
     uv_timer_start(&busy, publish_always, 0, 20);
     redis_command(&redis, "REPLICAOF 127.0.0.1 %d", primary.port);
     turn_until(&publisher.downs, 1, HANG_MS, "on_down");
     ck_assert_msg(strstr(publisher.down.text, "is a replica"), "%s", publisher.down.text);
-    probe_start(&late, redis.url, NULL);
+    probe_start(&late, redis.url, nullptr);
     turn_until(&late.downs, 1, HANG_MS, "on_down");
     ck_assert_int_eq(late.ups, 0);
     redis_command(&redis, "REPLICAOF NO ONE");
     turn_until(&publisher.ups, 2, HANG_MS, "on_up");
-    uv_close((uv_handle_t *)&busy, NULL);
+    uv_close((uv_handle_t *)&busy, nullptr);
     probe_close(&publisher);
     probe_close(&late);
     redis_stop(&redis);
@@ -173,7 +173,7 @@ START_TEST(a_publisher_needs_no_right_to_info) {
     redis_command(&redis, "ACL SETUSER default -info");
     struct probe subscriber = {0}, publisher = {0};
     probe_up(&subscriber, redis.url, channel());
-    probe_up(&publisher, redis.url, NULL);
+    probe_up(&publisher, redis.url, nullptr);
     ck_assert(redis_conn_publish(publisher.conn, channel(), "x", 1));
     turn_until(&subscriber.messages, 1, HANG_MS, "message");
     ck_assert_int_eq(publisher.downs, 0);
@@ -186,7 +186,7 @@ END_TEST
 START_TEST(idle_links_stay_up) {
     struct probe subscriber = {0}, publisher = {0};
     probe_up(&subscriber, fixture_redis(), channel());
-    probe_up(&publisher, fixture_redis(), NULL);
+    probe_up(&publisher, fixture_redis(), nullptr);
     loop_turn_for(&loop, 5500); // longer than the silence that counts as death
     ck_assert_int_eq(subscriber.downs, 0);
     ck_assert_int_eq(publisher.downs, 0);
@@ -202,7 +202,7 @@ START_TEST(server_away_for_a_while) {
     struct tcp_proxy *proxy = proxy_start(url, sizeof url);
     struct probe subscriber = {0}, publisher = {0};
     probe_up(&subscriber, url, channel());
-    probe_up(&publisher, url, NULL);
+    probe_up(&publisher, url, nullptr);
     tcp_proxy_refuse(proxy);
     turn_until(&subscriber.downs, 1, HANG_MS, "on_down");
     turn_until(&publisher.downs, 1, HANG_MS, "on_down");
@@ -227,7 +227,7 @@ START_TEST(silent_link_is_dead_after_three_seconds) {
     struct probe subscriber = {0}, publisher = {0};
     uint64_t start = clock_ms(); // before the last answer, from which the silence is counted
     probe_up(&subscriber, url, channel());
-    probe_up(&publisher, url, NULL);
+    probe_up(&publisher, url, nullptr);
     tcp_proxy_silence(proxy);
     for (int i = 0; i < 1000; i++) {
         ck_assert(redis_conn_publish(publisher.conn, channel(), "x", 1));
@@ -261,7 +261,7 @@ START_TEST(silent_server_is_given_up) {
 END_TEST
 
 static void assert_down(const char *url, enum error_code code, const char *text) {
-    static const char *const channels[] = {NULL, "c"};
+    static const char *const channels[] = {nullptr, "c"};
     for (int i = 0; i < 2; i++) {
         struct probe probe = {0};
         probe_start(&probe, url, channels[i]);
@@ -291,7 +291,7 @@ START_TEST(a_cluster_takes_a_url_with_a_database) {
     snprintf(url, sizeof url, "%s/1", redis.url);
     struct probe subscriber = {0}, publisher = {0};
     probe_up(&subscriber, url, "c");
-    probe_up(&publisher, url, NULL);
+    probe_up(&publisher, url, nullptr);
     ck_assert(redis_conn_publish(publisher.conn, "c", "hello", 5));
     turn_until(&subscriber.messages, 1, HANG_MS, "the message");
     ck_assert_int_eq(subscriber.downs + publisher.downs, 0);
@@ -311,7 +311,7 @@ START_TEST(password_opens) {
     probe_close(&probe);
     snprintf(url, sizeof url, "redis://default:hunter%%32@localhost:%d/3", redis.port);
     probe = (struct probe){0};
-    probe_up(&probe, url, NULL);
+    probe_up(&probe, url, nullptr);
     snprintf(url, sizeof url, "redis://:wrong@127.0.0.1:%d", redis.port);
     assert_down(url, ERROR_AUTH, "refuses AUTH");
     assert_down(redis.url, ERROR_AUTH, "NOAUTH");
@@ -362,7 +362,7 @@ static void reset_once(struct probe *probe) {
 
 START_TEST(reset_and_close_from_callbacks) {
     struct probe publisher = {0};
-    probe_up(&publisher, fixture_redis(), NULL);
+    probe_up(&publisher, fixture_redis(), nullptr);
     struct probe probe = {.on_up = reset_once};
     probe_start(&probe, fixture_redis(), channel());
     turn_until(&probe.ups, 2, HANG_MS, "on_up");
@@ -385,11 +385,11 @@ START_TEST(reset_and_close_from_callbacks) {
     ck_assert_int_eq(probe.messages, 1);
 
     probe = (struct probe){.on_up = close_now};
-    probe_start(&probe, fixture_redis(), NULL);
+    probe_start(&probe, fixture_redis(), nullptr);
     turn_until(&probe.closed, 1, HANG_MS, "on_closed");
 
     probe = (struct probe){.on_down = close_now};
-    probe_start(&probe, "redis://127.0.0.1:1", NULL);
+    probe_start(&probe, "redis://127.0.0.1:1", nullptr);
     turn_until(&probe.closed, 1, HANG_MS, "on_closed");
     ck_assert_int_eq(probe.downs, 1);
     probe_close(&publisher);
@@ -400,13 +400,13 @@ START_TEST(close_at_any_time_before_it_is_up) {
     const char *const urls[] = {fixture_redis(), "redis://no-such-host.invalid", "redis://127.0.0.1:1"};
     for (int turns = 0; turns < 30; turns++) {
         struct probe probe = {0};
-        probe_start(&probe, urls[turns % 3], turns % 2 ? channel() : NULL);
+        probe_start(&probe, urls[turns % 3], turns % 2 ? channel() : nullptr);
         for (int i = 0; i < turns / 3 && probe.ups == 0; i++) {
             uv_run(&loop, UV_RUN_NOWAIT);
         }
         probe_close(&probe);
     }
-    redis_conn_close(NULL, NULL, NULL);
+    redis_conn_close(nullptr, nullptr, nullptr);
 }
 END_TEST
 
@@ -437,7 +437,7 @@ static pid_t tls_redis_start(char *directory, int *ret_port) {
         dup2(open("/dev/null", O_RDWR), STDOUT_FILENO);
         execlp("redis-server", "redis-server", "--port", "0", "--tls-port", port, "--tls-cert-file", certificate,
                "--tls-key-file", key, "--tls-auth-clients", "no", "--save", "", "--dir", "/tmp", "--requirepass",
-               "hunter2", (char *)NULL);
+               "hunter2", (char *)nullptr);
         _exit(127);
     }
     return pid;
@@ -457,7 +457,7 @@ START_TEST(tls_verifies_who_it_talks_to) {
     subscriber.conn = redis_conn_new(&loop, &options);
     turn_until(&subscriber.ups, 1, HANG_MS, "on_up of the subscriber");
     options.arg = &publisher;
-    options.channel = NULL;
+    options.channel = nullptr;
     publisher.conn = redis_conn_new(&loop, &options);
     turn_until(&publisher.ups, 1, HANG_MS, "on_up of the publisher");
     size_t length = 300000;
@@ -467,7 +467,7 @@ START_TEST(tls_verifies_who_it_talks_to) {
     ck_assert_uint_eq(subscriber.length, length);
     free(large);
     options.arg = &stranger;
-    options.ca_file = NULL; // the system does not trust its issuer
+    options.ca_file = nullptr; // the system does not trust its issuer
     stranger.conn = redis_conn_new(&loop, &options);
     turn_until(&stranger.downs, 1, HANG_MS, "on_down without the authority");
     ck_assert_msg(strstr(stranger.down.text, "certificate verify failed"), "%s", stranger.down.text);
@@ -483,7 +483,7 @@ START_TEST(tls_verifies_who_it_talks_to) {
     probe_close(&stranger);
     probe_close(&other_name);
     kill(pid, SIGKILL);
-    waitpid(pid, NULL, 0);
+    waitpid(pid, nullptr, 0);
     char command[100];
     snprintf(command, sizeof command, "rm -r %s", directory);
     ck_assert_int_eq(system(command), 0);
@@ -537,7 +537,7 @@ static void *serve_hostile(void *arg) {
     static char filler[65536];
     char received[1000];
     memset(filler, 'x', sizeof filler);
-    server->client = accept(server->listener, NULL, NULL);
+    server->client = accept(server->listener, nullptr, nullptr);
     if (recv(server->client, received, sizeof received, 0) > 0) {
         send(server->client, server->answer, strlen(server->answer), MSG_NOSIGNAL);
     }
@@ -551,7 +551,7 @@ static void *serve_hostile(void *arg) {
     while (recv(server->client, received, sizeof received, 0) > 0) {
     }
     close(server->client);
-    return NULL;
+    return nullptr;
 }
 
 START_TEST(a_hostile_redis_is_left) {
@@ -565,17 +565,17 @@ START_TEST(a_hostile_redis_is_left) {
     ck_assert_int_eq(listen(server.listener, 1), 0);
     ck_assert_int_eq(getsockname(server.listener, (struct sockaddr *)&address, &size), 0);
     pthread_t thread;
-    ck_assert_int_eq(pthread_create(&thread, NULL, serve_hostile, &server), 0);
+    ck_assert_int_eq(pthread_create(&thread, nullptr, serve_hostile, &server), 0);
     char url[100];
     snprintf(url, sizeof url, "redis://127.0.0.1:%d", ntohs(address.sin_port));
     struct probe probe = {0};
-    probe_start(&probe, url, wrong_answers[_i].subscriber ? "own" : NULL);
+    probe_start(&probe, url, wrong_answers[_i].subscriber ? "own" : nullptr);
     turn_until(&probe.downs, 1, HANG_MS, "on_down");
     ck_assert_msg(strstr(probe.down.text, "an unexpected reply") || strstr(probe.down.text, "at once"), "%s",
                   probe.down.text);
     ck_assert_int_eq(probe.messages, 0);
     probe_close(&probe);
-    pthread_join(thread, NULL);
+    pthread_join(thread, nullptr);
     close(server.listener);
     ck_assert_uint_lt(server.sent, 32 << 20);
 }

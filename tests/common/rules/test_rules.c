@@ -48,7 +48,7 @@ START_TEST(sql_has_the_same_kinds) {
     static const char *const kinds[] = {
 #define KIND(id, name, ...) #name,
 #include "common/rules/kinds.def"
-        NULL};
+        nullptr};
     expect_names(fixture_connect(), CONSTRAINT("subscriptions_kind_check"), "'(\\w+)'", kinds);
 }
 END_TEST
@@ -58,7 +58,7 @@ START_TEST(migrations_declare_our_event_types) {
 #define ROW(type, webhook, description) type "=" #webhook,
 #include "common/rules/event_types.def"
 #undef ROW
-        NULL};
+        nullptr};
     expect_names(fixture_connect(), "select string_agg(type || '=' || webhook, ' ') from rowbell.event_types",
                  "(rowbell\\.\\S+)", types);
 }
@@ -202,7 +202,7 @@ START_TEST(help_and_files_offer_a_kind_only_what_sql_takes) {
                 snprintf(sql, sizeof sql, "select (rowbell.option_rules() -> '%s' ? '%s')::int", *kind,
                          flag->rule->key);
                 bool taken = sql_int(conn, sql) == 1, negated;
-                ck_assert_msg(taken == (flag->help != NULL), "%s --%s", *kind, flag->flag);
+                ck_assert_msg(taken == (flag->help != nullptr), "%s --%s", *kind, flag->flag);
                 ck_assert_msg(taken != file_keys_find(&keys, flag->flag, &negated)->is_hidden, "%s: %s", *kind,
                               flag->flag);
             }
@@ -216,8 +216,8 @@ START_TEST(a_login_changes_its_index_with_the_range_of_an_index) {
     const char *url = fixture_login("rowbell_index");
     const char *const *const lines[] = {
         (const char *const[]){"subscription", "add", "index", "i", "--target", "postgres", "--type", "*", "--scope",
-                              "t", "--database-url", url, NULL},
-        (const char *const[]){"subscription", "set", "i", "--max-in-flight", "500", "--database-url", url, NULL}};
+                              "t", "--database-url", url, nullptr},
+        (const char *const[]){"subscription", "set", "i", "--max-in-flight", "500", "--database-url", url, nullptr}};
     for (size_t i = 0; i < 2; i++) {
         const char *out, *err;
         int status = program_run("rowbell", lines[i], &out, &err);

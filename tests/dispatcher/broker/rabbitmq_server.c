@@ -30,7 +30,7 @@ static void expect_reply(amqp_rpc_reply_t reply) {
 // With the library's own socket and calls, so that the driver's are not read by themselves.
 static amqp_connection_state_t connect_as_guest(void) {
     amqp_connection_state_t amqp = amqp_new_connection();
-    amqp_set_handshake_timeout(amqp, NULL);
+    amqp_set_handshake_timeout(amqp, nullptr);
     ck_assert_int_eq(amqp_socket_open(amqp_tcp_socket_new(amqp), "127.0.0.1", server.port), AMQP_STATUS_OK);
     expect_reply(amqp_login(amqp, "/", 0, AMQP_DEFAULT_FRAME_SIZE, 0, AMQP_SASL_METHOD_PLAIN, "guest", "guest"));
     ck_assert_ptr_nonnull(amqp_channel_open(amqp, 1));
@@ -79,7 +79,7 @@ void rabbitmq_server_reset(const char *expression) {
     ck_assert_int_eq(system(copy), 0); // NOLINT(cert-env33-c)
     rabbitmq_server_call("rabbitmq_eval", "[exit(P, kill) || P <- rabbit_channel:list_local()], " RABBITMQ_NO_ALARM ", "
                                           "catch sys:resume(" AUDIT_PROCESS ", infinity)");
-    rabbitmq_server_declare("audit", QUEUE_CLASSIC, (const char *const[]){NULL});
+    rabbitmq_server_declare("audit", QUEUE_CLASSIC, (const char *const[]){nullptr});
     rabbitmq_server_declare("all", QUEUE_CLASSIC, WITH("rowbell.#", "outbox.#"));
     if (expression) {
         rabbitmq_server_call("rabbitmq_eval", expression);

@@ -53,7 +53,7 @@ static pid_t spawn(const char *program, const char *before, const char *after, c
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         int null = open("/dev/null", O_RDWR);
         if (chdir(server.folder) == 0 && dup2(null, STDOUT_FILENO) >= 0 && dup2(null, STDERR_FILENO) >= 0) {
-            execlp(program, program, before ? before : path, before ? path : after, (char *)NULL);
+            execlp(program, program, before ? before : path, before ? path : after, (char *)nullptr);
         }
         _exit(127);
     }
@@ -74,7 +74,7 @@ static bool nats_answers(void *arg) {
     natsOptions_LoadCertificatesChain(options, certificate, key);
     snprintf(path, sizeof path, "%s/nats/user.creds", server.folder);
     if (access(path, R_OK) == 0) {
-        natsOptions_SetUserCredentialsFromFiles(options, path, NULL);
+        natsOptions_SetUserCredentialsFromFiles(options, path, nullptr);
     }
     natsStatus status = natsConnection_Connect(&server.nats, options);
     natsOptions_Destroy(options);
@@ -84,9 +84,9 @@ static bool nats_answers(void *arg) {
 static void nats_start(const char *configuration) {
     char base[200];
     snprintf(base, sizeof base, "listen: 127.0.0.1:%d\njetstream { store_dir: store }", server.port);
-    server.pid = spawn(access("/usr/sbin/nats-server", X_OK) == 0 ? "/usr/sbin/nats-server" : "nats-server", "-c", NULL,
-                       base, configuration);
-    wait_for(nats_answers, NULL, HANG_MS, "nats-server");
+    server.pid = spawn(access("/usr/sbin/nats-server", X_OK) == 0 ? "/usr/sbin/nats-server" : "nats-server", "-c",
+                       nullptr, base, configuration);
+    wait_for(nats_answers, nullptr, HANG_MS, "nats-server");
     jsStreamConfig stream;
     jsStreamConfig_Init(&stream);
     stream.Name = "ALL";
@@ -95,7 +95,7 @@ static void nats_start(const char *configuration) {
     stream.MaxMsgSize = 100000;
     stream.Storage = js_MemoryStorage;
     ck_assert_int_eq(natsConnection_JetStream(&server.jetstream, server.nats, &(jsOptions){.Wait = HANG_MS}), NATS_OK);
-    ck_assert_int_eq(js_AddStream(NULL, server.jetstream, &stream, NULL, NULL), NATS_OK);
+    ck_assert_int_eq(js_AddStream(nullptr, server.jetstream, &stream, nullptr, nullptr), NATS_OK);
 }
 
 static bool redis_answers(void *arg) {
@@ -111,7 +111,7 @@ struct redis_peer *server_add_peer(const char *flag, const char *configuration) 
     struct redis_peer *peer = &server.peers[server.peer_count++];
     peer->port = support_port();
     snprintf(base, sizeof base, "bind 127.0.0.1\nport %d\nsave \"\"\ndbfilename %d.rdb", peer->port, peer->port);
-    peer->pid = spawn("redis-server", NULL, flag, base, configuration);
+    peer->pid = spawn("redis-server", nullptr, flag, base, configuration);
     wait_for(redis_answers, peer, HANG_MS, "redis-server");
     return peer;
 }
@@ -123,7 +123,7 @@ static void redis_start(const char *configuration) {
              "bind 127.0.0.1\nport %d\nsave \"\"\ntls-port %d\ntls-cert-file server.pem\ntls-key-file server.key\n"
              "tls-ca-cert-file client.pem",
              server.port, server.tls_port);
-    server.pid = spawn("redis-server", NULL, NULL, base, configuration);
+    server.pid = spawn("redis-server", nullptr, nullptr, base, configuration);
     struct redis_peer own = {.port = server.port};
     wait_for(redis_answers, &own, HANG_MS, "redis-server");
     server.redis = own.redis;
@@ -132,11 +132,11 @@ static void redis_start(const char *configuration) {
 static rd_kafka_t *kafka_client(rd_kafka_type_t type, const char *servers) {
     char problem[200];
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
-    rd_kafka_conf_set(conf, "log_level", "0", NULL, 0);
-    rd_kafka_conf_set(conf, "bootstrap.servers", servers, NULL, 0);
+    rd_kafka_conf_set(conf, "log_level", "0", nullptr, 0);
+    rd_kafka_conf_set(conf, "bootstrap.servers", servers, nullptr, 0);
     if (type == RD_KAFKA_CONSUMER) {
-        rd_kafka_conf_set(conf, "enable.partition.eof", "true", NULL, 0);
-        rd_kafka_conf_set(conf, "fetch.wait.max.ms", "10", NULL, 0);
+        rd_kafka_conf_set(conf, "enable.partition.eof", "true", nullptr, 0);
+        rd_kafka_conf_set(conf, "fetch.wait.max.ms", "10", nullptr, 0);
     }
     rd_kafka_t *client = rd_kafka_new(type, conf, problem, sizeof problem);
     ck_assert_msg(client, "%s", problem);
@@ -178,18 +178,18 @@ void server_stop(void) {
     natsConnection_Destroy(server.nats);
     redisFree(server.redis);
     freeReplyObject(last_reply);
-    last_reply = NULL;
+    last_reply = nullptr;
     if (server.proxy) {
         tcp_proxy_stop(server.proxy);
     }
     if (server.pid) {
         kill(server.pid, SIGKILL);
-        waitpid(server.pid, NULL, 0);
+        waitpid(server.pid, nullptr, 0);
     }
     for (struct redis_peer *peer = server.peers; peer < server.peers + server.peer_count; peer++) {
         redisFree(peer->redis);
         kill(peer->pid, SIGKILL);
-        waitpid(peer->pid, NULL, 0);
+        waitpid(peer->pid, nullptr, 0);
     }
     shell("rm -rf \"$PWD\"", server.folder);
     server = (struct server){0};
@@ -226,7 +226,7 @@ redisReply *redis_run(redisContext *redis, const char *format, ...) {
 // ---- reading
 
 static void put(json_object *object, const char *name, const void *text, size_t length) {
-    json_object_object_add(object, name, text ? json_object_new_string_len(text, (int)length) : NULL);
+    json_object_object_add(object, name, text ? json_object_new_string_len(text, (int)length) : nullptr);
 }
 
 // Returns the row. Its key may come later, as a header.
@@ -247,7 +247,7 @@ static void kafka_read_partition(rd_kafka_topic_t *topic, int partition, json_ob
         put(row, "key", message->key, message->key_len);
         put(row, "value", message->payload, message->len);
         json_object_object_add(row, "partition", json_object_new_int(partition));
-        rd_kafka_headers_t *all = NULL;
+        rd_kafka_headers_t *all = nullptr;
         const char *name;
         const void *value;
         rd_kafka_message_headers(message, &all);
@@ -264,9 +264,9 @@ static void kafka_read_partition(rd_kafka_topic_t *topic, int partition, json_ob
 static void kafka_read(json_object *rows) {
     rd_kafka_t *consumer = kafka_client(RD_KAFKA_CONSUMER, rd_kafka_mock_cluster_bootstraps(server.cluster));
     const struct rd_kafka_metadata *all;
-    ck_assert_int_eq(rd_kafka_metadata(consumer, 1, NULL, &all, HANG_MS), 0);
+    ck_assert_int_eq(rd_kafka_metadata(consumer, 1, nullptr, &all, HANG_MS), 0);
     for (int i = 0; i < all->topic_cnt; i++) {
-        rd_kafka_topic_t *topic = rd_kafka_topic_new(consumer, all->topics[i].topic, NULL);
+        rd_kafka_topic_t *topic = rd_kafka_topic_new(consumer, all->topics[i].topic, nullptr);
         for (int partition = 0; partition < all->topics[i].partition_cnt; partition++) {
             kafka_read_partition(topic, partition, rows);
         }
@@ -278,7 +278,7 @@ static void kafka_read(json_object *rows) {
 
 static void nats_read(json_object *rows) {
     natsMsg *message;
-    for (uint64_t n = 1; js_GetMsg(&message, server.jetstream, "ALL", n, NULL, NULL) == NATS_OK; n++) {
+    for (uint64_t n = 1; js_GetMsg(&message, server.jetstream, "ALL", n, nullptr, nullptr) == NATS_OK; n++) {
         json_object *headers, *row = row_add(rows, natsMsg_GetSubject(message), &headers);
         put(row, "value", natsMsg_GetData(message), (size_t)natsMsg_GetDataLength(message));
         const char **names, *value;
@@ -319,7 +319,7 @@ void server_read(PGconn *conn) {
     sql_run(conn, "set client_min_messages = warning; drop table if exists got; "
                   "create table got (n int, topic text, key text, headers jsonb, value text, partition int)");
     PGresult *result = PQexecParams(conn, "insert into got select * from json_populate_recordset(null::got, $1)", 1,
-                                    NULL, (const char *[]){json_object_to_json_string(rows)}, NULL, NULL, 0);
+                                    nullptr, (const char *[]){json_object_to_json_string(rows)}, nullptr, nullptr, 0);
     ck_assert_msg(PQresultStatus(result) == PGRES_COMMAND_OK, "%s", PQerrorMessage(conn));
     PQclear(result);
     json_object_put(rows);

@@ -38,7 +38,7 @@ START_TEST(a_wrong_password_holds_the_jobs_and_the_right_one_is_sealed) {
 START_TEST(a_password_has_up_to_8192_bytes) {
     char password[8193] = "";
     memset(password, 'p', sizeof password - 1);
-    server_start(BROKER_REDIS, NULL);
+    server_start(BROKER_REDIS, nullptr);
     server_redis("ACL SETUSER app on >%s ~* +@all", password);
     ADD("--type", "posts.*", "--user", "app", "--password-file", file_with("password", password));
     ck_assert_str_eq(
@@ -80,7 +80,7 @@ START_TEST(tls_checks_the_authority_and_the_name_and_shows_a_certificate) {
         _i, _i == BROKER_NATS
                 ? "tls { cert_file: server.pem, key_file: server.key, ca_file: client.pem, verify: true, timeout: 60 }"
             : _i == BROKER_RABBITMQ ? RABBITMQ_USER("leaf", "unused")
-                                    : NULL);
+                                    : nullptr);
     setenv("ROWBELL_SECRET_KEY", KEY, 1);
     const char *scheme = broker_table[_i].tls_scheme, *path = _i == BROKER_SQS ? SQS_ACCOUNT : "";
     int port = _i == BROKER_NATS ? server.port : server.tls_port;
@@ -104,7 +104,7 @@ START_TEST(tls_checks_the_authority_and_the_name_and_shows_a_certificate) {
 
 // The URL names an allowed address, where a proxy leads to the cluster. The cluster advertises 127.0.0.1.
 START_TEST(the_egress_rule_covers_the_addresses_that_kafka_advertises) {
-    server_start(BROKER_KAFKA, NULL);
+    server_start(BROKER_KAFKA, nullptr);
     struct tcp_proxy *door = tcp_proxy_start_at("127.0.0.2", "127.0.0.1", atoi(strrchr(server.url, ':') + 1));
     snprintf(server.url, sizeof server.url, "kafka://127.0.0.2:%d", tcp_proxy_port(door));
     ADD("--type", "posts.*");

@@ -17,29 +17,29 @@ static const struct {
     bool fence;
     const char *configuration, *error;
 } cases[] = {
-    {BROKER_NATS, NO_STREAM, false, NULL, "no NATS stream takes the subject audit.x"},
-    {BROKER_NATS, SILENT, false, NULL, "no NATS stream acknowledged the subject audit.x"},
+    {BROKER_NATS, NO_STREAM, false, nullptr, "no NATS stream takes the subject audit.x"},
+    {BROKER_NATS, SILENT, false, nullptr, "no NATS stream acknowledged the subject audit.x"},
     {BROKER_NATS, DENIED, false,
      ("authorization { users: [{user: test, password: test, permissions: {publish: {deny: audit.x}}}] }\n"
       "no_auth_user: test"),
      "Permissions Violation"},
-    {BROKER_KAFKA, NO_TOPIC, false, NULL, "Kafka has no topic audit.x"},
-    {BROKER_KAFKA, NO_TOPIC, true, NULL, "Kafka has no topic audit.x"},
-    {BROKER_KAFKA, DENIED, false, NULL, "Topic authorization failed"},
-    {BROKER_KAFKA, SILENT, false, NULL, "topic audit.x in time"},
-    {BROKER_REDIS, WRONG_TYPE, false, NULL, "WRONGTYPE"},
+    {BROKER_KAFKA, NO_TOPIC, false, nullptr, "Kafka has no topic audit.x"},
+    {BROKER_KAFKA, NO_TOPIC, true, nullptr, "Kafka has no topic audit.x"},
+    {BROKER_KAFKA, DENIED, false, nullptr, "Topic authorization failed"},
+    {BROKER_KAFKA, SILENT, false, nullptr, "topic audit.x in time"},
+    {BROKER_REDIS, WRONG_TYPE, false, nullptr, "WRONGTYPE"},
     {BROKER_REDIS, DENIED, true, REDIS_USER, "NOPERM"},
-    {BROKER_SQS, NO_TOPIC, false, NULL, "for the queue audit_x"},
-    {BROKER_RABBITMQ, NO_TOPIC, false, NULL, "no RabbitMQ queue takes the routing key audit.x"},
-    {BROKER_RABBITMQ, FULL, false, NULL, "refuses the routing key audit.x: it is full"},
+    {BROKER_SQS, NO_TOPIC, false, nullptr, "for the queue audit_x"},
+    {BROKER_RABBITMQ, NO_TOPIC, false, nullptr, "no RabbitMQ queue takes the routing key audit.x"},
+    {BROKER_RABBITMQ, FULL, false, nullptr, "refuses the routing key audit.x: it is full"},
     {BROKER_RABBITMQ, DENIED, false, RABBITMQ_TENANT_USER, "access to topic 'audit.x'"},
-    {BROKER_RABBITMQ, SILENT, false, NULL, "did not confirm the routing key audit.x"},
+    {BROKER_RABBITMQ, SILENT, false, nullptr, "did not confirm the routing key audit.x"},
 };
 enum { CASES = sizeof cases / sizeof *cases, RABBITMQ_CASES = 4, SQS_CASE = CASES - RABBITMQ_CASES - 1 };
 
 // Makes audit.x fail, where the server's configuration does not. Returns the NATS subscriber that never answers.
 static natsSubscription *spoil(enum fault fault) {
-    natsSubscription *listener = NULL;
+    natsSubscription *listener = nullptr;
     if (server.cluster && fault == SILENT) {
         rd_kafka_mock_topic_create(server.cluster, "audit.x", 1, 1);
         rd_kafka_mock_partition_set_leader(server.cluster, "audit.x", 0, -1);
@@ -102,14 +102,14 @@ static struct buffer dialled;
 static void *note_port(struct broker_batch *batch, const struct broker_host *host,
                        const union resolver_address *address, int time_ms) {
     buffer_text(&dialled, host->port);
-    return NULL;
+    return nullptr;
 }
 
 START_TEST(a_silent_host_is_dialled_last) {
     struct egress_policy egress;
-    ck_assert(egress_policy_init(&egress, &(struct config_list){(const char *[]){"127.0.0.1"}, 1}, NULL));
+    ck_assert(egress_policy_init(&egress, &(struct config_list){(const char *[]){"127.0.0.1"}, 1}, nullptr));
     struct broker_target target = {.egress = &egress};
-    ck_assert(broker_url_parse("nats://127.0.0.1:1,127.0.0.1:2,127.0.0.1:3", &target.url, NULL));
+    ck_assert(broker_url_parse("nats://127.0.0.1:1,127.0.0.1:2,127.0.0.1:3", &target.url, nullptr));
     union resolver_address address = {0};
     uv_ip4_addr("127.0.0.1", 0, &address.v4);
     dead_addresses_add(&address, 2);

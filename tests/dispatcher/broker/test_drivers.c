@@ -43,14 +43,14 @@ static const char *results(void) {
 // Publishes to the server. What a stalled machine makes fail, a connection or a time limit, is tried again.
 static const char *publish(void) {
     struct broker broker = {.target = &target};
-    ck_assert(broker_url_parse(server.cluster ? server.url : server.direct_url, &target.url, NULL));
+    ck_assert(broker_url_parse(server.cluster ? server.url : server.direct_url, &target.url, nullptr));
     bool again = true;
     for (int round = 0; round < 3 && again; round++) {
         broker_publish(&broker, list, count, clock_ms() + HANG_MS);
         again = false;
         for (struct broker_message *message = messages; message < messages + count; message++) {
             if (message->fault && message->fault->class != CLASS_REJECTED) {
-                broker_message_end(message, BROKER_OPEN, NULL);
+                broker_message_end(message, BROKER_OPEN, nullptr);
                 again = true;
             }
         }
@@ -65,7 +65,7 @@ static size_t limit_bytes;
 static int hangups_left, connections_left;
 
 static void *fake_open(struct broker_batch *batch) {
-    return connections_left-- > 0 ? &target : NULL;
+    return connections_left-- > 0 ? &target : nullptr;
 }
 
 static bool fake_is_usable(void *client) {
@@ -80,7 +80,7 @@ static bool fake_publish(void *client, struct broker_batch *batch) {
     }
     batch->hangups = bytes > limit_bytes && hangups_left-- > 0;
     for (size_t i = 0; i < batch->count && batch->hangups == 0; i++) {
-        broker_message_end(batch->messages[i], BROKER_STORED, NULL);
+        broker_message_end(batch->messages[i], BROKER_STORED, nullptr);
     }
     return batch->hangups == 0;
 }
@@ -101,14 +101,14 @@ static const struct {
 };
 
 START_TEST(only_repeated_hangups_on_one_large_message_refuse_it) {
-    static const struct broker_driver fake = {fake_open, fake_is_usable, fake_publish, fake_close, NULL};
+    static const struct broker_driver fake = {fake_open, fake_is_usable, fake_publish, fake_close, nullptr};
     limit_bytes = stories[_i].limit_bytes;
     hangups_left = stories[_i].hangups;
     connections_left = stories[_i].connections;
     for (const int *size = stories[_i].sizes; *size; size++) {
         add("a", *size);
     }
-    void *client = NULL;
+    void *client = nullptr;
     broker_send(&fake, &client,
                 &(struct broker_batch){.messages = list, .count = count, .deadline_ms = clock_ms() + HANG_MS});
     ck_assert_str_eq(results(), stories[_i].results);
@@ -131,7 +131,7 @@ static void kafka_refuses(int16_t request, rd_kafka_resp_err_t code) {
 }
 
 START_TEST(kafka_hangs_up_on_a_large_message) {
-    server_start(BROKER_KAFKA, NULL);
+    server_start(BROKER_KAFKA, nullptr);
     kafka_refuses(KAFKA_PRODUCE, RD_KAFKA_RESP_ERR__TRANSPORT);
     add("a", 2000000);
     ck_assert_str_eq(publish(), "r");
@@ -143,7 +143,7 @@ START_TEST(kafka_hangs_up_on_a_large_message) {
 // Answers as a stream of NATS 2.10 that has refused each id before. Only the subject "room" has room now.
 static void answer_as_full_stream(natsConnection *connection, natsSubscription *subscription, natsMsg *message,
                                   void *arg) {
-    const char *id = NULL, *subject = natsMsg_GetSubject(message),
+    const char *id = nullptr, *subject = natsMsg_GetSubject(message),
                *answer = "{\"stream\":\"Q\",\"seq\":0,\"duplicate\": true}";
     bool has_id = natsMsgHeader_Get(message, "Nats-Msg-Id", &id) == NATS_OK;
     if (!has_id && strcmp(subject, "room") == 0) {
@@ -156,9 +156,9 @@ static void answer_as_full_stream(natsConnection *connection, natsSubscription *
 }
 
 START_TEST(nats_has_stored_only_what_has_a_seq) {
-    server_start(BROKER_NATS, NULL);
+    server_start(BROKER_NATS, nullptr);
     natsSubscription *stream;
-    ck_assert_int_eq(natsConnection_Subscribe(&stream, server.nats, "*", answer_as_full_stream, NULL), NATS_OK);
+    ck_assert_int_eq(natsConnection_Subscribe(&stream, server.nats, "*", answer_as_full_stream, nullptr), NATS_OK);
     ck_assert_int_eq(natsConnection_FlushTimeout(server.nats, HANG_MS), NATS_OK);
     add("full", 10);
     add("room", 10);
@@ -187,7 +187,7 @@ static const struct {
 };
 
 START_TEST(kafka_names_a_refusal_that_no_report_has) {
-    server_start(BROKER_KAFKA, NULL);
+    server_start(BROKER_KAFKA, nullptr);
     target.values.fence = refusals[_i].fence;
     kafka_refuses(refusals[_i].request, refusals[_i].code);
     kafka_refuses(KAFKA_END, refusals[_i].abort_code);
@@ -198,7 +198,7 @@ START_TEST(kafka_names_a_refusal_that_no_report_has) {
 }
 
 START_TEST(kafka_gets_over_one_refusal_that_no_report_has) {
-    server_start(BROKER_KAFKA, NULL);
+    server_start(BROKER_KAFKA, nullptr);
     target.values.fence = true;
     rd_kafka_mock_push_request_errors(server.cluster, KAFKA_ADD_PARTITIONS, 1, RD_KAFKA_RESP_ERR_POLICY_VIOLATION);
     rd_kafka_mock_push_request_errors(server.cluster, KAFKA_END, 1, RD_KAFKA_RESP_ERR_INVALID_TXN_STATE);
@@ -208,12 +208,12 @@ START_TEST(kafka_gets_over_one_refusal_that_no_report_has) {
 
 START_TEST(redis_names_a_missing_right_of_the_fence_and_stores_nothing) {
     static const char *const commands[] = {"multi", "incr", "watch", "xadd", "exec"};
-    server_start(BROKER_REDIS, NULL);
+    server_start(BROKER_REDIS, nullptr);
     target.values.fence = true;
     add("a", 10);
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
         server_redis("ACL SETUSER default +@all -ping -%s", commands[i]);
-        broker_message_end(messages, BROKER_OPEN, NULL);
+        broker_message_end(messages, BROKER_OPEN, nullptr);
         ck_assert_str_eq(publish(), "f");
         expect_text(messages[0].fault->text, commands[i]);
         ck_assert_int_eq(server_redis("XLEN a")->integer, 0);
@@ -231,7 +231,7 @@ START_TEST(a_redis_cluster_has_a_fence_for_each_stream) {
              "cluster-enabled yes\ncluster-require-full-coverage no\ncluster-port %d", support_port());
     server_start(BROKER_REDIS, configuration);
     server_redis("CLUSTER ADDSLOTS 15495 7365");
-    wait_for(cluster_is_up, NULL, HANG_MS, "the cluster");
+    wait_for(cluster_is_up, nullptr, HANG_MS, "the cluster");
     target.values.fence = true;
     add("c", 10);
     add("a", 10);
@@ -245,7 +245,7 @@ START_TEST(a_redis_cluster_has_a_fence_for_each_stream) {
 
 // The routable ones have the same confirm, and the last needs several frames.
 START_TEST(rabbitmq_has_stored_only_what_it_has_not_returned) {
-    server_start(BROKER_RABBITMQ, NULL);
+    server_start(BROKER_RABBITMQ, nullptr);
     rabbitmq_server_declare("audit", QUEUE_FULL, WITH("audit.x"));
     target.values.exchange = server.exchange;
     add("rowbell.a", 0);
@@ -276,7 +276,7 @@ START_TEST(rabbitmq_takes_the_messages_between_forbidden_topics) {
 
 static bool meets_the_alarm(void *broker) {
     for (size_t i = 0; i < count; i++) {
-        broker_message_end(&messages[i], BROKER_OPEN, NULL);
+        broker_message_end(&messages[i], BROKER_OPEN, nullptr);
     }
     broker_publish(broker, list, count, clock_ms() + 3000);
     return messages[0].fault && strstr(messages[0].fault->text, "blocks all publishers: low on memory");
@@ -285,7 +285,7 @@ static bool meets_the_alarm(void *broker) {
 // No buffer holds the large message, so the write itself must end at the deadline.
 START_TEST(a_memory_alarm_ends_a_write_and_takes_no_further_connection) {
     server_start(BROKER_RABBITMQ, RABBITMQ_ALARM);
-    ck_assert(broker_url_parse(server.direct_url, &target.url, NULL));
+    ck_assert(broker_url_parse(server.direct_url, &target.url, nullptr));
     target.values.exchange = server.exchange;
     add("rowbell.a", 10);
     add("rowbell.a", 20000000);
@@ -293,7 +293,7 @@ START_TEST(a_memory_alarm_ends_a_write_and_takes_no_further_connection) {
     wait_for(meets_the_alarm, &broker, 2 * HANG_MS, "the alarm");
     ck_assert_str_eq(results(), "ff");
     tcp_proxy_silence(server.proxy);
-    ck_assert(broker_url_parse(server.url, &target.url, NULL)); // a new connection would reach the proxy
+    ck_assert(broker_url_parse(server.url, &target.url, nullptr)); // a new connection would reach the proxy
     wait_for(meets_the_alarm, &broker, HANG_MS, "the alarm");
     ck_assert_int_eq(tcp_proxy_accepted(server.proxy), 0);
     broker_disconnect(&broker);
@@ -310,8 +310,8 @@ static bool has_keepalives(int fd) {
 
 // NATS sends pings of its own.
 START_TEST(an_idle_connection_to_kafka_or_redis_is_not_silent) {
-    server_start(_i ? BROKER_REDIS : BROKER_KAFKA, NULL);
-    ck_assert(broker_url_parse(server.url, &target.url, NULL));
+    server_start(_i ? BROKER_REDIS : BROKER_KAFKA, nullptr);
+    ck_assert(broker_url_parse(server.url, &target.url, nullptr));
     struct broker broker = {.target = &target};
     add("a", 10);
     broker_publish(&broker, list, count, clock_ms() + HANG_MS);
@@ -333,7 +333,7 @@ START_TEST(an_idle_connection_to_kafka_or_redis_is_not_silent) {
 
 static void set_up(void) {
     signal(SIGPIPE, SIG_IGN);
-    ck_assert(egress_policy_init(&egress, &(struct config_list){(const char *[]){"127.0.0.1"}, 1}, NULL));
+    ck_assert(egress_policy_init(&egress, &(struct config_list){(const char *[]){"127.0.0.1"}, 1}, nullptr));
     target = (struct broker_target){.egress = &egress, .source = "here", .seal_id = "bus"};
     server_prepare();
 }

@@ -25,7 +25,7 @@ static const char *url_of(const char *scheme, int port, const char *path) {
 }
 
 START_TEST(subscription_test_names_a_wrong_exchange_queue_virtual_host_or_port) {
-    server_start(BROKER_RABBITMQ, NULL);
+    server_start(BROKER_RABBITMQ, nullptr);
     ADD("--type", "posts.*");
     expect_test("--exchange", "shop", 1, "no exchange 'shop' in vhost '/'");
     expect_test("--unset", "exchange", 1, "RabbitMQ has no queue rowbell.posts: declare it, or set --exchange");
@@ -39,7 +39,7 @@ START_TEST(subscription_test_names_a_wrong_exchange_queue_virtual_host_or_port) 
 }
 
 START_TEST(a_denied_address_gets_no_connection_and_the_next_host_is_tried) {
-    server_start(BROKER_RABBITMQ, NULL);
+    server_start(BROKER_RABBITMQ, nullptr);
     struct tcp_proxy *door = tcp_proxy_start_at("127.0.0.2", "127.0.0.1", server.port);
     snprintf(server.url, sizeof server.url, "amqp://localhost:%d,127.0.0.2:%d", tcp_proxy_port(server.proxy),
              tcp_proxy_port(door));
@@ -65,7 +65,7 @@ START_TEST(a_client_certificate_is_the_login_unless_there_is_a_user) {
 }
 
 START_TEST(an_unrouted_message_is_counted_and_holds_nothing_back) {
-    server_start(BROKER_RABBITMQ, NULL);
+    server_start(BROKER_RABBITMQ, nullptr);
     rabbitmq_server_declare("all", QUEUE_CLASSIC, WITH("rowbell.posts.update"));
     ADD("--type", "posts.*", "--drop-unrouted");
     expect_test("--topic", "rowbell.{type}", 0, "so it was dropped");
@@ -99,7 +99,7 @@ START_TEST(a_memory_alarm_holds_the_jobs_and_doctor_names_it) {
 }
 
 START_TEST(a_quorum_queue_has_each_event_after_the_server_is_killed) {
-    server_start(BROKER_RABBITMQ, NULL);
+    server_start(BROKER_RABBITMQ, nullptr);
     rabbitmq_server_declare("all", QUEUE_QUORUM, WITH("rowbell.#"));
     // RabbitMQ saves its list of quorum queues only after a while. A kill before that would lose the new queue.
     rabbitmq_server_call("rabbitmq_eval", "[dets:sync(Table) || Table <- dets:all()], catch mnesia:sync_log()");
@@ -108,10 +108,10 @@ START_TEST(a_quorum_queue_has_each_event_after_the_server_is_killed) {
     start_fleet();
     change_each_row(8);
     sql_wait(conn, HANG_MS, "select count(*) from rowbell.attempts where class = 'delivered'");
-    rabbitmq_server_call("rabbitmq_kill", NULL);
+    rabbitmq_server_call("rabbitmq_kill", nullptr);
     change_each_row(2);
     wait_error("127.0.0.1:");
-    rabbitmq_server_call("rabbitmq_launch", NULL);
+    rabbitmq_server_call("rabbitmq_launch", nullptr);
     wait_delivered();
     expect_sql("select count(distinct headers ->> 'id') from got", "200");
     expect_complete_and_ordered();

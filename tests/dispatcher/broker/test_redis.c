@@ -17,7 +17,7 @@ struct question {
 
 static bool answers(void *arg) {
     const struct question *question = arg;
-    redisReply *reply = redisCommand(question->redis, question->command, NULL);
+    redisReply *reply = redisCommand(question->redis, question->command, nullptr);
     if (!reply) { // Sentinel ends the connections of a node that it promotes
         redisReconnect(question->redis);
     }
@@ -41,7 +41,7 @@ static bool replicas_acknowledge(void *arg) {
 static struct redis_peer *add_replica(int number) {
     char configuration[100];
     snprintf(configuration, sizeof configuration, "repl-diskless-sync-delay 0\nreplicaof 127.0.0.1 %d", server.port);
-    struct redis_peer *replica = server_add_peer(NULL, configuration);
+    struct redis_peer *replica = server_add_peer(nullptr, configuration);
     wait_for(replicas_acknowledge, &number, HANG_MS, "the replica");
     return replica;
 }
@@ -54,7 +54,7 @@ static struct redis_peer *start_with_replica(void) {
 // Without INFO, the test counts only the replicas that answer at once, and a busy machine delays them.
 static bool advises(void *advice) {
     expect_status(TEST(), 0);
-    return strstr(out, advice) != NULL;
+    return strstr(out, advice) != nullptr;
 }
 
 START_TEST(the_test_says_whether_replicas_are_awaited) {
@@ -111,7 +111,7 @@ START_TEST(a_sentinel_switchover_loses_no_entry_and_piles_up_no_copies) {
     server_redis("ACL SETUSER default -slaveof");
     snprintf(configuration, sizeof configuration, "sentinel monitor main 127.0.0.1 %d 1", server.port);
     struct redis_peer *sentinel = server_add_peer("--sentinel", configuration);
-    ADD("--type", "posts.*", _i == 0 ? NULL : _i == 1 ? "--fence" : "--wait-replicas=1");
+    ADD("--type", "posts.*", _i == 0 ? nullptr : _i == 1 ? "--fence" : "--wait-replicas=1");
     start_fleet();
     sql_run(conn, "insert into posts values ('p1')");
     wait_delivered();
@@ -213,7 +213,7 @@ static void start_cluster(void) {
         snprintf(configuration, sizeof configuration,
                  "cluster-enabled yes\ncluster-port %d\ncluster-config-file nodes-%d.conf\ncluster-node-timeout 60000",
                  bus_ports[i] = support_port(), i);
-        nodes[i] = server_add_peer(NULL, configuration);
+        nodes[i] = server_add_peer(nullptr, configuration);
         peer_redis(nodes[i], "CLUSTER ADDSLOTSRANGE %d %d", ends[i], ends[i + 1] - 1);
         peer_redis(nodes[i], "CLUSTER SET-CONFIG-EPOCH %d", i + 1);
         for (int other = 0; other < i; other++) {
@@ -236,7 +236,7 @@ static void wait_for_no_jobs(void) {
 // Without and with a fence.
 START_TEST(each_stream_reaches_its_node_of_a_cluster_or_says_why_not) {
     start_cluster();
-    ADD("--type", "posts.*", "--topic", "{key}", _i ? "--fence" : NULL);
+    ADD("--type", "posts.*", "--topic", "{key}", _i ? "--fence" : nullptr);
     expect_status(TEST(), 0);
     expect_text(out, "all 3 primaries of the cluster answer");
 

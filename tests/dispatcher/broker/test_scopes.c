@@ -12,7 +12,7 @@ static void publish_notes(void) {
 }
 
 START_TEST(each_scope_has_its_topic_and_header) {
-    server_start(_i, NULL);
+    server_start(_i, nullptr);
     publish_notes();
     ADD("--type", "notes.*", "--topic", "rowbell.{scope}");
     start_fleet();
@@ -27,7 +27,7 @@ START_TEST(each_scope_has_its_topic_and_header) {
 }
 
 START_TEST(backfills_tombstones_replays_and_tests_have_the_scope) {
-    server_start(BROKER_KAFKA, NULL);
+    server_start(BROKER_KAFKA, nullptr);
     publish_notes();
     ADD("--type", "notes.*", "--topic", "rowbell.{scope}", "--tombstones", "--backfill", "--format", "debezium",
         "--scope-in-body");
@@ -47,7 +47,7 @@ START_TEST(backfills_tombstones_replays_and_tests_have_the_scope) {
 }
 
 START_TEST(a_subscription_of_one_scope_has_one_topic_and_no_header) {
-    server_start(BROKER_REDIS, NULL);
+    server_start(BROKER_REDIS, nullptr);
     publish_notes();
     ADD("--type", "notes.*", "--topic", "rowbell.{scope}", "--scope", "acme");
     start_fleet();
@@ -60,7 +60,7 @@ START_TEST(a_subscription_of_one_scope_has_one_topic_and_no_header) {
 }
 
 START_TEST(thousands_of_scopes_without_a_topic_stop_no_other) {
-    server_start(BROKER_NATS, NULL);
+    server_start(BROKER_NATS, nullptr);
     ADD("--type", "order.*", "--topic", "{scope}.x");
     sql_run(conn, "select count(rowbell.record('order.paid', 'order/' || i, "
                   "  scope => case when i > 2500 then 'rowbell' else 't' || i end)) from generate_series(1, 2520) i");
@@ -73,7 +73,7 @@ START_TEST(thousands_of_scopes_without_a_topic_stop_no_other) {
 START_TEST(tenants_that_share_a_subject_each_have_their_order) {
     const char *record = "select rowbell.record('order.paid', 'nightly', scope => s) "
                          "  from unnest('{bad,good,bad,good,bad}'::text[]) s";
-    server_start(BROKER_REDIS, NULL);
+    server_start(BROKER_REDIS, nullptr);
     server_redis("SET rowbell.bad text");
     ADD("--type", "order.*", "--topic", _i ? "rowbell.bad" : "rowbell.{scope}");
     sql_run(conn, record);
@@ -116,12 +116,12 @@ START_TEST(different_scopes_have_different_legal_texts) {
     struct buffer texts = {0};
     for (int i = 0; i < PQntuples(scopes); i++) {
         const char *scope = PQgetvalue(scopes, i, 0);
-        scope_text_write_topic(&texts, *scope ? scope : NULL, _i == BROKER_KAFKA);
+        scope_text_write_topic(&texts, *scope ? scope : nullptr, _i == BROKER_KAFKA);
         buffer_char(&texts, ' ');
     }
     const char *values[] = {texts.bytes, _i == BROKER_KAFKA ? "^[A-Za-z0-9-]{1,80}$" : "^[A-Za-z0-9_%-]{1,80}$"};
-    PGresult *legal = PQexecParams(conn, "select distinct t from string_to_table($1, ' ') t where t ~ $2", 2, NULL,
-                                   values, NULL, NULL, 0);
+    PGresult *legal = PQexecParams(conn, "select distinct t from string_to_table($1, ' ') t where t ~ $2", 2, nullptr,
+                                   values, nullptr, nullptr, 0);
     ck_assert_int_eq(PQntuples(legal), 11111);
     PQclear(legal);
     PQclear(scopes);

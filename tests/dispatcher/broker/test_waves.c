@@ -18,7 +18,7 @@ static const struct {
               {BROKER_SQS, "--topic=rowbell_posts.fifo"}};
 
 START_TEST(bursts_are_claimed_at_once_and_arrive_in_order) {
-    server_start(bursts[_i].kind, NULL);
+    server_start(bursts[_i].kind, nullptr);
     ADD("--type", "posts.*", bursts[_i].flag);
     sql_run(conn, "create table leases (token bigint);"
                   "create function note() returns trigger language plpgsql security definer as "
@@ -38,7 +38,7 @@ START_TEST(bursts_are_claimed_at_once_and_arrive_in_order) {
 }
 
 START_TEST(a_refused_message_holds_the_rest_of_its_burst) {
-    server_start(BROKER_NATS, NULL);
+    server_start(BROKER_NATS, nullptr);
     ADD("--type", "order.*");
     sql_run(conn, "select rowbell.record('order.paid', s, jsonb_build_object('text', "
                   "         repeat('x', case when (s, i) = ('a', 3) then 200000 else 1 end))) "

@@ -8,7 +8,7 @@
     expect_status(RUN("subscription", "add", broker_kind_name(server.kind), "bus", server.url, __VA_ARGS__,            \
                       server.exchange             ? "--exchange"                                                       \
                       : server.kind == BROKER_SQS ? "--allow-http"                                                     \
-                                                  : NULL,                                                              \
+                                                  : nullptr,                                                           \
                       server.exchange),                                                                                \
                   0)
 #define LOOPBACK "--allow-egress", "127.0.0.0/8"

@@ -103,19 +103,19 @@ START_TEST(a_target_that_is_away_is_waited_for) {
     start_relay();
     start_dispatcher();
     sql_wait(conn, WAIT_MS, QUIET);
-    time_t began = time(NULL);
+    time_t began = time(nullptr);
     search_fake_down(fake, true);
     sql_run(conn, "insert into posts select 'r' || i, 'row ' || i from generate_series(1, 400) i");
     sql_wait(conn, WAIT_MS,
              "select failing_since is not null and last_error <> '' from rowbell.subscription_state st join "
              "rowbell.subscriptions s on s.id = st.subscription_id and s.kind = 'index'");
-    nanosleep(&down, NULL); // this is what the test is about
+    nanosleep(&down, nullptr); // this is what the test is about
     sql_run(
         conn,
         "update posts set title = title || '!' where n is null and id like '%7'; delete from posts where id like '%3'");
     int64_t tried = attempts_of_index(conn);
     // It is left alone in between: a batch at the start, then after 0.5, 1, 2, 4, 8, 15, 15, ... s.
-    int64_t most = 50 * (6 + (time(NULL) - began) / 10);
+    int64_t most = 50 * (6 + (time(nullptr) - began) / 10);
     ck_assert_msg(tried <= most, "%lld attempts while it was away, more than %lld", (long long)tried, (long long)most);
     search_fake_down(fake, false);
     sql_wait(conn, WAIT_MS + 15000, QUIET);
@@ -161,7 +161,7 @@ START_TEST(the_command_line_seals_indexes_and_rebuilds) {
     int status = program_run("rowbell",
                              (const char *const[]){"subscription", "add", "index", targets[_i].name, "--target",
                                                    targets[_i].name, "--url", search_fake_url(fake), "--type",
-                                                   "posts.*", "--authorization-file", file, "--allow-http", NULL},
+                                                   "posts.*", "--authorization-file", file, "--allow-http", nullptr},
                              &out, &err);
     unlink(file);
     ck_assert_msg(status == 0, "%s", err);
@@ -172,14 +172,15 @@ START_TEST(the_command_line_seals_indexes_and_rebuilds) {
     start_dispatcher();
     wait_documents(conn, _i, fake, 1500);
     sql_run(conn, "alter table posts disable trigger user; delete from posts where id = 'r7'");
-    const char *const rebuild[] = {"index", "rebuild", targets[_i].name, "--json", NULL};
+    const char *const rebuild[] = {"index", "rebuild", targets[_i].name, "--json", nullptr};
     ck_assert_msg(program_run("rowbell", rebuild, &out, &err) == 0, "%s", err);
     ck_assert_msg(strstr(err, "1500 of about 1500 rows, 1 of 1 tables ready") ||
                       strstr(err, "1499 of about 1499 rows, 1 of 1 tables ready"),
                   "%s", err);
     ck_assert_msg(strstr(out, "\"posts\""), "%s", out);
     compare(conn, _i, fake, "null");
-    ck_assert_int_eq(program_run("rowbell", (const char *const[]){"index", "rebuild", "nobody", NULL}, &out, &err), 1);
+    ck_assert_int_eq(program_run("rowbell", (const char *const[]){"index", "rebuild", "nobody", nullptr}, &out, &err),
+                     1);
     ck_assert_ptr_nonnull(strstr(err, "no subscription named 'nobody'"));
 }
 END_TEST

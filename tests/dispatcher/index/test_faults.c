@@ -104,7 +104,7 @@ START_TEST(a_400_that_blames_no_document_poisons_no_job) { // as from a proxy th
     sql_wait(conn, WAIT_MS, ALL_TRIED);
     ck_assert_int_eq(sql_int(conn, POISONED), 0);
     wait_error(conn, "the target answered 400: refused by the test");
-    search_fake_refuse(fake, NULL, 0);
+    search_fake_refuse(fake, nullptr, 0);
     sql_wait(conn, WAIT_MS, QUIET);
     compare(conn, target, fake, "null");
 }

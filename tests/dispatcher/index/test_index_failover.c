@@ -51,7 +51,7 @@ static PGconn *world_start(int target) {
     writable_url = clusters_url(servers, SERVERS, "read-write");
     ck_assert_msg(program_run("rowbell", WITH("migrate", "--database-url", writable_url), &out, &err) == 0, "%s", err);
     PGconn *conn = cluster_connect(servers[0]);
-    fake = search_fake_start(targets[target].kind, NULL);
+    fake = search_fake_start(targets[target].kind, nullptr);
     snprintf(sql, sizeof sql,
              "select rowbell.add_index('i', '{posts.*}', null, '{\"target\": \"%s\", \"url\": \"%s\", \"allow_http\": "
              "true}')",

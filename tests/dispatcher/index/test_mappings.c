@@ -82,7 +82,7 @@ START_TEST(jobs_wait_while_the_credential_lacks_the_mapping_privileges) {
     struct search_fake *fake = add_tenants(conn);
     search_fake_refuse(fake, "/_mapping", 403);
     check_waiting(conn, fake, "%(403)%view_index_metadata%");
-    search_fake_refuse(fake, NULL, 0);
+    search_fake_refuse(fake, nullptr, 0);
     check_going_on(conn, fake);
 }
 END_TEST

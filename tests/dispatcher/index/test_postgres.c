@@ -12,7 +12,7 @@ START_TEST(search_finds_ranks_and_escapes) {
     add_index(conn, POSTGRES, "null", ", \"columns\": [\"title\", \"tenant\"], \"language\": \"english\"");
     start_relay();
     start_dispatcher();
-    wait_documents(conn, POSTGRES, NULL, 3);
+    wait_documents(conn, POSTGRES, nullptr, 3);
     ck_assert_str_eq(
         sql_text(conn,
                  "select string_agg(key, ' ' order by key) from rowbell.search_documents('shoes', all_scopes => true)"),
@@ -44,7 +44,7 @@ START_TEST(a_missing_grant_is_named_and_healed) { // least privilege is enough, 
     add_index(conn, POSTGRES, "null", "");
     start_relay();
     start("rowbell-dispatcher",
-          (const char *const[]){"--lanes", "index", "--database-url", fixture_login("rowbell_dispatcher"), NULL});
+          (const char *const[]){"--lanes", "index", "--database-url", fixture_login("rowbell_dispatcher"), nullptr});
     sql_run(conn, "update posts set title = 'c'");
     sql_wait(
         conn, WAIT_MS,
@@ -52,7 +52,7 @@ START_TEST(a_missing_grant_is_named_and_healed) { // least privilege is enough, 
         "rowbell.subscription_state st join rowbell.subscriptions s on s.id = st.subscription_id and s.kind = 'index'");
     sql_run(conn, sql_text(conn, "select substring(last_error from 'grant select on .*') from "
                                  "rowbell.subscription_state where last_error is not null"));
-    wait_documents(conn, POSTGRES, NULL, 1);
+    wait_documents(conn, POSTGRES, nullptr, 1);
     sql_wait(conn, WAIT_MS, QUIET);
     ck_assert_int_eq(sql_int(conn, POISONED), 0);
 }
@@ -70,7 +70,7 @@ START_TEST(a_lock_timeout_poisons_no_job) { // the trigger saves waiting 10 s fo
     sql_wait(conn, WAIT_MS, "select bool_or(last_error like '%lock_not_available%') from rowbell.subscription_state");
     ck_assert_int_eq(sql_int(conn, POISONED), 0);
     sql_run(conn, "drop trigger busy on rowbell.search");
-    wait_documents(conn, POSTGRES, NULL, 1);
+    wait_documents(conn, POSTGRES, nullptr, 1);
 }
 END_TEST
 
@@ -86,7 +86,7 @@ START_TEST(changes_that_arrive_during_a_batch_share_the_next) {
         sql_wait(conn, WAIT_MS, "select count(lease_until) = (select count(*) from posts) from rowbell.jobs");
     }
     sql_run(locker, "commit");
-    wait_documents(conn, POSTGRES, NULL, 5);
+    wait_documents(conn, POSTGRES, nullptr, 5);
     // The answer to the last claim may still have been on its way.
     ck_assert_int_le(sql_int(conn, "select count(distinct xmin::text) from rowbell.search"), 3);
 }

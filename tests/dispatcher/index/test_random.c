@@ -45,10 +45,10 @@ static void *write_at_random(void *arg) {
         }
         // However fast the machine is: what is left to do in the end must be done in time.
         struct timespec pause = {.tv_nsec = 5000000L};
-        nanosleep(&pause, NULL);
+        nanosleep(&pause, nullptr);
     }
     PQfinish(conn);
-    return NULL;
+    return nullptr;
 }
 
 START_TEST(whatever_happens_the_index_equals_the_tables) {
@@ -57,7 +57,7 @@ START_TEST(whatever_happens_the_index_equals_the_tables) {
     struct search_fake *fakes[TARGETS];
     struct daemon *daemons[2];
     const char *given = getenv("ROWBELL_TEST_SEED");
-    unsigned seed = given ? (unsigned)strtoul(given, NULL, 10) : 1;
+    unsigned seed = given ? (unsigned)strtoul(given, nullptr, 10) : 1;
     fprintf(stderr, "ROWBELL_TEST_SEED=%u\n", seed);
     for (int target = 0; target < TARGETS; target++) {
         fakes[target] = add_index(conn, target, target == ELASTICSEARCH ? "'t1'" : "null", "");
@@ -81,11 +81,11 @@ START_TEST(whatever_happens_the_index_equals_the_tables) {
                      PQhost(conn), PQport(conn), PQdb(conn));
         }
         writers[i].seed = seed + (unsigned)i;
-        ck_assert_int_eq(pthread_create(&writers[i].thread, NULL, write_at_random, &writers[i]), 0);
+        ck_assert_int_eq(pthread_create(&writers[i].thread, nullptr, write_at_random, &writers[i]), 0);
     }
     for (int i = 0; i < 4; i++) {
         struct timespec pause = {.tv_nsec = 1000000L * (400 + rand_r(&seed) % 600)};
-        nanosleep(&pause, NULL); // between two kills
+        nanosleep(&pause, nullptr); // between two kills
         kill_hard(daemons[i % 2]);
         if (i == 2) { // an event of the whole table in the middle of it
             PQclear(PQexec(conn, "begin; set local rowbell.capture = 'collection'; update posts set n = 0; commit"));
@@ -97,7 +97,7 @@ START_TEST(whatever_happens_the_index_equals_the_tables) {
     }
     atomic_store(&kills_are_over, true);
     for (int i = 0; i < WRITERS; i++) {
-        pthread_join(writers[i].thread, NULL);
+        pthread_join(writers[i].thread, nullptr);
     }
     sql_wait(conn, HANG_MS, QUIET); // the leases of those that were killed run out first
     fprintf(stderr, "attempts: %s\n",

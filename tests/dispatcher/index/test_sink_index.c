@@ -44,7 +44,7 @@ START_TEST(a_job_waits_for_the_first_try_to_connect) {
     ck_assert(sink_index_init(&sink, &loop, &options, &error));
     ck_assert(sink.prepare(sink.arg, &subscription, &error));
     outcomes = 0;
-    sink.send(sink.arg, &delivery, on_outcome, NULL);
+    sink.send(sink.arg, &delivery, on_outcome, nullptr);
     loop_turn_until(&loop, &outcomes, 1, HANG_MS, "the outcome");
     ck_assert_int_eq(verdict, reachable ? VERDICT_DELIVERED : VERDICT_RETRY);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.search"), reachable);

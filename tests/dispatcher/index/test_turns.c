@@ -34,7 +34,7 @@ START_TEST(a_change_does_not_wait_for_a_walk) {
     search_fake_watch(fake, change_in_first_step, &watch);
     start_dispatcher();
     sql_wait(conn, WAIT_MS, QUIET);
-    search_fake_watch(fake, NULL, NULL);
+    search_fake_watch(fake, nullptr, nullptr);
     ck_assert_int_ge(watch.steps, 8);
     ck_assert_int_le(watch.step_of_change, 4);
     ck_assert_int_eq(documents(conn, target, fake), 4001);
@@ -65,7 +65,7 @@ START_TEST(deletions_hide_no_document_from_a_sweep) {
     search_fake_watch(fake, delete_in_each_page, &watch);
     sql_run(conn, "delete from posts where n % 2 = 0");
     sql_wait(conn, WAIT_MS, QUIET);
-    search_fake_watch(fake, NULL, NULL);
+    search_fake_watch(fake, nullptr, nullptr);
     ck_assert_int_ge(watch.steps, 4);
     compare(conn, MEILISEARCH, fake, "null");
 }
@@ -89,7 +89,7 @@ START_TEST(a_walk_keeps_what_a_slow_target_has_taken) {
     search_fake_watch(fake, hold_second_request, &watch);
     start_dispatcher();
     sql_wait(conn, WAIT_MS, QUIET);
-    search_fake_watch(fake, NULL, NULL);
+    search_fake_watch(fake, nullptr, nullptr);
     ck_assert_int_eq(sql_int(conn, "select rows_done from rowbell.index_walks"), 600);
     ck_assert_int_eq(documents(conn, OPENSEARCH, fake), 600);
 }

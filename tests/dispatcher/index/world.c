@@ -5,7 +5,7 @@
 #include <string.h>
 
 const struct target targets[TARGETS] = {
-    {"postgres", false, FAKE_BULK, NULL},
+    {"postgres", false, FAKE_BULK, nullptr},
     {"opensearch", true, FAKE_BULK, "Basic dTpw"},
     {"elasticsearch", true, FAKE_BULK, "ApiKey abc"},
     {"meilisearch", true, FAKE_MEILISEARCH, "Bearer master"},
@@ -34,10 +34,10 @@ struct daemon *start(const char *program, const char *const *arguments) {
 }
 struct daemon *start_dispatcher(void) {
     return start("rowbell-dispatcher",
-                 (const char *const[]){"--lanes", "index", "--lease", "25s", "--allow-egress", "127.0.0.1", NULL});
+                 (const char *const[]){"--lanes", "index", "--lease", "25s", "--allow-egress", "127.0.0.1", nullptr});
 }
 void start_relay(void) {
-    start("rowbell-relay", (const char *const[]){NULL});
+    start("rowbell-relay", (const char *const[]){nullptr});
 }
 
 void kill_hard(struct daemon *daemon) {
@@ -48,7 +48,7 @@ void kill_hard(struct daemon *daemon) {
 struct search_fake *add_index(PGconn *conn, int target, const char *scope, const char *more_options) {
     const struct target *t = target_of_this_login(target);
     char sql[800], url[200] = "";
-    struct search_fake *fake = t->fake ? search_fake_start(t->kind, t->authorization) : NULL;
+    struct search_fake *fake = t->fake ? search_fake_start(t->kind, t->authorization) : nullptr;
     if (fake) {
         snprintf(url, sizeof url, ", \"allow_http\": true, \"url\": \"%s\", \"authorization\": \"%s\"",
                  search_fake_url(fake), t->authorization);

@@ -43,7 +43,7 @@ END_TEST
 START_TEST(a_lost_attempt_uses_up_no_retry) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 500, NULL, 0);
+    receiver_answer(receiver, 500, nullptr, 0);
     queue(conn, webhook(conn, "w", receiver, ", \"retry\": [20]"), 1);
     sql_run(conn, "update rowbell.jobs set attempts = 1, lease_token = 5, lease_until = now() - interval '1 s'");
     start(plain);
@@ -56,7 +56,7 @@ END_TEST
 START_TEST(sigterm_makes_no_duplicate) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 200, NULL, 300);
+    receiver_answer(receiver, 200, nullptr, 300);
     int subscription = webhook(conn, "w", receiver, "");
     queue(conn, subscription, 80);
     for (int round = 1; round <= 3; round++) {
@@ -67,7 +67,7 @@ START_TEST(sigterm_makes_no_duplicate) {
             sql_int(conn, "select count(*) from rowbell.jobs where lease_until is not null or attempts <> 0"), 0);
         ck_assert_int_eq(sql_int(conn, "select 80 - count(*) from rowbell.jobs"), receiver_count(receiver));
     }
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     struct daemon *daemon = start(plain);
     sql_wait(conn, WAIT_MS, NO_JOBS);
     ck_assert_int_eq(receiver_count(receiver), 80);

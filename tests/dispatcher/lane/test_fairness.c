@@ -23,7 +23,7 @@ enum { HOLD_MS = 3600000 };
 START_TEST(healthy_deliveries_complete_while_slow_endpoints_are_held) {
     PGconn *conn = fresh();
     struct receiver *slow = receiver_start(), *well = receiver_start();
-    receiver_answer(slow, 200, NULL, HOLD_MS);
+    receiver_answer(slow, 200, nullptr, HOLD_MS);
     webhooks(conn, "slow", 20, receiver_url(slow), "");
     webhooks(conn, "well", 20, receiver_url(well), "");
     bool of_one_customer = _i == 1;
@@ -47,15 +47,15 @@ END_TEST
 START_TEST(more_slow_endpoints_than_slots_leave_room_for_newcomers) {
     static const char *const small[] = {"--allow-egress", "127.0.0.1",  "--allow-customer-egress",
                                         "127.0.0.1",      "--lanes",    "webhook",
-                                        "--concurrency",  "webhook=64", NULL};
+                                        "--concurrency",  "webhook=64", nullptr};
     PGconn *conn = fresh();
     struct receiver *slow = receiver_start(), *well = receiver_start();
-    receiver_answer(slow, 200, NULL, 1500);
+    receiver_answer(slow, 200, nullptr, 1500);
     webhooks(conn, "slow", 200, receiver_url(slow), "");
     queue_matching(conn, "slow%", 1);
     start(small);
     sql_wait(conn, HANG_MS, "select " DELIVERED("slow%") " = 200"); // each is known now
-    receiver_answer(slow, 200, NULL, HOLD_MS);
+    receiver_answer(slow, 200, nullptr, HOLD_MS);
     queue_matching(conn, "slow%", 5);
     receiver_wait(slow, 200 + 32, HANG_MS);
     webhooks(conn, "well", 20, receiver_url(well), ""); // unknown endpoints
@@ -112,11 +112,11 @@ START_TEST(a_429_with_retry_after_uses_no_step_of_the_schedule) {
     queue(conn, subscription, 1);
     struct daemon *daemon = start(webhook_only);
     sql_wait(conn, HANG_MS, "select count(*) >= 2 from rowbell.attempts where status = 429");
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     sql_wait(conn, HANG_MS, "select count(*) = 1 from rowbell.attempts where class = 'delivered'");
     sql_wait(conn, WAIT_MS, NO_JOBS);
     // Without a word about when, it is a failure; and a day after the first one each counts.
-    receiver_answer(receiver, 429, NULL, 0);
+    receiver_answer(receiver, 429, nullptr, 0);
     queue(conn, subscription, 1);
     sql_wait(conn, HANG_MS, "select count(*) = 1 from rowbell.jobs_waiting where state = 'poisoned'");
     stop(daemon);
@@ -167,17 +167,17 @@ START_TEST(a_dispatcher_whose_clock_is_wrong_does_no_harm) {
     fake_time(true);
     struct daemon *daemon = start(webhook_only);
     const char *output, *errors;
-    int status = program_run("rowbell", (const char *const[]){"doctor", NULL}, &output, &errors);
+    int status = program_run("rowbell", (const char *const[]){"doctor", nullptr}, &output, &errors);
     fake_time(false);
     receiver_wait(receiver, 1, HANG_MS);
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     sql_wait(conn, HANG_MS, "select count(*) = 1 from rowbell.attempts where class = 'delivered'");
     ck_assert_msg(status == 5, "%d %s", status, errors);
     ck_assert_msg(strstr(output, "clock is wrong: this machine"), "%s", output);
     for (int i = 0; i < 2; i++) {
         struct received got = receiver_get(receiver, i);
-        int64_t stamp = strtoll(received_header(&got, "webhook-timestamp"), NULL, 10);
-        ck_assert_msg(llabs(stamp - time(NULL)) < 600, "stamped %" PRId64, stamp);
+        int64_t stamp = strtoll(received_header(&got, "webhook-timestamp"), nullptr, 10);
+        ck_assert_msg(llabs(stamp - time(nullptr)) < 600, "stamped %" PRId64, stamp);
         const char *signatures = received_header(&got, "webhook-signature");
         ck_assert_msg(strchr(signatures, ' '), "the old secret does not sign: %s", signatures);
     }
@@ -212,7 +212,7 @@ START_TEST(a_process_with_secrets_leaves_no_core_file) {
     while (fgets(line, sizeof line, limits)) {
         if (strncmp(line, "Max core file size", 18) == 0) {
             found = true;
-            ck_assert_msg(strtol(line + 18, NULL, 10) == 0 && !strstr(line, "unlimited"), "%s", line);
+            ck_assert_msg(strtol(line + 18, nullptr, 10) == 0 && !strstr(line, "unlimited"), "%s", line);
         }
     }
     fclose(limits);

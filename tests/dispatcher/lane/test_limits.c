@@ -36,7 +36,7 @@ START_TEST(retry_after_pauses_the_endpoint_through_a_takeover) {
     queue(conn, subscription, 10);
     struct daemon *first = start(webhook_only);
     receiver_wait(receiver, 1, WAIT_MS);
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     sql_wait(conn, WAIT_MS, "select not_before is not null from rowbell.subscription_state");
     ck_assert_str_eq(sql_text(conn, "select not_before - started_at >= interval '599 s' and not_before <= "
                                     "clock_timestamp() + interval '600 s' from rowbell.subscription_state, "
@@ -59,7 +59,7 @@ END_TEST
 START_TEST(a_failing_endpoint_gets_one_probe_at_a_time_and_comes_back) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start(), *other = receiver_start();
-    receiver_answer(receiver, 503, NULL, 20);
+    receiver_answer(receiver, 503, nullptr, 20);
     int subscription = webhook(conn, "w", receiver, ", \"retry\": [3600000, 3600000]");
     queue(conn, subscription, 200);
     start(webhook_only);
@@ -70,7 +70,7 @@ START_TEST(a_failing_endpoint_gets_one_probe_at_a_time_and_comes_back) {
                                    "null or rest < interval '0.3 s'"),
                      18);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs_waiting where state = 'poisoned'"), 0);
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     receiver_hold(receiver, "");
     int before = receiver_count(receiver);
     receiver_wait(receiver, before + 2, WAIT_MS); // the probe before it may have been on its way
@@ -142,7 +142,7 @@ START_TEST(field_3_max_in_flight_holds_while_three_dispatchers_come_and_go) {
     enum { LIMIT = 4, JOBS = 250 };
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 200, NULL, 40);
+    receiver_answer(receiver, 200, nullptr, 40);
     int subscription = webhook(conn, "w", receiver, ", \"max_in_flight\": 4");
     queue(conn, subscription, JOBS);
     receiver_hold(receiver, ""); // until the limit is reached once
@@ -176,13 +176,13 @@ START_TEST(field_3_max_in_flight_holds_across_a_takeover) {
     enum { LIMIT = 4, JOBS = 24 };
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 200, NULL, 60000);
+    receiver_answer(receiver, 200, nullptr, 60000);
     queue(conn, webhook(conn, "w", receiver, ", \"max_in_flight\": 4"), JOBS);
     struct daemon *owner = start(webhook_only);
     receiver_wait(receiver, LIMIT, WAIT_MS);
     daemon_signal(owner, SIGKILL);
     ck_assert_int_eq(daemon_wait_exit(owner, WAIT_MS), 128 + SIGKILL);
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     start(webhook_only);
     receiver_wait(receiver, LIMIT + 1, 60000);
     ck_assert_int_eq(attempts(conn, "lost"), LIMIT);
@@ -195,14 +195,14 @@ END_TEST
 START_TEST(field_3_concurrency_holds_for_the_process) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 200, NULL, 30);
+    receiver_answer(receiver, 200, nullptr, 30);
     webhooks(conn, "w", 5, receiver_url(receiver), ", \"max_in_flight\": 4");
     queue_matching(conn, "w%", 20);
     start(WITH("--allow-egress", "127.0.0.1", "--lanes", "webhook", "--concurrency", "webhook=6"));
     receiver_wait(receiver, 100, WAIT_MS);
     // On a slow machine, six requests overlap only if the answers take longer.
     for (unsigned delay_ms = 60; receiver_max_in_flight(receiver) < 6 && delay_ms < 10000; delay_ms *= 2) {
-        receiver_answer(receiver, 200, NULL, delay_ms);
+        receiver_answer(receiver, 200, nullptr, delay_ms);
         queue_matching(conn, "w%", 4);
         sql_wait(conn, WAIT_MS, NO_JOBS);
     }

@@ -47,7 +47,7 @@ static void in_order(struct receiver *receiver, const char *subject) {
 START_TEST(ordered_keeps_the_order_of_each_subject) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 500, NULL, 5);
+    receiver_answer(receiver, 500, nullptr, 5);
     int subscription =
         webhook(conn, "w", receiver, ", \"ordered\": true, \"retry\": [100, 100, 100, 100, 100, 100, 100, 100]");
     static const char *subjects[] = {"a/1", "a/2"};
@@ -57,7 +57,7 @@ START_TEST(ordered_keeps_the_order_of_each_subject) {
     ck_assert_int_le(receiver_max_in_flight(receiver), 2);
     // The others are held behind the first of their subject, visibly.
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs_waiting where blocked and state = 'held'"), 58);
-    receiver_answer(receiver, 200, NULL, 5);
+    receiver_answer(receiver, 200, nullptr, 5);
     receiver_wait(receiver, 20, WAIT_MS);
     daemon_signal(first, SIGKILL);
     start(webhook_only);
@@ -121,14 +121,14 @@ END_TEST
 START_TEST(a_poisoned_job_parks_its_subject_alone) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 400, NULL, 0);
+    receiver_answer(receiver, 400, nullptr, 0);
     int subscription = webhook(conn, "w", receiver, ", \"ordered\": true, \"statuses\": {\"400\": \"reject\"}");
     static const char *bad[] = {"bad", "bad"}, *both[] = {"bad", "good"};
     record(conn, subscription, bad, 1);
     start(webhook_only);
     sql_wait(conn, WAIT_MS,
              "select count(*) = 1 from rowbell.jobs_waiting where state = 'poisoned' and subject = 'bad'");
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     record(conn, subscription, both, 10);
     receiver_wait(receiver, 6, WAIT_MS);
     sql_wait(conn, WAIT_MS, "select count(*) = 5 from rowbell.jobs_waiting where blocked and subject = 'bad'");
@@ -226,7 +226,7 @@ START_TEST(abort_message_cancels_and_is_no_poison) {
         "cancelled 1 aborted");
     ck_assert_str_eq(sql_text(conn, "select concat_ws(' ', class, status, attempt) from rowbell.attempts"),
                      _i == 0 ? "aborted 503 1" : "aborted 422 1");
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     record(conn, subscription, subjects, 1); // neither its subject nor its endpoint waits
     receiver_wait(receiver, 2, WAIT_MS);
     sql_wait(conn, WAIT_MS, NO_JOBS);
@@ -247,10 +247,10 @@ START_TEST(abort_message_cancels_and_is_no_poison) {
                              "where t.type = 'rowbell.job.poisoned'"),
                      0);
     ck_assert_int_eq(
-        program_run("rowbell", (const char *const[]){"job", "list", "--state", "cancelled", NULL}, &out, &err), 0);
+        program_run("rowbell", (const char *const[]){"job", "list", "--state", "cancelled", nullptr}, &out, &err), 0);
     ck_assert_ptr_nonnull(strstr(out, "aborted"));
     ck_assert_int_eq(
-        program_run("rowbell", (const char *const[]){"job", "list", "--state", "poisoned", NULL}, &out, &err), 0);
+        program_run("rowbell", (const char *const[]){"job", "list", "--state", "poisoned", nullptr}, &out, &err), 0);
     ck_assert_ptr_null(strstr(out, "aborted"));
     ck_assert_int_eq(receiver_count(alarm), 0);
 }

@@ -102,8 +102,9 @@ END_TEST
 // Sends a statement without the Sync that ends its batch.
 static PGconn *half_batch(const char *name, const char *sql) {
     PGconn *conn = fixture_connect();
-    PQclear(PQexecParams(conn, "select set_config('application_name', $1, false)", 1, NULL, &name, NULL, NULL, 0));
-    ck_assert(PQenterPipelineMode(conn) && PQsendQueryParams(conn, sql, 0, NULL, NULL, NULL, NULL, 0));
+    PQclear(
+        PQexecParams(conn, "select set_config('application_name', $1, false)", 1, nullptr, &name, nullptr, nullptr, 0));
+    ck_assert(PQenterPipelineMode(conn) && PQsendQueryParams(conn, sql, 0, nullptr, nullptr, nullptr, nullptr, 0));
     ck_assert_int_eq(PQflush(conn), 0);
     return conn;
 }
@@ -145,10 +146,10 @@ END_TEST
 START_TEST(field_14_scaling_and_rolling_make_no_duplicate_and_a_kill_only_of_what_is_in_flight) {
     enum { JOBS = 600, AT_ONCE = 16, DEFERRED = 100 };
     const char *const arguments[] = {"--allow-egress", "127.0.0.1",        "--lanes", "webhook",
-                                     "--pace",         _i ? "50ms" : "0s", NULL};
+                                     "--pace",         _i ? "50ms" : "0s", nullptr};
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 200, NULL, 20);
+    receiver_answer(receiver, 200, nullptr, 20);
     int subscription = webhook(conn, "w", receiver, ", \"max_in_flight\": 16");
     webhooks(conn, "v", 15, receiver_url(receiver), ", \"max_in_flight\": 1"); // on other shards
     queue(conn, subscription, JOBS);

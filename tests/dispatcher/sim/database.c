@@ -28,21 +28,21 @@ static struct session **place_of(const struct session *session) {
             return &database.sessions[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void database_connect(struct session *session) {
-    *place_of(NULL) = session;
+    *place_of(nullptr) = session;
     session->counted = true;
 }
 
 bool database_is_connected(const struct session *session) {
-    return place_of(session) != NULL;
+    return place_of(session) != nullptr;
 }
 
 void database_disconnect(const struct session *session) {
     if (database_is_connected(session)) {
-        *place_of(session) = NULL;
+        *place_of(session) = nullptr;
     }
 }
 
@@ -73,7 +73,7 @@ static bool is_leased(const struct row *row) {
 // The job's row, if the caller still has its token.
 static struct row *own_row(struct job_ref job) {
     struct row *row = database_row(job);
-    return row->state == ROW_READY && row->token == job.token ? row : NULL;
+    return row->state == ROW_READY && row->token == job.token ? row : nullptr;
 }
 
 static void finish(const struct job_end *end, struct reply *reply) {
@@ -237,7 +237,7 @@ static const struct store_item *find_item(const struct store_item *items, size_t
             return &items[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 // GROUP BY subscription and owner.
@@ -252,7 +252,7 @@ static struct store_item *group_of(struct reply *reply, int id, int64_t owner) {
 }
 
 static void load(const struct model_subscription *subscription, const char *known_version, struct reply *reply) {
-    if (strtol(known_version, NULL, 10) == subscription->version) {
+    if (strtol(known_version, nullptr, 10) == subscription->version) {
         return;
     }
     size_t at = reply->answer.change_count++;

@@ -78,7 +78,7 @@ static void answer_arrives(void *arg) {
     if (message->request.operation == STORE_ROUND) {
         process->round_began_ms = message->sent_ms;
     }
-    message->connection = NULL;
+    message->connection = nullptr;
     message->reply.answer.received_ms = process_now(process);
     lane_on_answer(process->lane, &message->reply.answer, process_now(process));
     process_tick(process);
@@ -105,7 +105,7 @@ static void request_arrives(void *arg) {
         message->error.code = ERROR_SQL;
         memcpy(message->error.sqlstate, process->fail_next, sizeof message->error.sqlstate);
         message->reply.answer = (struct store_answer){.operation = request->operation, .error = &message->error};
-        process->fail_next = sim_chance(0.8) ? process->fail_next : NULL;
+        process->fail_next = sim_chance(0.8) ? process->fail_next : nullptr;
     } else {
         database_execute(&connection->session, request, &message->reply);
         for (size_t i = 0; i < request->round.end_count; i++) {
@@ -185,7 +185,7 @@ static void client_notices(void *arg) {
                            process_now(process));
         }
     }
-    process->connection = NULL;
+    process->connection = nullptr;
     process->down_ms = process_now(process);
     lane_on_down(process->lane);
     sim_after(connection->offline_ms, connect_process, process);
@@ -290,9 +290,9 @@ void process_kill(struct process *process, uint64_t restart_ms) {
     sim_trace("process %d ends", process->id);
     process_break_connection(process, sim_between(0, 10), 0, 0);
     lane_free(process->lane);
-    process->lane = NULL;
+    process->lane = nullptr;
     for (int i = 0; i < PROCESSES; i++) {
-        fleet.running[i] = fleet.running[i] == process ? NULL : fleet.running[i];
+        fleet.running[i] = fleet.running[i] == process ? nullptr : fleet.running[i];
     }
-    sim_after(restart_ms, process_start, NULL);
+    sim_after(restart_ms, process_start, nullptr);
 }

@@ -1,6 +1,5 @@
 // order: what an ordered broker must see of each subject. `index` is the subscription's place in the database.
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 void order_start(void);

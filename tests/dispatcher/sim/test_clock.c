@@ -42,7 +42,7 @@ static void pass(void *unused) {
         fleet_notify(database.subscriptions[i].id, world.passes);
     }
     if (++world.passes < SEQS) {
-        sim_after(sim_chance(0.7) ? SHORTEST_REST_MS : sim_between(SHORTEST_REST_MS, LONGEST_REST_MS), pass, NULL);
+        sim_after(sim_chance(0.7) ? SHORTEST_REST_MS : sim_between(SHORTEST_REST_MS, LONGEST_REST_MS), pass, nullptr);
     }
 }
 
@@ -54,8 +54,8 @@ static void start(void) {
         database.subscriptions[i] =
             (struct model_subscription){.id = i + 1, .max_in_flight = SEQS, .settings = "{}", .version = 1};
     }
-    process_start(NULL);
-    sim_after(CALM_MS, pass, NULL);
+    process_start(nullptr);
+    sim_after(CALM_MS, pass, nullptr);
 }
 
 static void check(void) {

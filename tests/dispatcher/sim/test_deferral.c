@@ -63,7 +63,7 @@ static void add_job(void *unused) {
     model->bad[world.jobs] = variant->verdict == VERDICT_REJECTED;
     fleet_notify(model->id, world.jobs);
     if (++world.jobs < SEQS) {
-        sim_after(GAP_MS, add_job, NULL);
+        sim_after(GAP_MS, add_job, nullptr);
     }
 }
 
@@ -75,11 +75,11 @@ static void start(void) {
         model[i] = (struct model_subscription){
             .id = i + 1, .customer = variant->customer, .ordered = variant->ordered, .settings = "{}", .version = 1};
     }
-    process_start(NULL);
+    process_start(nullptr);
     world.process = fleet.running[0];
-    sim_after(CALM_MS, add_job, NULL);
+    sim_after(CALM_MS, add_job, nullptr);
     if (variant->wait_ms > 0 && sim_chance(0.5)) {
-        sim_after(CALM_MS + (SEQS + 2) * GAP_MS, stop, NULL);
+        sim_after(CALM_MS + (SEQS + 2) * GAP_MS, stop, nullptr);
     }
 }
 

@@ -49,7 +49,7 @@ static void respond(void *arg) {
     struct request *request = arg;
     struct process *process = request->process;
     int index = database_index(request->ref.subscription_id);
-    const struct request *deadly = NULL;
+    const struct request *deadly = nullptr;
     bool has_bad = false;
     for (struct request *part = request; part; part = part->rest) {
         DL_DELETE(world.requests, part);
@@ -125,7 +125,7 @@ static void receive_batch(struct request *first) {
     size_t bytes = strlen("[");
     for (struct request *part = first; part; part = part->rest) {
         count++;
-        bytes += measure(NULL, &part->job->delivery) + strlen(",");
+        bytes += measure(nullptr, &part->job->delivery) + strlen(",");
         order_sent(index, part->ref.event_seq, false, world.receivers[index].always_ordered);
         struct job *job = job_next_in_batch(part->job);
         if (job) {
@@ -185,14 +185,14 @@ static void commit_job(void *arg) {
 // Jobs that were claimed without order unblock nothing, so the housekeeper has to.
 static void keep_house(void *unused) {
     database_unblock_subjects();
-    sim_after(10000, keep_house, NULL);
+    sim_after(10000, keep_house, nullptr);
 }
 
 static void switch_order_on(void *arg) {
     struct model_subscription *subscription = arg;
     subscription->ordered = true;
     subscription->version++;
-    keep_house(NULL);
+    keep_house(nullptr);
 }
 
 // Its subjects come in bursts.
@@ -245,7 +245,7 @@ static void make_batched(struct model_subscription *subscription, int index) {
 static void start(int concurrency, int batch, bool batched_webhooks) {
     world = (struct world){.slow_share = 0.5 * random_next(sim_random())};
     fleet = (struct fleet){
-        .send = receive, .measure = batched_webhooks ? measure : NULL, .concurrency = concurrency, .batch = batch};
+        .send = receive, .measure = batched_webhooks ? measure : nullptr, .concurrency = concurrency, .batch = batch};
     database = (struct database){.notify = fleet_notify, .on_cut = on_cut, .vacuum_is_held = sim_chance(0.3)};
     for (int i = 0; i < SUBSCRIPTIONS; i++) {
         struct model_subscription *subscription = &database.subscriptions[i];
@@ -271,7 +271,7 @@ static void start(int concurrency, int batch, bool batched_webhooks) {
         }
     }
     for (uint64_t count = sim_between(1, PROCESSES); count > 0; count--) {
-        process_start(NULL);
+        process_start(nullptr);
     }
 }
 
@@ -313,7 +313,7 @@ static void stop_process(uint32_t choice) {
 
 static void mend_way_out(void *arg) {
     struct process *process = arg;
-    process->fault = NULL;
+    process->fault = nullptr;
 }
 
 // Its attempts still succeed, so it has some in flight when it stands aside.
@@ -325,7 +325,7 @@ static void break_way_out(uint32_t choice) {
 }
 
 static void add_process(uint32_t choice) {
-    process_start(NULL);
+    process_start(nullptr);
 }
 
 static void end_session(uint32_t choice) {

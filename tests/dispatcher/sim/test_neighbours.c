@@ -35,7 +35,7 @@ static void share(void *unused);
 static void share_soon(void) {
     if (!world.sharing) {
         world.sharing = true;
-        sim_after(0, share, NULL);
+        sim_after(0, share, nullptr);
     }
 }
 
@@ -84,7 +84,7 @@ static void share(void *unused) {
 // An event for the healthy endpoint.
 static void arrive(void *unused) {
     if (++world.arrived < EVENTS) {
-        sim_after(sim_between(200, LOAD_MS / EVENTS), arrive, NULL);
+        sim_after(sim_between(200, LOAD_MS / EVENTS), arrive, nullptr);
     }
     share_soon();
 }
@@ -113,7 +113,7 @@ static void start(void) {
     for (uint64_t count = sim_between(9, 16); count > 0; count--) {
         add_endpoint(0);
     }
-    sim_after(1, arrive, NULL);
+    sim_after(1, arrive, nullptr);
 }
 
 static void check(void) {

@@ -109,7 +109,7 @@ static void run_round(void *unused) {
         }
     }
     world.after_round();
-    sim_after(world.round_ms, run_round, NULL);
+    sim_after(world.round_ms, run_round, nullptr);
 }
 
 static bool prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
@@ -140,7 +140,7 @@ static void begin(uint64_t round_ms, void (*after_round)(void)) {
     static const struct sink sink = {.prepare = prepare, .forget = forget};
     world = (struct world){.round_ms = round_ms, .after_round = after_round};
     queue_table_init(&world.table, &sink);
-    sim_after(1, run_round, NULL);
+    sim_after(1, run_round, nullptr);
 }
 
 static void check(void) {
@@ -192,8 +192,8 @@ static void start_shapes(void) {
                              .workers = (int)sim_between(1, WORKERS_MOST),
                              .jobs = ENDLESS});
     set_speed(sim_chance(0.3) ? 0.1 : 1); // a cold start
-    sim_after(2, settle_speed, NULL);
-    sim_after(CHANGES_MS, settle_speed, NULL);
+    sim_after(2, settle_speed, nullptr);
+    sim_after(CHANGES_MS, settle_speed, nullptr);
 }
 
 static bool shapes_are_measured(void) {
@@ -297,7 +297,7 @@ static void burst(void *unused) {
         world.receivers[i].jobs = BURST;
         has_burst[i] = true;
     }
-    sim_after(sim_between(1500, 3000), burst, NULL);
+    sim_after(sim_between(1500, 3000), burst, nullptr);
 }
 
 // All endpoints of a customer become slow and busy. Some have been quick before.
@@ -330,7 +330,7 @@ static void start_crowd(void) {
             add(customer, endpoint);
         }
     }
-    sim_after(3000, burst, NULL);
+    sim_after(3000, burst, nullptr);
 }
 
 // Each slow endpoint has had turns too.

@@ -92,7 +92,7 @@ static void start(void) {
             subscription->bad[sim_between(0, SEQS - 1)] = true;
         }
     }
-    process_start(NULL);
+    process_start(nullptr);
 }
 
 static void check(void) {

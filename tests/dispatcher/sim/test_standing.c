@@ -57,14 +57,14 @@ static void start(int most_moves) {
         }
     }
     for (int i = 0; i < PROCESSES; i++) {
-        process_start(NULL);
+        process_start(nullptr);
     }
-    sim_after(CALM_MS, end_calm, NULL);
+    sim_after(CALM_MS, end_calm, nullptr);
 }
 
 static void toggle_fault(void *arg) {
     struct process *process = arg;
-    process->fault = process->fault ? NULL : "broken";
+    process->fault = process->fault ? nullptr : "broken";
     world.changed_ms = sim_now();
     sim_trace("process %d is %s", process->id, process->fault ? process->fault : "mended");
 }
@@ -100,7 +100,7 @@ static void toggle_everywhere(void *unused) {
         sim_after(sim_between(0, NOTICE_MS), toggle_fault, fleet.running[i]);
     }
     if (++world.flaps < 4) {
-        sim_after(sim_between(NOTICE_MS + TAKE_MS, 3 * FLAP_MS), toggle_everywhere, NULL);
+        sim_after(sim_between(NOTICE_MS + TAKE_MS, 3 * FLAP_MS), toggle_everywhere, nullptr);
     }
 }
 
@@ -113,7 +113,7 @@ static void flap(void *process) {
 
 static void start_shared(void) {
     start(0);
-    sim_after(CALM_MS, toggle_everywhere, NULL);
+    sim_after(CALM_MS, toggle_everywhere, nullptr);
 }
 
 // It leaves three times and comes back twice. From then on it waits longer than it is sound, until the end.

@@ -42,7 +42,7 @@ void turn_until(struct bench *bench, const bool *flag) {
         ck_assert_msg(clock_ms() < deadline, "no answer");
         uv_run(&bench->loop, UV_RUN_ONCE);
     }
-    uv_close((uv_handle_t *)&tick, NULL);
+    uv_close((uv_handle_t *)&tick, nullptr);
     uv_run(&bench->loop, UV_RUN_NOWAIT);
 }
 
@@ -55,7 +55,7 @@ static void on_set(void *arg, const struct db_reply *reply, const struct error *
 static void allow_idling(struct bench *bench) {
     static const struct db_statement no_timeout = {"test_no_idle_timeout", "set idle_session_timeout = 0"};
     bool is_set = false;
-    db_query(job_store_pg_conn(bench->pg), &no_timeout, 0, NULL, 0, on_set, &is_set);
+    db_query(job_store_pg_conn(bench->pg), &no_timeout, 0, nullptr, 0, on_set, &is_set);
     turn_until(bench, &is_set);
 }
 
@@ -87,7 +87,7 @@ struct bench *open_bench(void) {
 }
 
 void close_bench(struct bench *bench) {
-    job_store_pg_close(bench->pg, NULL, NULL);
+    job_store_pg_close(bench->pg, nullptr, nullptr);
     uv_run(&bench->loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&bench->loop), 0);
     free(bench);

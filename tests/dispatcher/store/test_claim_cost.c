@@ -11,7 +11,7 @@
 // Of a node and what is below it, where it reads by an index or a whole table. What an update touches depends on the
 // room that PostgreSQL finds in a page, and a TID scan is one block for each job.
 static int64_t blocks_read(struct json_object *node) {
-    struct json_object *type = NULL, *hit = NULL, *read = NULL, *below = NULL;
+    struct json_object *type = nullptr, *hit = nullptr, *read = nullptr, *below = nullptr;
     ck_assert(json_object_object_get_ex(node, "Node Type", &type));
     ck_assert(json_object_object_get_ex(node, "Shared Hit Blocks", &hit));
     ck_assert(json_object_object_get_ex(node, "Shared Read Blocks", &read));
@@ -28,7 +28,7 @@ static int64_t blocks_read(struct json_object *node) {
 }
 
 static int64_t plan_blocks(const char *plan) {
-    struct json_object *root = json_tokener_parse(plan), *top = NULL;
+    struct json_object *root = json_tokener_parse(plan), *top = nullptr;
     ck_assert(json_object_object_get_ex(json_object_array_get_idx(root, 0), "Plan", &top));
     int64_t blocks = blocks_read(top);
     json_object_put(root);

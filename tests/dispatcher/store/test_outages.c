@@ -54,7 +54,7 @@ static const struct {
 START_TEST(field_4_outcome_and_next_attempt_commit_together_or_the_same_id_is_sent_again) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 500, NULL, 0);
+    receiver_answer(receiver, 500, nullptr, 0);
     int subscription = webhook(conn, "w", receiver, ", \"retry\": [100, 100]");
     sql_run(conn,
             "create sequence faults; create function fault() returns trigger language plpgsql as $$ begin perform "
@@ -74,7 +74,7 @@ START_TEST(field_4_outcome_and_next_attempt_commit_together_or_the_same_id_is_se
         daemon_wait_exit(daemon, WAIT_MS);
         sql_wait(conn, WAIT_MS, NO_SESSIONS); // a round that it has sent would succeed without the fault
     }
-    receiver_answer(receiver, 200, NULL, 0);
+    receiver_answer(receiver, 200, nullptr, 0);
     sql_run(conn, "drop function fault() cascade");
     if (faults[_i].killed) {
         start(webhook_only);
@@ -127,7 +127,7 @@ START_TEST(a_process_whose_writes_all_fail_says_that_it_does_not_work) {
              "create trigger fault before %s for each row execute function fault()",
              cases[_i].write);
     sql_run(conn, sql);
-    struct daemon *relay = daemon_start("rowbell-relay", NULL), *daemon = _i == 0 ? relay : start(plain);
+    struct daemon *relay = daemon_start("rowbell-relay", nullptr), *daemon = _i == 0 ? relay : start(plain);
     daemon_wait_log(daemon, "_started", HANG_MS);
     wait_for(is_said, &(struct verdict){daemon, "/readyz", cases[_i].reason}, HANG_MS, cases[_i].reason);
     ck_assert(is_said(&(struct verdict){daemon, "/metrics", "\nrowbell_working 0\n"}));
@@ -149,7 +149,7 @@ struct writer {
 
 static void *writer_run(void *arg) {
     struct writer *writer = arg;
-    PGconn *conn = NULL;
+    PGconn *conn = nullptr;
     for (int id = 1; !atomic_load(&writer->stop); id++) {
         char sql[60];
         snprintf(sql, sizeof sql, "insert into posts values (%d)", id);
@@ -162,10 +162,10 @@ static void *writer_run(void *arg) {
             atomic_fetch_add(&writer->written, 1);
         }
         PQclear(result);
-        nanosleep(&(struct timespec){.tv_nsec = 4 * 1000 * 1000}, NULL); // its pace
+        nanosleep(&(struct timespec){.tv_nsec = 4 * 1000 * 1000}, nullptr); // its pace
     }
     PQfinish(conn);
-    return NULL;
+    return nullptr;
 }
 
 struct fleet {
@@ -228,7 +228,7 @@ START_TEST(field_13_the_fleet_survives_a_database_that_was_away_and_readiness_sa
     PGconn *conn = cluster_connect(cluster);
     prepare(conn);
     struct receiver *receiver = receiver_start();
-    receiver_answer(receiver, 200, NULL, 20); // so that some are always in flight
+    receiver_answer(receiver, 200, nullptr, 20); // so that some are always in flight
     webhook(conn, "w", receiver, "");
     struct tcp_proxy *proxy = tcp_proxy_start("127.0.0.1", cluster_port(cluster));
     char url[200];
@@ -245,7 +245,7 @@ START_TEST(field_13_the_fleet_survives_a_database_that_was_away_and_readiness_sa
     wait_for(all_ready, &fleet, WAIT_MS, "all are ready");
     struct writer writer = {0};
     snprintf(writer.url, sizeof writer.url, "%s", direct);
-    ck_assert_int_eq(pthread_create(&writer.thread, NULL, writer_run, &writer), 0);
+    ck_assert_int_eq(pthread_create(&writer.thread, nullptr, writer_run, &writer), 0);
     receiver_wait(receiver, 100, WAIT_MS);
 
     int accepted = tcp_proxy_accepted(proxy);
@@ -271,7 +271,7 @@ START_TEST(field_13_the_fleet_survives_a_database_that_was_away_and_readiness_sa
              (long long)sql_int(conn, "select count(*) from posts"));
     sql_wait(conn, HANG_MS, newer_row);
     atomic_store(&writer.stop, true);
-    pthread_join(writer.thread, NULL);
+    pthread_join(writer.thread, nullptr);
     ck_assert_int_gt(atomic_load(&writer.written), written);
     sql_wait(conn, HANG_MS, "select not exists (select from rowbell.events where fanned_out_at is null)");
     sql_wait(conn, HANG_MS, NO_JOBS);

@@ -107,7 +107,7 @@ static bool was_notified(void *arg) {
     struct listener *listener = arg;
     ck_assert_int_eq(PQconsumeInput(listener->conn), 1);
     listener->notify = PQnotifies(listener->conn);
-    return listener->notify != NULL;
+    return listener->notify != nullptr;
 }
 
 START_TEST(without_redis_gateways_are_notified) {
@@ -146,7 +146,7 @@ START_TEST(with_redis_only_gateways_without_it_are_notified) {
     PGconn *conn = fresh();
     sql_run(conn, "listen rowbell_stream; listen rowbell_stream_no_redis");
     bool gateway_has_redis = _i == 1;
-    gateway_start(gateway_has_redis ? WITH("--redis-url", fixture_redis()) : NULL);
+    gateway_start(gateway_has_redis ? WITH("--redis-url", fixture_redis()) : nullptr);
     start(WITH("--lanes", "sse", "--redis-url", fixture_redis()));
     queue(conn, stream_subscription(conn), 3);
     sql_wait(conn, WAIT_MS, NO_JOBS);
@@ -179,7 +179,7 @@ START_TEST(entries_are_published_on_redis) {
     char channel[128];
     snprintf(channel, sizeof channel, "%s", stream_channel_read(conn));
     freeReplyObject(redisCommand(redis, "SUBSCRIBE %s", channel));
-    struct daemon *daemon = start((const char *const[]){"--lanes", "sse", "--redis-url", url, NULL});
+    struct daemon *daemon = start((const char *const[]){"--lanes", "sse", "--redis-url", url, nullptr});
     daemon_wait_log(daemon, "redis_connected", WAIT_MS);
     queue(conn, stream_subscription(conn), 450);
     int64_t seen[2] = {0, 0};

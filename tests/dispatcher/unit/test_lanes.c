@@ -4,17 +4,17 @@
 #include <string.h>
 
 static bool read(const char *names, const char *concurrency, struct lanes *lanes, struct error *error) {
-    struct config_list name_list = {.items = &names, .count = names != NULL};
-    struct config_list concurrency_list = {.items = &concurrency, .count = concurrency != NULL};
+    struct config_list name_list = {.items = &names, .count = names != nullptr};
+    struct config_list concurrency_list = {.items = &concurrency, .count = concurrency != nullptr};
     return lanes_read(&name_list, &concurrency_list, lanes, error);
 }
 
 START_TEST(words_between_commas_are_read) {
     struct lanes lanes;
-    ck_assert(read("webhook,sse", "webhook=17,sse=1", &lanes, NULL));
+    ck_assert(read("webhook,sse", "webhook=17,sse=1", &lanes, nullptr));
     ck_assert(lanes.wanted[LANE_WEBHOOK] && lanes.wanted[LANE_SSE]);
     ck_assert_int_eq(lanes.concurrency[LANE_WEBHOOK], 17);
-    ck_assert(read("sse", NULL, &lanes, NULL));
+    ck_assert(read("sse", nullptr, &lanes, nullptr));
     ck_assert(!lanes.wanted[LANE_WEBHOOK] && lanes.wanted[LANE_SSE]);
     ck_assert_int_eq(lanes.concurrency[LANE_WEBHOOK], 256);
 }
@@ -24,7 +24,7 @@ START_TEST(what_is_wrong_is_named) {
     static const struct {
         const char *names, *concurrency, *text;
     } cases[] = {
-        {"fax", NULL, "fax"},
+        {"fax", nullptr, "fax"},
         {"webhook,", "webhook", "webhook is not"},
         {"webhook", "webhook=", "webhook="},
         {"webhook", "webhook=0", "webhook=0"},
@@ -32,7 +32,7 @@ START_TEST(what_is_wrong_is_named) {
         {"webhook", "webhook=99999", "webhook=99999"},
         {"webhook", "sse=2", "sse=2"},
         {"webhook", "webhookx=2", "webhookx=2"},
-        {NULL, NULL, "at least one"},
+        {nullptr, nullptr, "at least one"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct lanes lanes;
@@ -80,7 +80,7 @@ START_TEST(array_literals) {
     struct buffer array = {0};
     db_array_begin(&array);
     db_array_text(&array, "a\"b\\c, {}");
-    db_array_text(&array, NULL);
+    db_array_text(&array, nullptr);
     db_array_text(&array, "");
     db_array_int(&array, -5);
     ck_assert_str_eq(db_array_end(&array), "{\"a\\\"b\\\\c, {}\",NULL,\"\",-5}");

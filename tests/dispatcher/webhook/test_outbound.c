@@ -19,7 +19,7 @@
 static const char *out, *err;
 
 __attribute__((format(printf, 1, 2))) static const char *text(const char *format, ...) {
-    char *made = NULL;
+    char *made = nullptr;
     va_list arguments;
     va_start(arguments, format);
     ck_assert_int_ge(vasprintf(&made, format, arguments), 0);
@@ -49,7 +49,7 @@ static int add_index(PGconn *conn, const char *url) {
 START_TEST(an_outage_of_the_proxy_costs_no_attempt) { // G4
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    struct search_fake *engine = search_fake_start(FAKE_BULK, NULL);
+    struct search_fake *engine = search_fake_start(FAKE_BULK, nullptr);
     webhook(conn, "w", receiver, ", \"retry\": [100]");
     add_index(conn, search_fake_url(engine));
     sql_run(conn, "insert into posts select generate_series(1, 5)");
@@ -89,7 +89,7 @@ END_TEST
 START_TEST(a_failing_proxy_is_asked_at_intervals) {
     PGconn *conn = fresh();
     struct receiver *proxy = receiver_start();
-    receiver_answer(proxy, 407, NULL, 0);
+    receiver_answer(proxy, 407, nullptr, 0);
     queue(conn, webhook(conn, "w", receiver_start(), ""), 1);
     struct daemon *daemon = start(WITH("--allow-egress", "127.0.0.1", "--proxy", receiver_url(proxy)));
     int third = 0;
@@ -110,8 +110,8 @@ START_TEST(a_dispatcher_without_a_way_out_stands_aside) { // G9
     struct receiver *receiver = receiver_start();
     struct dns_server *good = dns_server_start(), *bad = dns_server_start();
     dns_server_set(good, "hook.test", DNS_ANSWER, "127.0.0.1", 300);
-    dns_server_set(bad, "*", DNS_SILENT, NULL, 0);
-    dns_server_set(bad, "dead.test", DNS_SILENT, NULL, 0);
+    dns_server_set(bad, "*", DNS_SILENT, nullptr, 0);
+    dns_server_set(bad, "dead.test", DNS_SILENT, nullptr, 0);
     const char *retries = ", \"retry\": [2000, 4000, 8000, 8000, 8000, 8000, 8000, 8000, 8000, 8000]";
     webhooks(conn, "w", 2, text("http://hook.test:%d", port_of(receiver_url(receiver))), retries);
     webhooks(conn, "dead", 1, "http://dead.test", retries);
@@ -128,7 +128,7 @@ START_TEST(a_dispatcher_without_a_way_out_stands_aside) { // G9
     wait_shards(conn, "64", WAIT_MS);
 
     struct tinyproxy tiny = tinyproxy_start(port, "");
-    dns_server_set(bad, "*", DNS_NXDOMAIN, NULL, 0);
+    dns_server_set(bad, "*", DNS_NXDOMAIN, nullptr, 0);
     wait_shards(conn, "32 32", WAIT_MS);
     daemon_wait_log(broken, "lane_works_again", WAIT_MS);
     stop(broken);
@@ -179,7 +179,7 @@ START_TEST(key_sets_and_callouts_take_the_proxy) {
     fresh();
     struct receiver *application = receiver_start();
     const char *url = receiver_url(application);
-    receiver_answer(application, 403, NULL, 0);
+    receiver_answer(application, 403, nullptr, 0);
     struct tinyproxy tiny = tinyproxy_start(0, "");
     setenv("ROWBELL_PROXY", text("http://127.0.0.1:%d", tiny.port), 1);
     struct gateway gateway = gateway_start(WITH("--auth", "callout", "--callout-url", url));
@@ -225,8 +225,8 @@ END_TEST
 
 // Gives this process and its children an empty folder of the system's authorities. The machine's own is not touched.
 static void own_system_authorities(void) {
-    if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
-        mount("none", "/etc/ssl/certs", "tmpfs", 0, NULL) != 0) {
+    if (unshare(CLONE_NEWNS) != 0 || mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0 ||
+        mount("none", "/etc/ssl/certs", "tmpfs", 0, nullptr) != 0) {
         fixture_skip("needs a mount namespace");
     }
 }
@@ -234,7 +234,7 @@ static void own_system_authorities(void) {
 static void system_trusts(const char *ca_file) {
     FILE *file = fopen(ca_file, "r");
     ck_assert_ptr_nonnull(file);
-    X509 *certificate = PEM_read_X509(file, NULL, NULL, NULL);
+    X509 *certificate = PEM_read_X509(file, nullptr, nullptr, nullptr);
     fclose(file);
     const char *names[] = {"ca-certificates.crt", text("%08lx.0", X509_subject_name_hash(certificate))};
     for (size_t i = 0; i < 2; i++) {
@@ -290,7 +290,7 @@ START_TEST(a_private_authority_can_be_the_only_one) {
     webhooks(conn, "private", 1, text("https://localhost:%d", private.port), "");
     queue_matching(conn, "p%1", 1);
     setenv("ROWBELL_ALLOW_EGRESS", "127.0.0.1", 1);
-    const char *only = _i ? "--ca-only" : NULL;
+    const char *only = _i ? "--ca-only" : nullptr;
     expect_run("rowbell-dispatcher", WITH("--once", "--ca-file", private.ca_file, only), 0, "");
     ck_assert_str_eq(sql_text(conn, "select string_agg(class, ' ' order by subscription_id) from rowbell.attempts "
                                     "where attempt = 1"),
@@ -314,17 +314,17 @@ START_TEST(a_private_authority_can_be_the_only_one) {
         _i ? "t" : "f");
 
     // The server's answer is neither a grant nor a key set, so there is always an error to look at.
-    only = _i ? "--auth-ca-only" : NULL;
+    only = _i ? "--auth-ca-only" : nullptr;
     const char *body;
     struct gateway gateway =
         gateway_start(WITH("--auth", "callout", "--callout-url", public_url, "--auth-ca", private.ca_file, only));
     http_get(text("http://127.0.0.1:%d/events", gateway.port), &body);
     daemon_wait_log(gateway.daemon, "callout_failed", WAIT_MS);
-    ck_assert_int_eq(strstr(gateway.daemon->log, "certificate") != NULL, _i);
+    ck_assert_int_eq(strstr(gateway.daemon->log, "certificate") != nullptr, _i);
     gateway_kill(&gateway);
     gateway = gateway_start(WITH("--auth", "jwt", "--jwt-jwks", public_url, "--auth-ca", private.ca_file, only));
     daemon_wait_log(gateway.daemon, "jwks_unavailable", WAIT_MS);
-    ck_assert_int_eq(strstr(gateway.daemon->log, "certificate") != NULL, _i);
+    ck_assert_int_eq(strstr(gateway.daemon->log, "certificate") != nullptr, _i);
     gateway_kill(&gateway);
     tls_server_stop(&public);
     tls_server_stop(&private);

@@ -31,15 +31,16 @@ static const struct {
     const char *options;
     const char *says; // NULL: good
 } options[] = {
-    {"{}", NULL},
+    {"{}", nullptr},
     {"{\"retry\": [0, 604800000], \"deadline_ms\": 100, \"max_in_flight\": 64, \"rate\": 0.02, \"ordered\": true}",
-     NULL},
-    {"{\"headers\": {\"X-Key\": \"a\\tb ~\", \"authorization\": \"\"}, \"signature\": \"body\"}", NULL},
-    {"{\"statuses\": {\"404\": \"retry\", \"4xx\": \"reject\", \"200\": \"delivered\", \"410\": \"disable\"}}", NULL},
-    {"{\"ca\": \"-----BEGIN CERTIFICATE-----\"}", NULL},
-    {"{\"deadline_ms\": null}", NULL},
-    {"{\"secret\": \"plain:whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"}", NULL},
-    {"{\"secret\": \"plain:my own\", \"signature\": \"body\"}", NULL},
+     nullptr},
+    {"{\"headers\": {\"X-Key\": \"a\\tb ~\", \"authorization\": \"\"}, \"signature\": \"body\"}", nullptr},
+    {"{\"statuses\": {\"404\": \"retry\", \"4xx\": \"reject\", \"200\": \"delivered\", \"410\": \"disable\"}}",
+     nullptr},
+    {"{\"ca\": \"-----BEGIN CERTIFICATE-----\"}", nullptr},
+    {"{\"deadline_ms\": null}", nullptr},
+    {"{\"secret\": \"plain:whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"}", nullptr},
+    {"{\"secret\": \"plain:my own\", \"signature\": \"body\"}", nullptr},
     {"[]", "must be a JSON object"},
     {"{\"nope\": 1}", "there is no option 'nope'"},
     {"{\"url\": \"https://example.com/\"}", "there is no option 'url'"},
@@ -75,7 +76,7 @@ static const struct {
     {"{\"client_certificate\": \"-----BEGIN CERTIFICATE-----\", \"client_key\": \"" SEALED "\"}",
      "client_key is given to set_webhook"},
     {"{\"secret\": \"" SEALED "\"}", "a sealed secret is given to rotate_secret"},
-    {"{\"secret\": \"whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"}", NULL},
+    {"{\"secret\": \"whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"}", nullptr},
     {"{\"secret\": \"MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"}", "stored as plain:"},
     {"{\"secret\": \"plain:my own\"}", "standard signature"},
     {"{\"secret\": \"until=1;plain:whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"}", "stored as plain:"},
@@ -83,7 +84,7 @@ static const struct {
     {"{\"secret\": \"whsec_VEVTVFNJR05JTkdLRVlET05PVFVTRVRISVNGT1JBTlk\"}", "24 to 64 bytes"},  // no padding
     {"{\"secret\": \"whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLQ==\"}", "24 to 64 bytes"},
     {"{\"secret\": \"whsk_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"}", "Ed25519"},
-    {"{\"secret\": \"whsk_VEVTVFNJR05JTkdLRVlET05PVFVTRVRISVNGT1JBTlk=\"}", NULL},
+    {"{\"secret\": \"whsk_VEVTVFNJR05JTkdLRVlET05PVFVTRVRISVNGT1JBTlk=\"}", nullptr},
 };
 
 START_TEST(options_are_checked_when_they_are_stored) {
@@ -228,9 +229,9 @@ START_TEST(an_operator_sees_sealed_secrets_only) {
 END_TEST
 
 static const char *url_problem(const char *url) {
-    PGresult *result = PQexecParams(conn, "select rowbell.url_problem($1)", 1, NULL, &url, NULL, NULL, 0);
+    PGresult *result = PQexecParams(conn, "select rowbell.url_problem($1)", 1, nullptr, &url, nullptr, nullptr, 0);
     ck_assert_msg(PQresultStatus(result) == PGRES_TUPLES_OK, "%s: %s", url, PQerrorMessage(conn));
-    const char *text = PQgetisnull(result, 0, 0) ? NULL : "refused";
+    const char *text = PQgetisnull(result, 0, 0) ? nullptr : "refused";
     PQclear(result);
     return text;
 }

@@ -22,16 +22,16 @@ static struct subscription subscription;
 
 static void start(const char *allowed) {
     ck_assert_int_eq(uv_loop_init(&loop), 0);
-    ck_assert(egress_policy_init(&egress, &(struct config_list){&allowed, allowed ? 1 : 0}, NULL));
+    ck_assert(egress_policy_init(&egress, &(struct config_list){&allowed, allowed ? 1 : 0}, nullptr));
     if (!receiver) {
         receiver = receiver_start();
     }
     if (!names) {
         names = dns_server_start();
     }
-    ck_assert(resolver_set_servers(dns_server_address(names), NULL));
+    ck_assert(resolver_set_servers(dns_server_address(names), nullptr));
     ck_assert(
-        sink_webhook_init(&sink, &loop, &(struct sink_options){.egress = &egress, .clock = &clock_unknown}, NULL));
+        sink_webhook_init(&sink, &loop, &(struct sink_options){.egress = &egress, .clock = &clock_unknown}, nullptr));
     subscription = (struct subscription){
         .id = 7, .name = "hook", .kind = "webhook", .settings = settings, .secrets = secrets, .secret_count = 1};
 }
@@ -117,7 +117,7 @@ struct form {
 
 static void check_forms(const struct form *forms, size_t count) {
     fixture_own_network();
-    start(NULL);
+    start(nullptr);
     for (size_t i = 0; i < count; i++) {
         struct error error = {0};
         if (forms[i].range) {
@@ -147,14 +147,15 @@ static void check_forms(const struct form *forms, size_t count) {
     stop();
 }
 
-FORM_TEST(an_address_in_decimal, {"2130706433", NULL, false}, {"2852039166", NULL, false}, {"0", NULL, false},
-          {"080", NULL, false})
-FORM_TEST(an_address_in_hex, {"0x7f000001", NULL, false}, {"0x7f.0x0.0x0.0x1", NULL, false}, {"0x7f.1", NULL, false},
-          {"0xa9fea9fe", NULL, false}, {"0x", NULL, false})
-FORM_TEST(an_address_in_octal, {"017700000001", NULL, false}, {"0177.0.0.1", NULL, false},
-          {"0000177.0.0.01", NULL, false})
-FORM_TEST(an_address_that_is_shortened, {"127.1", NULL, false}, {"127.0.1", NULL, false}, {"10.1", NULL, false})
-FORM_TEST(an_address_with_a_trailing_dot, {"127.0.0.1.", NULL, false}, {"localhost.", NULL, false})
+FORM_TEST(an_address_in_decimal, {"2130706433", nullptr, false}, {"2852039166", nullptr, false}, {"0", nullptr, false},
+          {"080", nullptr, false})
+FORM_TEST(an_address_in_hex, {"0x7f000001", nullptr, false}, {"0x7f.0x0.0x0.0x1", nullptr, false},
+          {"0x7f.1", nullptr, false}, {"0xa9fea9fe", nullptr, false}, {"0x", nullptr, false})
+FORM_TEST(an_address_in_octal, {"017700000001", nullptr, false}, {"0177.0.0.1", nullptr, false},
+          {"0000177.0.0.01", nullptr, false})
+FORM_TEST(an_address_that_is_shortened, {"127.1", nullptr, false}, {"127.0.1", nullptr, false},
+          {"10.1", nullptr, false})
+FORM_TEST(an_address_with_a_trailing_dot, {"127.0.0.1.", nullptr, false}, {"localhost.", nullptr, false})
 FORM_TEST(a_name_for_this_machine, {"localhost", "loopback", true}, {"LOCALHOST", "loopback", true},
           {"any.localhost", "loopback", true})
 FORM_TEST(private_and_metadata_addresses, {"10.0.0.1", "private", false}, {"172.16.0.1", "private", false},
@@ -162,7 +163,7 @@ FORM_TEST(private_and_metadata_addresses, {"10.0.0.1", "private", false}, {"172.
           {"100.64.0.1", "carrier-grade NAT", false}, {"0.0.0.0", "this network", false},
           {"224.0.0.1", "multicast", false}, {"255.255.255.255", "broadcast", false})
 FORM_TEST(ipv6_of_this_machine_and_its_network, {"[::1]", "loopback", false}, {"[0:0:0:0:0:0:0:1]", "loopback", false},
-          {"[::]", "unspecified", false}, {"[fe80::1]", "link-local", false}, {"[fe80::1%25lo]", NULL, false},
+          {"[::]", "unspecified", false}, {"[fe80::1]", "link-local", false}, {"[fe80::1%25lo]", nullptr, false},
           {"[fd00::1]", "private", false}, {"[ff02::1]", "multicast", false})
 FORM_TEST(ipv4_mapped_into_ipv6, {"[::ffff:127.0.0.1]", "loopback", true}, {"[::ffff:7f00:1]", "loopback", true},
           {"[0:0:0:0:0:ffff:a9fe:a9fe]", "link-local", false})
@@ -173,7 +174,7 @@ FORM_TEST(ipv4_embedded_in_ipv6, {"[::127.0.0.1]", "loopback", false}, {"[::ffff
 // ---- names
 
 START_TEST(a_name_that_leads_inside) {
-    start(NULL);
+    start(nullptr);
     dns_server_set(names, "inside.example", DNS_ANSWER, "127.0.0.1", 0);
     struct result result = deliver("inside.example", port_of(receiver));
     expect_denied(&result, "inside.example", "loopback");
@@ -256,7 +257,7 @@ START_TEST(user_info_hides_no_host) {
     static const char *const authorities[] = {"example.com@127.0.0.1",    "example.com:443@127.0.0.1",
                                               "example.com%40@127.0.0.1", "@127.0.0.1",
                                               "example.com#@127.0.0.1",   "example.com\\\\@127.0.0.1"};
-    start(NULL);
+    start(nullptr);
     for (size_t i = 0; i < sizeof authorities / sizeof *authorities; i++) {
         struct error error = {0};
         ck_assert_msg(!prepare(authorities[i], port_of(receiver), &error), "accepted: %s", authorities[i]);

@@ -111,14 +111,14 @@ static void reader_close(struct reader *reader) {
     }
     ck_assert_ptr_null(strstr(bytes, "event: reset"));
     for (const char *at = bytes; (at = strstr(at, "\nid: ")) && at < end; at++) {
-        reader->last = strtoll(at + 5, NULL, 10);
+        reader->last = strtoll(at + 5, nullptr, 10);
     }
     size_t before = strlen(reader->got);
     reader->got = realloc(reader->got, before + (size_t)(end - bytes) + 1);
     memcpy(reader->got + before, bytes, (size_t)(end - bytes));
     reader->got[before + (size_t)(end - bytes)] = '\0';
     sse_close(reader->client);
-    reader->client = NULL;
+    reader->client = nullptr;
 }
 
 // Random tenants write, random readers come and go at where they stopped, with a ring so small that most of what they
@@ -180,7 +180,7 @@ START_TEST(nobody_ever_sees_anothers_events) {
                  begin, anything ? "true" : "false", readers[r].table < 0 ? "true" : "false",
                  tables[readers[r].table & 1], deliver ? "true" : "false", readers[r].scopes);
         for (const char *at = readers[r].got; (at = strstr(at, "\"}\nid: ")); at++) {
-            buffer_format(&got, "%s%" PRId64, got.length > 0 ? " " : "", (int64_t)strtoll(at + 7, NULL, 10));
+            buffer_format(&got, "%s%" PRId64, got.length > 0 ? " " : "", (int64_t)strtoll(at + 7, nullptr, 10));
         }
         ck_assert_msg(strcmp(buffer_cstr(&got), sql_text(db, sql)) == 0, "seed %d reader %d scopes %x table %d\n%s\n%s",
                       _i, r, readers[r].scopes, readers[r].table, buffer_cstr(&got), sql_text(db, sql));

@@ -71,7 +71,7 @@ static const char *token_eddsa(EVP_PKEY *key, const char *kid, const char *scope
     snprintf(text, sizeof text, "{\"scopes\":%s,\"exp\":%" PRId64 "}", scopes_json, now_s() + 600);
     append_part(&token, text);
     EVP_MD_CTX *context = EVP_MD_CTX_new();
-    ck_assert_int_eq(EVP_DigestSignInit(context, NULL, NULL, NULL, key), 1);
+    ck_assert_int_eq(EVP_DigestSignInit(context, nullptr, nullptr, nullptr, key), 1);
     ck_assert_int_eq(EVP_DigestSign(context, signature, &length, (const unsigned char *)token.bytes, token.length), 1);
     EVP_MD_CTX_free(context);
     buffer_char(&token, '.');
@@ -113,7 +113,7 @@ START_TEST(a_token_admits_to_its_scopes_wherever_it_is) {
 END_TEST
 
 START_TEST(a_client_without_a_valid_token_gets_401) {
-    struct gateway gateway = jwt_gateway(NULL);
+    struct gateway gateway = jwt_gateway(nullptr);
     const char *good = token_hs256("[\"acme\"]", 600);
     char target[2000];
     struct sse_client *client = open_as(&gateway, "/events", "X: y\r\n");
@@ -178,7 +178,7 @@ START_TEST(events_without_a_scope_go_to_nobody) {
 END_TEST
 
 START_TEST(a_long_scope_is_known_by_its_digest_everywhere) {
-    struct gateway gateway = jwt_gateway(NULL);
+    struct gateway gateway = jwt_gateway(nullptr);
     char scope[301];
     char json[310];
     memset(scope, 's', 300);
@@ -192,7 +192,7 @@ START_TEST(a_long_scope_is_known_by_its_digest_everywhere) {
 END_TEST
 
 START_TEST(a_tenant_named_like_a_digest_has_its_own_scope) {
-    struct gateway gateway = jwt_gateway(NULL);
+    struct gateway gateway = jwt_gateway(nullptr);
     const char *json = sql_text(db, "select to_json(rowbell.scope_of(repeat('s', 300)))");
     struct sse_client *client = open_as(&gateway, "/events", "Authorization: Bearer %s\r\n", token_hs256(json, 600));
     sse_wait(client, ": rowbell\n\n", SOON_MS);
@@ -250,8 +250,8 @@ START_TEST(a_stream_has_a_greatest_age) {
 END_TEST
 
 START_TEST(rotated_keys_are_followed) {
-    EVP_PKEY *first = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
-    EVP_PKEY *second = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
+    EVP_PKEY *first = EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519");
+    EVP_PKEY *second = EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519");
     struct buffer jwks = {0};
     append_jwk(&jwks, "first", first);
     buffer_text(&jwks, "]}");
@@ -301,7 +301,7 @@ START_TEST(rotated_keys_are_followed) {
 END_TEST
 
 START_TEST(a_set_that_is_not_there_at_the_start_admits_nobody) {
-    EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
+    EVP_PKEY *key = EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519");
     struct buffer jwks = {0};
     append_jwk(&jwks, "k", key);
     buffer_text(&jwks, "]}");
@@ -335,7 +335,7 @@ START_TEST(a_token_grants_single_rows) {
 END_TEST
 
 START_TEST(the_largest_token_is_a_ticket_beside_large_cookies) {
-    struct gateway gateway = jwt_gateway(NULL);
+    struct gateway gateway = jwt_gateway(nullptr);
     for (int extra = 0; extra < 2; extra++) {
         struct buffer scopes = {0};
         const char *token = "";
@@ -406,7 +406,7 @@ START_TEST(access_changes_with_all_but_the_order_and_single_rows) {
                 {"[\"a\",\"b\",\"c\"]", false},
                 {"[\"a\",{\"scope_prefix\":\"b\"}]", false},
                 {"[\"a\",\"b\",{\"scope\":\"c\",\"subject_prefix\":\"posts\"}]", false}};
-    struct gateway gateway = jwt_gateway(NULL);
+    struct gateway gateway = jwt_gateway(nullptr);
     char *first = access_of(&gateway, "[\"a\",\"b\"]");
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char *access = access_of(&gateway, rows[i].scopes);
@@ -418,7 +418,7 @@ START_TEST(access_changes_with_all_but_the_order_and_single_rows) {
 END_TEST
 
 START_TEST(the_ping_names_each_granted_row_with_a_digest_of_its_scope) {
-    struct gateway gateway = jwt_gateway(NULL);
+    struct gateway gateway = jwt_gateway(nullptr);
     char *one = access_of(&gateway, "[{\"scope\":\"a\",\"subject\":\"posts/1\"}]");
     char *two = access_of(&gateway, "[{\"scope\":\"a\",\"subject\":\"posts/2\"},"
                                     "{\"scope\":\"a\",\"subject\":\"posts/1\"}]");

@@ -70,8 +70,8 @@ static const struct {
     {"[{'scope_prefix':'acm'},{'scope_prefix':'ACME'},{'scope_prefix':'red'},{'scope_prefix':'%'}]", "", "kl"},
     {"[['acme','red'],{'scope_prefix':'acme'},{'scope_prefix':['acme','red']}]", "table=tags", "lnops"},
     {"['*',{'scope_prefix':'acme'}]", "table=tags", "lnopqrst"},
-    {NULL, "subject=posts/p1", "ahijkmv"},
-    {NULL, "subject=tags/1&table=posts2", "fln"},
+    {nullptr, "subject=posts/p1", "ahijkmv"},
+    {nullptr, "subject=tags/1&table=posts2", "fln"},
 };
 enum { STREAMS = sizeof streams / sizeof streams[0] };
 enum { LIVE, FROM_RING, FROM_LOG, FROM_LOG_WITHOUT_INDEXES, WAYS };
@@ -101,7 +101,7 @@ START_TEST(filters_and_grants_select_exactly_their_rows) {
         struct buffer letters = {0};
         const char *at = sse_wait(clients[i], "event: reset", SOON_MS);
         for (; (at = strstr(at, "event: change")); at++) {
-            buffer_char(&letters, (char)('a' + strtoll(strstr(at, "\nid: ") + 5, NULL, 10) - start - 1));
+            buffer_char(&letters, (char)('a' + strtoll(strstr(at, "\nid: ") + 5, nullptr, 10) - start - 1));
         }
         ck_assert_msg(strcmp(buffer_cstr(&letters), streams[i].letters) == 0, "stream %zu (%s): '%s' instead of '%s'",
                       i, streams[i].query, buffer_cstr(&letters), streams[i].letters);
@@ -151,7 +151,7 @@ START_TEST(one_invalid_entry_refuses_the_grant) {
         ck_assert_msg(status_of(open_with(&gateway, grants, "", 0)) == 403, "%s", entries[i]);
     }
     ck_assert_int_eq(status_of(open_with(&gateway, "['a']\r\nX-Grants: ['b']", "", 0)), 403);
-    ck_assert_int_eq(status_of(sse_open(gateway.port, "/events", NULL)), 401);
+    ck_assert_int_eq(status_of(sse_open(gateway.port, "/events", nullptr)), 401);
     // A proxy that does not know the header would pass on the client's.
     ck_assert_int_eq(status_of(sse_open(gateway.port, "/events", "X-Rowbell-Scopes: acme\r\n")), 401);
     struct gateway without_flag = gateway_start(WITH("--auth", "header", "--trusted-peer", "127.0.0.1"));
@@ -169,7 +169,7 @@ START_TEST(invalid_and_misspelled_row_filters_are_refused) {
         "subject=posts/%252",
     };
     fresh_database();
-    struct gateway gateway = gateway_start(NULL);
+    struct gateway gateway = gateway_start(nullptr);
     for (size_t i = 0; i < sizeof queries / sizeof queries[0]; i++) {
         ck_assert_msg(status_of(open_with(&gateway, "", queries[i], 0)) == 400, "%s", queries[i]);
     }
@@ -213,7 +213,7 @@ START_TEST(a_callout_grants_rows_within_its_tables) {
         ck_assert_int_eq(count_of(sse_bytes(client), "event: change"), 1);
     }
     app_answer(200, "{\"scopes\":[7,{\"subject\":\"posts/p0\"}]}");
-    check_come_again(sse_open(gateway.port, "/events", NULL));
+    check_come_again(sse_open(gateway.port, "/events", nullptr));
     app_stop();
 }
 END_TEST
@@ -257,7 +257,7 @@ START_TEST(deletes_key_changes_and_scope_moves_obey_row_filters) {
     sql_run(db, "insert into docs values (1, 'acme', 'red'), (2, 'acme', 'red'); delete from docs where id = 2;"
                 "update docs set team = 'blue'; update docs set id = 3; update docs set tenant = E'acme\\x1fred';"
                 "truncate docs");
-    daemon_start("rowbell-relay", NULL);
+    daemon_start("rowbell-relay", nullptr);
     daemon_start("rowbell-dispatcher", WITH("--lanes", "sse"));
     struct gateway gateway = gateway_start(WITH(BY_HEADER));
     for (size_t i = 0; i < sizeof readers / sizeof readers[0]; i++) {

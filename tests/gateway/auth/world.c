@@ -39,7 +39,7 @@ void wait_closed(struct sse_client *client, unsigned deadline_ms) {
 }
 
 bool has(struct sse_client *client, const char *text) {
-    return strstr(sse_bytes(client), text) != NULL;
+    return strstr(sse_bytes(client), text) != nullptr;
 }
 
 void check_come_again(struct sse_client *client) {
@@ -82,9 +82,9 @@ void app_answer(int status, const char *body) {
 
 static void *app_serve(void *arg) {
     for (;;) {
-        int fd = accept(app.listener, NULL, NULL);
+        int fd = accept(app.listener, nullptr, nullptr);
         if (fd < 0) {
-            return NULL;
+            return nullptr;
         }
         char request[sizeof app.request];
         size_t length = 0;
@@ -96,7 +96,7 @@ static void *app_serve(void *arg) {
         } while (got > 0 && !strstr(request, "\r\n\r\n"));
         pthread_mutex_lock(&app.lock);
         memcpy(app.request, request, length + 1);
-        char *answer = NULL;
+        char *answer = nullptr;
         int size = asprintf(&answer,
                             "HTTP/1.1 %d X\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n"
                             "Connection: close\r\n\r\n%s",
@@ -121,7 +121,7 @@ void app_listen(void) {
     setsockopt(app.listener, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
     ck_assert_int_eq(bind(app.listener, (struct sockaddr *)&address, size), 0);
     ck_assert_int_eq(listen(app.listener, 100), 0);
-    ck_assert_int_eq(pthread_create(&app.thread, NULL, app_serve, NULL), 0);
+    ck_assert_int_eq(pthread_create(&app.thread, nullptr, app_serve, nullptr), 0);
 }
 
 const char *app_start(const char *path) {
@@ -134,6 +134,6 @@ const char *app_start(const char *path) {
 
 void app_stop(void) {
     shutdown(app.listener, SHUT_RDWR);
-    pthread_join(app.thread, NULL);
+    pthread_join(app.thread, nullptr);
     close(app.listener);
 }

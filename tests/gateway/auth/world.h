@@ -3,7 +3,6 @@
 #include "tests/gateway/world.h"
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SECRET "a secret of forty characters, not fewer!"

@@ -16,7 +16,7 @@ void model_log_start(void) {
 
 // Chooses the position as dispatcher/stream/sql/stream_append.sql does.
 const struct model_entry *model_log_append(void) {
-    static const char *const scopes[] = {"a", "a", "a", "b", "b", "b", "c", "*", NULL};
+    static const char *const scopes[] = {"a", "a", "a", "b", "b", "b", "c", "*", nullptr};
     int index = model_log.count++;
     int64_t prev = model_log.entries[model_log.newest].entry.position;
     int64_t position = MAX(prev + 1, (EPOCH_MS + (int64_t)sim_now() + model_log.clock_offset_ms) * 1000);
@@ -66,13 +66,13 @@ bool model_log_follows_milestone(int index, int64_t position) {
 }
 
 static bool is_wanted(const struct stream_read *read, const struct stream_entry *entry) {
-    struct event_address event = {entry->scope, entry->name[0] != '\0' ? entry->name : NULL, entry->key};
+    struct event_address event = {entry->scope, entry->name[0] != '\0' ? entry->name : nullptr, entry->key};
     return read->kind == READ_AFTER || (entry->position <= read->head && scope_rights_see(read->rights, &event) &&
                                         event_filter_holds(read->filter, &event));
 }
 
 struct stream_page model_log_read(const struct stream_read *read, uint64_t lag_ms) {
-    struct stream_entry *found = NULL;
+    struct stream_entry *found = nullptr;
     struct stream_page page = {.primary = lag_ms == 0, .oldest = model_log.entries[model_log.oldest].entry.position};
     for (int i = model_log.oldest; i <= model_log.newest; i++) {
         const struct model_entry *row = &model_log.entries[i];

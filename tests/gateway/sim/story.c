@@ -27,7 +27,7 @@ static const char *find_hole(const struct story *story, int index) {
             return "an event is skipped without a reset";
         }
     }
-    return index == story->last ? NULL : "a lost position continues without a reset";
+    return index == story->last ? nullptr : "a lost position continues without a reset";
 }
 
 static bool has_cause(const struct story *story, const char *frame) {
@@ -52,8 +52,8 @@ static void check_frame(struct story *story, const char *frame) {
     if (!id) {
         return;
     }
-    int64_t position = strtoll(id + 4, NULL, 10);
-    int index = key ? (int)strtol(key + 7, NULL, 10) : model_log.count - 1;
+    int64_t position = strtoll(id + 4, nullptr, 10);
+    int index = key ? (int)strtol(key + 7, nullptr, 10) : model_log.count - 1;
     while (!key && index > 0 && model_log.entries[index].entry.position != position &&
            !model_log_follows_milestone(index, position)) {
         index--;
@@ -69,7 +69,7 @@ static void check_frame(struct story *story, const char *frame) {
         sim_require(may_see(story, index), "an event of a foreign scope or table");
         sim_require(index > story->last, "an event is repeated or out of order");
         // With ?control=1, a new client gets its changes since the milestone before its first ping.
-        const char *hole = story->last < 0 ? NULL : find_hole(story, model_log.entries[index].parent);
+        const char *hole = story->last < 0 ? nullptr : find_hole(story, model_log.entries[index].parent);
         sim_require(!hole, "%s", hole);
     } else if (!strstr(frame, "event: ") || (strstr(frame, "\"access\"") && story->last >= 0)) {
         // A gateway without its database moves the id, and so does the ping that follows a replay.

@@ -147,7 +147,7 @@ static void client_disconnect(struct client *client) {
     subscribers_release(&client->subscriber);
     buffer_free(&client->held);
     buffer_free(&client->story.partial);
-    client->gateway = NULL;
+    client->gateway = nullptr;
     client->closed = false;
     client->held_writes = 0;
     sim_after(sim_between(1, 300), client_connect, client);
@@ -166,7 +166,7 @@ static void on_answer(void *arg) {
     if (!done) {
         return;
     }
-    read->done = NULL;
+    read->done = nullptr;
     DL_DELETE(read->gateway->reads, read);
     if (read->follows) {
         read->gateway->following = false;
@@ -175,7 +175,7 @@ static void on_answer(void *arg) {
         }
         read->gateway->last_read_failed = read->failed;
     }
-    done(read->arg, read->failed ? NULL : &read->page, read->failed ? &lost : NULL);
+    done(read->arg, read->failed ? nullptr : &read->page, read->failed ? &lost : nullptr);
 }
 
 static void source_read(void *arg, const struct stream_read *ask, stream_read_done *done, void *done_arg) {
@@ -278,7 +278,7 @@ static void on_append(void *arg) {
             publish(&world.gateways[i], row);
         }
     }
-    sim_after(sim_between(1, 500), on_append, NULL);
+    sim_after(sim_between(1, 500), on_append, nullptr);
 }
 
 // ---- faults
@@ -367,8 +367,8 @@ static void start(void) {
     for (int i = 0; i < CLIENTS; i++) {
         world.clients[i].story = (struct story){
             .client = i,
-            .scope = world.options.scoped ? scopes[i % 3] : NULL,
-            .table = sim_chance(0.3) ? "posts" : NULL,
+            .scope = world.options.scoped ? scopes[i % 3] : nullptr,
+            .table = sim_chance(0.3) ? "posts" : nullptr,
             .by_row = i % 2 == 1,
             .sees_unscoped = world.options.unscoped,
             .max_replay = world.options.max_replay,
@@ -376,7 +376,7 @@ static void start(void) {
         };
         sim_after(sim_between(0, 1000), client_connect, &world.clients[i]);
     }
-    sim_after(0, on_append, NULL);
+    sim_after(0, on_append, nullptr);
 }
 
 // Ends each step as gateway/main.c ends a loop iteration, then checks.

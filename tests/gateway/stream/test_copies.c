@@ -44,7 +44,7 @@ static void fleet_free(struct fleet *fleet) {
 START_TEST(a_copy_shares_redis_but_no_event) { // _i: by TEMPLATE, or by a snapshot of the files
     struct redis redis = {0};
     redis_start(&redis);
-    struct cluster *server, *other = NULL;
+    struct cluster *server, *other = nullptr;
     const char *url = migrated(&server);
     char copy_url[100];
     if (_i == 0) {
@@ -101,7 +101,7 @@ START_TEST(after_a_restart_of_postgresql_redis_carries_again) {
     wait_for(has_a_subscriber, &listening, SOON_MS, "the gateway on the new channel");
     redis_command(&redis, "SUBSCRIBE %s", listening.channel);
     post(conn, "after");
-    void *message = NULL;
+    void *message = nullptr;
     ck_assert_int_eq(redisGetReply(redis.context, &message), REDIS_OK);
     freeReplyObject(message);
     watcher_wait_key(&fleet.watcher, "after");

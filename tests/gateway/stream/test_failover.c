@@ -122,9 +122,9 @@ static void lose_the_tail(int round, bool restarted, struct watcher *watchers, s
         int64_t jump = watcher_position_of(&watchers[g], name("after", round, 0)) - lost[LOST - 1];
         ck_assert_msg(jump > 50000000, "only %" PRId64 " us after the last one that was lost", jump);
     }
-    check_resumes(lost[0], "stream_rewound", NULL);
-    check_resumes(lost[LOST - 1], "stream_rewound", NULL);
-    check_resumes(kept, NULL, name("after", round, 0));
+    check_resumes(lost[0], "stream_rewound", nullptr);
+    check_resumes(lost[LOST - 1], "stream_rewound", nullptr);
+    check_resumes(kept, nullptr, name("after", round, 0));
     char sql[100];
     snprintf(sql, sizeof sql, "insert into others values ('%s')", name("other", round, 0));
     sql_run(primary, sql);
@@ -146,8 +146,8 @@ START_TEST(twice_to_a_standby_that_lost_the_tail) { // _i: gateways alive, both 
     cluster_start_standby(servers[2], servers[1]);
     lose_the_tail(1, _i == 1, watchers, &quiet);
     // What the first failover lost is lost for ever, and what it kept is kept.
-    check_resumes(watcher_position_of(&watchers[0], "lost-0-0"), "stream_rewound", NULL);
-    check_resumes(watcher_position_of(&watchers[0], "kept-0-0"), NULL, "after-0-0");
+    check_resumes(watcher_position_of(&watchers[0], "lost-0-0"), "stream_rewound", nullptr);
+    check_resumes(watcher_position_of(&watchers[0], "kept-0-0"), nullptr, "after-0-0");
     watcher_free(&watchers[0]);
     watcher_free(&watchers[1]);
     watcher_free(&quiet);
@@ -168,9 +168,9 @@ START_TEST(a_lossless_switchover_resets_nobody) {
     cluster_shut_down(servers[0]);
     cluster_promote(servers[1]);
     primary = cluster_connect(servers[1]);
-    check_resumes(before, NULL, "last");
+    check_resumes(before, nullptr, "last");
     post_and_see("after", watchers);
-    check_resumes(last, NULL, "after");
+    check_resumes(last, nullptr, "after");
     for (int g = 0; g < 2; g++) {
         ck_assert_int_eq(watcher_resets(&watchers[g]), 0);
         watcher_free(&watchers[g]);

@@ -73,7 +73,7 @@ END_TEST
 
 START_TEST(field_03_a_replay_is_bounded) { // _i: by the ring, by the log
     PGconn *db = world_database();
-    world_relay_and_dispatcher(NULL);
+    world_relay_and_dispatcher(nullptr);
     struct gateway gateway = gateway_start(WITH("--max-replay", "10", "--ring", _i == 0 ? "16384" : "3"));
     struct watcher live = {0};
     watcher_open(&live, &gateway, "/events");
@@ -110,13 +110,13 @@ struct beat {
 
 static bool has_a_heartbeat(void *arg) {
     const struct beat *beat = arg;
-    return strstr(sse_bytes(beat->client) + beat->after, ":\n\n") != NULL;
+    return strstr(sse_bytes(beat->client) + beat->after, ":\n\n") != nullptr;
 }
 
 START_TEST(field_04_a_client_that_stops_delays_nobody_and_loses_nothing) { // G5, G7
     enum { READERS = 10, ROWS = 12000 };
     PGconn *db = world_database();
-    world_relay_and_dispatcher(NULL);
+    world_relay_and_dispatcher(nullptr);
     struct gateway gateway = gateway_start(WITH("--heartbeat", "500ms"));
     struct watcher readers[READERS] = {0};
     struct watcher stopped = {0};
@@ -278,7 +278,7 @@ START_TEST(field_08_a_deploy_does_not_send_everybody_back_at_once) {
     ck_assert_int_le(closed, 10 + (int)(clock_ms() - signalled_ms) / 50);
     int told = 0;
     for (int i = 0; i < STREAMS; i++) {
-        told += strstr(sse_bytes(watchers[i].client), "\n\nretry: ") != NULL;
+        told += strstr(sse_bytes(watchers[i].client), "\n\nretry: ") != nullptr;
         watcher_free(&watchers[i]);
     }
     ck_assert_int_ge(told, closed);
@@ -288,8 +288,8 @@ END_TEST
 START_TEST(field_09_a_low_number_that_commits_late_still_arrives) { // G2, G5
     PGconn *db = world_database();
     PGconn *late = fixture_connect();
-    world_relay_and_dispatcher(NULL);
-    struct gateway gateways[] = {gateway_start(NULL), gateway_start(WITH("--ring", "2"))};
+    world_relay_and_dispatcher(nullptr);
+    struct gateway gateways[] = {gateway_start(nullptr), gateway_start(WITH("--ring", "2"))};
     struct watcher watchers[2] = {0};
     for (int g = 0; g < 2; g++) {
         watcher_open(&watchers[g], &gateways[g], "/events");
@@ -324,10 +324,10 @@ START_TEST(field_11_who_is_turned_away_is_told_to_wait) {
     watcher_open(&first, &gateway, "/events");
     watcher_wait_open(&first);
     for (int i = 0; i < 5; i++) {
-        struct sse_client *refused = sse_open(gateway.port, "/events", NULL);
+        struct sse_client *refused = sse_open(gateway.port, "/events", nullptr);
         const char *retry = strstr(sse_wait(refused, "\n\n", SOON_MS), "\r\n\r\nretry: ");
         ck_assert_ptr_nonnull(retry);
-        ck_assert_int_ge(strtol(retry + 11, NULL, 10), 1500);
+        ck_assert_int_ge(strtol(retry + 11, nullptr, 10), 1500);
         sse_close(refused);
     }
     watcher_free(&first);

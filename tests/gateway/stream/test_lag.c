@@ -34,15 +34,15 @@ START_TEST(clients_learn_that_the_stream_is_behind_and_has_caught_up) {
     char resuming[100];
     snprintf(resuming, sizeof resuming, "/events?ping=1&last_event_id=%" PRId64,
              sql_int(conn, "select max(position) from rowbell.stream_log"));
-    struct sse_client *pinged = sse_open(gateway.port, "/events?ping=1", NULL);
-    struct sse_client *resumed = sse_open(gateway.port, resuming, NULL);
-    struct sse_client *plain = sse_open(gateway.port, "/events", NULL);
+    struct sse_client *pinged = sse_open(gateway.port, "/events?ping=1", nullptr);
+    struct sse_client *resumed = sse_open(gateway.port, resuming, nullptr);
+    struct sse_client *plain = sse_open(gateway.port, "/events", nullptr);
     sse_wait(pinged, behind_ping, SOON_MS);
     sse_wait(resumed, behind_ping, SOON_MS);
     sse_wait(plain, behind_ping, SOON_MS);
     ck_assert(gateway_metric(&gateway, "rowbell_stream_lag_seconds") >= 3600);
 
-    world_relay_and_dispatcher(NULL);
+    world_relay_and_dispatcher(nullptr);
     sse_wait(pinged, "event: ping\ndata: {}\n\n", SOON_MS);
     sse_wait(resumed, "event: ping\ndata: {}\n\n", SOON_MS);
     post(conn, "next");
@@ -55,8 +55,8 @@ START_TEST(falling_behind_is_a_ping_at_once_or_a_comment_in_each_heartbeat) {
     PGconn *conn = world_database();
     struct gateway quiet = gateway_start(WITH("--heartbeat", "1h"));
     struct gateway beating = gateway_start(WITH("--heartbeat", "200ms"));
-    struct sse_client *pinged = sse_open(quiet.port, "/events?ping=1", NULL);
-    struct sse_client *plain = sse_open(beating.port, "/events", NULL);
+    struct sse_client *pinged = sse_open(quiet.port, "/events?ping=1", nullptr);
+    struct sse_client *plain = sse_open(beating.port, "/events", nullptr);
     sse_wait(pinged, "event: ping\ndata: {}\n", SOON_MS);
     sse_wait(plain, "event: ping\ndata: {}\n", SOON_MS);
     post(conn, "late");
@@ -105,7 +105,7 @@ START_TEST(lag_counts_builders_with_joined_tables) {
                   "select rowbell.set_published('notes', '{\"include\": [\"post_id\"]}');"
                   "select rowbell.set_type_source('post.saved', '{\"from\": \"posts\", \"columns\": [\"id\"]}')");
     post(conn, "a");
-    daemon_start("rowbell-relay", NULL);
+    daemon_start("rowbell-relay", nullptr);
     struct daemon *dispatcher = daemon_start("rowbell-dispatcher", WITH("--lanes", "sse"));
     sql_wait(conn, SOON_MS, "select exists (select from rowbell.stream_log where key = 'a')");
     daemon_signal(dispatcher, SIGKILL); // its housekeeper would remove the rows that are made up below
@@ -121,7 +121,7 @@ START_TEST(lag_counts_builders_with_joined_tables) {
                   "select rowbell.hold_jobs(subscription_id) from rowbell.object_types");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 0);
     ck_assert_msg(lags(conn), "a paused builder");
-    gateway_start(NULL);
+    gateway_start(nullptr);
     sql_wait(conn, SOON_MS, FOUND_BEHIND("rowbell subscription resume "));
 
     sql_run(conn, "update rowbell.jobs_waiting set state = 'waiting', run_at = now() + interval '1 hour';"

@@ -16,27 +16,27 @@ static const struct {
     const char *header; // or this
     const char *story[GATEWAYS];
 } cases[] = {
-    {"no id", NULL, NULL, {"z", "c1 c2 c3 z"}},
-    {"empty", NULL, "Last-Event-ID:\r\n", {"z", "c1 c2 c3 z"}},
-    {"0", NULL, "Last-Event-ID: 0\r\n", {"z", "c1 c2 c3 z"}},
-    {"unreadable", NULL, "Last-Event-ID: 12x\r\n", {"!id_unreadable z", "!id_unreadable c1 c2 c3 z"}},
-    {"negative", NULL, "Last-Event-ID: -1\r\n", {"!id_unreadable z", "!id_unreadable c1 c2 c3 z"}},
+    {"no id", nullptr, nullptr, {"z", "c1 c2 c3 z"}},
+    {"empty", nullptr, "Last-Event-ID:\r\n", {"z", "c1 c2 c3 z"}},
+    {"0", nullptr, "Last-Event-ID: 0\r\n", {"z", "c1 c2 c3 z"}},
+    {"unreadable", nullptr, "Last-Event-ID: 12x\r\n", {"!id_unreadable z", "!id_unreadable c1 c2 c3 z"}},
+    {"negative", nullptr, "Last-Event-ID: -1\r\n", {"!id_unreadable z", "!id_unreadable c1 c2 c3 z"}},
     {"too long",
-     NULL,
+     nullptr,
      "Last-Event-ID: 99999999999999999999999999\r\n",
      {"!id_unreadable z", "!id_unreadable c1 c2 c3 z"}},
-    {"pruned", "pruned", NULL, {"!history_expired z", "!history_expired c1 c2 c3 z"}},
+    {"pruned", "pruned", nullptr, {"!history_expired z", "!history_expired c1 c2 c3 z"}},
     {"older than the installation",
-     NULL,
+     nullptr,
      "Last-Event-ID: 7\r\n",
      {"!history_expired z", "!history_expired c1 c2 c3 z"}},
-    {"more than is replayed", "far", NULL, {"!replay_limit z", "!replay_limit c1 c2 c3 z"}},
-    {"lost", "lost", NULL, {"!stream_rewound z", "!stream_rewound c1 c2 c3 z"}},
-    {"from the log", "b1", NULL, {"b2 b3 c1 c2 c3 z", "b2 b3 c1 c2 c3 z"}},
-    {"the end of the one behind", "b3", NULL, {"c1 c2 c3 z", "c1 c2 c3 z"}},
-    {"of the gateway that is ahead", "c2", NULL, {"c3 z", "c3 z"}},
-    {"the newest of all", "c3", NULL, {"z", "z"}},
-    {"from nowhere", NULL, "Last-Event-ID: 9007199254740991\r\n", {"!id_ahead z", "!id_ahead c1 c2 c3 z"}},
+    {"more than is replayed", "far", nullptr, {"!replay_limit z", "!replay_limit c1 c2 c3 z"}},
+    {"lost", "lost", nullptr, {"!stream_rewound z", "!stream_rewound c1 c2 c3 z"}},
+    {"from the log", "b1", nullptr, {"b2 b3 c1 c2 c3 z", "b2 b3 c1 c2 c3 z"}},
+    {"the end of the one behind", "b3", nullptr, {"c1 c2 c3 z", "c1 c2 c3 z"}},
+    {"of the gateway that is ahead", "c2", nullptr, {"c3 z", "c3 z"}},
+    {"the newest of all", "c3", nullptr, {"z", "z"}},
+    {"from nowhere", nullptr, "Last-Event-ID: 9007199254740991\r\n", {"!id_ahead z", "!id_ahead c1 c2 c3 z"}},
 };
 enum { CASES = sizeof cases / sizeof cases[0] };
 
@@ -44,7 +44,7 @@ START_TEST(every_last_event_id_on_two_replicas_one_behind) { // field failure 2
     static struct watcher watchers[CASES][GATEWAYS];
     const char *behind_url;
     PGconn *db = world_database();
-    world_relay_and_dispatcher(NULL);
+    world_relay_and_dispatcher(nullptr);
     struct tcp_proxy *proxy = world_proxy(db, &behind_url);
     struct gateway gateways[] = {
         gateway_start(WITH("--ring", "2", "--max-replay", "5")),
@@ -114,8 +114,8 @@ START_TEST(an_entry_that_is_given_up_resets_everybody) { // G5; stream_damaged
                 " if new.key = 'bad' then raise exception 'refused' using errcode = '22000'; end if;"
                 " return new; end $$;"
                 "create trigger refuse before insert on rowbell.stream_log for each row execute function refuse()");
-    world_relay_and_dispatcher(NULL);
-    struct gateway gateways[] = {gateway_start(NULL), gateway_start(WITH("--ring", "1"))};
+    world_relay_and_dispatcher(nullptr);
+    struct gateway gateways[] = {gateway_start(nullptr), gateway_start(WITH("--ring", "1"))};
     struct watcher all = {0};
     struct watcher others = {0};
     watcher_open(&all, &gateways[0], "/events");

@@ -35,7 +35,7 @@ static unsigned sees[READERS];
 static int64_t opened_at[READERS];
 
 static struct daemon *relay_start(void) {
-    return daemon_start("rowbell-relay", NULL);
+    return daemon_start("rowbell-relay", nullptr);
 }
 static struct daemon *dispatcher_start(void) {
     return daemon_start("rowbell-dispatcher", WITH("--lanes", "sse", "--redis-url", redis.url));
@@ -128,7 +128,7 @@ static int64_t last_seen_by(int r, PGresult *log) {
     int64_t last = 0;
     for (int row = 0; row < PQntuples(log); row++) {
         if (may_see(r, PQgetvalue(log, row, 1))) {
-            last = strtoll(PQgetvalue(log, row, 0), NULL, 10);
+            last = strtoll(PQgetvalue(log, row, 0), nullptr, 10);
         }
     }
     return last;
@@ -146,10 +146,10 @@ static void check_reader(int r, PGresult *log, unsigned first_seed) {
     qsort(reader->seen, (size_t)reader->count, sizeof reader->seen[0], compare_positions);
     int expected = 0;
     for (int row = 0; row < PQntuples(log); row++) {
-        struct seen wanted = {.position = strtoll(PQgetvalue(log, row, 0), NULL, 10)};
+        struct seen wanted = {.position = strtoll(PQgetvalue(log, row, 0), nullptr, 10)};
         const char *key = PQgetvalue(log, row, 1);
         bool allowed = may_see(r, key);
-        const struct seen *found = reader->count == 0 ? NULL
+        const struct seen *found = reader->count == 0 ? nullptr
                                                       : bsearch(&wanted, reader->seen, (size_t)reader->count,
                                                                 sizeof wanted, compare_positions);
         bool seen = found && !found->reason;
@@ -196,7 +196,7 @@ static void start_all(void) {
 
 START_TEST(received_is_expected_or_a_reset_covers_it) { // field failures 5 and 12
     const char *chosen = getenv("ROWBELL_TEST_SEED");
-    unsigned first_seed = chosen ? (unsigned)strtoul(chosen, NULL, 10) : (unsigned)_i + 1;
+    unsigned first_seed = chosen ? (unsigned)strtoul(chosen, nullptr, 10) : (unsigned)_i + 1;
     printf("stream property: ROWBELL_TEST_SEED=%u\n", first_seed);
     fflush(stdout);
     seed = first_seed;

@@ -54,7 +54,7 @@ START_TEST(switch_is_off_in_a_new_installation_until_a_gateway_starts) {
     expect_run("rowbell", WITH("migrate"), 0, "");
     PGconn *conn = fixture_connect();
     world_publish_posts(conn);
-    world_relay_and_dispatcher(NULL);
+    world_relay_and_dispatcher(nullptr);
     post(conn, "unseen");
     sql_wait(conn, SOON_MS, all_fanned_out);
     sql_wait(conn, SOON_MS, "select count(*) = 2 from rowbell.processes");
@@ -76,7 +76,7 @@ END_TEST
 START_TEST(switch_admits_clients_only_after_earlier_passes) { // G5, G8
     PGconn *conn = database_without_stream(), *earlier = open_pass("earlier"), *writer = fixture_connect();
     sql_run(writer, "begin; insert into posts values ('slow')");
-    world_relay_and_dispatcher(NULL);
+    world_relay_and_dispatcher(nullptr);
     struct daemon *gateway = daemon_start("rowbell-gateway", WITH("--listen", "127.0.0.1:0", "--auth", "none"));
     daemon_wait_log(gateway, "an open transaction is making jobs", SOON_MS);
     sql_wait(conn, SOON_MS, "select earlier_passes is not null from rowbell.streams");

@@ -39,7 +39,7 @@ static void issued_note(int64_t position, const char *data) {
 
 void world_reset(void) {
     free(issued);
-    issued = NULL;
+    issued = nullptr;
     issued_count = 0;
 }
 
@@ -59,7 +59,7 @@ PGconn *world_database(void) {
 }
 
 void world_relay_and_dispatcher(const char *redis_url) {
-    daemon_start("rowbell-relay", NULL);
+    daemon_start("rowbell-relay", nullptr);
     daemon_start("rowbell-dispatcher",
                  redis_url ? WITH("--lanes", "sse", "--redis-url", redis_url) : WITH("--lanes", "sse"));
 }
@@ -107,7 +107,7 @@ static void take_block(struct watcher *watcher, char *block) {
             *next++ = '\0';
         }
         if (strncmp(line, "id: ", 4) == 0) {
-            seen.position = strtoll(line + 4, NULL, 10);
+            seen.position = strtoll(line + 4, nullptr, 10);
         } else if (strncmp(line, "data: ", 6) == 0) {
             seen.data = support_keep_text(line + 6);
         } else if (strcmp(line, "event: change") == 0) {
@@ -154,7 +154,7 @@ bool watcher_read(struct watcher *watcher) {
 void watcher_break_off(struct watcher *watcher) {
     if (watcher->client) {
         sse_close(watcher->client);
-        watcher->client = NULL;
+        watcher->client = nullptr;
     }
 }
 
@@ -209,7 +209,7 @@ int watcher_count_key(const struct watcher *watcher, const char *key) {
 int watcher_resets(const struct watcher *watcher) {
     int count = 0;
     for (int i = 0; i < watcher->count; i++) {
-        count += watcher->seen[i].reason != NULL;
+        count += watcher->seen[i].reason != nullptr;
     }
     return count;
 }

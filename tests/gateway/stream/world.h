@@ -4,7 +4,6 @@
 #include "tests/support/fixture.h"
 #include "tests/support/gateway.h"
 #include "tests/support/redis_server.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { SOON_MS = HANG_MS };

@@ -31,7 +31,7 @@ static void setup(size_t buffer) {
     uv_loop_init(&loop);
     ring = ring_new(100000);
     ring_start(ring, position);
-    subscribers = subscribers_new(ring, NULL,
+    subscribers = subscribers_new(ring, nullptr,
                                   &(struct subscribers_options){.port = stream_socket_port,
                                                                 .random = random_of_process(),
                                                                 .heartbeat_ms = 3600000,
@@ -46,7 +46,7 @@ static void setup(size_t buffer) {
 static void teardown(void) {
     subscribers_drain(subscribers, clock_ms(), 0);
     subscribers_tick(subscribers, clock_ms());
-    uv_close((uv_handle_t *)&timer, NULL);
+    uv_close((uv_handle_t *)&timer, nullptr);
     uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0); // every handle was closed
     subscribers_free(subscribers);
@@ -67,7 +67,7 @@ static int connect_tuned(uint64_t heartbeat_ms, int *ret_accepted) {
     stream_sockets_tune(listener, heartbeat_ms);
     ck_assert_int_eq(getsockname(listener, (struct sockaddr *)&address, &size), 0);
     ck_assert_int_eq(connect(client, (struct sockaddr *)&address, size), 0);
-    *ret_accepted = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    *ret_accepted = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     close(listener);
     return client;
 }
@@ -128,7 +128,7 @@ static void append(int count, int key_bytes) {
 }
 
 static double disconnects(const char *reason) {
-    return metric_value(METRIC_STREAM_DISCONNECTS, reason, NULL);
+    return metric_value(METRIC_STREAM_DISCONNECTS, reason, nullptr);
 }
 
 static size_t client_read(int client, char *bytes, size_t size) {
@@ -194,7 +194,7 @@ START_TEST(what_a_full_socket_gets_is_whole) {
     int64_t expected = position - EVENTS;
     int count = 0;
     for (const char *at = all; (at = strstr(at, "\"}\nid: ")); at++) {
-        ck_assert_int_eq(strtoll(at + 7, NULL, 10), ++expected);
+        ck_assert_int_eq(strtoll(at + 7, nullptr, 10), ++expected);
         count++;
     }
     ck_assert_int_eq(count, EVENTS);

@@ -72,7 +72,7 @@ static void play(int count, uint64_t outage_ms) {
     memset(clients, 0, sizeof clients);
     outcome = (struct outcome){0};
     ring_start(ring, 1);
-    struct subscribers *subscribers = subscribers_new(ring, NULL,
+    struct subscribers *subscribers = subscribers_new(ring, nullptr,
                                                       &(struct subscribers_options){
                                                           .port = {.write = port_write, .close = port_close},
                                                           .random = &random,
@@ -158,7 +158,7 @@ START_TEST(only_a_script_that_watches_its_connection_is_pinged_between_heartbeat
     metrics_init(gateway_metrics, GATEWAY_METRIC_COUNT);
     ring_start(ring, 1);
     struct subscribers *subscribers = subscribers_new(
-        ring, NULL,
+        ring, nullptr,
         &(struct subscribers_options){.port = {.write = count_write, .close = ignore_close}, .heartbeat_ms = 24000});
     for (int i = 0; i < 3; i++) {
         struct buffer head = {0};

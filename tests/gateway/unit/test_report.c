@@ -11,7 +11,7 @@ static const uint64_t second_ms = 1000, minute_ms = 60000;
 static bool reports(struct report *report, uint64_t now_ms, const char *lines) {
     struct buffer text = {0};
     report_write(report, now_ms, &text);
-    bool found = strstr(text.bytes, lines) != NULL;
+    bool found = strstr(text.bytes, lines) != nullptr;
     buffer_free(&text);
     return found;
 }
@@ -19,13 +19,13 @@ static bool reports(struct report *report, uint64_t now_ms, const char *lines) {
 START_TEST(a_report_counts_the_last_ten_minutes) {
     struct report report = {0};
     gateway_metrics_init();
-    metric_add(METRIC_STREAM_RESETS, "replay_limit", NULL, 2);
-    metric_add(METRIC_STREAM_RESETS, "id_ahead", NULL, 1);
-    metric_add(METRIC_AUTH, "admitted", NULL, 50);
+    metric_add(METRIC_STREAM_RESETS, "replay_limit", nullptr, 2);
+    metric_add(METRIC_STREAM_RESETS, "id_ahead", nullptr, 1);
+    metric_add(METRIC_AUTH, "admitted", nullptr, 50);
     ck_assert(reports(&report, 1003 * minute_ms, "resets 3\nrefused 0\ndeferred 0\n"));
     ck_assert(reports(&report, 1008 * minute_ms, "resets 3\n"));
-    metric_add(METRIC_AUTH, "refused", NULL, 4);
-    metric_add(METRIC_STREAM_REFUSED, "full", NULL, 5);
+    metric_add(METRIC_AUTH, "refused", nullptr, 4);
+    metric_add(METRIC_STREAM_REFUSED, "full", nullptr, 5);
     ck_assert(reports(&report, 1008 * minute_ms + 1, "resets 3\nrefused 4\ndeferred 5\n"));
     ck_assert(reports(&report, 1014 * minute_ms, "resets 0\nrefused 4\ndeferred 5\n"));
     ck_assert(reports(&report, 5000 * minute_ms, "resets 0\nrefused 0\ndeferred 0\n"));

@@ -17,7 +17,7 @@ static void on_alarm(void *arg) {
     struct node_alarm *alarm = arg;
     node_step *step = alarm->step;
     if (step && alarm->at_ms == sim_now()) {
-        alarm->step = NULL;
+        alarm->step = nullptr;
         step(alarm->node);
     }
 }
@@ -43,7 +43,7 @@ static struct node_operation *begin(struct node *node, node_step *first, node_st
 
 static void answer(struct node *node) {
     node_step *step = node->operation.answer;
-    node->operation.answer = NULL;
+    node->operation.answer = nullptr;
     step(node);
 }
 
@@ -56,7 +56,7 @@ static const struct error *error_of(const struct node *node, const struct event 
     if (event->kind == EVENT_SLOW && !node->operation.skips_slow) {
         return &timed_out;
     }
-    return event->kind == EVENT_BAD ? &bad_data : NULL;
+    return event->kind == EVENT_BAD ? &bad_data : nullptr;
 }
 
 static void lose_session(struct node *node) {
@@ -380,7 +380,7 @@ void node_disconnect(struct node *node, bool killed, uint64_t down_ms) {
         relay_init(&node->relay, &node->port, &options);
     }
     node->holds_awake_lock = false;
-    node->timer.step = node->unlock.step = node->notify.step = NULL;
+    node->timer.step = node->unlock.step = node->notify.step = nullptr;
     set_alarm(&node->session, down_ms, on_connected);
 }
 

@@ -62,7 +62,7 @@ static void writer_start(int inserts, uint64_t pause_ms, enum event_kind kind) {
 static void load_step(void *arg) {
     if (sim_now() < LOAD_MS) {
         writer_start((int)sim_between(1, 3), sim_chance(0.2) ? 400 : 5, sim_chance(0.3) ? EVENT_SPECIAL : EVENT_SIMPLE);
-        sim_after(sim_between(0, sim_chance(0.6) ? 15 : 600), load_step, NULL);
+        sim_after(sim_between(0, sim_chance(0.6) ? 15 : 600), load_step, nullptr);
     }
 }
 
@@ -180,7 +180,7 @@ static const struct sim_fault faults[] = {
     {"events that fail or are slow", write_bad_events},
     {"failed events are requeued", requeue},
     {"a failover loses the last commits", fail_over},
-    {NULL, NULL},
+    {nullptr, nullptr},
 };
 
 // ---- the world
@@ -202,7 +202,7 @@ static void start(void) {
     for (int i = 0; i < node_count; i++) {
         node_start(&nodes[i], i, &options);
     }
-    load_step(NULL);
+    load_step(nullptr);
 }
 
 static void check(void) {

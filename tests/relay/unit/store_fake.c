@@ -116,7 +116,7 @@ void pass_ends(int64_t events, const char *sqlstate) {
         .claim = {.full = events == RELAY_BATCH_SIZE},
         .put_aside = fake.put_aside,
     };
-    relay_on_pass(&relay, &pass, sqlstate ? &error : NULL);
+    relay_on_pass(&relay, &pass, sqlstate ? &error : nullptr);
 }
 void list_ends(size_t count) {
     ends(LIST);
@@ -124,13 +124,13 @@ void list_ends(size_t count) {
     for (size_t i = 0; i < count; i++) {
         suspects[i] = (struct relay_suspect){.seq = (int64_t)i + 1};
     }
-    relay_on_list(&relay, suspects, count, NULL);
+    relay_on_list(&relay, suspects, count, nullptr);
 }
 void examine_ends(int subscription, const char *key, bool slow) {
     ends(EXAMINE);
     struct relay_examined examined = {.subscription = subscription, .slow = slow};
     strcpy(examined.key, key);
-    relay_on_examine(&relay, &examined, NULL);
+    relay_on_examine(&relay, &examined, nullptr);
 }
 void retry_ends(const char *sqlstate) {
     if (fake.in_flight == EXAMINE) {
@@ -139,11 +139,11 @@ void retry_ends(const char *sqlstate) {
     ends(RETRY);
     struct error error = sql_failure(sqlstate ? sqlstate : "00000");
     struct relay_pass pass = {.events = (int64_t)fake.retry_count};
-    relay_on_retry(&relay, sqlstate ? NULL : &pass, sqlstate ? &error : NULL);
+    relay_on_retry(&relay, sqlstate ? nullptr : &pass, sqlstate ? &error : nullptr);
 }
 void fail_ends(bool counted, bool poisoned) {
     ends(FAIL);
-    relay_on_fail(&relay, counted, poisoned, NULL);
+    relay_on_fail(&relay, counted, poisoned, nullptr);
 }
 void timer_fires(void) {
     ends(WAIT);

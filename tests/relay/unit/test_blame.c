@@ -18,11 +18,11 @@ START_TEST(one_bad_row_leaves_the_others_in_the_same_pass) {
     pass_ends(0, "23514");
     ck_assert_int_eq(fake.which, RELAY_SUSPECTS_BATCH);
     list_ends(3);
-    retry_ends(NULL);
+    retry_ends(nullptr);
     retry_ends("23514");
     ck_assert_int_eq(fake.seq, 2);
     fail_ends(true, false);
-    retry_ends(NULL);
+    retry_ends(nullptr);
     ck_assert_int_eq(fake.fails, 1);
     ck_assert_int_eq(fake.in_flight, PASS);
 }
@@ -46,32 +46,32 @@ START_TEST(a_slow_condition_counts_against_its_own_subscription) {
     ck_assert_int_eq(fake.in_flight, RETRY);
     ck_assert_str_eq(fake.skip, "7:1 9:1 ");
     ck_assert_str_eq(fake.aside, "");
-    retry_ends(NULL);
+    retry_ends(nullptr);
     ck_assert_int_eq(fake.seq, 2); // another event: only what is aside is known of it
     ck_assert_str_eq(fake.skip, "");
     slow_twice(7, "7:1");
-    retry_ends(NULL);
+    retry_ends(nullptr);
     slow_twice(7, "7:1"); // the third time
     examine_ends(0, "", false);
     ck_assert_str_eq(fake.aside, "7:1 ");
-    retry_ends(NULL);
+    retry_ends(nullptr);
     ck_assert_int_eq(fake.fails, 0);
     ck_assert_int_eq(fake.in_flight, PASS); // no condition is tried that was slow three times
     ck_assert_str_eq(fake.skip, "7:1 ");
     ck_assert_str_eq(fake.aside, "7:1 ");
-    ck_assert_int_eq((int)metric_value(METRIC_CONDITIONS_SLOW, NULL, NULL), 4);
+    ck_assert_int_eq((int)metric_value(METRIC_CONDITIONS_SLOW, nullptr, nullptr), 4);
     // Once the database knows it, the database decides; but slow once more, it is aside again.
     fake.put_aside = 1;
-    pass_ends(RELAY_BATCH_SIZE, NULL);
+    pass_ends(RELAY_BATCH_SIZE, nullptr);
     ck_assert_str_eq(fake.skip, "");
     fake.put_aside = 0;
     pass_ends(0, "57014");
     list_ends(1);
     slow_twice(7, "7:1");
-    retry_ends(NULL);
+    retry_ends(nullptr);
     ck_assert_str_eq(fake.aside, "7:1 ");
     fake.now_ms += CONDITION_FORGET_MS;
-    pass_ends(1, NULL);
+    pass_ends(1, nullptr);
     if (fake.in_flight == LIST) {
         list_ends(0);
     } else {
@@ -93,7 +93,7 @@ START_TEST(a_condition_that_is_slow_once_for_each_event_is_not_blamed) {
         examine_ends(7, "7:1", true);
         examine_ends(0, "", false);
         ck_assert_str_eq(fake.skip, "");
-        retry_ends(NULL);
+        retry_ends(nullptr);
     }
     ck_assert_int_eq(fake.in_flight, PASS);
     ck_assert_str_eq(fake.aside, "");
@@ -114,7 +114,7 @@ START_TEST(an_examination_that_judges_no_condition_gets_more_time) {
     }
     ends(EXAMINE);
     struct error timeout = sql_failure("57014");
-    relay_on_examine(&relay, NULL, &timeout);
+    relay_on_examine(&relay, nullptr, &timeout);
     ck_assert_int_eq(fake.in_flight, RETRY);
     ck_assert(fake.patient);
     ck_assert_str_eq(fake.skip, "");
@@ -129,7 +129,7 @@ START_TEST(a_fault_of_the_system_while_conditions_are_examined_counts_against_no
         list_ends(1);
         ends(EXAMINE);
         struct error error = sql_failure(faults[i]);
-        relay_on_examine(&relay, NULL, &error);
+        relay_on_examine(&relay, nullptr, &error);
         ck_assert_int_eq(relay.state, RELAY_BACKING_OFF);
         ck_assert_int_eq(fake.fails, 0);
     }
@@ -197,7 +197,7 @@ START_TEST(backs_off_2_s_doubling_to_1_min_with_jitter) {
         expected = expected * 2 > 60000 ? 60000 : expected * 2;
         timer_fires();
     }
-    pass_ends(3, NULL);
+    pass_ends(3, nullptr);
     list_ends(0);
     pass_ends(0, "53100");
     ck_assert_int_le((int)fake.wait_ms, 2400);
@@ -212,21 +212,21 @@ START_TEST(batches_of_requeued_events_alternate_with_passes) {
     start(false);
     fake.now_ms += 1000;
     for (int i = 0; i < 3; i++) { // no time passes
-        pass_ends(0, NULL);
+        pass_ends(0, nullptr);
         list_ends(RELAY_BATCH_SIZE);
         ck_assert_uint_eq(fake.retry_count, RELAY_BATCH_SIZE);
-        retry_ends(NULL);
+        retry_ends(nullptr);
     }
     // A batch that fails counts against no event. Its events are retried one by one, and the next list waits.
-    pass_ends(0, NULL);
+    pass_ends(0, nullptr);
     list_ends(2);
     retry_ends("23514");
-    retry_ends(NULL);
+    retry_ends(nullptr);
     retry_ends("23514");
     ck_assert_int_eq(fake.seq, 2);
     fail_ends(true, false);
     ck_assert_int_eq(fake.fails, 1);
-    pass_ends(0, NULL);
+    pass_ends(0, nullptr);
     ck_assert_int_eq(fake.in_flight, WAIT);
 }
 END_TEST

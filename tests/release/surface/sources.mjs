@@ -29,7 +29,7 @@ function* programLines() {
 
 // A daemon's flag without a help works, though --help does not show it.
 function* hiddenFlagLines() {
-  const row = /^OPTION\(\w+, \w+, "([\w-]+)", (?:NULL|"(.*)"), (?:NULL|"(.*)"), NULL\)$/gm;
+  const row = /^OPTION\(\w+, \w+, "([\w-]+)", (?:nullptr|"(.*)"), (?:nullptr|"(.*)"), nullptr\)$/gm;
   for (const daemon of daemons) {
     for (const [, flag, fallback, argument] of read(`${source}/${daemon.replace('rowbell-', '')}/config.def`).matchAll(row)) {
       yield `flag ${daemon} --${flag}${argument ? ' VALUE' : ''}`;

@@ -53,7 +53,7 @@ START_TEST(a_backfill_whose_rows_keep_failing_is_set_aside) {
                         states[_i]));
     worker("bad", "b", NOW);
     worker("w", "a", NOW);
-    wait_for(others_have_rows, NULL, HANG_MS, "the rows of the healthy backfill");
+    wait_for(others_have_rows, nullptr, HANG_MS, "the rows of the healthy backfill");
     sql_run(one, "select rowbell.cancel_backfill('w')");
     sql_run(admin, "drop function fail cascade");
     BACKFILLED("bad", "{op: read, key: 1}\n" DONE(1));

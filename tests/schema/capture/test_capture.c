@@ -256,7 +256,7 @@ START_TEST(copy_on_conflict_merge_and_cascades_are_captured) {
     ck_assert_int_eq(PQresultStatus(result), PGRES_COPY_IN);
     PQclear(result);
     ck_assert_int_eq(PQputCopyData(conn, "50\t1\n51\t1\n", 10), 1);
-    ck_assert_int_eq(PQputCopyEnd(conn, NULL), 1);
+    ck_assert_int_eq(PQputCopyEnd(conn, nullptr), 1);
     PQclear(PQgetResult(conn));
     PQclear(PQgetResult(conn));
     ck_assert_int_eq(sql_int(conn, "select max(seq) from rowbell.events"), before + 2);

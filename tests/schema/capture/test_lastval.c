@@ -146,7 +146,7 @@ START_TEST(copy_leaves_lastval_as_it_would_be) {
     ck_assert_int_eq(PQresultStatus(result), PGRES_COPY_IN);
     PQclear(result);
     ck_assert_int_eq(PQputCopyData(conn, "1\n2\n3\n", 6), 1);
-    ck_assert_int_eq(PQputCopyEnd(conn, NULL), 1);
+    ck_assert_int_eq(PQputCopyEnd(conn, nullptr), 1);
     while ((result = PQgetResult(conn))) {
         PQclear(result);
     }

@@ -77,7 +77,7 @@ static const struct {
 static void run_each(PGconn *conn, const char *commands) {
     char copy[400];
     snprintf(copy, sizeof copy, "%s", commands);
-    for (char *rest = copy, *one = strsep(&rest, ";"); one; one = rest ? strsep(&rest, ";") : NULL) {
+    for (char *rest = copy, *one = strsep(&rest, ";"); one; one = rest ? strsep(&rest, ";") : nullptr) {
         sql_run(conn, one);
     }
 }

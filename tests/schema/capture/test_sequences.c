@@ -82,7 +82,7 @@ END_TEST
 START_TEST(migrate_raises_them) {
     PGconn *conn = behind();
     const char *out, *err;
-    const char *const arguments[] = {"migrate", fixture_has_roles() ? NULL : "--no-roles", NULL};
+    const char *const arguments[] = {"migrate", fixture_has_roles() ? nullptr : "--no-roles", nullptr};
     ck_assert_msg(program_run("rowbell", arguments, &out, &err) == 0, "%s", err);
     ck_assert_ptr_nonnull(strstr(err, "rowbell.events_seq_seq was behind its table; its next number is 1000301"));
     expect_whole(conn);
@@ -93,7 +93,7 @@ END_TEST
 
 START_TEST(a_relay_raises_them_when_it_starts_and_while_it_runs) {
     PGconn *conn = behind();
-    struct daemon *relay = daemon_start("rowbell-relay", (const char *const[]){NULL});
+    struct daemon *relay = daemon_start("rowbell-relay", (const char *const[]){nullptr});
     daemon_wait_log(relay, "sequence=rowbell.events_seq_seq", HANG_MS);
     sql_wait(conn, HANG_MS, "select count(*) = 0 from rowbell.sequences_behind()");
     expect_whole(conn);

@@ -11,48 +11,48 @@
 static const struct {
     const char *name, *value, *reason;
 } values[] = {
-    {"application_name", "it's \\ %s", NULL},
-    {"backtrace_functions", "lastval", NULL},
-    {"client_encoding", "LATIN1", NULL},
-    {"client_encoding", "SQL_ASCII", NULL},
-    {"createrole_self_grant", "set, inherit", NULL},
-    {"DateStyle", "German", NULL},
-    {"DateStyle", "SQL, DMY", NULL},
-    {"default_table_access_method", "heap", NULL},
-    {"default_tablespace", "pg_default", NULL},
-    {"default_text_search_config", "german", NULL},
-    {"dynamic_library_path", "/nowhere", NULL},
-    {"dynamic_library_path", "/nowhere:$libdir", NULL},
-    {"extension_destdir", "/nowhere", NULL}, // Debian's
-    {"extension_control_path", "/nowhere", NULL},
-    {"jit_above_cost", "0", NULL},
-    {"jit_inline_above_cost", "0", NULL},
-    {"lc_messages", "C", NULL},
-    {"lc_monetary", "C", NULL},
-    {"lc_numeric", "C", NULL},
-    {"lc_time", "C", NULL},
-    {"plpgsql.extra_errors", "all", NULL},
-    {"plpgsql.extra_warnings", "all", NULL},
-    {"restrict_nonsystem_relation_kind", "view, foreign-table", NULL},
-    {"rowbell.capture", "nonsense", NULL},
-    {"rowbell.lastval", ":1:nonsense", NULL},
-    {"search_path", "evil, pg_catalog", NULL},
-    {"temp_tablespaces", "nowhere", NULL},
-    {"TimeZone", "Asia/Kathmandu", NULL},
-    {"timezone_abbreviations", "India", NULL},
-    {"wal_consistency_checking", "all", NULL},
-    {"event_source", NULL, "of Windows"},
-    {"local_preload_libraries", NULL, "a library that is missing refuses the login"},
-    {"session_preload_libraries", NULL, "a library that is missing refuses the login"},
-    {"output_plugin_libraries", NULL, "only logical decoding reads it"},
-    {"default_transaction_read_only", NULL, "nothing is written"},
-    {"transaction_read_only", NULL, "of one transaction"},
-    {"transaction_deferrable", NULL, "of one transaction"},
-    {"transaction_isolation", NULL, "of one transaction"},
-    {"max_stack_depth", NULL, "what is too little for PostgreSQL itself"},
-    {"temp_file_limit", NULL, "tests/schema/capture/test_large_writes.c"},
-    {"commit_delay", NULL, "only slow"},
-    {"trace_sort", NULL, "only talk"},
+    {"application_name", "it's \\ %s", nullptr},
+    {"backtrace_functions", "lastval", nullptr},
+    {"client_encoding", "LATIN1", nullptr},
+    {"client_encoding", "SQL_ASCII", nullptr},
+    {"createrole_self_grant", "set, inherit", nullptr},
+    {"DateStyle", "German", nullptr},
+    {"DateStyle", "SQL, DMY", nullptr},
+    {"default_table_access_method", "heap", nullptr},
+    {"default_tablespace", "pg_default", nullptr},
+    {"default_text_search_config", "german", nullptr},
+    {"dynamic_library_path", "/nowhere", nullptr},
+    {"dynamic_library_path", "/nowhere:$libdir", nullptr},
+    {"extension_destdir", "/nowhere", nullptr}, // Debian's
+    {"extension_control_path", "/nowhere", nullptr},
+    {"jit_above_cost", "0", nullptr},
+    {"jit_inline_above_cost", "0", nullptr},
+    {"lc_messages", "C", nullptr},
+    {"lc_monetary", "C", nullptr},
+    {"lc_numeric", "C", nullptr},
+    {"lc_time", "C", nullptr},
+    {"plpgsql.extra_errors", "all", nullptr},
+    {"plpgsql.extra_warnings", "all", nullptr},
+    {"restrict_nonsystem_relation_kind", "view, foreign-table", nullptr},
+    {"rowbell.capture", "nonsense", nullptr},
+    {"rowbell.lastval", ":1:nonsense", nullptr},
+    {"search_path", "evil, pg_catalog", nullptr},
+    {"temp_tablespaces", "nowhere", nullptr},
+    {"TimeZone", "Asia/Kathmandu", nullptr},
+    {"timezone_abbreviations", "India", nullptr},
+    {"wal_consistency_checking", "all", nullptr},
+    {"event_source", nullptr, "of Windows"},
+    {"local_preload_libraries", nullptr, "a library that is missing refuses the login"},
+    {"session_preload_libraries", nullptr, "a library that is missing refuses the login"},
+    {"output_plugin_libraries", nullptr, "only logical decoding reads it"},
+    {"default_transaction_read_only", nullptr, "nothing is written"},
+    {"transaction_read_only", nullptr, "of one transaction"},
+    {"transaction_deferrable", nullptr, "of one transaction"},
+    {"transaction_isolation", nullptr, "of one transaction"},
+    {"max_stack_depth", nullptr, "what is too little for PostgreSQL itself"},
+    {"temp_file_limit", nullptr, "tests/schema/capture/test_large_writes.c"},
+    {"commit_delay", nullptr, "only slow"},
+    {"trace_sort", nullptr, "only talk"},
 };
 enum { VALUES = sizeof values / sizeof *values };
 
@@ -137,7 +137,7 @@ static const char *events_of(PGconn *owner, PGconn *admin, const char *url, cons
                    "alter table public.i alter id restart; truncate rowbell.events");
     PGconn *conn = PQconnectdb(url);
     ck_assert_msg(PQstatus(conn) == CONNECTION_OK, "%s: %s", what, PQerrorMessage(conn));
-    PQsetNoticeReceiver(conn, on_notice, NULL);
+    PQsetNoticeReceiver(conn, on_notice, nullptr);
     for (int i = 0; i < WRITES; i++) {
         PGresult *result = PQexec(conn, writes[i]);
         ck_assert_msg(PQresultStatus(result) == PGRES_COMMAND_OK || PQresultStatus(result) == PGRES_TUPLES_OK,
@@ -210,8 +210,8 @@ START_TEST(every_setting_leaves_the_same_events) {
     PGconn *owner = fixture_connect();
     sql_run(owner, tables);
     const char *url = fixture_login("rowbell_record");
-    PQconninfoOption *options = PQconninfoParse(url, NULL);
-    const char *login = NULL;
+    PQconninfoOption *options = PQconninfoParse(url, nullptr);
+    const char *login = nullptr;
     for (PQconninfoOption *option = options; option->keyword; option++) {
         if (strcmp(option->keyword, "user") == 0) {
             login = option->val;
@@ -228,7 +228,7 @@ START_TEST(every_setting_leaves_the_same_events) {
     for (int row = _i; row < rows; row += PARTS) {
         const char *name = PQgetvalue(settings, row, 0), *value = PQgetvalue(settings, row, 1);
         if (PQgetisnull(settings, row, 1)) { // a text: must be in the table
-            bool known = left_out(name, NULL);
+            bool known = left_out(name, nullptr);
             for (int i = 0; i < VALUES; i++) {
                 known |= strcmp(values[i].name, name) == 0;
             }
@@ -329,7 +329,7 @@ START_TEST(every_function_means_the_same) {
         {"select rowbell.declare_type('a*')", "22023"},
         {"select rowbell.publish('public.p', name => 'a b')", "22023"},
     };
-    bool strings = strstr(meanings[_i], "standard_conforming") != NULL;
+    bool strings = strstr(meanings[_i], "standard_conforming") != nullptr;
     for (size_t i = 0; i < sizeof taken / sizeof *taken; i++) {
         if (!strings || !strchr(taken[i], '\\')) {
             sql_run(owner, taken[i]);

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define RUN(...) program_run("rowbell", (const char *const[]){__VA_ARGS__ __VA_OPT__(, ) NULL}, &out, &err)
+#define RUN(...) program_run("rowbell", (const char *const[]){__VA_ARGS__ __VA_OPT__(, ) nullptr}, &out, &err)
 
 static const char *out, *err;
 static PGconn *admin, *operator;
@@ -57,7 +57,7 @@ START_TEST(a_sealed_secret_of_another_is_refused_or_does_not_open) {
                                 url, ""));
     sql_run(operator, formatted("select rowbell.rotate_secret('own', '0', '%s')", form, ""));
     struct daemon *dispatcher =
-        daemon_start("rowbell-dispatcher", (const char *const[]){"--allow-egress", "127.0.0.0/8", NULL});
+        daemon_start("rowbell-dispatcher", (const char *const[]){"--allow-egress", "127.0.0.0/8", nullptr});
     daemon_wait_log(dispatcher, "sealed for another subscription or use", HANG_MS);
     ck_assert_int_eq(receiver_count(receiver), 0);
     // Nor as another webhook's secret, with which forged events could be signed.
@@ -118,10 +118,10 @@ static const struct {
     {"{\"url\": \"https://a.example:444/\"}", "22023"},
     {"{\"url\": \"https://a.example.evil.example/\"}", "22023"},
     {"{\"url\": \"https://evil.example/\", \"rate\": 1}", "22023"},
-    {"{\"url\": \"https://evil.example/\", \"headers\": null}", NULL},
-    {"{\"url\": \"https://evil.example/\", \"headers\": {\"authorization\": \"Bearer mine\"}}", NULL},
-    {"{\"url\": \"HTTPS://A.example:443/other?path\"}", NULL},
-    {"{\"rate\": 1}", NULL},
+    {"{\"url\": \"https://evil.example/\", \"headers\": null}", nullptr},
+    {"{\"url\": \"https://evil.example/\", \"headers\": {\"authorization\": \"Bearer mine\"}}", nullptr},
+    {"{\"url\": \"HTTPS://A.example:443/other?path\"}", nullptr},
+    {"{\"rate\": 1}", nullptr},
 };
 
 START_TEST(a_url_that_leads_to_another_host_takes_no_credentials_along) {

@@ -11,7 +11,7 @@ static const char *login;
 
 // Runs a statement in which %1$I stands for the application's login.
 static void run_about_login(PGconn *conn, const char *statement) {
-    char *sql = NULL;
+    char *sql = nullptr;
     ck_assert_int_gt(asprintf(&sql, "select format($f$%s$f$, '%s')", statement, login), 0);
     sql_run(conn, sql_text(conn, support_keep(sql)));
 }
@@ -49,7 +49,7 @@ static void drop_behind_snapshot(const char *drop) {
 
 // The statement, with the fragments that it includes.
 static const char *source_file(const char *path) {
-    char *text = NULL;
+    char *text = nullptr;
     size_t size = 0;
     FILE *file = fopen(path, "r");
     ck_assert_msg(file && getdelim(&text, &size, '\0', file) > 0, "cannot read %s", path);
@@ -57,7 +57,7 @@ static const char *source_file(const char *path) {
     for (const char *line; (line = strstr(text, "\n\\ir "));) {
         const char *name = line + strlen("\n\\ir ");
         int length = (int)strcspn(name, "\n");
-        char fragment[1000], *joined = NULL;
+        char fragment[1000], *joined = nullptr;
         snprintf(fragment, sizeof fragment, "%.*s/%.*s", (int)(strrchr(path, '/') - path), path, length, name);
         ck_assert_int_gt(
             asprintf(&joined, "%.*s\n%s%s", (int)(line - text), text, source_file(fragment), name + length), 0);

@@ -206,7 +206,7 @@ START_TEST(copy_and_merge_change_a_row_twice) {
     mirror_begin(modes[_i]);
     sql_run(admin, ON("before insert or update", "update orders set total = 0 where total = 1"));
     PQclear(PQexec(admin, "copy orders (id, total) from stdin"));
-    ck_assert(PQputCopyData(admin, "1\t1\n2\t1\n3\t0\n", 12) == 1 && PQputCopyEnd(admin, NULL) == 1);
+    ck_assert(PQputCopyData(admin, "1\t1\n2\t1\n3\t0\n", 12) == 1 && PQputCopyEnd(admin, nullptr) == 1);
     EXPECT(admin, "3", "select count(*) from orders where total = 0");
     mirror_check();
     if (PQserverVersion(admin) >= 150000) {

@@ -95,7 +95,7 @@ START_TEST(an_open_transaction_of_a_worker_delays_nobody) {
         text(
             "select rowbell.worker_fail(t[1], '', final => true), rowbell.worker_fail(t[2], '', '0'), rowbell.worker_complete(t[3:]) from (select %s as t) s",
             tokens));
-    daemon_start("rowbell-dispatcher", NULL);
+    daemon_start("rowbell-dispatcher", nullptr);
     sql_wait(admin, HANG_MS, "select count(*) from rowbell.jobs where event_seq = 6");
     add_events(1, "n");
     sql_run(
@@ -169,7 +169,7 @@ START_TEST(a_repeat_cannot_overflow_the_attempt_number) {
                  "select rowbell.add_webhook('hook', 'https://127.0.0.1:1/', '{mail}', scope => 't')");
     add_events(1, "n");
     sql_run(admin, "update rowbell.jobs set attempts = 32767, uncounted = 32767");
-    daemon_start("rowbell-dispatcher", NULL);
+    daemon_start("rowbell-dispatcher", nullptr);
     sql_wait(admin, HANG_MS, "select count(*) from rowbell.attempts");
     for (int failures = 1; failures <= 3; failures++) {
         sql_wait(one, HANG_MS, "select count(rowbell.worker_fail(token, 'no')) from rowbell.worker_fetch('w')");

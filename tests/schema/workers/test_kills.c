@@ -78,7 +78,7 @@ START_TEST(effects_happen_exactly_once_despite_200_kills) {
             workers[i % AT_ONCE] = start_doomed_worker(mode, i);
         }
     }
-    daemon_start("rowbell-dispatcher", NULL);
+    daemon_start("rowbell-dispatcher", nullptr);
     wait_for(work_off, &mode, 5 * HANG_MS, "the end of all jobs");
     EXPECT(admin, text("(%d,%d)", JOBS, JOBS), "select (count(*), count(distinct n)) from effects");
     ck_assert_int_gt(sql_int(admin, "select max(id) from effects"), JOBS); // some effects were rolled back

@@ -14,7 +14,7 @@
 
 static pid_t wait_started(struct daemon *runner) {
     daemon_wait_log(runner, "started ", HANG_MS);
-    pid_t pid = (pid_t)strtol(strstr(runner->log, "started ") + 8, NULL, 10);
+    pid_t pid = (pid_t)strtol(strstr(runner->log, "started ") + 8, nullptr, 10);
     ck_assert_int_gt(pid, 1);
     return pid;
 }

@@ -8,7 +8,7 @@ PGconn *admin, *one, *two;
 const char *app_url, *tokens;
 
 const char *text(const char *format, ...) {
-    char *made = NULL;
+    char *made = nullptr;
     va_list arguments;
     va_start(arguments, format);
     int length = vasprintf(&made, format, arguments);

@@ -6,7 +6,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -68,12 +67,13 @@ static PGconn *connect_client(void) {
     fprintf(stderr, "connect: %s", PQerrorMessage(conn));
     failed++;
     PQfinish(conn);
-    return NULL;
+    return nullptr;
 }
 
 static bool run(PGconn *conn, const char *sql, const char *row) {
     double began_ms = now_ms();
-    PGresult *result = strchr(sql, '$') ? PQexecParams(conn, sql, 1, NULL, &row, NULL, NULL, 0) : PQexec(conn, sql);
+    PGresult *result =
+        strchr(sql, '$') ? PQexecParams(conn, sql, 1, nullptr, &row, nullptr, nullptr, 0) : PQexec(conn, sql);
     double took_ms = now_ms() - began_ms;
     ExecStatusType status = PQresultStatus(result);
     const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
@@ -96,7 +96,7 @@ static bool run(PGconn *conn, const char *sql, const char *row) {
 
 static void wait_ms(int ms) {
     for (; ms > 0 && !stopping; ms -= 50) {
-        nanosleep(&(struct timespec){.tv_nsec = 50000000}, NULL);
+        nanosleep(&(struct timespec){.tv_nsec = 50000000}, nullptr);
     }
 }
 
@@ -131,7 +131,7 @@ static void *client(void *arg) {
         }
     }
     PQfinish(conn);
-    return NULL;
+    return nullptr;
 }
 
 int main(int argc, char **argv) {
@@ -146,20 +146,20 @@ int main(int argc, char **argv) {
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
     sigaddset(&signals, SIGINT);
-    pthread_sigmask(SIG_BLOCK, &signals, NULL); // the clients' threads, too
+    pthread_sigmask(SIG_BLOCK, &signals, nullptr); // the clients' threads, too
     pthread_t threads[MOST_CLIENTS];
     unsigned seeds[MOST_CLIENTS];
     int signal;
     for (int i = 0; i < count; i++) {
         seeds[i] = (unsigned)i + 1;
-        if (pthread_create(&threads[i], NULL, client, &seeds[i]) != 0) {
+        if (pthread_create(&threads[i], nullptr, client, &seeds[i]) != 0) {
             abort();
         }
     }
     sigwait(&signals, &signal);
     stopping = true;
     for (int i = 0; i < count; i++) {
-        pthread_join(threads[i], NULL);
+        pthread_join(threads[i], nullptr);
     }
     printf("statements=%ld failed=%ld slowest_ms=%.0f slowest=%s\n", statements, failed, slowest_ms, slowest);
     return failed > 0;

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char *const fast[] = {"--poll", "20ms", NULL};
+static const char *const fast[] = {"--poll", "20ms", nullptr};
 
 static PGconn *fresh(void) {
     fixture_database();
@@ -22,7 +22,7 @@ static const char *add_error(PGconn *conn, const char *condition) {
     PGresult *result = PQexecParams(conn,
                                     "select rowbell.add_webhook('w' || nextval('pg_temp.n'), 'https://a.example/', "
                                     "'{*}', 't', jsonb_build_object('condition', $1::text))",
-                                    1, NULL, (const char *const[]){condition}, NULL, NULL, 0);
+                                    1, nullptr, (const char *const[]){condition}, nullptr, nullptr, 0);
     static char state[6];
     const char *field = PQresultErrorField(result, PG_DIAG_SQLSTATE);
     snprintf(state, sizeof state, "%s", field ? field : "");
@@ -317,7 +317,7 @@ START_TEST(a_condition_of_before_the_rules_is_put_aside_by_migrate) {
                    "alter table rowbell.subscriptions enable trigger condition_of_subscription;"
                    "update rowbell.migrations set checksum = 'of before' where name = 'functions/conditions'");
     const char *out, *err;
-    ck_assert_int_eq(program_run("rowbell", (const char *const[]){"migrate", NULL}, &out, &err), 0);
+    ck_assert_int_eq(program_run("rowbell", (const char *const[]){"migrate", nullptr}, &out, &err), 0);
     ck_assert_ptr_nonnull(strstr(err, "disables the webhook old, because its condition cannot be used"));
     ck_assert_str_eq(
         sql_text(admin, "select string_agg(name || ' ' || state || ' ' || condition_aside, ', ' order by name) from "
@@ -353,7 +353,7 @@ START_TEST(a_pass_looks_at_a_bounded_number_of_bytes) {
         "string_agg(md5(random()::text || i), '') from generate_series(1, case n when 7 then 60000 else 6250 end) i)) "
         "from rowbell.event_types t, generate_series(1, 20) n where t.type = 'thing.happened' order by n");
     const char *out, *err;
-    ck_assert_int_eq(program_run("rowbell-relay", (const char *const[]){"--once", NULL}, &out, &err), 0);
+    ck_assert_int_eq(program_run("rowbell-relay", (const char *const[]){"--once", nullptr}, &out, &err), 0);
     ck_assert_int_eq(
         sql_int(admin, "select count(*) from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id "
                        "where s.name = 'w'"),

@@ -29,7 +29,7 @@ static void named_webhooks(PGconn *conn, const char *prefix, int count, const ch
 // The database too is reached by a name.
 static void set_up(void) {
     server = dns_server_start();
-    dns_server_set(server, "*.silent.test", DNS_SILENT, NULL, 0);
+    dns_server_set(server, "*.silent.test", DNS_SILENT, nullptr, 0);
     dns_server_set(server, "healthy.test", DNS_ANSWER, "127.0.0.1", 60);
     dns_server_set(server, "database.test", DNS_ANSWER, "127.0.0.1", 0);
 }
@@ -41,7 +41,7 @@ static void dispatcher_start(void) {
     snprintf(database_url, sizeof database_url, "%.*s@database.test%s", (int)(host - url), url,
              host + strlen("@127.0.0.1"));
     start((const char *const[]){"--allow-egress", "127.0.0.1", "--lanes", "webhook", "--dns-servers",
-                                dns_server_address(server), "--database-url", database_url, NULL});
+                                dns_server_address(server), "--database-url", database_url, nullptr});
 }
 
 static void cut_sessions(PGconn *conn) {
@@ -90,8 +90,8 @@ START_TEST(with_dead_name_servers_known_addresses_serve) {
     queue_matching(conn, "good%", 1);
     dispatcher_start();
     receiver_wait(receiver, 1, HANG_MS);
-    dns_server_set(server, "healthy.test", DNS_SILENT, NULL, 0);
-    dns_server_set(server, "database.test", DNS_SERVFAIL, NULL, 0);
+    dns_server_set(server, "healthy.test", DNS_SILENT, nullptr, 0);
+    dns_server_set(server, "database.test", DNS_SERVFAIL, nullptr, 0);
     sql_run(conn, "create table since as select clock_timestamp() at");
     sql_wait(conn, HANG_MS, "select clock_timestamp() > at + interval '6 s' from since"); // the least TTL is 5 s
     cut_sessions(conn);

@@ -22,7 +22,7 @@ static void read_list(void) {
         PGresult *result = PQexecParams(conn,
                                         "insert into listed select btrim(p[2], ' `'), btrim(p[3]), btrim(p[4]) "
                                         "from string_to_array($1, '|') p where cardinality(p) = 5",
-                                        1, NULL, (const char *const[]){line}, NULL, NULL, 0);
+                                        1, nullptr, (const char *const[]){line}, nullptr, nullptr, 0);
         ck_assert_msg(PQresultStatus(result) == PGRES_COMMAND_OK && strcmp(PQcmdTuples(result), "1") == 0,
                       "not a row of three columns, or a second one: %s\n%s", line, PQresultErrorMessage(result));
         PQclear(result);

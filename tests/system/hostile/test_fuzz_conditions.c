@@ -163,7 +163,7 @@ static void make_condition(struct text *text) {
 // "" when it went well, else the SQLSTATE.
 static const char *state_of(PGconn *conn, const char *sql, const char *condition) {
     static char state[6];
-    PGresult *result = PQexecParams(conn, sql, 1, NULL, &condition, NULL, NULL, 0);
+    PGresult *result = PQexecParams(conn, sql, 1, nullptr, &condition, nullptr, nullptr, 0);
     const char *field = PQresultErrorField(result, PG_DIAG_SQLSTATE);
     snprintf(state, sizeof state, "%s", field ? field : PQresultStatus(result) == PGRES_TUPLES_OK ? "" : "lost!");
     PQclear(result);
@@ -177,7 +177,7 @@ static bool is_refusal(const char *state) {
 
 static uint64_t number_of(const char *variable, uint64_t fallback) {
     const char *text = getenv(variable);
-    return text ? strtoull(text, NULL, 10) : fallback;
+    return text ? strtoull(text, nullptr, 10) : fallback;
 }
 
 START_TEST(a_condition_is_refused_or_linear) {

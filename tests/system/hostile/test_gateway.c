@@ -56,7 +56,7 @@ static void wait_rejected(const struct gateway *gateway, const char *reason, dou
 START_TEST(who_reaches_redis_forges_no_address) {
     struct redis redis = {0};
     struct gateway gateway = gateway_on(&redis);
-    struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+    struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
     int64_t head = log_newest();
     struct stream_keys keys = stream_keys_read(db);
     struct stream_key guessed = {.id = keys.keys[0].id};
@@ -98,7 +98,7 @@ END_TEST
 START_TEST(a_key_that_was_given_away_is_forgotten) {
     struct redis redis = {0};
     struct gateway gateway = gateway_on(&redis);
-    struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+    struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
     int64_t head = log_newest();
     struct stream_keys stolen = stream_keys_read(db);
     struct buffer message = {0};
@@ -248,7 +248,7 @@ enum { WAITS = 40, WAITS_OF_ONE = 32 };
 static int answered(struct sse_client *const *clients) {
     int count = 0;
     for (int i = 0; i < WAITS; i++) {
-        count += strstr(sse_bytes(clients[i]), "\"state\"") != NULL;
+        count += strstr(sse_bytes(clients[i]), "\"state\"") != nullptr;
     }
     return count;
 }
@@ -297,12 +297,12 @@ START_TEST(heads_that_never_end_keep_nobody_out) {
     setrlimit(RLIMIT_NOFILE, &limit);
     ck_assert_uint_gt(limit.rlim_cur, HALVES + STREAMS + 100);
     fresh_database();
-    struct gateway gateway = gateway_start(NULL);
+    struct gateway gateway = gateway_start(nullptr);
     for (int i = 0; i < HALVES; i++) {
         halves[i] = half_head(gateway.port);
     }
     for (int i = 0; i < STREAMS; i++) {
-        struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+        struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
         sse_wait(client, "\nid: ", SOON_MS);
     }
     for (int i = 0; i < HALVES; i++) {

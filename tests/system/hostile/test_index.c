@@ -63,7 +63,7 @@ static const char *const add_posts =
 #define KEPT_PLANS "select count(*) from pg_prepared_statements where from_sql and statement ~ 'asked'"
 
 static void expect_read(PGconn *dispatcher, const char *expected) {
-    PGresult *result = PQexecPrepared(dispatcher, "dispatcher_read", 0, NULL, NULL, NULL, 0);
+    PGresult *result = PQexecPrepared(dispatcher, "dispatcher_read", 0, nullptr, nullptr, nullptr, 0);
     ck_assert_msg(PQntuples(result) == 1, "%s", PQerrorMessage(dispatcher));
     ck_assert_str_eq(PQgetvalue(result, 0, 0), expected);
     PQclear(result);
@@ -78,7 +78,7 @@ START_TEST(a_kept_plan_follows_migrations_and_rights) {
     sql_run(dispatcher, READ_IN_A_TURN); // not prepared, as behind a pooler
     ck_assert_int_eq(sql_int(dispatcher, KEPT_PLANS), 0);
 
-    PQclear(PQprepare(dispatcher, "dispatcher_read", READ_IN_A_TURN, 0, NULL));
+    PQclear(PQprepare(dispatcher, "dispatcher_read", READ_IN_A_TURN, 0, nullptr));
     expect_read(dispatcher, "{\"n\": 1, \"id\": 1}");
     sql_run(admin, "alter table posts alter n type boolean using true");
     expect_read(dispatcher, "{\"n\": true, \"id\": 1}");
@@ -99,7 +99,7 @@ START_TEST(a_kept_plan_follows_migrations_and_rights) {
                  "set settings = settings || '{\"columns\": [\"a%d\"]}' where name = 'i'",
                  i, i);
         sql_run(admin, sql);
-        PQclear(PQexecPrepared(dispatcher, "dispatcher_read", 0, NULL, NULL, NULL, 0));
+        PQclear(PQexecPrepared(dispatcher, "dispatcher_read", 0, nullptr, nullptr, nullptr, 0));
     }
     ck_assert_int_eq(sql_int(dispatcher, KEPT_PLANS), 256);
     sql_run(admin, "select rowbell.set_index('i', '{\"columns\": [\"id\"]}');"
@@ -289,7 +289,7 @@ static const struct {
      "operator"},
     {"create table posts (id int primary key, v text); create index on posts ((id::own.number))", "type"},
     {"create table posts (id int primary key, v text); create table child (check (own.spring(1))) inherits (posts)",
-     NULL},
+     nullptr},
 };
 
 START_TEST(a_stranger_s_function_does_not_run_while_a_trusted_table_is_read) {

@@ -27,7 +27,7 @@ static int theirs(struct receiver *receiver) {
 START_TEST(an_open_transaction_stops_no_deliveries_of_others) {
     set_up();
     struct receiver *failing = receiver_start(), *healthy = receiver_start();
-    receiver_answer(failing, 500, NULL, 0);
+    receiver_answer(failing, 500, nullptr, 0);
     int their_id = theirs(failing), good_id = webhook(admin, "good", healthy, "");
     sql_run(attacker, "begin; select rowbell.set_subscription_state('theirs', 'active');"
                       "select rowbell.rotate_secret('theirs')");
@@ -49,7 +49,7 @@ END_TEST
 START_TEST(a_receiver_that_wants_no_more_stops_nobody_while_its_row_is_held) {
     set_up();
     struct receiver *gone = receiver_start(), *healthy = receiver_start();
-    receiver_answer(gone, 410, NULL, 0);
+    receiver_answer(gone, 410, nullptr, 0);
     int their_id = theirs(gone), good_id = webhook(admin, "good", healthy, "");
     sql_run(attacker, "begin; select rowbell.rotate_secret('theirs')");
     queue(admin, their_id, 1);

@@ -47,14 +47,14 @@ static bool enough_was_sent(void *arg) {
 static void flood_start(void) {
     flood.conn = PQconnectdb(fixture_login("rowbell_trusted")); // which may nothing
     ck_assert_int_eq(PQstatus(flood.conn), CONNECTION_OK);
-    ck_assert_int_eq(pthread_create(&flood.thread, NULL, flood_run, NULL), 0);
+    ck_assert_int_eq(pthread_create(&flood.thread, nullptr, flood_run, nullptr), 0);
     wait_for(enough_was_sent, &(int){4000}, SOON_MS, "the flood begins");
 }
 
 static void flood_end(void) {
     wait_for(enough_was_sent, &(int){NOTIFICATIONS}, 10 * SOON_MS, "the flood");
     atomic_store(&flood.end, true);
-    pthread_join(flood.thread, NULL);
+    pthread_join(flood.thread, nullptr);
     PQfinish(flood.conn);
 }
 
@@ -74,16 +74,16 @@ START_TEST(a_flood_of_notifications_costs_few_looks_and_delays_nobody) {
     struct receiver *receiver = receiver_start();
     webhook(conn, "w", receiver, "");
     sql_run(conn, "select rowbell.set_wake('notify')");
-    struct daemon *relay = daemon_start("rowbell-relay", (const char *const[]){NULL}), *dispatcher = start(plain);
+    struct daemon *relay = daemon_start("rowbell-relay", (const char *const[]){nullptr}), *dispatcher = start(plain);
     daemon_wait_log(relay, "listen_working", SOON_MS);
-    struct gateway gateway = gateway_start(NULL);
-    struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+    struct gateway gateway = gateway_start(nullptr);
+    struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
     sse_wait(client, "\nid: ", SOON_MS);
     // A client waits for a transaction that does not end.
     char target[300];
     sql_run(open, "begin; select rowbell.record('thing.happened', 'a/1')");
     snprintf(target, sizeof target, "/receipts/%s?wait=30s", sql_text(open, "select rowbell.receipt()"));
-    sse_open(gateway.port, target, NULL);
+    sse_open(gateway.port, target, nullptr);
 
     uint64_t began_ms = clock_ms();
     flood_start();

@@ -39,7 +39,7 @@ START_TEST(a_customer_reaches_only_its_own_endpoints) {
     const char *eves = ask("execute add_endpoint('eve', 'https://127.0.0.3:1/')");
     ck_assert_str_eq(sql_error(app, "execute add_endpoint('*', 'https://127.0.0.3:1/')"), "22023");
     ask("execute send_test('ann', '%s')", anns);
-    struct daemon *daemons[] = {daemon_start("rowbell-relay", NULL),
+    struct daemon *daemons[] = {daemon_start("rowbell-relay", nullptr),
                                 daemon_start("rowbell-dispatcher", WITH("--lanes", "webhook"))};
     sql_wait(admin, HANG_MS, "select count(*) from rowbell.job_states where state = 'poisoned'");
     for (int i = 0; i < 2; i++) {

@@ -35,7 +35,7 @@ START_TEST(the_stream_never_carries_values) {
     daemon_start("rowbell-relay", WITH("--poll", "20ms"));
     daemon_start("rowbell-dispatcher", WITH("--lanes", "sse", "--redis-url", fixture_redis()));
     struct gateway gateway = gateway_start(WITH("--auth", "none", "--redis-url", fixture_redis()));
-    struct sse_client *client = sse_open(gateway.port, "/events", NULL);
+    struct sse_client *client = sse_open(gateway.port, "/events", nullptr);
     sse_wait(client, "id: ", HANG_MS);
     sql_run(admin, "set local rowbell.context = '{\"a\": \"SECRET\"}';" WRITE
                    "; update orders set status = 'SECRET'; delete from orders");

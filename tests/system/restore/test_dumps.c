@@ -64,7 +64,8 @@ START_TEST(a_dispatcher_follows_a_restore) {
     SHELL("pg_restore -e -d '%s' %s", url, dump);
     PGconn *conn = fixture_connect();
     ck_assert_str_ne(remedies(conn, "captured as it was"), "none");
-    struct daemon *dispatcher = daemon_start("rowbell-dispatcher", (const char *const[]){"--database-url", url, NULL});
+    struct daemon *dispatcher =
+        daemon_start("rowbell-dispatcher", (const char *const[]){"--database-url", url, nullptr});
     sql_wait(conn, 60000, "select count(*) = 0 from rowbell.doctor() where problem = 'captured as it was'");
     daemon_signal(dispatcher, SIGTERM);
     ck_assert_int_eq(daemon_wait_exit(dispatcher, 30000), 0);

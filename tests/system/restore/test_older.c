@@ -11,7 +11,7 @@ static const char *file_of(const char *name) {
     snprintf(path, sizeof path, "%s/migrations/%s", SOURCE_ROOT, name);
     FILE *file = fopen(path, "r");
     ck_assert_ptr_nonnull(file);
-    char *text = NULL;
+    char *text = nullptr;
     size_t size = 0;
     ck_assert_int_gt(getdelim(&text, &size, 0, file), 0);
     fclose(file);
@@ -29,7 +29,7 @@ static void make_old(PGconn *conn, PGconn *current, int version) {
     snprintf(sql, sizeof sql,
              "select string_agg(name, ' ' order by version) from rowbell.migrations where version <= %d", version);
     char *names = strdup(sql_text(current, sql));
-    for (char *rest = names, *name = strsep(&rest, " "); name; name = rest ? strsep(&rest, " ") : NULL) {
+    for (char *rest = names, *name = strsep(&rest, " "); name; name = rest ? strsep(&rest, " ") : nullptr) {
         char file[100];
         snprintf(file, sizeof file, "%s.sql", name);
         sql_run(conn, file_of(file));

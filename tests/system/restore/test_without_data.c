@@ -29,7 +29,7 @@ START_TEST(a_dump_without_data) {
     sql_run(conn, "insert into app.posts values (1, 't1', null, 'one', 'x'); update app.posts set body = 'x'; delete "
                   "from app.posts; truncate app.posts");
     ck_assert_int_eq(
-        program_run("rowbell-relay", (const char *const[]){"--once", "--database-url", owner, NULL}, &out, &err), 4);
+        program_run("rowbell-relay", (const char *const[]){"--once", "--database-url", owner, nullptr}, &out, &err), 4);
     expect_text(err, "rowbell.migrations is empty, as after a dump without data was loaded: run `rowbell migrate`");
     expect_status(RUN("schema", "status", "--database-url", owner), 0);
     expect_status(RUN("migrate", "--database-url", owner), 0);
@@ -50,7 +50,7 @@ START_TEST(a_dump_without_data) {
     ck_assert_str_eq(remedies(conn, "%publish%"), "none");
     expect_captured(conn);
     ck_assert_int_eq(
-        program_run("rowbell-relay", (const char *const[]){"--once", "--database-url", owner, NULL}, &out, &err), 0);
+        program_run("rowbell-relay", (const char *const[]){"--once", "--database-url", owner, nullptr}, &out, &err), 0);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs j join rowbell.subscriptions s on s.id = "
                                    "j.subscription_id where s.kind = 'sse'"),
                      6);

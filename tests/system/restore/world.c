@@ -25,7 +25,7 @@ void expect_text(const char *text, const char *part) {
 char said[4000];
 
 int shell(const char *format, ...) {
-    char *command = NULL, *whole = NULL;
+    char *command = nullptr, *whole = nullptr;
     va_list list;
     va_start(list, format);
     ck_assert_int_gt(vasprintf(&command, format, list), 0);
@@ -54,7 +54,7 @@ static char owner[100];
 
 const char *owner_url(const char *url) {
     PGconn *admin = fixture_admin();
-    char sql[300], *other = NULL;
+    char sql[300], *other = nullptr;
     snprintf(owner, sizeof owner, "owner_of_%s", PQdb(admin));
     snprintf(sql, sizeof sql, "create role %s login password 'x'; alter database %s owner to %s", owner, PQdb(admin),
              owner);
@@ -142,9 +142,10 @@ void expect_captured(PGconn *conn) {
 
 // Our programs work what waits, and the rows are found: of published tables, and no others.
 void expect_indexed(PGconn *conn, const char *url) {
-    const char *arguments[] = {"--once", "--database-url", url, NULL};
+    const char *arguments[] = {"--once", "--database-url", url, nullptr};
     ck_assert_int_eq(program_run("rowbell-relay", arguments, &out, &err), 0);
-    struct daemon *dispatcher = daemon_start("rowbell-dispatcher", (const char *const[]){"--database-url", url, NULL});
+    struct daemon *dispatcher =
+        daemon_start("rowbell-dispatcher", (const char *const[]){"--database-url", url, nullptr});
     sql_wait(conn, 60000,
              "select string_agg(name || key, ' ' order by name, key) = 'named8 parted105 parted5 parted6 parted7 "
              "posts1' from rowbell.search");

@@ -35,7 +35,7 @@ void use_our_settings(PGconn *conn) {
 }
 
 void prepare_statement(PGconn *conn, const char *name, const char *sql) {
-    PGresult *result = PQprepare(conn, name, sql, 0, NULL);
+    PGresult *result = PQprepare(conn, name, sql, 0, nullptr);
     ck_assert_msg(PQresultStatus(result) == PGRES_COMMAND_OK, "%s", PQerrorMessage(conn));
     PQclear(result);
 }

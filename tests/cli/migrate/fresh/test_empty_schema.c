@@ -14,7 +14,7 @@ START_TEST(empty_schema_is_adopted) {
         expect_status(RUN("migrate"), 0);
         expect_text(out, "installed Rowbell");
     } else {
-        sql_run(conn, plain_sql(NULL));
+        sql_run(conn, plain_sql(nullptr));
     }
     ck_assert_str_eq(sql_text(conn, owner), "rowbell_owner");
     expect_status(RUN("migrate"), 0);

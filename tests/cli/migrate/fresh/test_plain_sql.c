@@ -9,7 +9,7 @@ static const char records[] = "select string_agg(concat_ws(' ', name, version, c
 
 // The extended protocol takes only one statement. Returns the error's message, or "".
 static const char *send_prepared(PGconn *conn, const char *sql) {
-    PQclear(PQexecParams(conn, sql, 0, NULL, NULL, NULL, NULL, 0));
+    PQclear(PQexecParams(conn, sql, 0, nullptr, nullptr, nullptr, nullptr, 0));
     return PQerrorMessage(conn);
 }
 
@@ -20,7 +20,7 @@ static const char *send_prepared(PGconn *conn, const char *sql) {
     } while (0)
 
 START_TEST(plain_sql_installs_what_migrate_installs) {
-    const char *flag = _i == 0 ? NULL : "--no-roles", *sql = plain_sql(flag);
+    const char *flag = _i == 0 ? nullptr : "--no-roles", *sql = plain_sql(flag);
     fixture_empty_database();
     expect_status(RUN("migrate", flag), 0);
     const char *migrated = structure_file(), *recorded = sql_text(fixture_connect(), records);
@@ -47,7 +47,7 @@ START_TEST(plain_sql_installs_what_migrate_installs) {
 END_TEST
 
 START_TEST(plain_sql_is_part_of_the_callers_transaction) {
-    const char *sql = plain_sql(NULL);
+    const char *sql = plain_sql(nullptr);
     const char *settings = "select current_user || string_agg(name || '=' || setting, ' ' order by name) from "
                            "pg_settings where name not like 'plpgsql.%'";
     fixture_empty_database();
@@ -83,7 +83,7 @@ static const struct {
 };
 
 START_TEST(plain_sql_refuses_and_changes_nothing) {
-    const char *sql = plain_sql(NULL);
+    const char *sql = plain_sql(nullptr);
     fixture_database();
     PGconn *conn = fixture_connect();
     sql_run(conn, "update rowbell.migrations set checksum = 'other' where name = 'functions/text'");

@@ -47,7 +47,7 @@ static enum error_code check_plan(const struct migration_record *records, size_t
 }
 
 START_TEST(test_empty_database_gets_everything_in_order) {
-    ck_assert_str_eq(runs(NULL, 0), "0001_first 0002_second functions/publish functions/views grants ");
+    ck_assert_str_eq(runs(nullptr, 0), "0001_first 0002_second functions/publish functions/views grants ");
 }
 END_TEST
 

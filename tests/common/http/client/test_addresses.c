@@ -14,7 +14,7 @@ static struct dns_server *dns;
 
 static void set_up(void) {
     dns = dns_server_start();
-    ck_assert(resolver_set_servers(dns_server_address(dns), NULL));
+    ck_assert(resolver_set_servers(dns_server_address(dns), nullptr));
 }
 
 static void tear_down(void) {
@@ -78,7 +78,7 @@ START_TEST(silent_addresses_are_overtaken_and_then_come_last) {
 END_TEST
 
 START_TEST(addresses_that_all_refuse_say_so) {
-    start(allowed, 1, NULL);
+    start(allowed, 1, nullptr);
     dns_server_set(dns, "hook.test", DNS_ANSWER, "127.0.1.1 127.0.1.2", 60);
     struct http_call call = usual;
     call.url = url_to("hook.test", "/");

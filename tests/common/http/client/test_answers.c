@@ -121,7 +121,7 @@ static const struct {
     // An interim answer has no body (RFC 9110, 15.2), so these bytes are none of an answer.
     {"HTTP/1.1 103 Hints\r\nContent-Length: 5\r\n\r\nhello" OK_EMPTY, HTTP_BAD_ANSWER},
     {"HTTP/1.1 103 Hints\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n" OK_EMPTY, HTTP_BAD_ANSWER},
-    {NULL, HTTP_CONNECT}, // closed without a word
+    {nullptr, HTTP_CONNECT}, // closed without a word
 };
 
 START_TEST(what_is_no_answer_is_a_failure) {

@@ -93,8 +93,8 @@ START_TEST(a_connection_that_is_closed_while_it_opens_is_connect) {
     while (http_client_connections_opened(client) == 0) {
         uv_run(&loop, UV_RUN_NOWAIT);
     }
-    close(accept(listener, NULL, NULL));
-    close(accept(listener, NULL, NULL)); // the second SYN comes after a second, and libcurl looks each second
+    close(accept(listener, nullptr, nullptr));
+    close(accept(listener, nullptr, nullptr)); // the second SYN comes after a second, and libcurl looks each second
     struct result result = {0};
     call.url = url_to("127.0.0.1", "/");
     http_client_send(client, &call, on_done, &result);
@@ -112,7 +112,7 @@ END_TEST
 START_TEST(a_refused_port_is_connect) {
     start_allowing_loopback();
     const char *url = url_to("127.0.0.1", "/");
-    uv_close((uv_handle_t *)&server.listener, NULL);
+    uv_close((uv_handle_t *)&server.listener, nullptr);
     uv_run(&loop, UV_RUN_NOWAIT);
     for (int i = 0; i < 3; i++) { // a descriptor's number comes back
         struct result result = post_to(url);
@@ -209,7 +209,7 @@ START_TEST(the_next_address_is_tried) {
                                            {"127.0.0.4", "127.0.0.1", "127.0.0.1"},
                                            {"::1", "127.0.0.1", "127.0.0.1"}};
     static const char *const allowed[] = {"127.0.0.0/8", "::1/128"};
-    start(allowed, 2, NULL);
+    start(allowed, 2, nullptr);
     int deaf = listener_make("127.0.0.4", server.port, 0);
     struct sockaddr_in address;
     uv_ip4_addr("127.0.0.4", server.port, &address);
@@ -252,7 +252,7 @@ END_TEST
 
 static void stall(uv_prepare_t *prepare) {
     uv_sleep(300); // as a paused machine, after the timers of this turn
-    uv_close((uv_handle_t *)prepare, NULL);
+    uv_close((uv_handle_t *)prepare, nullptr);
 }
 
 START_TEST(a_stalled_process_sends_no_request_after_its_deadline) {

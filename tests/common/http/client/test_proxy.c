@@ -19,7 +19,7 @@ static struct dns_server *dns;
 static void proxy_set(const char *login_and_host, int port, const char *bypass, bool resolves) {
     char url[200];
     snprintf(url, sizeof url, "http://%s:%d", login_and_host, port);
-    ck_assert(http_proxy_init(&proxy, url, &(struct config_list){&bypass, 1}, resolves, NULL));
+    ck_assert(http_proxy_init(&proxy, url, &(struct config_list){&bypass, 1}, resolves, nullptr));
 }
 
 // Of the addresses of a name, all but 127.0.0.1 refuse connections.
@@ -29,7 +29,7 @@ static void start_proxied(const char *ca_file) {
     dns_server_set(dns, "proxy.test", DNS_ANSWER, "127.0.0.77 127.0.0.1", 60);
     dns_server_set(dns, "half.test", DNS_ANSWER, "127.0.0.1 127.0.0.77", 60);
     dns_server_set(dns, "inner.test", DNS_ANSWER, "127.0.0.9", 60);
-    ck_assert(resolver_set_servers(dns_server_address(dns), NULL));
+    ck_assert(resolver_set_servers(dns_server_address(dns), nullptr));
     start_with(allowed, 1, (struct http_client_options){.idle_ms = KEEP_IDLE_MS, .proxy = &proxy, .ca_file = ca_file});
 }
 
@@ -47,7 +47,7 @@ static const char *url_at(const char *scheme_and_host, int port) {
 START_TEST(a_tunnel_leads_to_a_checked_address_and_is_kept) {
     struct tinyproxy tiny = tinyproxy_start(0, "BasicAuth me hunter2");
     proxy_set("me:hun%74er2@proxy.test", tiny.port, "", false);
-    start_proxied(NULL);
+    start_proxied(nullptr);
     for (int i = 0; i < 3; i++) {
         struct result result = post_to(url_to("hook.test", "/hook"));
         CHECK_FAILURE(result, HTTP_OK);
@@ -85,7 +85,7 @@ START_TEST(tls_in_a_tunnel_is_verified_against_the_name) {
 END_TEST
 
 START_TEST(the_egress_check_comes_before_the_proxy) {
-    start_proxied(NULL);
+    start_proxied(nullptr);
     proxy_set("127.0.0.1", server.port, "", _i);
     CHECK_FAILURE(post_to("http://127.0.0.9/hook"), HTTP_EGRESS_DENIED);
     CHECK_FAILURE(post_to("http://[::1]/hook"), HTTP_EGRESS_DENIED);
@@ -98,7 +98,7 @@ START_TEST(the_egress_check_comes_before_the_proxy) {
 END_TEST
 
 START_TEST(a_proxy_that_resolves_gets_the_name) {
-    start_proxied(NULL);
+    start_proxied(nullptr);
     proxy_set("me:hunter2@127.0.0.1", server.port, "", true);
     ck_assert_uint_eq(http_client_wait_ms(client, "http://far.test/hook"), 0);
     CHECK_FAILURE(post_to("http://far.test/hook"), HTTP_OK);
@@ -114,7 +114,7 @@ END_TEST
 
 START_TEST(only_the_bypass_list_goes_around_a_dead_proxy) {
     proxy_set("127.0.0.1", support_port(), "other.test, inner.test", false);
-    start_proxied(NULL);
+    start_proxied(nullptr);
     struct result result = post_to(url_to("hook.test", "/"));
     CHECK_FAILURE(result, HTTP_PROXY);
     ck_assert_ptr_nonnull(strstr(result.outcome.error, "Connection refused"));
@@ -134,7 +134,7 @@ START_TEST(refusals_of_tinyproxy_are_told_apart) {
     char config[100];
     snprintf(config, sizeof config, "BasicAuth me hunter2\nConnectPort %d", closed);
     struct tinyproxy tiny = tinyproxy_start(0, config);
-    start_proxied(NULL);
+    start_proxied(nullptr);
     static const char *const logins[] = {"127.0.0.1", "me:hunter3@half.test"};
     for (size_t i = 0; i < 2; i++) {
         proxy_set(logins[i], tiny.port, "", false);
@@ -164,17 +164,17 @@ static const struct {
     {{.answer = "HTTP/1.1 503 Service Unavailable\r\n\r\n"}, "proxy_upstream"},
     {{.answer = "HTTP/1.0 504 Gateway Timeout\n\n"}, "proxy_upstream"},
     {{.answer = "HTTP/1.1 407 Rejected\r\nX-Smokescreen-Error: denied\r\n\r\n"}, "proxy_denied"},
-    {{.answer = "HTTP/1.1 405 Method Not Allowed\r\n\r\n"}, NULL},
-    {{.answer = "HTTP/1.1 429 Too Many Requests\r\n\r\n"}, NULL},
-    {{.answer = "HTTP/1.1 2000 OK\r\n\r\n"}, NULL},
-    {{.answer = "SSH-2.0-OpenSSH\r\n\r\n"}, NULL},
-    {{.answer = "HTTP/1.1 200 OK\r\n", .then = THEN_CLOSE}, NULL},
-    {{.answer = "HTTP/1.1 200 OK\r\nX: ", .then = THEN_FLOOD, .filler = "x"}, NULL},
-    {{.then = THEN_RESET}, NULL},
+    {{.answer = "HTTP/1.1 405 Method Not Allowed\r\n\r\n"}, nullptr},
+    {{.answer = "HTTP/1.1 429 Too Many Requests\r\n\r\n"}, nullptr},
+    {{.answer = "HTTP/1.1 2000 OK\r\n\r\n"}, nullptr},
+    {{.answer = "SSH-2.0-OpenSSH\r\n\r\n"}, nullptr},
+    {{.answer = "HTTP/1.1 200 OK\r\n", .then = THEN_CLOSE}, nullptr},
+    {{.answer = "HTTP/1.1 200 OK\r\nX: ", .then = THEN_FLOOD, .filler = "x"}, nullptr},
+    {{.then = THEN_RESET}, nullptr},
 };
 
 START_TEST(each_answer_to_connect_has_its_culprit) {
-    start_proxied(NULL);
+    start_proxied(nullptr);
     proxy_set("127.0.0.1", server.port, "", false);
     server.script = proxy_answers[_i].script;
     struct result result = post_to("http://127.0.0.2:81/");
@@ -200,7 +200,7 @@ static int black_hole(void) {
 START_TEST(a_silent_destination_is_told_from_a_silent_proxy) {
     struct tinyproxy tiny = tinyproxy_start(0, "");
     proxy_set("half.test", tiny.port, "", false);
-    start_proxied(NULL);
+    start_proxied(nullptr);
     struct http_call call = usual;
     call.url = url_at("http://127.0.0.1", black_hole());
     unsigned *limit_ms = _i ? &call.deadline_ms : &call.connect_ms;
@@ -214,7 +214,7 @@ START_TEST(a_silent_destination_is_told_from_a_silent_proxy) {
     ck_assert(result.outcome.failure == HTTP_CONNECT || (_i && result.outcome.failure == HTTP_TIMEOUT));
     ck_assert_double_ge(result.outcome.total_ms, *limit_ms * 0.9);
     kill(tiny.pid, SIGSTOP);
-    ck_assert_int_eq(waitpid(tiny.pid, NULL, WUNTRACED), tiny.pid);
+    ck_assert_int_eq(waitpid(tiny.pid, nullptr, WUNTRACED), tiny.pid);
     CHECK_FAILURE(post(call), HTTP_PROXY);
     tinyproxy_stop(&tiny);
     stop_proxied();
@@ -222,9 +222,9 @@ START_TEST(a_silent_destination_is_told_from_a_silent_proxy) {
 END_TEST
 
 START_TEST(closing_ends_a_tunnel_that_is_being_opened) {
-    start_proxied(NULL);
+    start_proxied(nullptr);
     proxy_set("127.0.0.1", server.port, "", false);
-    server.script.answer = NULL;
+    server.script.answer = nullptr;
     struct result result = {0};
     struct http_call call = usual;
     call.url = "http://127.0.0.2:81/";

@@ -7,7 +7,7 @@
 
 START_TEST(a_post_is_what_was_given) {
     start_allowing_loopback();
-    const char *headers[] = {"content-type: application/json", "webhook-id: evt", "x-empty:", NULL};
+    const char *headers[] = {"content-type: application/json", "webhook-id: evt", "x-empty:", nullptr};
     struct http_call call = usual;
     call.url = url_to("127.0.0.1", "/hook?a=b");
     call.headers = headers;
@@ -40,7 +40,7 @@ static const char *const forbidden_hosts[] = {
 
 START_TEST(no_form_of_a_forbidden_address_is_reached) {
     fixture_own_network();
-    start(NULL, 0, NULL);
+    start(nullptr, 0, nullptr);
     struct result result = post_to(url_to(forbidden_hosts[_i], "/"));
     CHECK_FAILURE(result, HTTP_EGRESS_DENIED);
     ck_assert_int_eq(result.outcome.status, 0);
@@ -150,7 +150,7 @@ START_TEST(headers_cannot_carry_a_line_break) {
     static const char *const bad[] = {"x: a\r\nevil: 1", "x: a\nevil: 1", "x: a\r"};
     start_allowing_loopback();
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
-        const char *headers[] = {bad[i], NULL};
+        const char *headers[] = {bad[i], nullptr};
         struct http_call call = usual;
         call.url = url_to("127.0.0.1", "/");
         call.headers = headers;
@@ -192,8 +192,8 @@ END_TEST
 
 START_TEST(closing_cancels_what_is_in_flight) {
     struct dns_server *dns = dns_server_start();
-    dns_server_set(dns, "*", DNS_SILENT, NULL, 0);
-    ck_assert(resolver_set_servers(dns_server_address(dns), NULL));
+    dns_server_set(dns, "*", DNS_SILENT, nullptr, 0);
+    ck_assert(resolver_set_servers(dns_server_address(dns), nullptr));
     start_allowing_loopback();
     server.script = (struct script){0};
     struct result results[5] = {0};

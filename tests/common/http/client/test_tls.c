@@ -215,7 +215,7 @@ START_TEST(a_renegotiation_does_not_spin) {
     result = post(call);
     CHECK_FAILURE(result, HTTP_TIMEOUT);
     ck_assert_msg(turns < 50, "%d turns of the loop", turns); // thousands if it spun
-    uv_close((uv_handle_t *)&prepare, NULL);
+    uv_close((uv_handle_t *)&prepare, nullptr);
     stop();
     tls_server_stop(&tls);
 }
@@ -291,7 +291,7 @@ START_TEST(calls_with_other_certificates_share_no_connection) {
     ck_assert_uint_eq(http_client_connections_opened(client), 1);
     call.ca_pem = certificate; // an unrelated authority
     expect_silent_handshake(call);
-    call.ca_pem = NULL;
+    call.ca_pem = nullptr;
     call.certificate_pem = certificate;
     call.key_pem = key;
     expect_silent_handshake(call);

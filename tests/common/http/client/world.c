@@ -9,7 +9,7 @@ struct http_client *client;
 
 void start_with(const char *const *allowed, size_t count, struct http_client_options options) {
     ck_assert_int_eq(uv_loop_init(&loop), 0);
-    ck_assert(egress_policy_init(&egress, &(struct config_list){(const char **)allowed, count}, NULL));
+    ck_assert(egress_policy_init(&egress, &(struct config_list){(const char **)allowed, count}, nullptr));
     script_server_start(&server, &loop);
     server.script.answer = OK_EMPTY;
     options.user_agent = "rowbell/test";
@@ -23,7 +23,7 @@ void start(const char *const *allowed, size_t count, const char *ca_file) {
 
 void start_allowing_loopback(void) {
     static const char *const loopback[] = {"127.0.0.0/8"};
-    start(loopback, 1, NULL);
+    start(loopback, 1, nullptr);
 }
 
 void on_client_closed(void *arg) {
@@ -33,7 +33,7 @@ void on_client_closed(void *arg) {
 static void close_listener(uv_handle_t *handle, void *arg) {
     (void)arg;
     if (handle == (uv_handle_t *)&server.listener && !uv_is_closing(handle)) {
-        uv_close(handle, NULL);
+        uv_close(handle, nullptr);
     }
 }
 
@@ -43,7 +43,7 @@ void stop(void) {
     while (!closed) {
         uv_run(&loop, UV_RUN_ONCE);
     }
-    uv_walk(&loop, close_listener, NULL);
+    uv_walk(&loop, close_listener, nullptr);
     uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     egress_policy_close(&egress);

@@ -8,14 +8,14 @@
 #include <sys/socket.h>
 
 static void set_gauge(void *arg) {
-    metric_set(0, NULL, NULL, 7);
+    metric_set(0, nullptr, nullptr, 7);
 }
 
 static void expect_admin(int port, const char *request, const char *status_line, const char *part) {
     struct client client = client_open(port);
     client_send(&client, request);
     client_send(&client, " HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
-    client_wait(&client, NULL, 1);
+    client_wait(&client, nullptr, 1);
     ck_assert_msg(strncmp(client.got.bytes, status_line, strlen(status_line)) == 0, "%s: %s", request,
                   client.got.bytes);
     ck_assert_msg(strstr(client.got.bytes, part), "%s: %s", request, client.got.bytes);
@@ -32,7 +32,7 @@ START_TEST(admin_says_how_the_process_is) {
     int port = atoi(strrchr(admin_endpoint_address(admin), ':') + 1);
     expect_admin(port, "GET /healthz", "HTTP/1.1 200 OK\r\n", "\r\n\r\nok\n");
     expect_admin(port, "GET /readyz", "HTTP/1.1 503 Service Unavailable\r\n", "\r\n\r\nstarting\n");
-    admin_endpoint_set_ready(admin, NULL);
+    admin_endpoint_set_ready(admin, nullptr);
     expect_admin(port, "GET /readyz", "HTTP/1.1 200 OK\r\n", "\r\n\r\nready\n");
     expect_admin(port, "GET /metrics", "HTTP/1.1 200 OK\r\n", "\nrowbell_working 1\n");
     admin_endpoint_set_working(admin, false);
@@ -43,7 +43,7 @@ START_TEST(admin_says_how_the_process_is) {
     expect_admin(port, "GET /readyz?x", "HTTP/1.1 503 Service Unavailable\r\n", "\r\n\r\ndatabase: not connected\n");
     expect_admin(port, "GET /metrics", "HTTP/1.1 200 OK\r\n", "\nrowbell_working 0\n");
     expect_admin(port, "GET /healthz", "HTTP/1.1 200 OK\r\n", "\r\n\r\nok\n");
-    admin_endpoint_on_scrape(admin, set_gauge, NULL);
+    admin_endpoint_on_scrape(admin, set_gauge, nullptr);
     expect_admin(port, "GET /metrics", "HTTP/1.1 200 OK\r\n",
                  "\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\n");
     expect_admin(port, "GET /metrics", "HTTP/1.1 200 OK\r\n", "\nrowbell_test 7\n");

@@ -10,7 +10,7 @@
 
 static void on_taken_closed(uv_handle_t *handle) {
     free(handle);
-    taken = NULL;
+    taken = nullptr;
 }
 
 START_TEST(a_taken_connection_is_the_takers_and_no_longer_counts) {
@@ -27,7 +27,7 @@ START_TEST(a_taken_connection_is_the_takers_and_no_longer_counts) {
     struct client other = client_open(http_server_port(server));
     client_send(&other, GET("/other"));
     client_wait(&other, "GET /other", 1);
-    http_server_close(server, on_closed, NULL); // the taken one lives on
+    http_server_close(server, on_closed, nullptr); // the taken one lives on
     while (!closed) {
         turn();
     }
@@ -37,7 +37,7 @@ START_TEST(a_taken_connection_is_the_takers_and_no_longer_counts) {
     while (taken) {
         turn();
     }
-    client_wait(&stream, NULL, 1);
+    client_wait(&stream, nullptr, 1);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     client_close(&stream);
     client_close(&other);
@@ -74,7 +74,7 @@ START_TEST(a_connection_may_be_taken_later) {
     taken = http_exchange_take(waiting);
     ck_assert_ptr_null(taken->data);
     uv_close((uv_handle_t *)taken, on_taken_closed);
-    client_wait(&client, NULL, 1);
+    client_wait(&client, nullptr, 1);
     ck_assert_int_eq(handled, 1);
     client_close(&client);
     stop_server();
@@ -131,20 +131,20 @@ START_TEST(a_paused_server_finishes_what_it_has) {
     settle();
     http_server_pause(server);
     http_server_pause(server); // twice is once
-    client_wait(&idle, NULL, 1);
+    client_wait(&idle, nullptr, 1);
     client_send(&halfway, "Host: a\r\n\r\n");
-    client_wait(&halfway, NULL, 1);
+    client_wait(&halfway, nullptr, 1);
     ck_assert_ptr_nonnull(strstr(halfway.got.bytes, "Connection: close\r\n\r\nGET /half"));
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     ck_assert_int_eq(connect(fd, (struct sockaddr *)&address, sizeof address), -1);
     close(fd);
-    http_server_close(server, on_closed, NULL);
+    http_server_close(server, on_closed, nullptr);
     settle();
     ck_assert(!closed); // an answer is owed
-    http_exchange_respond(waiting, 200, NULL, NULL, "owed", 4);
-    client_wait(&handling, NULL, 1);
+    http_exchange_respond(waiting, 200, nullptr, nullptr, "owed", 4);
+    client_wait(&handling, nullptr, 1);
     ck_assert_ptr_nonnull(strstr(handling.got.bytes, "owed"));
     client_close(&handling);
     while (!closed) {
@@ -162,7 +162,7 @@ START_TEST(a_pause_during_an_answer_closes_behind_it) {
     client_send(&client, GET("/big?20000000"));
     settle(); // the socket is full: the answer is being written, and promised to keep the connection
     http_server_pause(server);
-    client_wait(&client, NULL, 1);
+    client_wait(&client, nullptr, 1);
     ck_assert_uint_gt(client.got.length, 20000000);
     client_close(&client);
     stop_server();
@@ -172,7 +172,7 @@ END_TEST
 static void pause_and_answer(void *arg, struct http_exchange *exchange, const struct http_request *request) {
     handled++;
     http_server_pause(server);
-    http_exchange_respond(exchange, 200, NULL, NULL, "last", 4);
+    http_exchange_respond(exchange, 200, nullptr, nullptr, "last", 4);
 }
 
 START_TEST(a_handler_may_pause_the_server_that_accepts) {
@@ -185,7 +185,7 @@ START_TEST(a_handler_may_pause_the_server_that_accepts) {
         clients[i] = client_open(http_server_port(server));
         client_send(&clients[i], GET("/"));
     }
-    client_wait(&clients[0], NULL, 1);
+    client_wait(&clients[0], nullptr, 1);
     ck_assert_ptr_nonnull(strstr(clients[0].got.bytes, "Connection: close\r\n\r\nlast"));
     ck_assert_int_eq(handled, 1); // the others were not accepted any more
     for (int i = 0; i < 3; i++) {

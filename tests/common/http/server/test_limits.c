@@ -54,7 +54,7 @@ START_TEST(a_reader_may_be_slow_but_not_stand_still) {
         got += count > 0 ? (size_t)count : 0;
         next_ms += 25;
     }
-    client_wait(&still, NULL, 1);
+    client_wait(&still, nullptr, 1);
     ck_assert_uint_lt(still.got.length, LENGTH);
     client_close(&still);
     client_close(&slow);
@@ -118,9 +118,9 @@ START_TEST(slow_and_idle_clients_are_closed) {
     ck_assert_uint_ge(clock_ms() - started_ms, 900);
     ck_assert_uint_lt(sent, sizeof head - 1);
     ck_assert_ptr_nonnull(strstr(buffer_cstr(&slow.got), "HTTP/1.1 408 Request Timeout\r\n"));
-    client_wait(&silent, NULL, 1);
+    client_wait(&silent, nullptr, 1);
     ck_assert_uint_eq(silent.got.length, 0);
-    client_wait(&idle, NULL, 1);
+    client_wait(&idle, nullptr, 1);
     client_close(&silent);
     client_close(&slow);
     client_close(&idle);
@@ -156,7 +156,7 @@ START_TEST(idle_connections_outlast_a_load_balancers_unless_the_server_is_crowde
     client_send(&idle, GET("/first"));
     client_wait(&idle, "GET /first", 1);
     skip_ms(60 * 1000);
-    client_wait(&idle, NULL, 1);
+    client_wait(&idle, nullptr, 1);
     client_close(&idle);
     stop_server();
 }
@@ -167,11 +167,11 @@ START_TEST(a_request_that_is_being_handled_has_no_deadline) {
     struct client client = client_open(http_server_port(server));
     struct client silent = client_open(http_server_port(server));
     client_send(&client, GET("/later"));
-    client_wait(&silent, NULL, 1); // so the deadline of this one has passed too
+    client_wait(&silent, nullptr, 1); // so the deadline of this one has passed too
     struct client another = client_open(http_server_port(server));
-    client_wait(&another, NULL, 1); // once more
+    client_wait(&another, nullptr, 1); // once more
     ck_assert_ptr_nonnull(waiting);
-    http_exchange_respond(waiting, 200, NULL, NULL, "late", 4);
+    http_exchange_respond(waiting, 200, nullptr, nullptr, "late", 4);
     client_wait(&client, "late", 1);
     client_close(&client);
     client_close(&silent);
@@ -204,7 +204,7 @@ START_TEST(who_says_nothing_is_connected_and_costs_nothing_yet) {
         }
         client_close(&silent);
     }
-    client_wait(&silent, NULL, 1); // it was accepted a moment later, and timed from then
+    client_wait(&silent, nullptr, 1); // it was accepted a moment later, and timed from then
     ck_assert_uint_ge(clock_ms() - started_ms, 200);
     ck_assert_uint_eq(silent.got.length, 0);
     struct client late = client_open(http_server_port(server));
@@ -227,7 +227,7 @@ START_TEST(beyond_the_cap_a_waiting_connection_is_closed) {
     struct client third = client_open(http_server_port(server));
     client_send(&third, GET("/3"));
     client_wait(&third, "GET /3", 1);
-    client_wait(&first, NULL, 1); // the oldest was closed, without a word
+    client_wait(&first, nullptr, 1); // the oldest was closed, without a word
     client_send(&second, ": a\r\n\r\n");
     client_wait(&second, "GET /2", 1); // the next one was not
     client_close(&first);
@@ -245,8 +245,8 @@ START_TEST(connections_beyond_the_cap_are_told_so_when_all_are_answered) {
         turn();
     }
     expect_refusal(GET("/3"), strlen(GET("/3")), "HTTP/1.1 503 Service Unavailable\r\n");
-    http_exchange_respond(waiting, 200, "text/plain", NULL, "late", 4);
-    waiting = NULL;
+    http_exchange_respond(waiting, 200, "text/plain", nullptr, "late", 4);
+    waiting = nullptr;
     client_wait(&first, "late", 1);
     client_close(&first);
     stop_server();

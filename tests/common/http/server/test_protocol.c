@@ -7,7 +7,7 @@
 START_TEST(answers_have_the_headers_of_their_protocol) {
     start_server((struct http_server_options){0});
     struct client client = client_open(http_server_port(server));
-    time_t before = time(NULL);
+    time_t before = time(nullptr);
     client_send(&client, GET("/a%20b?q"));
     client_wait(&client, "GET /a b?q 127.0.0.1 ", 1);
     const char *got = client.got.bytes;
@@ -34,7 +34,7 @@ START_TEST(a_connection_serves_many_requests) {
     }
     ck_assert(!client.ended);
     client_send(&client, "GET /last HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
-    client_wait(&client, NULL, 1);
+    client_wait(&client, nullptr, 1);
     ck_assert_ptr_nonnull(strstr(client.got.bytes, "Connection: close\r\n\r\nGET /last"));
     client_close(&client);
     stop_server();
@@ -47,7 +47,7 @@ START_TEST(http_1_0_closes_unless_asked) {
     client_send(&client, "GET /1 HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
     client_wait(&client, "Connection: keep-alive\r\n\r\nGET /1", 1);
     client_send(&client, "GET /2 HTTP/1.0\r\n\r\n");
-    client_wait(&client, NULL, 1);
+    client_wait(&client, nullptr, 1);
     ck_assert_ptr_nonnull(strstr(client.got.bytes, "Connection: close\r\n\r\nGET /2"));
     client_close(&client);
     stop_server();
@@ -77,11 +77,11 @@ START_TEST(pipelined_requests_are_answered_in_order) {
     }
     ck_assert_int_eq(handled, 2); // the third waits for the second
     struct http_exchange *exchange = waiting;
-    waiting = NULL;
-    http_exchange_respond(exchange, 200, NULL, NULL, "first", 5);
+    waiting = nullptr;
+    http_exchange_respond(exchange, 200, nullptr, nullptr, "first", 5);
     client_wait(&client, "GET /3", 1);
     ck_assert_ptr_nonnull(waiting);
-    http_exchange_respond(waiting, 204, NULL, NULL, NULL, 0);
+    http_exchange_respond(waiting, 204, nullptr, nullptr, nullptr, 0);
     client_wait(&client, "GET /5", 1);
     const char *no_content = strstr(client.got.bytes, "HTTP/1.1 204 No Content\r\n");
     ck_assert_ptr_nonnull(no_content);
@@ -98,7 +98,7 @@ START_TEST(a_half_closed_client_gets_its_answers) {
     struct client client = client_open(http_server_port(server));
     client_send(&client, GET("/1") GET("/2"));
     shutdown(client.fd, SHUT_WR);
-    client_wait(&client, NULL, 1);
+    client_wait(&client, nullptr, 1);
     ck_assert_ptr_nonnull(strstr(client.got.bytes, "GET /2"));
     client_close(&client);
     stop_server();

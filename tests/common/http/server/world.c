@@ -46,7 +46,7 @@ void handle(void *arg, struct http_exchange *exchange, const struct http_request
         size_t length = (size_t)atoi(request->query);
         char *bytes = malloc(length);
         memset(bytes, 'x', length);
-        http_exchange_respond(exchange, 200, "text/plain", NULL, bytes, length);
+        http_exchange_respond(exchange, 200, "text/plain", nullptr, bytes, length);
         free(bytes);
         return;
     }
@@ -96,7 +96,7 @@ void settle(void) {
 
 void stop_server(void) {
     uint64_t until_ms = clock_ms() + HANG_MS;
-    http_server_close(server, on_closed, NULL);
+    http_server_close(server, on_closed, nullptr);
     while (!closed && clock_ms() < until_ms) {
         turn();
     }
@@ -166,7 +166,7 @@ void expect_refusal(const char *bytes, size_t length, const char *status_line) {
         at += sent > 0 ? (size_t)sent : 0;
         settle();
     }
-    client_wait(&client, NULL, 1);
+    client_wait(&client, nullptr, 1);
     ck_assert_msg(strncmp(buffer_cstr(&client.got), status_line, strlen(status_line)) == 0, "%s instead of %s",
                   buffer_cstr(&client.got), status_line);
     ck_assert_ptr_nonnull(strstr(client.got.bytes, "\r\nConnection: close\r\n"));

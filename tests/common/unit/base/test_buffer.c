@@ -8,7 +8,7 @@ START_TEST(buffer_is_always_a_c_string) {
     struct buffer buffer = {0};
     ck_assert_str_eq(buffer_cstr(&buffer), "");
     ck_assert_ptr_null(buffer.bytes);
-    buffer_append(&buffer, NULL, 0);
+    buffer_append(&buffer, nullptr, 0);
     ck_assert_str_eq(buffer.bytes, "");
     for (size_t i = 1; i <= 1000; i++) {
         buffer_char(&buffer, 'x');

@@ -15,7 +15,7 @@ START_TEST(error_set_makes_one_line) {
     ck_assert_int_eq(error.code, ERROR_CONNECT);
     ck_assert_str_eq(error.text, "connect: refused by peer");
     ck_assert_str_eq(error.sqlstate, "");
-    ck_assert(!error_set(NULL, ERROR_IO, "nobody asks"));
+    ck_assert(!error_set(nullptr, ERROR_IO, "nobody asks"));
 }
 END_TEST
 
@@ -36,7 +36,7 @@ START_TEST(error_wrap_reads_outside_in) {
     ck_assert_str_eq(error.text, "claim jobs: connect: timeout after 5000 ms");
     ck_assert_int_eq(error.code, ERROR_TIMEOUT);
     ck_assert_str_eq(error.sqlstate, "08006");
-    ck_assert(!error_wrap(NULL, "nobody asks"));
+    ck_assert(!error_wrap(nullptr, "nobody asks"));
 }
 END_TEST
 
@@ -110,7 +110,7 @@ static const char *captured(void) {
 
 START_TEST(log_writes_logfmt) {
     log_init("rowbell-test", LOG_INFO, LOG_LOGFMT);
-    log_info("x_happened", LOG_INT("count", -7), LOG_TEXT("plain", "127.0.0.1:80"), LOG_TEXT("none", NULL),
+    log_info("x_happened", LOG_INT("count", -7), LOG_TEXT("plain", "127.0.0.1:80"), LOG_TEXT("none", nullptr),
              LOG_TEXT("odd", "a b=\"c\"\n"), LOG_DOUBLE("share", 0.25), LOG_BOOL("ready", true));
     const char *line = captured();
     ck_assert_int_eq(strncmp(line, "time=20", 7), 0);

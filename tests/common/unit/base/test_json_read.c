@@ -143,7 +143,7 @@ START_TEST(limits_hold) {
         }
         strcpy(at, "}");
         document = read_text(text);
-        ck_assert_int_eq(document != NULL, members == JSON_MEMBERS_MAX);
+        ck_assert_int_eq(document != nullptr, members == JSON_MEMBERS_MAX);
         json_free(document);
         free(text);
     }

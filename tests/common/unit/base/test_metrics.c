@@ -47,13 +47,13 @@ START_TEST(metrics_without_labels_start_at_zero) {
 END_TEST
 
 START_TEST(metrics_count_by_labels) {
-    metric_add(PASSES, NULL, NULL, 1);
-    metric_add(PASSES, NULL, NULL, 2);
+    metric_add(PASSES, nullptr, nullptr, 1);
+    metric_add(PASSES, nullptr, nullptr, 2);
     metric_add(ATTEMPTS, "webhook", "delivered", 1);
     metric_add(ATTEMPTS, "webhook", "http_5xx", 1);
     metric_add(ATTEMPTS, "webhook", "delivered", 1);
-    metric_set(PENDING, "poisoned", NULL, 7);
-    metric_set(PENDING, "poisoned", NULL, 1764446400000123);
+    metric_set(PENDING, "poisoned", nullptr, 7);
+    metric_set(PENDING, "poisoned", nullptr, 1764446400000123);
     assert_line("t_passes_total 3");
     assert_line("t_attempts_total{lane=\"webhook\",class=\"delivered\"} 2");
     assert_line("t_attempts_total{lane=\"webhook\",class=\"http_5xx\"} 1");
@@ -63,21 +63,21 @@ START_TEST(metrics_count_by_labels) {
 END_TEST
 
 START_TEST(metrics_escape_values_and_help) {
-    metric_set(PENDING, "a\"b\\c\nd", NULL, 0.5);
+    metric_set(PENDING, "a\"b\\c\nd", nullptr, 0.5);
     assert_line("t_pending{state=\"a\\\"b\\\\c\\nd\"} 0.5");
     assert_line("# HELP t_pending a \\\\ and\\na newline");
     assert_line("# TYPE t_pending gauge");
-    metric_set(PENDING, "nan", NULL, NAN);
-    metric_set(PENDING, "inf", NULL, -INFINITY);
+    metric_set(PENDING, "nan", nullptr, NAN);
+    metric_set(PENDING, "inf", nullptr, -INFINITY);
     assert_line("t_pending{state=\"nan\"} NaN");
     assert_line("t_pending{state=\"inf\"} -Inf");
 }
 END_TEST
 
 START_TEST(metrics_histograms_are_cumulative) {
-    metric_observe(LATENCY, NULL, 0.001); // a bound belongs to its bucket
-    metric_observe(LATENCY, NULL, 0.03);
-    metric_observe(LATENCY, NULL, 100);
+    metric_observe(LATENCY, nullptr, 0.001); // a bound belongs to its bucket
+    metric_observe(LATENCY, nullptr, 0.03);
+    metric_observe(LATENCY, nullptr, 100);
     metric_observe(LANE_SECONDS, "webhook", 0.3);
     assert_line("# TYPE t_latency_seconds histogram");
     assert_line("t_latency_seconds_bucket{le=\"0.001\"} 1");
@@ -99,29 +99,29 @@ START_TEST(metrics_name_the_build) {
 END_TEST
 
 START_TEST(metrics_init_resets_the_metrics) {
-    metric_add(PASSES, NULL, NULL, 5);
+    metric_add(PASSES, nullptr, nullptr, 5);
     metrics_init(table, METRICS);
-    ck_assert_double_eq(metric_value(PASSES, NULL, NULL), 0);
+    ck_assert_double_eq(metric_value(PASSES, nullptr, nullptr), 0);
 }
 END_TEST
 
 START_TEST(metrics_refuse_a_missing_label) {
-    metric_add(ATTEMPTS, "webhook", NULL, 1);
+    metric_add(ATTEMPTS, "webhook", nullptr, 1);
 }
 END_TEST
 
 START_TEST(metrics_refuse_a_label_too_many) {
-    metric_add(PASSES, "webhook", NULL, 1);
+    metric_add(PASSES, "webhook", nullptr, 1);
 }
 END_TEST
 
 START_TEST(metrics_refuse_another_kind) {
-    metric_set(PASSES, NULL, NULL, 1);
+    metric_set(PASSES, nullptr, nullptr, 1);
 }
 END_TEST
 
 START_TEST(metrics_refuse_a_counter_that_falls) {
-    metric_add(PASSES, NULL, NULL, -1);
+    metric_add(PASSES, nullptr, nullptr, -1);
 }
 END_TEST
 

@@ -42,16 +42,16 @@ static const struct {
     {BYTES("\xfe\xff\0a\0b\0\n"), "ab", "ab\n"},
     {BYTES("a\0b\0\n\0"), "ab", "ab\n"},
     {BYTES(""), "", ""},
-    {BYTES("\x30\x82\x01\0\x01"), NULL, "not a text file"},
-    {BYTES("\xff\xfe\x14\xdd"), NULL, "not a text file"},
-    {BYTES("123456789012345678901"), NULL, "more than 20 bytes"},
+    {BYTES("\x30\x82\x01\0\x01"), nullptr, "not a text file"},
+    {BYTES("\xff\xfe\x14\xdd"), nullptr, "not a text file"},
+    {BYTES("123456789012345678901"), nullptr, "more than 20 bytes"},
 };
 
 START_TEST(reader_of_files_and_secrets) {
     const char *path = file_of(files[_i].bytes, files[_i].length);
     struct buffer line = {0}, whole = {0};
-    ck_assert_int_eq(text_file_read_line(path, 20, &line, &error), files[_i].line != NULL);
-    ck_assert_int_eq(text_file_read(path, 20, &whole, &error), files[_i].line != NULL);
+    ck_assert_int_eq(text_file_read_line(path, 20, &line, &error), files[_i].line != nullptr);
+    ck_assert_int_eq(text_file_read(path, 20, &whole, &error), files[_i].line != nullptr);
     if (files[_i].line) {
         ck_assert_str_eq(buffer_cstr(&line), files[_i].line);
         ck_assert_str_eq(buffer_cstr(&whole), files[_i].whole);
@@ -81,7 +81,7 @@ END_TEST
 
 // `expected` NULL: not set. After "!": a part of the error.
 static void expect_value(const char *flag, const char *argument, const char *expected) {
-    char name[VARIABLE_SIZE], *value = NULL;
+    char name[VARIABLE_SIZE], *value = nullptr;
     bool ok = variables_read(flag, flags_traits(flag, argument), &value, name, &error);
     if (expected && *expected == '!') {
         ck_assert_msg(!ok && error.code == ERROR_USAGE && strstr(error.text, expected + 1), "%s", error.text);
@@ -99,8 +99,8 @@ START_TEST(reader_of_urls_in_variables) {
         {"\"redis://h\"\r", "redis://h"},
         {"'redis://h'", "redis://h"},
         {"host=h password='a b'", "host=h password='a b'"},
-        {"\r", NULL},
-        {"\"\"", NULL},
+        {"\r", nullptr},
+        {"\"\"", nullptr},
     };
     for (int i = 0; i < COUNT(rows); i++) {
         setenv("REDIS_URL", rows[i][0], 1);
@@ -153,16 +153,16 @@ START_TEST(reader_of_variable_names) {
         {"ROWBELL_COLOUR_SCHEME", "the nearest name is"},
         {BOM "DATABASE_URL", "byte order mark"},
         {"ROWBELL_JWT_SECRET_FILE", "ROWBELL_JWT_SECRET is set too"},
-        {"ROWBELL_KEEP_EVENTS", NULL},
-        {"ROWBELL_SWEEP", NULL},
-        {"ROWBELL_COLOR", NULL},
-        {"ROWBELL_CALLOUT_URL_FILE", NULL},
-        {"ROWBELL_CA_FILE", NULL},
-        {"ROWBELL_GATEWAY_PORT", NULL},
-        {"ROWBELL_PORT_8080_TCP_ADDR", NULL},
-        {"ROWBELL_RELAY_SERVICE_HOST", NULL},
-        {"ROWBELL_GATEWAY_SERVICE_PORT_HTTP", NULL},
-        {"ROWBELLS", NULL},
+        {"ROWBELL_KEEP_EVENTS", nullptr},
+        {"ROWBELL_SWEEP", nullptr},
+        {"ROWBELL_COLOR", nullptr},
+        {"ROWBELL_CALLOUT_URL_FILE", nullptr},
+        {"ROWBELL_CA_FILE", nullptr},
+        {"ROWBELL_GATEWAY_PORT", nullptr},
+        {"ROWBELL_PORT_8080_TCP_ADDR", nullptr},
+        {"ROWBELL_RELAY_SERVICE_HOST", nullptr},
+        {"ROWBELL_GATEWAY_SERVICE_PORT_HTTP", nullptr},
+        {"ROWBELLS", nullptr},
     };
     for (int i = 0; i < COUNT(rows); i++) {
         clearenv();
@@ -170,7 +170,7 @@ START_TEST(reader_of_variable_names) {
         setenv(rows[i][0], "90d", 1);
         warned[0] = '\0';
         variables_check(note);
-        ck_assert_msg(rows[i][1] ? strstr(warned, rows[i][1]) != NULL : !*warned, "%s: %s", rows[i][0], warned);
+        ck_assert_msg(rows[i][1] ? strstr(warned, rows[i][1]) != nullptr : !*warned, "%s: %s", rows[i][0], warned);
     }
 }
 END_TEST
@@ -206,7 +206,7 @@ START_TEST(rotation_takes_no_half_written_file) {
     ck_assert_str_eq(taken.bytes, "old new ");
     rotation_forget(&taken);
     rotation_close();
-    uv_close((uv_handle_t *)&awake, NULL);
+    uv_close((uv_handle_t *)&awake, nullptr);
     uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     buffer_free(&taken);

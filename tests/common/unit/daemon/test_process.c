@@ -16,7 +16,7 @@
 struct child_config {
     struct config_common common;
 };
-static const struct config_program child_program = {"rowbell-child", "is a child of a test", NULL, 0};
+static const struct config_program child_program = {"rowbell-child", "is a child of a test", nullptr, 0};
 
 static pid_t child;
 static int child_stderr;
@@ -38,7 +38,7 @@ static void on_stop(void *arg) {
     fprintf(stderr, "on_stop %d\n", ++stops);
     admin_endpoint_set_ready(process.admin, "stopping"); // allowed after the endpoint has closed
     if (!stubborn) {
-        uv_close((uv_handle_t *)&work, NULL);
+        uv_close((uv_handle_t *)&work, nullptr);
     }
 }
 
@@ -83,7 +83,7 @@ static void start(char **argv) {
     child_stderr = pair[0];
     said_length = 0;
 }
-#define start_child(...) start((char *[]){"rowbell-child", __VA_ARGS__, NULL})
+#define start_child(...) start((char *[]){"rowbell-child", __VA_ARGS__, nullptr})
 
 // Blocks until the child says it, or ends.
 static void wait_said(const char *text) {
@@ -161,7 +161,7 @@ START_TEST(process_answers_on_the_admin_port) {
     char url[100];
     const char *address = strstr(said, "admin ") + 6;
     snprintf(url, sizeof url, "http://%.*s/healthz", (int)strcspn(address, ","), address);
-    ck_assert_int_eq(http_get(url, NULL), 200);
+    ck_assert_int_eq(http_get(url, nullptr), 200);
     kill(child, SIGINT);
     ck_assert_int_eq(wait_status(), 0);
 }
@@ -204,7 +204,7 @@ END_TEST
 
 void process_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "process", 10);
-    tcase_add_checked_fixture(tcase, NULL, teardown);
+    tcase_add_checked_fixture(tcase, nullptr, teardown);
     tcase_add_test(tcase, process_usage_errors);
     tcase_add_test(tcase, process_taken_admin_port);
     tcase_add_test(tcase, process_ends_on_sigterm);

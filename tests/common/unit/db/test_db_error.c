@@ -63,20 +63,20 @@ START_TEST(faults_of_the_system_are_told_from_faults_of_the_row) {
 END_TEST
 
 START_TEST(result_without_sqlstate_is_a_lost_connection) {
-    PGresult *result = PQmakeEmptyPGresult(NULL, PGRES_FATAL_ERROR);
+    PGresult *result = PQmakeEmptyPGresult(nullptr, PGRES_FATAL_ERROR);
     struct error error;
     db_error_from_result(result, &error);
     PQclear(result);
     ck_assert_int_eq(error.code, ERROR_CONNECT);
     ck_assert_str_eq(error.sqlstate, "");
     ck_assert_str_eq(error.text, "the connection was lost");
-    db_error_from_result(NULL, &error); // libpq had no memory
+    db_error_from_result(nullptr, &error); // libpq had no memory
     ck_assert_int_eq(error.code, ERROR_CONNECT);
 }
 END_TEST
 
 static PGresult *version_row(const char *version, const char *compatible_from) {
-    PGresult *result = PQmakeEmptyPGresult(NULL, PGRES_TUPLES_OK);
+    PGresult *result = PQmakeEmptyPGresult(nullptr, PGRES_TUPLES_OK);
     PGresAttDesc columns[] = {{.name = (char *)"max"}, {.name = (char *)"compatible_from"}};
     const char *const values[] = {version, compatible_from};
     PQsetResultAttrs(result, 2, columns);
@@ -88,7 +88,7 @@ static PGresult *version_row(const char *version, const char *compatible_from) {
 
 static bool check(const char *version, const char *compatible_from, struct error *ret_error) {
     PGresult *result = version_row(version, compatible_from);
-    bool good = schema_version_check(result, NULL, ret_error);
+    bool good = schema_version_check(result, nullptr, ret_error);
     PQclear(result);
     return good;
 }
@@ -108,7 +108,7 @@ START_TEST(schema_is_refused_when_it_is_older_or_needs_a_newer_program) {
     ck_assert(!check("9999", next, &error));
     ck_assert_int_eq(error.code, ERROR_OUTDATED);
     ck_assert_ptr_nonnull(strstr(error.text, "upgrade rowbell"));
-    ck_assert(!check(NULL, NULL, &error)); // the schema is there, no migration is
+    ck_assert(!check(nullptr, nullptr, &error)); // the schema is there, no migration is
     ck_assert_ptr_nonnull(strstr(error.text, "rowbell migrate"));
 }
 END_TEST
@@ -126,7 +126,7 @@ START_TEST(schema_that_cannot_be_read_names_the_remedy) {
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct error sql_error = with_sqlstate(cases[i].sqlstate);
         struct error error;
-        ck_assert(!schema_version_check(NULL, &sql_error, &error));
+        ck_assert(!schema_version_check(nullptr, &sql_error, &error));
         ck_assert_int_eq(error.code, cases[i].code);
         ck_assert_msg(strstr(error.text, cases[i].text), "%s", error.text);
     }

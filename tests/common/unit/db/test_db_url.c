@@ -49,9 +49,9 @@ START_TEST(a_url_with_certificates_never_falls_back_to_plain_text) {
         {"postgres://h/d?sslrootcert=ca.pem", "require"},
         {"host=h sslcert=me.pem sslkey=me.key", "require"},
         {"postgres://h/d?sslrootcert=ca.pem&sslmode=verify-full", "verify-full"},
-        {"postgres://h/d?sslrootcert=system", NULL},
-        {"service=s sslrootcert=ca.pem", NULL},
-        {"postgres://h/d", NULL},
+        {"postgres://h/d?sslrootcert=system", nullptr},
+        {"service=s sslrootcert=ca.pem", nullptr},
+        {"postgres://h/d", nullptr},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         PQconninfoOption *options = db_url_read(cases[i].url, &(struct error){0});
@@ -59,7 +59,7 @@ START_TEST(a_url_with_certificates_never_falls_back_to_plain_text) {
         ck_assert_pstr_eq(db_url_value(options, "sslmode"), cases[i].mode);
         PQconninfoFree(options);
     }
-    static const char *const inherited[][2] = {{"prefer", "require"}, {"allow", "require"}, {"verify-full", NULL}};
+    static const char *const inherited[][2] = {{"prefer", "require"}, {"allow", "require"}, {"verify-full", nullptr}};
     for (size_t i = 0; i < sizeof inherited / sizeof *inherited; i++) {
         setenv("PGSSLMODE", inherited[i][0], 1);
         PQconninfoOption *options = db_url_read(cases[0].url, &(struct error){0});
@@ -117,7 +117,7 @@ START_TEST(no_verify_in_the_environment_weakens_no_url) {
     } cases[] = {
         {"postgres://h/d", "require"},
         {"postgres://h/d?sslmode=verify-full", "verify-full"},
-        {"postgres://h/d?service=strict", NULL},
+        {"postgres://h/d?service=strict", nullptr},
     };
     setenv("PGSSLMODE", "no-verify", 1);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

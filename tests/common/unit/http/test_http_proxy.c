@@ -50,9 +50,9 @@ START_TEST(proxy_urls_are_read_or_refused) {
                           !strstr(error.text, "hunter2"),
                       "%s", error.text);
     }
-    ck_assert(init(NULL, "", false) && !proxy.used);
+    ck_assert(init(nullptr, "", false) && !proxy.used);
     ck_assert(init(" ", "*", false) && !proxy.used);
-    ck_assert(!init(NULL, "", true));
+    ck_assert(!init(nullptr, "", true));
     ck_assert(!init("", "example.com", false));
 }
 END_TEST
@@ -61,10 +61,10 @@ END_TEST
 static bool carries(const char *url, const char *first, const char *second) {
     struct http_target target;
     struct resolver_answer answer = {0};
-    ck_assert(http_target_parse(url, true, &target, NULL));
-    for (const char *const *text = (const char *const[]){first, second, NULL}; *text; text++) {
+    ck_assert(http_target_parse(url, true, &target, nullptr));
+    for (const char *const *text = (const char *const[]){first, second, nullptr}; *text; text++) {
         union resolver_address *address = &answer.addresses[answer.count++];
-        bool v6 = strchr(*text, ':') != NULL;
+        bool v6 = strchr(*text, ':') != nullptr;
         address->any.sa_family = v6 ? AF_INET6 : AF_INET;
         inet_pton(address->any.sa_family, *text, v6 ? (void *)&address->v6.sin6_addr : &address->v4.sin_addr);
     }
@@ -73,17 +73,17 @@ static bool carries(const char *url, const char *first, const char *second) {
 
 START_TEST(the_bypass_list_takes_domains_and_ranges) {
     ck_assert(init("proxy:1", "Example.com, .corp.test,*.lan 10.1.0.0/16,,[fd00::1]\n", false));
-    ck_assert(!carries("https://example.com/", "192.0.2.1", NULL));
-    ck_assert(!carries("https://a.b.EXAMPLE.com:8443/", "192.0.2.1", NULL));
-    ck_assert(!carries("https://corp.test/", "192.0.2.1", NULL));
-    ck_assert(!carries("https://search.lan/", "192.0.2.1", NULL));
-    ck_assert(!carries("https://10.1.2.3/", "10.1.2.3", NULL));
+    ck_assert(!carries("https://example.com/", "192.0.2.1", nullptr));
+    ck_assert(!carries("https://a.b.EXAMPLE.com:8443/", "192.0.2.1", nullptr));
+    ck_assert(!carries("https://corp.test/", "192.0.2.1", nullptr));
+    ck_assert(!carries("https://search.lan/", "192.0.2.1", nullptr));
+    ck_assert(!carries("https://10.1.2.3/", "10.1.2.3", nullptr));
     ck_assert(!carries("https://other.test/", "10.1.2.3", "fd00::1"));
     ck_assert(carries("https://other.test/", "10.1.2.3", "192.0.2.1"));
-    ck_assert(carries("https://other.test/", NULL, NULL));
-    ck_assert(carries("https://badexample.com/", "192.0.2.1", NULL));
-    ck_assert(carries("https://example.com.other.test/", "192.0.2.1", NULL));
-    ck_assert(init("proxy:1", "*", false) && !carries("https://other.test/", "192.0.2.1", NULL));
+    ck_assert(carries("https://other.test/", nullptr, nullptr));
+    ck_assert(carries("https://badexample.com/", "192.0.2.1", nullptr));
+    ck_assert(carries("https://example.com.other.test/", "192.0.2.1", nullptr));
+    ck_assert(init("proxy:1", "*", false) && !carries("https://other.test/", "192.0.2.1", nullptr));
     static const char *const bad[] = {
         "example.com:443", "http://example.com", "10.1.2.3/8", "10.1.*", "a*.test", ".", "[]", "me:hunter2@proxy"};
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
@@ -104,9 +104,9 @@ START_TEST(a_resolving_proxy_takes_only_foreign_names) {
     struct http_target target;
     ck_assert(init("proxy:1", "lan", true));
     for (size_t i = 0; i < sizeof ours / sizeof *ours; i++) {
-        ck_assert(http_target_parse(ours[i], true, &target, NULL) && !http_proxy_takes_name(&proxy, &target));
+        ck_assert(http_target_parse(ours[i], true, &target, nullptr) && !http_proxy_takes_name(&proxy, &target));
     }
-    ck_assert(http_target_parse("http://far.test/", true, &target, NULL) && http_proxy_takes_name(&proxy, &target));
+    ck_assert(http_target_parse("http://far.test/", true, &target, nullptr) && http_proxy_takes_name(&proxy, &target));
     ck_assert(init("proxy:1", "", false) && !http_proxy_takes_name(&proxy, &target));
 }
 END_TEST

@@ -30,7 +30,7 @@ static const struct {
 
 START_TEST(parts_of_a_url) {
     struct http_target target;
-    ck_assert(http_target_parse(parts[_i].url, true, &target, NULL));
+    ck_assert(http_target_parse(parts[_i].url, true, &target, nullptr));
     ck_assert_str_eq(target.host, parts[_i].host);
     ck_assert_str_eq(target.port, parts[_i].port);
     ck_assert_str_eq(target.authority, parts[_i].authority);
@@ -46,9 +46,9 @@ START_TEST(the_longest_name_fits) {
         strcat(url, "a.");
     }
     strcat(url, "a:65535/"); // 253 bytes of name
-    ck_assert(http_url_check(url, false, NULL));
+    ck_assert(http_url_check(url, false, nullptr));
     strcpy(url + strlen(url) - 7, "b.c/");
-    ck_assert(!http_url_check(url, false, NULL));
+    ck_assert(!http_url_check(url, false, nullptr));
 }
 END_TEST
 
@@ -65,7 +65,7 @@ static const struct {
 
 START_TEST(quotes_of_the_resource_are_hidden) {
     struct http_target target;
-    ck_assert(http_target_parse(quotes[_i].url, false, &target, NULL));
+    ck_assert(http_target_parse(quotes[_i].url, false, &target, nullptr));
     char text[100] = "";
     strncat(text, quotes[_i].text, sizeof text - 1);
     http_target_hide_resource(&target, text);

@@ -12,7 +12,7 @@ static const char *denied(const struct egress_policy *policy, const char *text) 
         ck_assert_msg(inet_pton(AF_INET6, text, &((struct sockaddr_in6 *)&address)->sin6_addr) == 1, "%s", text);
         address.ss_family = AF_INET6;
     }
-    const char *range = NULL;
+    const char *range = nullptr;
     bool allowed = egress_allows(policy, (struct sockaddr *)&address, &range);
     ck_assert_msg(allowed == (!range), "%s: a range is named if and only if it denies", text);
     return range;
@@ -25,53 +25,53 @@ static const struct {
 } judgements[] = {
     {"0.0.0.0", "this network"},
     {"0.255.255.255", "this network"},
-    {"1.0.0.0", NULL},
-    {"1.1.1.1", NULL},
-    {"9.255.255.255", NULL},
+    {"1.0.0.0", nullptr},
+    {"1.1.1.1", nullptr},
+    {"9.255.255.255", nullptr},
     {"10.0.0.0", "private"},
     {"10.255.255.255", "private"},
-    {"11.0.0.0", NULL},
-    {"100.63.255.255", NULL},
+    {"11.0.0.0", nullptr},
+    {"100.63.255.255", nullptr},
     {"100.64.0.0", "carrier-grade NAT"},
     {"100.127.255.255", "carrier-grade NAT"},
-    {"100.128.0.0", NULL},
-    {"126.255.255.255", NULL},
+    {"100.128.0.0", nullptr},
+    {"126.255.255.255", nullptr},
     {"127.0.0.0", "loopback"},
     {"127.0.0.1", "loopback"},
     {"127.255.255.255", "loopback"},
-    {"128.0.0.0", NULL},
-    {"169.253.255.255", NULL},
+    {"128.0.0.0", nullptr},
+    {"169.253.255.255", nullptr},
     {"169.254.0.0", "link-local"},
     {"169.254.169.254", "link-local"},
     {"169.254.255.255", "link-local"},
-    {"169.255.0.0", NULL},
-    {"172.15.255.255", NULL},
+    {"169.255.0.0", nullptr},
+    {"172.15.255.255", nullptr},
     {"172.16.0.0", "private"},
     {"172.31.255.255", "private"},
-    {"172.32.0.0", NULL},
-    {"191.255.255.255", NULL},
+    {"172.32.0.0", nullptr},
+    {"191.255.255.255", nullptr},
     {"192.0.0.0", "protocol assignments"},
     {"192.0.0.255", "protocol assignments"},
-    {"192.0.1.0", NULL},
+    {"192.0.1.0", nullptr},
     {"192.0.2.0", "documentation"},
     {"192.0.2.255", "documentation"},
-    {"192.0.3.0", NULL},
+    {"192.0.3.0", nullptr},
     {"192.88.99.1", "6to4 relay"},
-    {"192.167.255.255", NULL},
+    {"192.167.255.255", nullptr},
     {"192.168.0.0", "private"},
     {"192.168.255.255", "private"},
-    {"192.169.0.0", NULL},
-    {"198.17.255.255", NULL},
+    {"192.169.0.0", nullptr},
+    {"198.17.255.255", nullptr},
     {"198.18.0.0", "benchmark"},
     {"198.19.255.255", "benchmark"},
-    {"198.20.0.0", NULL},
-    {"198.51.99.255", NULL},
+    {"198.20.0.0", nullptr},
+    {"198.51.99.255", nullptr},
     {"198.51.100.7", "documentation"},
-    {"198.51.101.0", NULL},
-    {"203.0.112.255", NULL},
+    {"198.51.101.0", nullptr},
+    {"203.0.112.255", nullptr},
     {"203.0.113.9", "documentation"},
-    {"203.0.114.0", NULL},
-    {"223.255.255.255", NULL},
+    {"203.0.114.0", nullptr},
+    {"223.255.255.255", nullptr},
     {"224.0.0.0", "multicast"},
     {"239.255.255.255", "multicast"},
     {"240.0.0.0", "reserved"},
@@ -86,19 +86,19 @@ static const struct {
     {"2001:2::1", "benchmark"},
     {"2001:10::1", "ORCHID"},
     {"2001:2f:ffff::1", "ORCHID"},
-    {"2001:db7:ffff::1", NULL},
+    {"2001:db7:ffff::1", nullptr},
     {"2001:db8::1", "documentation"},
     {"2001:db8:ffff::1", "documentation"},
-    {"2001:db9::1", NULL},
-    {"2001:4860:4860::8888", NULL},
+    {"2001:db9::1", nullptr},
+    {"2001:4860:4860::8888", nullptr},
     {"2002::1", "6to4"},
     {"2002:808:808::1", "6to4"}, // though its inner address is public
-    {"2003::1", NULL},
-    {"2606:4700::1111", NULL},
-    {"3ffe::1", NULL},
+    {"2003::1", nullptr},
+    {"2606:4700::1111", nullptr},
+    {"3ffe::1", nullptr},
     {"3fff::1", "documentation"},
     {"3fff:fff:ffff::1", "documentation"},
-    {"3fff:1000::1", NULL},
+    {"3fff:1000::1", nullptr},
     {"4000::1", "not global unicast"},
     {"1fff::1", "not global unicast"},
     {"fbff::1", "not global unicast"},
@@ -116,21 +116,21 @@ static const struct {
     {"::ffff:127.0.0.1", "loopback"},
     {"::ffff:10.1.2.3", "private"},
     {"::ffff:169.254.169.254", "link-local"},
-    {"::ffff:8.8.8.8", NULL},
+    {"::ffff:8.8.8.8", nullptr},
     {"::ffff:0:127.0.0.1", "loopback"},
-    {"::ffff:0:8.8.8.8", NULL},
+    {"::ffff:0:8.8.8.8", nullptr},
     {"::127.0.0.1", "loopback"},
     {"::192.168.1.1", "private"},
-    {"::8.8.8.8", NULL},
+    {"::8.8.8.8", nullptr},
     {"2606:4700::5efe:7f00:1", "loopback"},
     {"2606:4700::200:5efe:a01:203", "private"},
-    {"2606:4700::5efe:808:808", NULL},
+    {"2606:4700::5efe:808:808", nullptr},
     {"4000::5efe:808:808", "not global unicast"},
 };
 
 START_TEST(each_range_is_denied_to_its_edges) {
     struct egress_policy policy;
-    ck_assert(egress_policy_init(&policy, &(struct config_list){0}, NULL));
+    ck_assert(egress_policy_init(&policy, &(struct config_list){0}, nullptr));
     const char *range = denied(&policy, judgements[_i].address);
     ck_assert_msg((!range) == (!judgements[_i].range) && (!range || strcmp(range, judgements[_i].range) == 0),
                   "%s: %s instead of %s", judgements[_i].address, range ? range : "allowed",
@@ -162,7 +162,7 @@ END_TEST
 START_TEST(whole_families_can_be_allowed) {
     const char *items[] = {"0.0.0.0/0"};
     struct egress_policy policy;
-    ck_assert(egress_policy_init(&policy, &(struct config_list){items, 1}, NULL));
+    ck_assert(egress_policy_init(&policy, &(struct config_list){items, 1}, nullptr));
     ck_assert_ptr_null(denied(&policy, "127.0.0.1"));
     ck_assert_ptr_nonnull(denied(&policy, "::1"));
     egress_policy_close(&policy);

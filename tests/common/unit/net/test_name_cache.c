@@ -74,7 +74,7 @@ END_TEST
 START_TEST(a_fault_holds_longer_each_time) {
     static const uint64_t lasts_ms[] = {2000, 4000, 8000, 16000, 30000, 30000};
     uint64_t now_ms = START_MS;
-    struct name *name = NULL;
+    struct name *name = nullptr;
     for (int i = 0; i < 6; i++) {
         name = started("a", now_ms);
         name_failed(&cache, name, NAME_TIMEOUT, now_ms);
@@ -215,7 +215,7 @@ END_TEST
 void name_cache_tests(Suite *suite) {
     TCase *tcase = tcase_create("name_cache");
     suite_add_tcase(suite, tcase);
-    tcase_add_checked_fixture(tcase, NULL, close_cache);
+    tcase_add_checked_fixture(tcase, nullptr, close_cache);
     tcase_add_loop_test(tcase, an_answer_is_fresh_for_its_time, 0, 3);
     tcase_add_test(tcase, a_stale_answer_serves_while_the_look_up_is_slow_or_fails);
     tcase_add_loop_test(tcase, that_a_name_does_not_exist_ends_its_stale_answer, 0, 2);

@@ -26,8 +26,8 @@ static void assert_text(const char *actual, const char *expected) {
 }
 
 static const struct stream_entry awkward[] = {
-    {0, 0, NULL, "posts", "p1", "update"},
-    {0, 0, "", "posts", NULL, "delete"},
+    {0, 0, nullptr, "posts", "p1", "update"},
+    {0, 0, "", "posts", nullptr, "delete"},
     {0, 0, "tenant\t1\n", "po\\sts", "\\N", "create"},
     {0, 0, "\r\r", "a", "", "create"},
     {0, 0, "*", "\xC3\xA9\x01\xFF", "a%2Fb/c", "update"},

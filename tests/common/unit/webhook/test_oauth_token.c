@@ -76,13 +76,13 @@ static const struct {
 } outages[] = {
     {HTTP_DNS, CODE_DNS_NXDOMAIN, "dns_nxdomain"},
     {HTTP_DNS, CODE_DNS_SERVFAIL, "dns"},
-    {HTTP_EGRESS_DENIED, NULL, "egress_denied"},
+    {HTTP_EGRESS_DENIED, nullptr, "egress_denied"},
     {HTTP_CONNECT, CODE_CONNECTION_REFUSED, "connection_refused"},
     {HTTP_CONNECT, CODE_PROXY_DENIED, "connect"},
     {HTTP_TLS, CODE_CERTIFICATE_EXPIRED, "certificate_expired"},
-    {HTTP_TLS, NULL, "tls"},
-    {HTTP_TIMEOUT, NULL, "timeout"},
-    {HTTP_BAD_ANSWER, NULL, "invalid_answer"},
+    {HTTP_TLS, nullptr, "tls"},
+    {HTTP_TIMEOUT, nullptr, "timeout"},
+    {HTTP_BAD_ANSWER, nullptr, "invalid_answer"},
 };
 
 START_TEST(a_request_without_an_answer_has_a_cause) {

@@ -13,18 +13,18 @@ struct identity {
 
 static struct identity make_identity(void) {
     struct identity identity = {0};
-    EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
+    EVP_PKEY *key = EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519");
     X509 *certificate = X509_new();
     X509_gmtime_adj(X509_getm_notBefore(certificate), 0);
     X509_gmtime_adj(X509_getm_notAfter(certificate), 60);
-    ck_assert(X509_set_pubkey(certificate, key) && X509_sign(certificate, key, NULL));
+    ck_assert(X509_set_pubkey(certificate, key) && X509_sign(certificate, key, nullptr));
     BIO *bio = BIO_new(BIO_s_mem());
     char passphrase[] = "passphrase";
     PEM_write_bio_X509(bio, certificate);
     ck_assert_int_gt(BIO_read(bio, identity.certificate, TEXT_BYTES - 1), 0);
-    PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL);
+    PEM_write_bio_PrivateKey(bio, key, nullptr, nullptr, 0, nullptr, nullptr);
     ck_assert_int_gt(BIO_read(bio, identity.key, TEXT_BYTES - 1), 0);
-    PEM_write_bio_PrivateKey(bio, key, EVP_aes_128_cbc(), NULL, 0, NULL, passphrase);
+    PEM_write_bio_PrivateKey(bio, key, EVP_aes_128_cbc(), nullptr, 0, nullptr, passphrase);
     ck_assert_int_gt(BIO_read(bio, identity.encrypted_key, TEXT_BYTES - 1), 0);
     BIO_free(bio);
     X509_free(certificate);
@@ -36,11 +36,11 @@ START_TEST(every_certificate_of_a_chain_must_parse) {
     struct identity identity = make_identity();
     char chain[2 * TEXT_BYTES];
     int length = snprintf(chain, sizeof chain, "%s%s", identity.certificate, identity.certificate);
-    ck_assert(pem_certificates_check(chain, "ca", NULL));
+    ck_assert(pem_certificates_check(chain, "ca", nullptr));
     chain[length - 60] = '\0';
-    ck_assert(!pem_certificates_check(chain, "ca", NULL));
-    ck_assert(!pem_certificates_check("", "ca", NULL));
-    ck_assert(!pem_certificates_check(identity.key, "ca", NULL));
+    ck_assert(!pem_certificates_check(chain, "ca", nullptr));
+    ck_assert(!pem_certificates_check("", "ca", nullptr));
+    ck_assert(!pem_certificates_check(identity.key, "ca", nullptr));
     ck_assert_uint_eq(ERR_peek_error(), 0); // a leftover error would confuse the next TLS call
 }
 END_TEST

@@ -52,7 +52,7 @@ START_TEST(what_is_sealed_opens_with_its_key_alone) {
     expect_opened(KEY_A, form, SECRET);
     expect_opened(KEY_B "," KEY_A, form, SECRET); // re-keying: the old key still opens
     expect_refused(KEY_B, form, "which ROWBELL_SECRET_KEY lacks");
-    expect_refused(NULL, form, "ROWBELL_SECRET_KEY is not set here");
+    expect_refused(nullptr, form, "ROWBELL_SECRET_KEY is not set here");
     char *again = sealed_with(KEY_A, SECRET);
     ck_assert_str_ne(form, again); // a nonce of its own
     free(form);
@@ -82,7 +82,7 @@ START_TEST(what_is_sealed_opens_in_its_place_alone) {
         {"0f8fad5b-d9cb-469f-a165-70867728950e", SEAL_CLIENT_KEY},
         {"0f8fad5b-d9cb-469f-a165-70867728950esigning", ""}, // the same bytes in a row
         {"", SEAL_SIGNING},
-        {NULL, SEAL_SIGNING},
+        {nullptr, SEAL_SIGNING},
     };
     char *form = sealed_with(KEY_A, SECRET);
     struct seal_keys keys = keys_of(KEY_A);
@@ -121,7 +121,7 @@ START_TEST(no_changed_byte_opens) {
 END_TEST
 
 START_TEST(other_forms_are_opened_or_refused) {
-    expect_opened(NULL, "plain:" SECRET, SECRET);
+    expect_opened(nullptr, "plain:" SECRET, SECRET);
     expect_opened(KEY_A, "plain:", "");
     expect_refused(KEY_A, "", "form that is not known");
     expect_refused(KEY_A, SECRET, "form that is not known");
@@ -143,10 +143,10 @@ static const struct {
     const char *says; // NULL: good
     int count;
 } key_texts[] = {
-    {NULL, NULL, 0},
-    {"", NULL, 0},
-    {KEY_A, NULL, 1},
-    {KEY_A "," KEY_B, NULL, 2},
+    {nullptr, nullptr, 0},
+    {"", nullptr, 0},
+    {KEY_A, nullptr, 1},
+    {KEY_A "," KEY_B, nullptr, 2},
     {KEY_A ",", "ends with a comma", 0},
     {"," KEY_A, "key 1 is not", 0},
     {KEY_A ",short", "key 2 is not", 0},
@@ -186,7 +186,7 @@ END_TEST
 
 START_TEST(the_first_key_is_the_current_one) {
     char *form = sealed_with(KEY_A, SECRET);
-    struct seal_keys first = keys_of(KEY_A "," KEY_B), second = keys_of(KEY_B "," KEY_A), none = keys_of(NULL);
+    struct seal_keys first = keys_of(KEY_A "," KEY_B), second = keys_of(KEY_B "," KEY_A), none = keys_of(nullptr);
     ck_assert(seal_is_current(&first, form));
     ck_assert(!seal_is_current(&second, form));
     ck_assert(!seal_is_current(&none, form));

@@ -6,8 +6,8 @@
 START_TEST(header_names_are_tokens_and_not_reserved) {
     static const struct {
         const char *name, *problem;
-    } cases[] = {{"Authorization", NULL},      {"x-webhook-id", NULL},
-                 {"hostname", NULL},           {"", "not a header name"},
+    } cases[] = {{"Authorization", nullptr},   {"x-webhook-id", nullptr},
+                 {"hostname", nullptr},        {"", "not a header name"},
                  {"a b", "not a header name"}, {"a:", "not a header name"},
                  {"HOST", "reserved"},         {"Transfer-Encoding", "reserved"},
                  {"Webhook-New", "reserved"},  {"Proxy-Authorization", "reserved"}};
@@ -33,8 +33,8 @@ END_TEST
 START_TEST(the_header_limit_includes_the_name) {
     char value[WEBHOOK_HEADER_MAX_BYTES - 1];
     memset(value, 'v', sizeof value);
-    ck_assert(webhook_header_check("x", value, sizeof value, NULL));
-    ck_assert(!webhook_header_check("xy", value, sizeof value, NULL));
+    ck_assert(webhook_header_check("x", value, sizeof value, nullptr));
+    ck_assert(!webhook_header_check("xy", value, sizeof value, nullptr));
 }
 END_TEST
 

@@ -109,8 +109,8 @@ END_TEST
 
 START_TEST(one_bad_secret_refuses_all) {
     const char *secrets[] = {WHSEC_1, "whsec_"};
-    ck_assert_ptr_null(webhook_signer_new("standard", secrets, 2, NULL));
-    ck_assert_ptr_null(webhook_signer_new("standard", secrets, 0, NULL));
+    ck_assert_ptr_null(webhook_signer_new("standard", secrets, 2, nullptr));
+    ck_assert_ptr_null(webhook_signer_new("standard", secrets, 0, nullptr));
 }
 END_TEST
 
@@ -127,7 +127,7 @@ static void expect_signed_at(struct webhook_signer *signer, int64_t timestamp_s,
 
 START_TEST(an_old_secret_signs_until_its_end_and_not_in_that_second) {
     const char *secrets[] = {WHSEC_1, WHSEC_2, WHSK_SEED};
-    struct webhook_signer *signer = webhook_signer_new("standard", secrets, 3, NULL);
+    struct webhook_signer *signer = webhook_signer_new("standard", secrets, 3, nullptr);
     webhook_signer_end(signer, 1, TIMESTAMP);
     webhook_signer_end(signer, 2, TIMESTAMP + 10);
     expect_signed_at(signer, TIMESTAMP - 1, "123");
@@ -144,7 +144,7 @@ END_TEST
 
 START_TEST(body_may_hold_any_byte) {
     const char *secret = WHSEC_1;
-    struct webhook_signer *signer = webhook_signer_new("standard", &secret, 1, NULL);
+    struct webhook_signer *signer = webhook_signer_new("standard", &secret, 1, nullptr);
     struct buffer whole = {0};
     struct buffer cut = {0};
     webhook_signer_sign(signer, ID, TIMESTAMP, "a\0b", 3, &whole);

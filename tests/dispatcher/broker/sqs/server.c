@@ -33,7 +33,7 @@ void sqs_server_start(void) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         dup2(ends[1], STDOUT_FILENO);
         // This is its whole environment. The count turns moto's signature check on.
-        execle(python, python, SOURCE_ROOT "/tests/dispatcher/broker/sqs/server.py", (char *)NULL,
+        execle(python, python, SOURCE_ROOT "/tests/dispatcher/broker/sqs/server.py", (char *)nullptr,
                WITH("AWS_EC2_METADATA_DISABLED=true", "INITIAL_NO_AUTH_ACTION_COUNT=0", "HOME=/nonexistent"));
         _exit(127);
     }
@@ -47,7 +47,7 @@ void sqs_server_start(void) {
 void sqs_server_stop(void) {
     if (pid > 0) {
         kill(pid, SIGKILL);
-        waitpid(pid, NULL, 0);
+        waitpid(pid, nullptr, 0);
     }
 }
 

@@ -139,7 +139,7 @@ static uint64_t settle(struct world *world) {
         bool finds = !world->is_empty && (counts || (operation == STORE_FIND_READY && !world->vacuum_is_behind));
         static const struct error timeout = {.code = ERROR_SQL, .sqlstate = "57014"};
         reply(world, (struct store_answer){.operation = operation,
-                                           .error = counts && world->looks_time_out ? &timeout : NULL,
+                                           .error = counts && world->looks_time_out ? &timeout : nullptr,
                                            .shards = operation == STORE_TAKE_SHARDS ? world->shards : 0,
                                            .changes = &one,
                                            .change_count = operation == STORE_LOAD && world->reload,
@@ -270,13 +270,13 @@ START_TEST(slots_are_never_exceeded) {
     answer(world, 100, 4, 0);
     ck_assert_int_eq(world->sent_count, 4);
     ck_assert_int_eq(lane_in_flight(world->lane), 4);
-    deliver(world, 0, NULL);
+    deliver(world, 0, nullptr);
     wait_round(world);
     ck_assert_uint_eq(world->end_count, 1);
     ck_assert_int_eq(world->slots, 1); // the end and the next claim share a round
     answer(world, 104, 1, 0);
     for (int i = 1; i < 5; i++) {
-        deliver(world, i, NULL);
+        deliver(world, i, nullptr);
     }
     wait_round(world);
     ck_assert_uint_eq(world->end_count, 4); // what ended in one turn goes in one round
@@ -292,15 +292,15 @@ START_TEST(ends_wait_briefly_for_each_other_but_the_last_does_not) {
     wait_round(world);
     answer(world, 100, 3, 0);
     uint64_t began_ms = now_ms;
-    deliver(world, 0, NULL);
+    deliver(world, 0, nullptr);
     ck_assert_uint_eq(settle(world), began_ms + 10);
     now_ms += 4;
-    deliver(world, 1, NULL);
+    deliver(world, 1, nullptr);
     wait_round(world);
     ck_assert_uint_eq(now_ms, began_ms + 10);
     ck_assert_uint_eq(world->end_count, 2);
     answer(world, 0, 0, 0);
-    deliver(world, 2, NULL);
+    deliver(world, 2, nullptr);
     wait_round(world);
     ck_assert_uint_eq(now_ms, began_ms + 10);
     answer(world, 0, 0, 0);
@@ -317,7 +317,7 @@ START_TEST(a_round_claims_half_of_the_process) { // the other half is being sent
     ck_assert_int_eq(world->slots, 1); // what is left of the endpoint's four
     answer(world, 0, 0, 0);
     for (int i = 0; i < 3; i++) {
-        deliver(world, i, NULL);
+        deliver(world, i, nullptr);
     }
     close_world(world);
 }
@@ -350,8 +350,8 @@ START_TEST(ends_are_kept_and_sent_alone_until_confirmed) {
         wait_round(world);
     }
     ck_assert(stripped);
-    deliver(world, 2, NULL);
-    deliver(world, 3, NULL);
+    deliver(world, 2, nullptr);
+    deliver(world, 3, nullptr);
     ck_assert_int_gt(world->slots, 0);
     close_world(world);
 }
@@ -362,11 +362,11 @@ START_TEST(a_lost_session_keeps_the_ends) {
     wait_round(world);
 
     answer(world, 100, 2, 0);
-    deliver(world, 0, NULL);
+    deliver(world, 0, nullptr);
     wait_round(world);
     lane_on_down(world->lane);
     fail_round(world, ERROR_CONNECT, "");
-    deliver(world, 1, NULL); // a send in flight goes on
+    deliver(world, 1, nullptr); // a send in flight goes on
     lane_on_up(world->lane);
     size_t ends = 0;
     while (ends < 2) {
@@ -411,7 +411,7 @@ START_TEST(a_stop_waits_for_what_is_in_flight) {
     if (world->asked[STORE_ROUND]) {
         answer(world, 0, 0, 0);
     }
-    deliver(world, 0, NULL);
+    deliver(world, 0, nullptr);
     wait_round(world);
     ck_assert_uint_eq(world->end_count, 1);
     ck_assert(!lane_is_stopped(world->lane));
@@ -477,7 +477,7 @@ START_TEST(long_requests_do_not_prolong_a_quarantine) { // G7
     ck_assert_uint_ge(now_ms, began_ms + 1000);
     answer(world, 101, 1, 0);
     ck_assert_int_eq(world->sent_count, 2);
-    deliver(world, 0, NULL); // this does not end the quarantine
+    deliver(world, 0, nullptr); // this does not end the quarantine
     ck_assert_int_eq(wait_claim(world), 3);
     ck_assert_uint_ge(now_ms, began_ms + 2000);
     ck_assert_uint_lt(now_ms, began_ms + 4000);
@@ -496,7 +496,7 @@ START_TEST(a_claim_on_a_silent_session_is_given_back) { // the check before each
     world->stale = false;
     answer(world, 100, 1, 0);
     ck_assert_int_eq(world->sent_count, 1);
-    deliver(world, 0, NULL);
+    deliver(world, 0, nullptr);
     close_world(world);
 }
 END_TEST
@@ -515,7 +515,7 @@ START_TEST(a_claim_that_is_answered_late_is_given_back) { // its lease would end
     wait_round(world);
     ck_assert_uint_eq(world->return_count, 2);
     answer(world, 0, 0, 0);
-    deliver(world, 0, NULL);
+    deliver(world, 0, nullptr);
     close_world(world);
 }
 END_TEST
@@ -686,8 +686,8 @@ START_TEST(no_slot_is_held_while_a_name_is_looked_up_again) {
     ck_assert_int_eq(world->slots, 4); // the same jobs, soon
     answer(world, 100, 2, 0);
     ck_assert_int_eq(world->sent_count, 2);
-    deliver(world, 0, NULL);
-    deliver(world, 1, NULL);
+    deliver(world, 0, nullptr);
+    deliver(world, 1, nullptr);
     close_world(world);
 }
 END_TEST
@@ -707,7 +707,7 @@ START_TEST(leases_are_renewed_and_a_lost_one_is_noticed) {
     ck_assert(now_ms - began >= LEASE_MS * 2 / 3 - 250 && now_ms - began < LEASE_MS - 1000);
     ck_assert_uint_eq(world->renewal_count, 2);
     answer(world, 0, 0, 101);
-    ck_assert(metric_value(METRIC_LEASES_LOST, NULL, NULL) == 1);
+    ck_assert(metric_value(METRIC_LEASES_LOST, nullptr, nullptr) == 1);
     began = now_ms;
     do {
         if (world->asked[STORE_ROUND]) {
@@ -717,8 +717,8 @@ START_TEST(leases_are_renewed_and_a_lost_one_is_noticed) {
     } while (world->renewal_count == 0);
     ck_assert_uint_eq(world->renewal_count, 1);
     ck_assert_int_eq(world->renewals[0], 100);
-    deliver(world, 0, NULL);
-    deliver(world, 1, NULL);
+    deliver(world, 0, nullptr);
+    deliver(world, 1, nullptr);
     close_world(world);
 }
 END_TEST
@@ -736,7 +736,7 @@ START_TEST(a_job_whose_request_is_on_its_way_is_not_sent_again) {
     wait_round(world);
     ck_assert_int_eq(world->slots, 2);
     int64_t token = world->token;
-    deliver(world, 1, NULL); // ends before the claim is answered
+    deliver(world, 1, nullptr); // ends before the claim is answered
     world->claimed_lost = 1;
     answer(world, 100, 2, 0);
     world->claimed_lost = 0;
@@ -747,7 +747,7 @@ START_TEST(a_job_whose_request_is_on_its_way_is_not_sent_again) {
     ck_assert_int_eq(world->ends[0], 101);
     ck_assert_int_eq(world->end_tokens[0], token); // or it would be refused, and then sent again
     answer(world, 0, 0, 0);
-    deliver(world, 0, NULL);
+    deliver(world, 0, nullptr);
     do {
         wait_round(world);
     } while (world->end_count == 0 && (answer(world, 0, 0, 0), true));
@@ -760,7 +760,7 @@ START_TEST(a_job_whose_request_is_on_its_way_is_not_sent_again) {
     world->claimed_lost = 1;
     answer(world, 100, 1, 0);
     ck_assert_int_eq(world->sent_count, 3);
-    deliver(world, 2, NULL);
+    deliver(world, 2, nullptr);
     close_world(world);
 }
 END_TEST

@@ -86,7 +86,7 @@ START_TEST(settings_override) {
         }
     }
     struct retry_schedule schedule;
-    ck_assert(read_schedule("{\"retry\": [0, 1000]}", &schedule, NULL));
+    ck_assert(read_schedule("{\"retry\": [0, 1000]}", &schedule, nullptr));
     uint64_t delay;
     ck_assert(retry_schedule_next(&schedule, 1, 0, 0.9, &delay));
     ck_assert_uint_eq(delay, 0);

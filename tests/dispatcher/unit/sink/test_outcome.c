@@ -78,13 +78,13 @@ static bool is_refused(enum http_failure failure, const char *code) {
 }
 
 START_TEST(only_a_failure_that_is_surely_ours_spares_the_receiver) {
-    ck_assert(is_refused(HTTP_REFUSED, NULL));
+    ck_assert(is_refused(HTTP_REFUSED, nullptr));
     ck_assert(is_refused(HTTP_DNS, CODE_DNS_UNREACHABLE));
     ck_assert(is_refused(HTTP_DNS, CODE_DNS_BUSY));
     ck_assert(!is_refused(HTTP_DNS, CODE_DNS_TIMEOUT));
     ck_assert(!is_refused(HTTP_DNS, CODE_DNS_NXDOMAIN));
-    ck_assert(!is_refused(HTTP_EGRESS_DENIED, NULL));
-    ck_assert(!is_refused(HTTP_CONNECT, NULL));
+    ck_assert(!is_refused(HTTP_EGRESS_DENIED, nullptr));
+    ck_assert(!is_refused(HTTP_CONNECT, nullptr));
 }
 END_TEST
 
@@ -140,8 +140,8 @@ START_TEST(a_date_is_as_far_as_from_the_answer_s_own_date) {
 END_TEST
 
 START_TEST(retry_after_is_read_strictly) {
-    ck_assert_msg(retry_after_ms(retry_afters[_i].text, NULL, NOW) == retry_afters[_i].ms, "'%s': %lu",
-                  retry_afters[_i].text, (unsigned long)retry_after_ms(retry_afters[_i].text, NULL, NOW));
+    ck_assert_msg(retry_after_ms(retry_afters[_i].text, nullptr, NOW) == retry_afters[_i].ms, "'%s': %lu",
+                  retry_afters[_i].text, (unsigned long)retry_after_ms(retry_afters[_i].text, nullptr, NOW));
 }
 END_TEST
 
@@ -151,7 +151,7 @@ START_TEST(receiver_disables_by_header) {
         struct http_outcome http = {.status = any[i], .delivery_control = "Disable"};
         struct attempt_outcome outcome = outcome_of_answer(&http, NOW);
         ck_assert(outcome.disable_subscription);
-        http.delivery_control = NULL;
+        http.delivery_control = nullptr;
         ck_assert_int_eq(outcome.verdict, outcome_of_answer(&http, NOW).verdict);
     }
 }

@@ -43,7 +43,7 @@ static void requeue(void *arg, int subscription_id) {
 
 static void start(void) {
     ck_assert_int_eq(uv_loop_init(&loop), 0);
-    job_hints_init(&hints, &loop, "webhook", follow, follow_named, requeue, NULL);
+    job_hints_init(&hints, &loop, "webhook", follow, follow_named, requeue, nullptr);
 }
 
 static void on_closed(void *arg) {
@@ -52,7 +52,7 @@ static void on_closed(void *arg) {
 
 static void stop(void) {
     bool closed = false;
-    struct closing *closing = closing_begin(NULL, NULL, on_closed, &closed);
+    struct closing *closing = closing_begin(nullptr, nullptr, on_closed, &closed);
     job_hints_close(&hints, closing);
     closing_done(closing);
     uv_run(&loop, UV_RUN_DEFAULT);
@@ -178,11 +178,11 @@ static bool serves_webhooks(void *arg, const char *lane, int shard) {
 }
 
 START_TEST(a_hint_is_served_only_if_all_its_shards_are) {
-    ck_assert(job_hints_are_served("webhook 3 50 webhook 4 5 /67,68", serves_webhooks, NULL));
+    ck_assert(job_hints_are_served("webhook 3 50 webhook 4 5 /67,68", serves_webhooks, nullptr));
     static const char *const others[] = {"",           "requeue 7",     "webhook 3 5 webhook 9 5",
                                          "worker 3 5", "webhook 999 5", "webhook -1 5"};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        ck_assert_msg(!job_hints_are_served(others[i], serves_webhooks, NULL), "%s", others[i]);
+        ck_assert_msg(!job_hints_are_served(others[i], serves_webhooks, nullptr), "%s", others[i]);
     }
 }
 END_TEST

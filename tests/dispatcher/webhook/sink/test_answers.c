@@ -13,10 +13,10 @@ static const struct {
     uint64_t after_ms;
     bool disables, pauses;
 } answers[] = {
-    {204, NULL, VERDICT_DELIVERED, CLASS_DELIVERED, 0, false, false},
+    {204, nullptr, VERDICT_DELIVERED, CLASS_DELIVERED, 0, false, false},
     {302, "Location: http://127.0.0.1/\r\n", VERDICT_RETRY, CLASS_REJECTED, 0, false, false},
-    {400, NULL, VERDICT_RETRY, CLASS_HTTP_4XX, 0, false, false},
-    {410, NULL, VERDICT_REJECTED, CLASS_HTTP_4XX, 0, true, false},
+    {400, nullptr, VERDICT_RETRY, CLASS_HTTP_4XX, 0, false, false},
+    {410, nullptr, VERDICT_REJECTED, CLASS_HTTP_4XX, 0, true, false},
     {429, "Retry-After: 3\r\n", VERDICT_RETRY, CLASS_HTTP_4XX, 3000, false, true},
     {500, "Retry-After: 3\r\n", VERDICT_RETRY, CLASS_HTTP_5XX, 3000, false, false},
     {503, "Retry-After: 3\r\n", VERDICT_RETRY, CLASS_HTTP_5XX, 3000, false, true},
@@ -87,7 +87,7 @@ START_TEST(a_status_counts_though_its_body_breaks_off) {
     ck_assert_int_eq(result.outcome.verdict, broken_bodies[_i].verdict);
     ck_assert_int_eq(result.outcome.class, broken_bodies[_i].class);
     ck_assert_uint_eq(result.outcome.after_ms, broken_bodies[_i].after_ms);
-    uv_close((uv_handle_t *)&server.listener, NULL);
+    uv_close((uv_handle_t *)&server.listener, nullptr);
     stop();
 }
 END_TEST
@@ -141,7 +141,7 @@ START_TEST(the_connect_timeout_ends_a_silent_handshake) {
     }
     ck_assert_int_eq(result.outcome.verdict, VERDICT_RETRY);
     ck_assert_int_eq(result.outcome.class, CLASS_TLS);
-    uv_close((uv_handle_t *)&server.listener, NULL);
+    uv_close((uv_handle_t *)&server.listener, nullptr);
     stop();
 }
 END_TEST

@@ -45,16 +45,16 @@ START_TEST(an_authority_of_its_own_is_trusted_by_that_subscription_alone) {
     tls_server_start(&tls, "IP:127.0.0.1");
     char *ca = read_file(tls.ca_file);
     struct error error;
-    ck_assert_msg(prepare_tls(tls.port, ca, NULL, NULL, &error), "%s", error.text);
+    ck_assert_msg(prepare_tls(tls.port, ca, nullptr, nullptr, &error), "%s", error.text);
     ck_assert_int_eq(send_delivery(&usual).outcome.verdict, VERDICT_DELIVERED);
     sink.forget(sink.arg, &subscription);
-    ck_assert(prepare_tls(tls.port, NULL, NULL, NULL, &error));
+    ck_assert(prepare_tls(tls.port, nullptr, nullptr, nullptr, &error));
     struct result result = send_delivery(&usual); // neither by its handle nor over its connection
     ck_assert_int_eq(result.outcome.class, CLASS_TLS);
     sink.forget(sink.arg, &subscription);
     char *other, *key;
     tls_identity_make(&other, &key);
-    ck_assert(prepare_tls(tls.port, other, NULL, NULL, &error));
+    ck_assert(prepare_tls(tls.port, other, nullptr, nullptr, &error));
     ck_assert_int_eq(send_delivery(&usual).outcome.class, CLASS_TLS);
     stop();
     tls_server_stop(&tls);
@@ -79,8 +79,8 @@ START_TEST(a_client_certificate_is_shown) {
     ck_assert_msg(prepare_tls(tls.port, ca, certificate, sealed, &error), "%s", error.text);
     ck_assert_int_eq(send_delivery(&usual).outcome.verdict, VERDICT_DELIVERED);
     sink.forget(sink.arg, &subscription);
-    ck_assert(
-        prepare_tls(tls.port, ca, NULL, NULL, &error)); // none, and not the one of the connection that stands open
+    ck_assert(prepare_tls(tls.port, ca, nullptr, nullptr,
+                          &error)); // none, and not the one of the connection that stands open
     ck_assert_int_eq(send_delivery(&usual).outcome.verdict, VERDICT_RETRY);
     sink.forget(sink.arg, &subscription);
     ck_assert(prepare_tls(tls.port, ca, other, other_sealed, &error));
@@ -89,10 +89,10 @@ START_TEST(a_client_certificate_is_shown) {
 
     ck_assert(!prepare_tls(tls.port, ca, certificate, other_sealed, &error));
     ck_assert_msg(strstr(error.text, "does not belong to client_certificate"), "%s", error.text);
-    ck_assert(!prepare_tls(tls.port, ca, certificate, NULL, &error));
+    ck_assert(!prepare_tls(tls.port, ca, certificate, nullptr, &error));
     ck_assert_msg(strstr(error.text, "need each other"), "%s", error.text);
-    ck_assert(
-        !prepare_tls(tls.port, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", NULL, NULL, &error));
+    ck_assert(!prepare_tls(tls.port, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", nullptr, nullptr,
+                           &error));
     ck_assert_msg(strstr(error.text, "ca: not a certificate"), "%s", error.text);
     stop();
     tls_server_stop(&tls);

@@ -16,7 +16,7 @@ static void expected_signature(const struct received *received, const char *secr
     unsigned char key[64];
     int key_length = EVP_DecodeBlock(key, (const unsigned char *)secret, (int)strlen(secret));
     unsigned char digest[32];
-    HMAC(EVP_sha256(), key, key_length, (unsigned char *)content, (size_t)length, digest, NULL);
+    HMAC(EVP_sha256(), key, key_length, (unsigned char *)content, (size_t)length, digest, nullptr);
     strcpy(ret_text, "v1,");
     EVP_EncodeBlock((unsigned char *)ret_text + 3, digest, sizeof digest);
 }
@@ -24,7 +24,7 @@ static void expected_signature(const struct received *received, const char *secr
 START_TEST(a_delivery_arrives_byte_for_byte_and_signed) {
     start(false);
     prepare_usual();
-    time_t before = time(NULL);
+    time_t before = time(nullptr);
     struct result result = send_delivery(&usual);
     ck_assert_int_eq(result.outcome.verdict, VERDICT_DELIVERED);
     ck_assert_int_eq(result.outcome.class, CLASS_DELIVERED);
@@ -39,7 +39,7 @@ START_TEST(a_delivery_arrives_byte_for_byte_and_signed) {
     ck_assert_str_eq(received_header(&received, "content-type"), "application/json");
     ck_assert_str_eq(received_header(&received, "user-agent"), "rowbell/" ROWBELL_VERSION);
     ck_assert_str_eq(received_header(&received, "webhook-id"), usual.event_id);
-    long long stamp = strtoll(received_header(&received, "webhook-timestamp"), NULL, 10);
+    long long stamp = strtoll(received_header(&received, "webhook-timestamp"), nullptr, 10);
     struct timespec after; // time() can be a tick behind the sink's clock
     clock_gettime(CLOCK_REALTIME, &after);
     ck_assert(before <= stamp && stamp <= after.tv_sec);
@@ -112,8 +112,8 @@ END_TEST
 START_TEST(an_old_secret_stops_at_its_end) {
     start(false);
     char past[128], future[128];
-    snprintf(past, sizeof past, "until=%lld;plain:whsec_" SECRET_2, (long long)time(NULL));
-    snprintf(future, sizeof future, "until=%lld;plain:whsec_" SECRET_2, (long long)time(NULL) + 3600);
+    snprintf(past, sizeof past, "until=%lld;plain:whsec_" SECRET_2, (long long)time(nullptr));
+    snprintf(future, sizeof future, "until=%lld;plain:whsec_" SECRET_2, (long long)time(nullptr) + 3600);
     char *rotated[] = {secrets[0], past, future};
     subscription.secrets = rotated;
     subscription.secret_count = 3;
@@ -153,7 +153,7 @@ START_TEST(data_passes_through_untouched) {
     prepare_usual();
     struct delivery delivery = usual;
     delivery.data = data;
-    delivery.subject = NULL;
+    delivery.subject = nullptr;
     send_delivery(&delivery);
     struct received received = receiver_get(receiver, 0);
     ck_assert_ptr_nonnull(strstr(received.body, ",\"subject\":null,\"data\":"));

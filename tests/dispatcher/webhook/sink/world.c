@@ -17,10 +17,10 @@ const char *secret_key;
 void start(bool allow_http) {
     static const char *loopback[] = {"127.0.0.0/8"};
     ck_assert_int_eq(uv_loop_init(&loop), 0);
-    ck_assert(egress_policy_init(&egress, &(struct config_list){loopback, 1}, NULL));
+    ck_assert(egress_policy_init(&egress, &(struct config_list){loopback, 1}, nullptr));
     struct sink_options options = {
         .egress = &egress, .clock = &clock_unknown, .allow_http = allow_http, .secret_key = secret_key};
-    ck_assert(sink_webhook_init(&sink, &loop, &options, NULL));
+    ck_assert(sink_webhook_init(&sink, &loop, &options, nullptr));
     ck_assert_uint_eq(sink.deadline_ms, 20000);
     receiver = receiver_start();
     subscription = (struct subscription){.id = 7,
@@ -95,7 +95,7 @@ struct result send_delivery(const struct delivery *delivery) {
 char *sealed_for(const char *key, const char *purpose, const char *text) {
     struct seal_keys keys;
     struct buffer form = {0};
-    ck_assert(seal_keys_init(&keys, key, NULL));
+    ck_assert(seal_keys_init(&keys, key, nullptr));
     seal_text(&keys, (struct seal_place){SEAL_ID, purpose}, text, &form);
     return form.bytes;
 }

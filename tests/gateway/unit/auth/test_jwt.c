@@ -92,7 +92,7 @@ START_TEST(tokens_of_another_implementation) {
     struct grant grant = {0};
     struct buffer scopes = {0};
     int64_t end_ms = 0;
-    const char *problem = NULL;
+    const char *problem = nullptr;
     enum jwt_verdict verdict =
         jwt_check(vector->token, &keys, &rules_of[vector->rules], (int64_t)NOW_S * 1000, &grant, &end_ms, &problem);
     ck_assert_msg(verdict == vector->verdict, "%s: %d instead of %d (%s)", vector->name, (int)verdict,

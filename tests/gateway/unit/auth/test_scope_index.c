@@ -18,7 +18,7 @@ static struct scope_rights *rights_of(struct scope_index *index, const char *sco
     struct grant grant = {0};
     char copy[200];
     snprintf(copy, sizeof copy, "%s", scopes);
-    for (char *scope = strtok(copy, ","); scope; scope = strtok(NULL, ",")) {
+    for (char *scope = strtok(copy, ","); scope; scope = strtok(nullptr, ",")) {
         grant_add_scope(&grant, scope, every);
     }
     struct scope_rights *rights = scope_rights_new(index, &grant, member);
@@ -41,20 +41,20 @@ static void check_seen(bool unscoped, const char *scopes, bool every, const char
 
 START_TEST(it_fails_closed) {
     check_seen(false, "", false, "a", false);
-    check_seen(false, "", false, NULL, false);
+    check_seen(false, "", false, nullptr, false);
     check_seen(false, "", false, "*", false); // no scopes, no events
-    check_seen(true, "", false, NULL, false);
+    check_seen(true, "", false, nullptr, false);
     check_seen(false, "a", false, "a", true);
     check_seen(false, "a", false, "A", false);
     check_seen(false, "a", false, "ab", false);
-    check_seen(false, "a", false, NULL, false);
-    check_seen(true, "a", false, NULL, true);
+    check_seen(false, "a", false, nullptr, false);
+    check_seen(true, "a", false, nullptr, true);
     check_seen(false, "a,b", false, "*", true);
     check_seen(false, "*", false, "a", false);
     check_seen(false, "*", true, "a", true);
     check_seen(false, "*", true, "*", true);
-    check_seen(false, "*", true, NULL, false);
-    check_seen(true, "*,a", true, NULL, true);
+    check_seen(false, "*", true, nullptr, false);
+    check_seen(true, "*,a", true, nullptr, true);
 }
 END_TEST
 
@@ -67,9 +67,9 @@ START_TEST(a_grant_with_too_much_is_a_grant_of_nothing) {
     }
     ck_assert(grant.overflow);
     struct scope_index *index = scope_index_new(true);
-    struct scope_rights *rights = scope_rights_new(index, &grant, NULL);
+    struct scope_rights *rights = scope_rights_new(index, &grant, nullptr);
     ck_assert(!scope_rights_see_whole(rights, "s1"));
-    ck_assert(!scope_rights_see_whole(rights, NULL));
+    ck_assert(!scope_rights_see_whole(rights, nullptr));
     scope_rights_free(rights);
     scope_index_free(index);
     grant_free(&grant);
@@ -89,7 +89,7 @@ START_TEST(everybody_who_may_see_is_found_once) {
         int m = rand_r(&seed) % MEMBERS;
         if (rights[m]) {
             scope_rights_free(rights[m]);
-            rights[m] = NULL;
+            rights[m] = nullptr;
         } else {
             char text[200] = "";
             every[m] = rand_r(&seed) % 8 == 0;
@@ -105,7 +105,7 @@ START_TEST(everybody_who_may_see_is_found_once) {
         char name[16];
         snprintf(name, sizeof name, s == -1 ? "*" : "scope-%d", s);
         memset(hits, 0, sizeof hits);
-        scope_index_each(index, &(struct event_address){s == -2 ? NULL : name, "posts", "p1"}, hit, members);
+        scope_index_each(index, &(struct event_address){s == -2 ? nullptr : name, "posts", "p1"}, hit, members);
         for (m = 0; m < MEMBERS; m++) {
             bool anything = false;
             for (int t = 0; rights[m] && t < SCOPES; t++) {
@@ -132,17 +132,17 @@ static bool holds_table(const struct event_filter *filter, const char *table) {
 }
 
 START_TEST(tables_are_narrowed) {
-    struct event_filter *asked = NULL;
-    struct event_filter *allowed = NULL;
+    struct event_filter *asked = nullptr;
+    struct event_filter *allowed = nullptr;
     event_filter_add_table(&allowed, "posts");
     event_filter_add_table(&allowed, "tags");
-    event_filter_narrow(&asked, NULL);
+    event_filter_narrow(&asked, nullptr);
     ck_assert_ptr_null(asked);
     event_filter_narrow(&asked, allowed);
     ck_assert(holds_table(asked, "posts") && holds_table(asked, "tags"));
     ck_assert(!holds_table(asked, "users"));
     event_filter_free(asked);
-    asked = NULL;
+    asked = nullptr;
     event_filter_add_table(&asked, "users");
     event_filter_narrow(&asked, allowed);
     ck_assert_ptr_nonnull(asked); // NULL would be every table

@@ -10,7 +10,7 @@ static const struct {
     const char *accept;
     bool allowed;
 } accepts[] = {
-    {NULL, true},
+    {nullptr, true},
     {"", true},
     {"text/event-stream", true},
     {"*/*", true},
@@ -75,8 +75,8 @@ START_TEST(cors_answers_listed_origins_only) {
 END_TEST
 
 START_TEST(event_filter_names) {
-    struct event_filter *filter = NULL;
-    ck_assert(event_filter_holds(NULL, &(struct event_address){.table = "anything"}));
+    struct event_filter *filter = nullptr;
+    ck_assert(event_filter_holds(nullptr, &(struct event_address){.table = "anything"}));
     event_filter_add_table(&filter, "posts");
     event_filter_add_table(&filter, "a\"b\\c, {d}");
     event_filter_add_table(&filter, "posts");
@@ -121,7 +121,7 @@ static const struct {
     const char *client; // as it would be if it connected itself
 } forwards[] = {
     {"198.41.0.4", "x-forwarded-for", {"8.8.8.8"}, "198.41.0.4"}, // not a proxy of ours: its word counts for nothing
-    {"10.0.0.1", "x-forwarded-for", {NULL}, "10.0.0.1"},
+    {"10.0.0.1", "x-forwarded-for", {nullptr}, "10.0.0.1"},
     {"10.0.0.1", "x-forwarded-for", {"8.8.8.8"}, "8.8.8.8"},
     {"10.0.0.1", "x-forwarded-for", {"1.1.1.1, 8.8.8.8 ,\t10.0.0.2"}, "8.8.8.8"},
     {"10.0.0.1", "x-forwarded-for", {"1.1.1.1", "8.8.8.8", "10.0.0.2,10.0.0.3"}, "8.8.8.8"},
@@ -143,7 +143,7 @@ static const struct {
 START_TEST(the_client_behind_the_proxies) {
     const char *ours[] = {"10.0.0.0/8", "::1"};
     struct egress_policy trusted, none = {0};
-    ck_assert(egress_policy_init(&trusted, &(struct config_list){.items = ours, .count = 2}, NULL));
+    ck_assert(egress_policy_init(&trusted, &(struct config_list){.items = ours, .count = 2}, nullptr));
     struct http_request request = {.header_count = 1};
     request.headers[0] = (struct http_header){"x-other", "9.9.9.9"};
     for (int i = 0; i < 3 && forwards[_i].values[i]; i++) {

@@ -14,7 +14,7 @@ struct outcomes {
 static void count_outcome(void *arg, const struct replay_answer *answer, const struct error *error) {
     struct outcomes *outcomes = arg;
     outcomes->replayed += answer && answer->decision.kind == RESUME_REPLAY;
-    outcomes->failed += error != NULL;
+    outcomes->failed += error != nullptr;
 }
 
 // A read that fails late ends its request, and leaves none that waits for a retry.
@@ -28,19 +28,19 @@ static const struct {
 
 START_TEST(the_queue_goes_on_after_a_read_has_failed) {
     struct outcomes outcomes = {0};
-    struct source_memory *source = source_memory_new(NULL, FIRST);
+    struct source_memory *source = source_memory_new(nullptr, FIRST);
     struct stream_source port = source_memory_port(source);
     struct replay *replay = replay_new(&port, 100);
     int64_t head = source_memory_append(source, &(struct stream_entry){.name = "t", .key = "k", .op = "update"});
     metrics_init(gateway_metrics, GATEWAY_METRIC_COUNT);
 
-    replay_start(replay, FIRST, head, NULL, NULL, count_outcome, &outcomes);
+    replay_start(replay, FIRST, head, nullptr, nullptr, count_outcome, &outcomes);
     source_memory_set_down(source, true);
     source_memory_pass(source, failing_reads[_i].read_ms);
     ck_assert(source_memory_answer(source));
     source_memory_set_down(source, false);
 
-    replay_start(replay, FIRST, head, NULL, NULL, count_outcome, &outcomes);
+    replay_start(replay, FIRST, head, nullptr, nullptr, count_outcome, &outcomes);
     ck_assert_uint_le(replay_due_ms(replay), port.now_ms(port.arg) + 1000);
     source_memory_pass(source, 1000);
     replay_tick(replay);

@@ -10,7 +10,7 @@ static const struct {
     enum resume_ask_kind kind;
     int64_t position;
 } asks[] = {
-    {NULL, RESUME_ASK_FRESH, 0},
+    {nullptr, RESUME_ASK_FRESH, 0},
     {"", RESUME_ASK_FRESH, 0},
     {"0", RESUME_ASK_FRESH, 0},
     {"1", RESUME_ASK_POSITION, 1},
@@ -41,7 +41,7 @@ START_TEST(what_a_client_shows) {
 END_TEST
 
 START_TEST(the_newer_of_two) {
-    static const char *const oldest_first[] = {NULL, "garbage", "99", "100", "1764446400000123"};
+    static const char *const oldest_first[] = {nullptr, "garbage", "99", "100", "1764446400000123"};
     for (size_t i = 0; i < 5; i++) {
         for (size_t j = 0; j < 5; j++) {
             struct resume_ask a = resume_ask_parse(oldest_first[i]), b = resume_ask_parse(oldest_first[j]);
@@ -104,7 +104,7 @@ START_TEST(reasons_are_the_published_strings) {
 END_TEST
 
 static void require_in_file(const char *path, const char *expected) {
-    char *text = NULL;
+    char *text = nullptr;
     size_t size = 0;
     FILE *file = fopen(path, "re");
     ck_assert_ptr_nonnull(file);

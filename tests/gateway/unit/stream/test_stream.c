@@ -63,7 +63,7 @@ static void on_rewound(void *arg, int64_t held, enum reset_reason reason) {
 }
 
 static void setup(size_t ring_capacity, size_t log_rows) {
-    world = (struct world){.now = 1000000, .source = source_memory_new(NULL, 1000)};
+    world = (struct world){.now = 1000000, .source = source_memory_new(nullptr, 1000)};
     world.port = source_memory_port(world.source);
     for (size_t i = 1; i < log_rows; i++) {
         append(1000 + (int64_t)i * 2);
