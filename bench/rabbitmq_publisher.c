@@ -16,7 +16,7 @@
 #include <string.h>
 #include <time.h>
 
-enum { UNCONFIRMED_MOST = 2000 };
+constexpr int UNCONFIRMED_MOST = 2000;
 
 static void need(bool ok, const char *what) {
     if (!ok) {

@@ -13,8 +13,13 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SUBJECT_BYTES = 400, GROUP_SUBJECT_BYTES = 1000, DETAIL_BYTES = 1000, NOTICE_REMEDIES = 3 };
-enum { BRIEF_SUBJECT_BYTES = 150, BRIEF_DETAIL_BYTES = 400, BRIEF_FINDINGS = 5 };
+constexpr int SUBJECT_BYTES = 400;
+constexpr int GROUP_SUBJECT_BYTES = 1000;
+constexpr int DETAIL_BYTES = 1000;
+constexpr int NOTICE_REMEDIES = 3;
+constexpr int BRIEF_SUBJECT_BYTES = 150;
+constexpr int BRIEF_DETAIL_BYTES = 400;
+constexpr int BRIEF_FINDINGS = 5;
 
 static const char *text_at(const PGresult *problems, int row, const char *column) {
     return PQgetvalue(problems, row, PQfnumber(problems, column));

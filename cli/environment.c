@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-enum { MARK }; // the first column of each statement
+enum : int { MARK }; // the first column of each statement
 
 bool environment_check_mark(struct cli *cli, struct error *ret_error) {
     if (!cli->checks_mark) {

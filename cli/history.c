@@ -8,7 +8,10 @@
 #include "common/base/config.h"
 #include "common/db/db_row.h"
 
-enum { MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS, KEPT_MS = 7 * 24 * HOUR_MS }; // see rowbell.sample_history
+// see rowbell.sample_history
+constexpr int MINUTE_MS = 60000;
+constexpr int HOUR_MS = 60 * MINUTE_MS;
+constexpr int KEPT_MS = 7 * 24 * HOUR_MS;
 
 // Prints the steps of one subscription: minutes for up to an hour, otherwise hours.
 static bool list_subscription(struct cli *cli, const char *name, long range_ms, struct error *ret_error) {

@@ -218,7 +218,7 @@ static bool choose_tables(struct cli *cli, const char *options, PGresult **ret_t
 }
 
 static const char *const outcomes[] = {"published", "changed", "unchanged", "failed"};
-enum { OUTCOME_CHANGED = 1, OUTCOME_FAILED = 3, OUTCOMES };
+enum : int { OUTCOME_CHANGED = 1, OUTCOME_FAILED = 3, OUTCOMES };
 
 static void tell_outcome(json_object *list, const char *name, int outcome, const struct error *failure) {
     if (list) {

@@ -13,8 +13,11 @@
 #include <unistd.h>
 
 // With over MANY subscriptions, a brief report has only the WORST in each list.
-enum { WATCH_MS = 2000, MANY = 50, WORST = 10 };
-enum { VERDICT_LASTS_MS = 15000 }; // doctor's checks are too many for each round of --watch
+constexpr int WATCH_MS = 2000;
+constexpr int MANY = 50;
+constexpr int WORST = 10;
+
+constexpr int VERDICT_LASTS_MS = 15000; // doctor's checks are too many for each round of --watch
 
 // The lists that follow the totals.
 enum section { HEALTH, FAILING, BACKLOG, PROCESSES, GATEWAYS, SUBSCRIPTIONS, TABLES, BACKFILLS, TRACKERS, SECTIONS };

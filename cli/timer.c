@@ -12,8 +12,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { LIMIT_USUAL = 50, LIMIT_MOST = 100000 };
-enum { ID, KEY, IS_SCHEDULE, MANAGING_FILE }; // the columns of timer_find.sql
+constexpr int LIMIT_USUAL = 50;
+constexpr int LIMIT_MOST = 100000;
+enum : int { ID, KEY, IS_SCHEDULE, MANAGING_FILE }; // the columns of timer_find.sql
 
 static bool list(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
     int64_t limit = LIMIT_USUAL;

@@ -10,13 +10,20 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { ID, NAME, TYPES, STATE, ROWS_DONE, ROWS_TOTAL, PROBLEM, HAS_DISPATCHER }; // the columns of apply_trackers.sql
-enum {
-    POLL_MS = 100,
-    PATIENCE_MS = 3000, // without progress
-    GIVE_UP_MS = 30000,
-    LOG_EVERY_MS = 10000,
-};
+enum : int {
+    ID,
+    NAME,
+    TYPES,
+    STATE,
+    ROWS_DONE,
+    ROWS_TOTAL,
+    PROBLEM,
+    HAS_DISPATCHER
+}; // the columns of apply_trackers.sql
+constexpr int POLL_MS = 100;
+constexpr int PATIENCE_MS = 3000; // without progress
+constexpr int GIVE_UP_MS = 30000;
+constexpr int LOG_EVERY_MS = 10000;
 
 struct walk {
     int64_t rows_done;

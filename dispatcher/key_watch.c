@@ -7,8 +7,8 @@
 #include "dispatcher/sql.h"
 #include <stdlib.h>
 
-enum { EVERY_MS = 5000 };
-enum { SNAPSHOT, KEY_ID, SUBSCRIPTION, OF_ONE_TENANT }; // the columns of key_survey.sql
+constexpr int EVERY_MS = 5000;
+enum : int { SNAPSHOT, KEY_ID, SUBSCRIPTION, OF_ONE_TENANT }; // the columns of key_survey.sql
 
 void key_watch_init(struct key_watch *watch, kind_set kinds, const char *secret_key) {
     *watch = (struct key_watch){0};

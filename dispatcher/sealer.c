@@ -5,12 +5,10 @@
 #include "common/secrets/reseal.h"
 #include "dispatcher/sql.h"
 
-enum {
-    EVERY_MS = 2000,
-    PAUSE_MS = 20,      // between two steps of a pass
-    REFUSED_MS = 20000, // after a refusal of the keys, for which all subscriptions are read
-    WARNING_MS = 60000,
-};
+constexpr int EVERY_MS = 2000;
+constexpr int PAUSE_MS = 20;      // between two steps of a pass
+constexpr int REFUSED_MS = 20000; // after a refusal of the keys, for which all subscriptions are read
+constexpr int WARNING_MS = 60000;
 
 static void on_timer(uv_timer_t *timer);
 

@@ -7,7 +7,9 @@
 #include <sys/resource.h>
 
 // Descriptors that are not streams: log, loop, listeners, PostgreSQL, Redis, heads still being read.
-enum { OTHER_DESCRIPTORS = 256, RING_MOST = 1 << 24, REPLAY_MOST = 50000 };
+constexpr int OTHER_DESCRIPTORS = 256;
+constexpr int RING_MOST = 1 << 24;
+constexpr int REPLAY_MOST = 50000;
 
 static const struct config_option options[] = {
 #define OPTION(kind, field, flag, fallback, argument, help)                                                            \
@@ -123,7 +125,7 @@ static bool check_outbound(struct gateway_config *config, struct error *ret_erro
 }
 
 static void fill_in_bounds(struct gateway_config *config) {
-    enum { LEAST = 8 };
+    constexpr int LEAST = 8;
     const struct {
         long *bound;
         long fallback;

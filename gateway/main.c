@@ -20,13 +20,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    // Connections that are not streams yet. When many clients return over slow links, thousands have not sent their
-    // request. Beyond this limit, each new connection closes the oldest one of the address that holds the most.
-    SPARE_CONNECTIONS = 4000,
-    STALL_MS = 30000,
-    DRAIN_MARGIN_MS = 2000,
-};
+// Connections that are not streams yet. When many clients return over slow links, thousands have not sent their
+// request. Beyond this limit, each new connection closes the oldest one of the address that holds the most.
+constexpr int SPARE_CONNECTIONS = 4000;
+constexpr int STALL_MS = 30000;
+constexpr int DRAIN_MARGIN_MS = 2000;
 
 struct gateway {
     struct core core; // first, so that on_stream_ready can cast

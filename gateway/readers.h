@@ -5,7 +5,7 @@
 #include "common/daemon/process_check.h"
 #include "common/db/db_conn.h"
 
-enum { READERS_DEADLINE_MS = 10000 }; // of every statement, because they wait for each other
+constexpr int READERS_DEADLINE_MS = 10000; // of every statement, because they wait for each other
 
 enum reader_use { READER_REPLAY, READER_REPLAY_ON_PRIMARY, READER_RECEIPTS };
 

@@ -4,7 +4,7 @@
 #include "common/base/buffer.h"
 #include <stdint.h>
 
-enum { REPORT_MINUTES = 10 };
+constexpr int REPORT_MINUTES = 10;
 
 struct report_counts {
     double resets, refused, deferred;

@@ -26,16 +26,14 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-enum {
-    TOKENS_MOST = 65536,
-    QUEUE_MOST = 32,                            // requests of one customer, and also its parked polls
-    UNIDENTIFIED_MOST = PORTAL_CONNECTIONS / 2, // requests in a lookup, or waiting for one
-    HELD_MOST = PORTAL_CONNECTIONS / 4,         // further refusals are sent at once
-    HOLD_MS = 250,
-    PACE_MS = 50,
-    PACE_MOST_MS = 1000,
-    FAILURE_LOG_MS = 1000,
-};
+constexpr int TOKENS_MOST = 65536;
+constexpr int QUEUE_MOST = 32;                            // requests of one customer, and also its parked polls
+constexpr int UNIDENTIFIED_MOST = PORTAL_CONNECTIONS / 2; // requests in a lookup, or waiting for one
+constexpr int HELD_MOST = PORTAL_CONNECTIONS / 4;         // further refusals are sent at once
+constexpr int HOLD_MS = 250;
+constexpr int PACE_MS = 50;
+constexpr int PACE_MOST_MS = 1000;
+constexpr int FAILURE_LOG_MS = 1000;
 
 struct api_request {
     struct api *api;
@@ -196,7 +194,7 @@ static void queue_leave(struct api_request *request) {
 }
 
 static void on_answer(void *arg, const struct db_reply *answer, const struct error *error) {
-    enum { STATUS, BODY, RETRY_AFTER, REASON, WAIT_SECONDS, AWAITED };
+    enum : int { STATUS, BODY, RETRY_AFTER, REASON, WAIT_SECONDS, AWAITED };
     struct api_request *request = arg;
     const char *operation = request->route->operation;
     if (request->ends_ms == 0) {

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { LOGO_MOST_KIB = 256 };
+constexpr int LOGO_MOST_KIB = 256;
 
 // The content decides, not the name: a wrong path must not publish some other file.
 static const char *image_type(const struct buffer *image) {

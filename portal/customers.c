@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 static const uint64_t second_ns = 1000000000;
-enum { BURST_S = 5 };
+constexpr int BURST_S = 5;
 
 // uthash keeps the order of insertion, so the first token is the least recently used.
 struct known_token {

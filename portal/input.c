@@ -4,7 +4,7 @@
 #include <strings.h>
 #include <unistr.h>
 
-enum { TOKEN_DIGITS = 64 };
+constexpr int TOKEN_DIGITS = 64;
 
 const char *input_token(const struct http_request *request) {
     static const char scheme[] = "Bearer ", of_link[] = "rbp_", of_key[] = "rbk_";

@@ -12,10 +12,8 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-enum {
-    BELL_COUNT = 256 * SHARD_COUNT, // so all endpoints of a bell are in one shard
-    DEAF_WAIT_MS = 2000,
-};
+constexpr int BELL_COUNT = 256 * SHARD_COUNT; // so all endpoints of a bell are in one shard
+constexpr int DEAF_WAIT_MS = 2000;
 
 struct waiter {
     uv_timer_t timer; // first, so that the waiter is freed with it

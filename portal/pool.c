@@ -8,7 +8,8 @@
 #include "portal/sql.h"
 #include <utlist.h>
 
-enum { STATEMENT_TIMEOUT_MS = 10000, WAIT_MOST_MS = 10000 };
+constexpr int STATEMENT_TIMEOUT_MS = 10000;
+constexpr int WAIT_MOST_MS = 10000;
 
 struct slot {
     struct pool *pool;
@@ -112,7 +113,7 @@ static void slot_set_usable(struct slot *slot, bool usable) {
 }
 
 bool pool_login_passes(const struct portal_config *config, const PGresult *result, struct error *ret_error) {
-    enum { LOGIN, CALLABLE, EXCESS };
+    enum : int { LOGIN, CALLABLE, EXCESS };
     const char *login = db_text(result, 0, LOGIN), *excess = db_text(result, 0, EXCESS);
     if (excess && !config->allow_privileged_login) {
         return error_set(

@@ -7,12 +7,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum {
-    CONDITION_KEY_BYTES = 32, // including the terminator
-    CONDITION_WATCH_SLOTS = 64,
-    CONDITION_SLOW_MOST = 3,          // then it is aside
-    CONDITION_FORGET_MS = 10 * 60000, // after it was slow last
-};
+constexpr int CONDITION_KEY_BYTES = 32; // including the terminator
+constexpr int CONDITION_WATCH_SLOTS = 64;
+constexpr int CONDITION_SLOW_MOST = 3;          // then it is aside
+constexpr int CONDITION_FORGET_MS = 10 * 60000; // after it was slow last
 
 struct condition_watch {
     struct condition_watched {

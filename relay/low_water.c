@@ -3,10 +3,8 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum {
-    SAMPLE_EVERY_MS = 200,
-    PAUSE_MS = 3000, // between claims from the base; only a relay that died leaves work for them
-};
+constexpr int SAMPLE_EVERY_MS = 200;
+constexpr int PAUSE_MS = 3000; // between claims from the base; only a relay that died leaves work for them
 
 struct low_water_snapshot low_water_snapshot_parse(const char *text) {
     struct low_water_snapshot snapshot = {0};

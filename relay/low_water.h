@@ -17,7 +17,8 @@
 #include "common/queue/queue_scan.h"
 #include <stdint.h>
 
-enum { LOW_WATER_SAMPLES = 64, LOW_WATER_WRITERS = 128 };
+constexpr int LOW_WATER_SAMPLES = 64;
+constexpr int LOW_WATER_WRITERS = 128;
 
 // The last value of the sequence, and a transaction id that was assigned after it was read. A writer gets its id before
 // its first seq. So a transaction with this id or a higher one writes only above this seq.

@@ -2,17 +2,15 @@
 #include "relay/pass_clock.h"
 #include <sys/param.h>
 
-enum {
-    LONGEST_MS = 50,
-    REST_FACTOR = 4,   // a rest is so many times the work
-    JOBS_A_MS = 3,     // with more, each rest is longer than the one before
-    MEMORY_PASSES = 8, // one stall changes the rest only by this part
-    SILENCE_SHARE = 4, // a rest is at least this part of the silence before it
-    NOTIFY_SHARE = 5,  // a pass for one commit costs at least this part of the longest rest
-    BURST_RESTS = 4,   // so many of the longest rests may be owed
-    SLOW_COMMIT_MS = 4,
-    QUICK_LEAST = 4, // of eight. The other writers may have gone on working after their last event
-};
+constexpr int LONGEST_MS = 50;
+constexpr int REST_FACTOR = 4;   // a rest is so many times the work
+constexpr int JOBS_A_MS = 3;     // with more, each rest is longer than the one before
+constexpr int MEMORY_PASSES = 8; // one stall changes the rest only by this part
+constexpr int SILENCE_SHARE = 4; // a rest is at least this part of the silence before it
+constexpr int NOTIFY_SHARE = 5;  // a pass for one commit costs at least this part of the longest rest
+constexpr int BURST_RESTS = 4;   // so many of the longest rests may be owed
+constexpr int SLOW_COMMIT_MS = 4;
+constexpr int QUICK_LEAST = 4; // of eight. The other writers may have gone on working after their last event
 
 // What a batch of any size costs the database after its pass: a claim and its results, and reading the rows.
 static const double DELIVERY_MS = 0.5, READING_MS = 0.5;

@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { RELAY_BATCH_SIZE = 200 }; // the limit in sql/claim.sql, isolate.sql and due.sql
+constexpr int RELAY_BATCH_SIZE = 200; // the limit in sql/claim.sql, isolate.sql and due.sql
 
 // The result of a pass.
 struct relay_pass {

@@ -14,8 +14,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { DEADLINE_MS = 10000, PROBE_ANSWER_MS = 5000, FORWARD_MS = 200, FORWARD_IDLE_MS = 5000 };
-enum { IDLE_SESSION_MS = 10000 }; // a relay that is silent for this long loses its duty, and is no longer awake
+constexpr int DEADLINE_MS = 10000;
+constexpr int PROBE_ANSWER_MS = 5000;
+constexpr int FORWARD_MS = 200;
+constexpr int FORWARD_IDLE_MS = 5000;
+constexpr int IDLE_SESSION_MS = 10000; // a relay that is silent for this long loses its duty, and is no longer awake
 
 static const char *const channels[] = {CHANNEL_EVENTS, nullptr};
 

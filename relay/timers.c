@@ -9,29 +9,27 @@
 #include "relay/sql.h"
 #include <sys/param.h>
 
-enum {
-    // A pass waits for the step before it, and a schedule costs several timers. So the size follows the duration.
-    STEP_MS = 5,
-    STEP_LEAST = 12,
-    STEP_MOST = 100,
-    DEADLINE_MS = 0, // outlasts the statement's timeout, after which a step still sets its timer aside
-    IDLE_REST_MS = 100,
-    FAILED_REST_MS = 2000,
-    // In a backlog, the rest is a multiple of the step's duration. Delivering an event costs more than firing it.
-    BUSY_REST_FACTOR = 5,
-    BUSY_REST_LEAST_MS = 25,
-    BUSY_REST_MOST_MS = 250,
-    // Thorough rounds take a twentieth of the time.
-    THOROUGH_FACTOR = 20,
-    // Rounds cover these last seconds again, because their timers may not be committed yet.
-    COMMIT_S = 2,
-    SWEEP_STEP_MOST_S = 1800,
-    SWEEP_FIRST_S = 86400,
-    WAIT_MOST_MS = 3600000,
-};
+// A pass waits for the step before it, and a schedule costs several timers. So the size follows the duration.
+constexpr int STEP_MS = 5;
+constexpr int STEP_LEAST = 12;
+constexpr int STEP_MOST = 100;
+constexpr int DEADLINE_MS = 0; // outlasts the statement's timeout, after which a step still sets its timer aside
+constexpr int IDLE_REST_MS = 100;
+constexpr int FAILED_REST_MS = 2000;
+// In a backlog, the rest is a multiple of the step's duration. Delivering an event costs more than firing it.
+constexpr int BUSY_REST_FACTOR = 5;
+constexpr int BUSY_REST_LEAST_MS = 25;
+constexpr int BUSY_REST_MOST_MS = 250;
+// Thorough rounds take a twentieth of the time.
+constexpr int THOROUGH_FACTOR = 20;
+// Rounds cover these last seconds again, because their timers may not be committed yet.
+constexpr int COMMIT_S = 2;
+constexpr int SWEEP_STEP_MOST_S = 1800;
+constexpr int SWEEP_FIRST_S = 86400;
+constexpr int WAIT_MOST_MS = 3600000;
 
 // The columns of timers_fire.sql.
-enum { FIRED, FAILED, LAST_ERROR, RESUME_AT, FIRST_SECOND, SEEK_MS, ENTRIES, NOW_S, WORK_MS };
+enum : int { FIRED, FAILED, LAST_ERROR, RESUME_AT, FIRST_SECOND, SEEK_MS, ENTRIES, NOW_S, WORK_MS };
 
 static void step(struct timers *timers);
 

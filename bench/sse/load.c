@@ -27,14 +27,12 @@
 #include <time.h>
 #include <unistd.h>
 
-enum {
-    CONNECTS_AT_ONCE = 64,
-    WINDOW = 64, // events of a channel that may be in flight
-    PUBLISHERS = 16,
-    SERVERS_MOST = 16,
-    BUCKETS = 4096, // of the latency histogram: 16 a doubling
-    STREAMS_OF_A_SOURCE = 20000,
-};
+constexpr int CONNECTS_AT_ONCE = 64;
+constexpr int WINDOW = 64; // events of a channel that may be in flight
+constexpr int PUBLISHERS = 16;
+constexpr int SERVERS_MOST = 16;
+constexpr int BUCKETS = 4096; // of the latency histogram: 16 a doubling
+constexpr int STREAMS_OF_A_SOURCE = 20000;
 
 struct stream {
     int fd; // -1: closed
@@ -84,7 +82,7 @@ static int open_count, closed_count, unopened_count; // unopened: closed before 
 static bool measuring;
 static char input[1 << 20];
 
-#define OPEN_NS 30000000000ull // for all of them
+constexpr uint64_t OPEN_NS = 30000000000ull; // for all of them
 
 static uint64_t now_ns(void) {
     struct timespec now;

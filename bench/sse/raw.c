@@ -16,7 +16,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { DESCRIPTORS = 1 << 17, CHANNELS = 4096, CONTROL_BYTES = 1 << 20 };
+constexpr int DESCRIPTORS = 1 << 17;
+constexpr int CHANNELS = 4096;
+constexpr int CONTROL_BYTES = 1 << 20;
 
 struct bytes {
     char *at;

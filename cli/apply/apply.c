@@ -20,7 +20,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { TURN_MOST_MS = 10 * 60 * 1000 };
+constexpr int TURN_MOST_MS = 10 * 60 * 1000;
 
 struct applying {
     struct cli *cli;

@@ -195,7 +195,7 @@ static void note_fault(struct reading *reading) {
 
 // A wrong key of a type is noted and left out, so that one run reports all faults of the types.
 static bool read_keys(struct reading *reading, const char *place, json_object *map, json_object *json) {
-    enum { FAULTS_MOST = 100 };
+    constexpr int FAULTS_MOST = 100;
     struct file_keys keys;
     file_keys_init(&keys, place);
     json_object_object_foreach(map, typed, node) {

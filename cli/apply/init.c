@@ -14,8 +14,8 @@
 #include <string.h>
 #include <strings.h>
 
-enum { COLUMN_PROPOSAL = 3 };
-enum { CHILDREN_MOST = 20 }; // the joins of a type
+constexpr int COLUMN_PROPOSAL = 3;
+constexpr int CHILDREN_MOST = 20; // the joins of a type
 
 #define WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 

@@ -7,7 +7,10 @@
 #include <json-c/json.h>
 
 // An alias counts as all the nodes, bytes and levels that it stands for.
-enum { YAML_BYTES_MOST = 4 << 20, YAML_NODES_MOST = 200000, YAML_DEPTH_MOST = 100, YAML_DIRECTIVES_MOST = 100 };
+constexpr int YAML_BYTES_MOST = 4 << 20;
+constexpr int YAML_NODES_MOST = 200000;
+constexpr int YAML_DEPTH_MOST = 100;
+constexpr int YAML_DIRECTIVES_MOST = 100;
 
 struct yaml_tree {
     json_object *root;  // view

@@ -31,14 +31,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    MAX_CHILDREN = 8,
-    MAX_READERS = 6, // slow reads must leave room for commands that write
-    READER_DEADLINE_MS = 60 * 1000,
-    TOKEN_BYTES = 24,
-    TOKEN_LEAST = 16,
-    TOKEN_MOST = 512
-};
+constexpr int MAX_CHILDREN = 8;
+constexpr int MAX_READERS = 6; // slow reads must leave room for commands that write
+constexpr int READER_DEADLINE_MS = 60 * 1000;
+constexpr int TOKEN_BYTES = 24;
+constexpr int TOKEN_LEAST = 16;
+constexpr int TOKEN_MOST = 512;
 
 // A recent answer of a command that counts rows. All open pages share it.
 struct cached_answer {

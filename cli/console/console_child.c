@@ -6,11 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    OUTPUT_MAX_BYTES = 8 << 20,
-    ERROR_MAX_BYTES = 16 << 10,
-    READ_BYTES = 64 << 10,
-};
+constexpr int OUTPUT_MAX_BYTES = 8 << 20;
+constexpr int ERROR_MAX_BYTES = 16 << 10;
+constexpr int READ_BYTES = 64 << 10;
 
 struct console_child {
     uv_process_t process;

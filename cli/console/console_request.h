@@ -25,7 +25,7 @@ const struct runnable *runnable_find(const char *path);
 // Appends the table as [{"command", "options", "allowed"}].
 void runnables_json(enum console_access access, struct buffer *json);
 
-enum { COMMAND_LINE_MAX_WORDS = 64 };
+constexpr int COMMAND_LINE_MAX_WORDS = 64;
 
 struct command_line {
     char *words[COMMAND_LINE_MAX_WORDS + 1]; // owned; ends with NULL

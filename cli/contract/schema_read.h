@@ -6,7 +6,7 @@
 #include <string.h>
 
 // The columns of cli/contract/sql/type_describe.sql.
-enum { COLUMN_TYPE, COLUMN_KIND, COLUMN_DESCRIPTION, COLUMN_SCHEMA, COLUMN_BODY_SCHEMA };
+enum : int { COLUMN_TYPE, COLUMN_KIND, COLUMN_DESCRIPTION, COLUMN_SCHEMA, COLUMN_BODY_SCHEMA };
 
 // Returns the value of a keyword, or NULL unless it has this JSON type.
 static inline json_object *keyword(json_object *schema, const char *name, json_type type) {

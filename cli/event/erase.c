@@ -17,8 +17,15 @@
 #include <unistd.h>
 #include <unistr.h>
 
-enum { STEP_ERASURE, STEP_PHASE, STEP_EVENTS, STEP_SEQ, BEGIN_HOLD }; // the columns of erase_step.sql, erase_begin.sql
-enum { NAMES_SHOWN = 20, TEXTS_MOST_BYTES = 8192 };
+enum : int {
+    STEP_ERASURE,
+    STEP_PHASE,
+    STEP_EVENTS,
+    STEP_SEQ,
+    BEGIN_HOLD
+}; // the columns of erase_step.sql, erase_begin.sql
+constexpr int NAMES_SHOWN = 20;
+constexpr int TEXTS_MOST_BYTES = 8192;
 
 #define INCOMPLETE "the erasure is incomplete, so run it again"
 

@@ -10,7 +10,10 @@
 #include <uniwbrk.h>
 #include <uniwidth.h>
 
-enum { LAST_CHARACTER = 0x10ffff, SOFT_HYPHEN = 0xad, LETTER_APOSTROPHE = 0x2bc, TYPESET_APOSTROPHE = 0x2019 };
+constexpr int LAST_CHARACTER = 0x10ffff;
+constexpr int SOFT_HYPHEN = 0xad;
+constexpr int LETTER_APOSTROPHE = 0x2bc;
+constexpr int TYPESET_APOSTROPHE = 0x2019;
 
 // Returns the character that stands for all its cases and widths. The way through the capital joins the Turkish i's.
 static ucs4_t folded(ucs4_t character) {

@@ -53,7 +53,7 @@ static bool check_flags(const struct cli *cli, const struct filter_defaults *def
 
 // `events` is an array literal.
 static bool check_stored(struct cli *cli, const char *events, struct error *ret_error) {
-    enum { FIRST, COUNT };
+    enum : int { FIRST, COUNT };
     PGresult *unknown = nullptr;
     bool ok = cli_query(cli, &sql_event_unknown, DB_VALUES(events), &unknown, ret_error);
     if (ok && PQntuples(unknown) > 0) {

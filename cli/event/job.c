@@ -8,7 +8,7 @@
 #include "common/db/db_row.h"
 #include <string.h>
 
-enum { COUNT_MOST = 100000 };
+constexpr int COUNT_MOST = 100000;
 
 bool run_job_list(struct cli *cli, struct error *ret_error) {
     struct scan scan = {.step = &sql_job_list, .key_length = 2, .defaults.subscription = cli->arguments[0]};

@@ -22,7 +22,7 @@ static const struct pruned {
     {"attempts", "30d", "attempts", &sql_prune_now_attempts, false},
     {"stream", "24h", "stream entries", &sql_prune_now_stream_log, false},
 };
-enum { PRUNED = sizeof pruned_table / sizeof *pruned_table };
+constexpr int PRUNED = sizeof pruned_table / sizeof *pruned_table;
 
 static bool prune_one(struct cli *cli, const struct pruned *pruned, const char *older_ms, int64_t *ret_count,
                       struct error *ret_error) {

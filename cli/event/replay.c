@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 static bool replay(struct cli *cli, const char *since, const char *until, const char *rate, struct error *ret_error) {
-    enum { QUEUED, LAST_SEQ, BEGAN_AT, ERASED };
+    enum : int { QUEUED, LAST_SEQ, BEGAN_AT, ERASED };
     static const struct scan scan = {.noun = "events", .verb = "queued"};
     struct buffer buffer = {0};
     const char *types = patterns_array(cli, "type", &buffer);

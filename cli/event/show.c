@@ -95,7 +95,7 @@ static void print_event(const struct history *history, bool as_json) {
 // Bodies are not stored. An event never changes, so this is what each attempt has sent to a webhook without
 // values, context or another format.
 static void write_body(const PGresult *parts, struct buffer *body) {
-    enum { ID, TYPE, AT, SUBJECT, OP, KEY, DATA };
+    enum : int { ID, TYPE, AT, SUBJECT, OP, KEY, DATA };
     const char *type = db_text(parts, 0, TYPE), *op = db_text(parts, 0, OP), *data = db_text(parts, 0, DATA);
     struct buffer address = {0};
     if (op) {

@@ -21,16 +21,14 @@
 #include <string.h>
 #include <unistd.h>
 
-enum {
-    FILE_MOST_BYTES = 64 << 20,
-    BATCH_LINES = 50,
-    LOGGED_PROGRESS_LINES = 1000,
-    WARNINGS_MOST = 5,
-    NAMED_LINES_MOST = 50,
-    RANGE_LEAST = 10
-};
+constexpr int FILE_MOST_BYTES = 64 << 20;
+constexpr int BATCH_LINES = 50;
+constexpr int LOGGED_PROGRESS_LINES = 1000;
+constexpr int WARNINGS_MOST = 5;
+constexpr int NAMED_LINES_MOST = 50;
+constexpr int RANGE_LEAST = 10;
 // The columns of import_batch.sql.
-enum { NAME, PROBLEM, DIFFERENCES, IS_COMPARED, SEAL_ID, SEALED };
+enum : int { NAME, PROBLEM, DIFFERENCES, IS_COMPARED, SEAL_ID, SEALED };
 
 struct import {
     struct cli *cli;

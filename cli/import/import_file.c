@@ -8,7 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { COLUMNS_MOST = 256, TITLE_LINES_MOST = 20, SPREADSHEET_DIGITS = 15 };
+constexpr int COLUMNS_MOST = 256;
+constexpr int TITLE_LINES_MOST = 20;
+constexpr int SPREADSHEET_DIGITS = 15;
 
 #define UNKNOWN_COLUMN "the column %.40s is unknown: rename it, or skip it with --ignore. Known are " IMPORT_COLUMNS
 

@@ -3,7 +3,8 @@
 #pragma once
 #include "common/base/error.h"
 
-enum { DATABASES_MOST = 256, DATABASE_NAME_MOST = 63 };
+constexpr int DATABASES_MOST = 256;
+constexpr int DATABASE_NAME_MOST = 63;
 
 struct database_list {
     struct listed_database {

@@ -11,7 +11,8 @@
 #include <sys/time.h>
 #include <uthash.h>
 
-enum { CONNECTIONS_MOST = 4, PAUSE_MS = 50 };
+constexpr int CONNECTIONS_MOST = 4;
+constexpr int PAUSE_MS = 50;
 
 static void set_clock(long ms) {
     setitimer(ITIMER_REAL, &(struct itimerval){.it_value = {.tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000}},

@@ -11,12 +11,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-enum {
-    READING_MOST_MS = 60 * 1000,
-    CHANGING_MOST_MS = 60 * 60 * 1000,
-    TURN_MS = 1000, // how long a finished report waits for those before it in the file
-    TICK_MS = 100,
-};
+constexpr int READING_MOST_MS = 60 * 1000;
+constexpr int CHANGING_MOST_MS = 60 * 60 * 1000;
+constexpr int TURN_MS = 1000; // how long a finished report waits for those before it in the file
+constexpr int TICK_MS = 100;
 
 struct databases {
     struct database_list list;

@@ -6,10 +6,12 @@
 #include <unistd.h>
 #include <unistr.h>
 
-enum { VALUE_MOST_BYTES = 4 << 20, TOTAL_MOST_BYTES = 16 << 20 };
+constexpr int VALUE_MOST_BYTES = 4 << 20;
+constexpr int TOTAL_MOST_BYTES = 16 << 20;
 
 // Shorter values are no secrets, and would match parts of other words.
-enum { NAME_SIZE = 100, HIDDEN_FROM_BYTES = 8 };
+constexpr int NAME_SIZE = 100;
+constexpr int HIDDEN_FROM_BYTES = 8;
 
 // Without the blanks that an editor leaves in an .env file.
 static const char *value_of(const char *name, size_t *ret_length) {

@@ -6,7 +6,9 @@
 #include <string.h>
 #include <strings.h>
 
-enum { FLAGS_MOST = 96, KINDS_MOST = 16, HELP_BYTES = 200 };
+constexpr int FLAGS_MOST = 96;
+constexpr int KINDS_MOST = 16;
+constexpr int HELP_BYTES = 200;
 
 struct table {
     struct command_option flags[FLAGS_MOST + 1];

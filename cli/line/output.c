@@ -10,22 +10,20 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum {
-    OID_BOOL = 16,
-    OID_INT8 = 20,
-    OID_INT2 = 21,
-    OID_INT4 = 23,
-    OID_JSON = 114,
-    OID_FLOAT4 = 700,
-    OID_FLOAT8 = 701,
-    OID_INT4_ARRAY = 1007,
-    OID_TEXT_ARRAY = 1009,
-    OID_INT8_ARRAY = 1016,
-    OID_NAME_ARRAY = 1003,
-    OID_TIMESTAMPTZ = 1184,
-    OID_NUMERIC = 1700,
-    OID_JSONB = 3802,
-};
+constexpr int OID_BOOL = 16;
+constexpr int OID_INT8 = 20;
+constexpr int OID_INT2 = 21;
+constexpr int OID_INT4 = 23;
+constexpr int OID_JSON = 114;
+constexpr int OID_FLOAT4 = 700;
+constexpr int OID_FLOAT8 = 701;
+constexpr int OID_INT4_ARRAY = 1007;
+constexpr int OID_TEXT_ARRAY = 1009;
+constexpr int OID_INT8_ARRAY = 1016;
+constexpr int OID_NAME_ARRAY = 1003;
+constexpr int OID_TIMESTAMPTZ = 1184;
+constexpr int OID_NUMERIC = 1700;
+constexpr int OID_JSONB = 3802;
 
 static bool is_number(Oid type) {
     return type == OID_INT2 || type == OID_INT4 || type == OID_INT8 || type == OID_FLOAT4 || type == OID_FLOAT8 ||
@@ -183,7 +181,7 @@ static void append_title(struct buffer *to, const PGresult *result, int column) 
 
 // Replaces a long cell by the number of its text in `notes`, an object from texts to numbers.
 static void move_to_notes(struct buffer *cell, json_object *notes) {
-    enum { LONGEST_CELL = 48 };
+    constexpr int LONGEST_CELL = 48;
     if (code_points(buffer_cstr(cell)) <= LONGEST_CELL) {
         return;
     }

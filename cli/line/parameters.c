@@ -128,7 +128,7 @@ bool parameter_time_text(struct cli *cli, const char *flag, const char *text, ch
     if (!text) {
         return true;
     }
-    enum { TIME, SHOWN, REFUSAL };
+    enum : int { TIME, SHOWN, REFUSAL };
     const char *quoted = typed_is_harmless(text) ? text : "...";
     long age_ms;
     bool is_age = read_age(text, &age_ms);

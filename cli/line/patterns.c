@@ -6,7 +6,7 @@
 #include "common/db/db_array.h"
 #include <string.h>
 
-enum { PATTERN_MOST_BYTES = 800 }; // 200 characters
+constexpr int PATTERN_MOST_BYTES = 800; // 200 characters
 
 struct splitting {
     struct cli *cli;

@@ -8,7 +8,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { REDRAW_MS = 100, POLL_MS = 50 };
+constexpr int REDRAW_MS = 100;
+constexpr int POLL_MS = 50;
 
 static struct {
     bool enabled;

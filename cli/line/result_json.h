@@ -3,7 +3,7 @@
 #include "common/base/error.h"
 #include <json-c/json.h>
 
-enum { RESULT_JSON_DEPTH_MOST = 128 };
+constexpr int RESULT_JSON_DEPTH_MOST = 128;
 
 // Returns an owned value of this type, or NULL. `text` may be NULL. The error (ERROR_SQL) does not quote it.
 json_object *result_json_parse(const char *text, json_type type, struct error *ret_error);

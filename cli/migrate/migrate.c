@@ -29,9 +29,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { BUSY_MOST_MS = 60000, BUSY_PAUSE_MS = 1000 };
+constexpr int BUSY_MOST_MS = 60000;
+constexpr int BUSY_PAUSE_MS = 1000;
 
-enum { OWNERS_VERSION = 11 }; // see migrations/upgrade_owners.sql
+constexpr int OWNERS_VERSION = 11; // see migrations/upgrade_owners.sql
 
 static int line_at(const char *text, size_t offset) {
     int line = 1;

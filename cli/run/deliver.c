@@ -16,9 +16,9 @@
 #include <unistd.h>
 
 // A receiver may write rows, and so cause further events, perhaps without end.
-enum { ROUNDS_MOST = 20 };
-enum { SILENT_WAIT_MS = 5000 };
-enum { TIME, PENDING, DELIVERED, REST_MS }; // the columns of deliver_progress.sql
+constexpr int ROUNDS_MOST = 20;
+constexpr int SILENT_WAIT_MS = 5000;
+enum : int { TIME, PENDING, DELIVERED, REST_MS }; // the columns of deliver_progress.sql
 
 // The relay gets NULL for both flags.
 static bool run_once(enum program program, const char *egress, const char *customer_egress, struct error *ret_error) {

@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { KILL_AFTER_DRAIN_MS = 4000 }; // a process that is not stuck ends itself 2 s after --drain
+constexpr int KILL_AFTER_DRAIN_MS = 4000; // a process that is not stuck ends itself 2 s after --drain
 
 // Declares `child`.
 #define EACH_CHILD(family)                                                                                             \

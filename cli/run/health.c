@@ -10,10 +10,8 @@
 #include <string.h>
 #include <utlist.h>
 
-enum {
-    FRESH_MS = 100,     // the result of a round also answers the requests of this time
-    DEADLINE_MS = 2000, // for each process
-};
+constexpr int FRESH_MS = 100;     // the result of a round also answers the requests of this time
+constexpr int DEADLINE_MS = 2000; // for each process
 
 struct waiter {
     struct http_exchange *exchange;

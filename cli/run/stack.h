@@ -4,7 +4,7 @@
 #include "common/base/config.h"
 
 #define STACK_LISTEN "127.0.0.1:8080" // the gateway's default
-enum { STACK_PORT = 8080 };
+constexpr int STACK_PORT = 8080;
 
 struct stack {
     uv_loop_t loop;

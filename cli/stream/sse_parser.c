@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { RETRY_MAX_DIGITS = 9 };
+constexpr int RETRY_MAX_DIGITS = 9;
 
 void sse_parser_init(struct sse_parser *parser, void (*on_event)(void *arg, const struct sse_event *event), void *arg) {
     *parser = (struct sse_parser){.on_event = on_event, .arg = arg, .retry_ms = -1};

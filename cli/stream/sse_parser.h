@@ -6,7 +6,7 @@
 #include "common/base/buffer.h"
 #include <stddef.h>
 
-enum { SSE_EVENT_MAX_BYTES = 1 << 20 };
+constexpr int SSE_EVENT_MAX_BYTES = 1 << 20;
 
 struct sse_event {
     const char *type; // "message" when the stream named none

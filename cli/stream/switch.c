@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-enum { LOOK_MS = 50 };
+constexpr int LOOK_MS = 50;
 
 // Turning on takes at least two transactions, so the call is repeated until the stream has the wanted state.
 static bool stream_switch(struct cli *cli, bool enabled, struct error *ret_error) {

@@ -14,13 +14,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    DEFAULT_RETRY_MS = 3000,
-    LEAST_RETRY_MS = 500,
-    CONNECT_TIMEOUT_S = 10,
-    SILENCE_S = 90, // more than three heartbeats of 25 s
-    REFUSAL_MAX_BYTES = 300,
-};
+constexpr int DEFAULT_RETRY_MS = 3000;
+constexpr int LEAST_RETRY_MS = 500;
+constexpr int CONNECT_TIMEOUT_S = 10;
+constexpr int SILENCE_S = 90; // more than three heartbeats of 25 s
+constexpr int REFUSAL_MAX_BYTES = 300;
 
 struct tail {
     struct cli *cli;

@@ -14,8 +14,19 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { LOOK_MS = 300, LOOKS_PER_LOG_LINE = 10 };
-enum { TABLE, STATE, SENT, SKIPPED, ROWS_READ, ROWS_EXPECTED, STARTED_AT, UPDATED_AT, DETAIL }; // backfill_status.sql
+constexpr int LOOK_MS = 300;
+constexpr int LOOKS_PER_LOG_LINE = 10;
+enum : int {
+    TABLE,
+    STATE,
+    SENT,
+    SKIPPED,
+    ROWS_READ,
+    ROWS_EXPECTED,
+    STARTED_AT,
+    UPDATED_AT,
+    DETAIL
+}; // backfill_status.sql
 
 static bool check_table(const struct cli *cli, struct error *ret_error) {
     int tables = 0;

@@ -6,7 +6,8 @@
 #include "common/webhook/pem.h"
 #include <string.h>
 
-enum { AUTHORIZATION_MOST_BYTES = 4096, CREDENTIALS_MOST_BYTES = 32768 };
+constexpr int AUTHORIZATION_MOST_BYTES = 4096;
+constexpr int CREDENTIALS_MOST_BYTES = 32768;
 
 // NULL if the command has no such flag, or if it was not given.
 static const char *path_of(const struct cli *cli, const char *flag) {

@@ -11,14 +11,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    ANSWER_MAX_BYTES = 8 << 20,
-    ANSWER_MAX_DEPTH = 2000,
-    DEADLINE_MS = 30000,
-    CONNECT_MS = 5000,
-    REQUESTS_AT_ONCE = 8,
-    OVERLAP_KEYS = 100,
-};
+constexpr int ANSWER_MAX_BYTES = 8 << 20;
+constexpr int ANSWER_MAX_DEPTH = 2000;
+constexpr int DEADLINE_MS = 30000;
+constexpr int CONNECT_MS = 5000;
+constexpr int REQUESTS_AT_ONCE = 8;
+constexpr int OVERLAP_KEYS = 100;
 
 struct engine_reader {
     struct engine_settings settings;

@@ -5,7 +5,7 @@
 #include "common/base/buffer.h"
 #include <json-c/json.h>
 
-enum { ENGINE_PAGE_KEYS = 500 };
+constexpr int ENGINE_PAGE_KEYS = 500;
 
 // All are views, which the reader keeps.
 struct engine_settings {

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { LOOK_MS = 300 };
+constexpr int LOOK_MS = 300;
 
 bool run_index_status(struct cli *cli, struct error *ret_error) {
     return list_rows(cli, &sql_index_status, 1, cli->arguments, ret_error);

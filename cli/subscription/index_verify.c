@@ -30,12 +30,10 @@
 #include <string.h>
 #include <unistd.h>
 
-enum {
-    ROUNDS = 3,
-    KEPT_DIFFERENCES = 1000, // of one table, for --json and --repair
-    BUSY_MOST_MS = 10000,
-    BUSY_PAUSE_MS = 100,
-};
+constexpr int ROUNDS = 3;
+constexpr int KEPT_DIFFERENCES = 1000; // of one table, for --json and --repair
+constexpr int BUSY_MOST_MS = 10000;
+constexpr int BUSY_PAUSE_MS = 100;
 
 enum count { ROWS, DOCUMENTS, MISSING, STALE, EXTRA, PENDING, COUNTS };
 static const char *const count_names[] = {"rows", "documents", "missing", "stale", "extra", "pending"};
@@ -129,7 +127,7 @@ static bool run_round(struct verify *verify, const char *const *keys, size_t cou
 }
 
 static bool examine(struct verify *verify, const char *const *keys, size_t count, int round, struct error *ret_error) {
-    enum { KEY, DIFFERENCE, PROBLEM, IS_PENDING };
+    enum : int { KEY, DIFFERENCE, PROBLEM, IS_PENDING };
     PGresult *rows = nullptr;
     if (count == 0) {
         return true;
@@ -163,7 +161,7 @@ static bool examine(struct verify *verify, const char *const *keys, size_t count
 // Examines the keys that an engine has listed, or else those after *after_key. That becomes the last key of the step,
 // or NULL at the end.
 static bool run_step(struct verify *verify, const char *listed, char **after_key, struct error *ret_error) {
-    enum { KEY, COMPARE, MARK };
+    enum : int { KEY, COMPARE, MARK };
     PGresult *rows;
     if (!read_tables(verify->cli, &sql_index_verify_keys,
                      DB_VALUES(verify->cli->arguments[0], verify->table, verify->trusted, count_names[verify->side],
@@ -302,7 +300,7 @@ static bool verify_tables(struct verify *verify, json_object *names, struct erro
 
 // ---- The command
 
-enum { TARGET, URL, INDEX, ALLOW_HTTP, HAS_SECRET, SECRET, SEAL_ID, TABLES }; // of index_verify_open.sql
+enum : int { TARGET, URL, INDEX, ALLOW_HTTP, HAS_SECRET, SECRET, SEAL_ID, TABLES }; // of index_verify_open.sql
 
 static bool read_authorization(const PGresult *index, struct buffer *line, struct error *ret_error) {
     if (!db_bool(index, 0, HAS_SECRET)) {

@@ -208,7 +208,7 @@ bool option_values_of_flag(const struct cli *cli, const char *flag, const struct
 }
 
 bool option_values_of_body_file(const struct cli *cli, json_object *json, struct error *ret_error) {
-    enum { FILE_MOST_BYTES = 1 << 20 }; // the database has the limit of a template
+    constexpr int FILE_MOST_BYTES = 1 << 20; // the database has the limit of a template
     if (!option_given(cli, "body-file")) {
         return true;
     }

@@ -16,9 +16,9 @@
 #include <string.h>
 
 // The columns of tenant_subscriptions.sql. The plan shows those before SEAL_ID.
-enum { NAME, KIND, STATE, CUSTOMER, UNDELIVERED, SEAL_ID, ORIGINAL, SECRETS, FACTS };
+enum : int { NAME, KIND, STATE, CUSTOMER, UNDELIVERED, SEAL_ID, ORIGINAL, SECRETS, FACTS };
 // A batch moves nothing if its timers have just fired, or are locked.
-enum { EMPTY_BATCHES_MOST = 3 };
+constexpr int EMPTY_BATCHES_MOST = 3;
 
 struct side {
     struct cli *cli;

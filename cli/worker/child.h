@@ -5,7 +5,7 @@
 #include "common/base/error.h"
 #include <uv.h>
 
-enum { CHILD_MAX = 256 };
+constexpr int CHILD_MAX = 256;
 
 struct child;
 

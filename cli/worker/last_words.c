@@ -4,10 +4,10 @@
 #include <fnmatch.h>
 #include <string.h>
 
-enum { INDENTED_LINES_MAX = 3 }; // more are a dump, which would push out the message above it
+constexpr int INDENTED_LINES_MAX = 3; // more are a dump, which would push out the message above it
 
 static const char separator[] = " | ";
-enum { SEPARATOR_BYTES = sizeof separator - 1 };
+constexpr int SEPARATOR_BYTES = sizeof separator - 1;
 
 // Lines of a stack trace, without their indentation. The indented lines after one belong to it.
 static const char *const indented_frames[] = {

@@ -3,7 +3,8 @@
 #pragma once
 #include <stddef.h>
 
-enum { LAST_WORDS_BYTES = 1000, LAST_WORDS_LINES = 10 };
+constexpr int LAST_WORDS_BYTES = 1000;
+constexpr int LAST_WORDS_LINES = 10;
 
 // Starts as {0}.
 struct last_words {

@@ -20,16 +20,14 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum {
-    KILL_AFTER_MS = 5000,
-    RETRY_MS = 1000,
-    ROUND_MS = 15000,
-    RATE_BURST_MS = 50,
-    VARIABLE_MAX_BYTES = 8192,
-    UUID_BYTES = 37,
-};
+constexpr int KILL_AFTER_MS = 5000;
+constexpr int RETRY_MS = 1000;
+constexpr int ROUND_MS = 15000;
+constexpr int RATE_BURST_MS = 50;
+constexpr int VARIABLE_MAX_BYTES = 8192;
+constexpr int UUID_BYTES = 37;
 // Of worker_fetch.sql. From FETCHED_ID on, each column is a variable of that name.
-enum { FETCHED_TOKEN, FETCHED_INPUT, FETCHED_ID };
+enum : int { FETCHED_TOKEN, FETCHED_INPUT, FETCHED_ID };
 
 // What a round tells the database about a job. The first three are the arrays of worker_report.sql.
 enum report { REPORT_COMPLETE, REPORT_RELEASE, REPORT_EXTEND, REPORT_FAIL, REPORT_LATER, REPORT_FINAL, REPORT_NONE };
@@ -48,7 +46,7 @@ struct task {
 };
 
 static const int handled_signals[] = {SIGTERM, SIGINT, SIGCHLD};
-enum { SIGNALS = sizeof handled_signals / sizeof *handled_signals };
+constexpr int SIGNALS = sizeof handled_signals / sizeof *handled_signals;
 
 struct runner {
     const struct runner_options *options;

@@ -7,7 +7,8 @@
 #include "common/base/config.h"
 #include "common/base/log.h"
 
-enum { MINUTE_MS = 60000, DAY_MS = 24 * 60 * MINUTE_MS };
+constexpr int MINUTE_MS = 60000;
+constexpr int DAY_MS = 24 * 60 * MINUTE_MS;
 
 // *ret_ms is left alone when the flag was not given.
 static bool read_duration(const struct cli *cli, const char *flag, long least_ms, uint64_t *ret_ms,

@@ -103,7 +103,7 @@ static bool json_plain(unsigned char c) {
 // One U+FFFD replaces the longest beginning of a character, and at least one byte (Unicode 15, section 3.9).
 // u8_mbtouc can skip more.
 static size_t invalid_length(const uint8_t *bytes, size_t left) {
-    enum { INCOMPLETE = -2 };
+    constexpr int INCOMPLETE = -2;
     size_t length = 1;
     while (length < left && u8_mbtoucr(&(ucs4_t){0}, bytes, length + 1) == INCOMPLETE) {
         length++;

@@ -9,7 +9,11 @@
 #include <string.h>
 #include <strings.h>
 
-enum { VALUE_SIZE = 100, SECOND_MS = 1000, MINUTE_MS = 60000, HOUR_MS = 3600000, DAY_MS = 86400000 };
+constexpr int VALUE_SIZE = 100;
+constexpr int SECOND_MS = 1000;
+constexpr int MINUTE_MS = 60000;
+constexpr int HOUR_MS = 3600000;
+constexpr int DAY_MS = 86400000;
 
 static const char digits[] = "0123456789";
 

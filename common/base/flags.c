@@ -5,7 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { HELP_COLUMNS = 100, HELP_INDENT = 31 };
+constexpr int HELP_COLUMNS = 100;
+constexpr int HELP_INDENT = 31;
 
 bool flags_next(struct flags *flags) {
     if (flags->next < flags->end && !flags->ended && strcmp(*flags->next, "--") == 0) {

@@ -8,7 +8,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { JSON_TEXT_MAX_BYTES = 1 << 20, JSON_DEPTH_MAX = 32, JSON_MEMBERS_MAX = 256 };
+constexpr int JSON_TEXT_MAX_BYTES = 1 << 20;
+constexpr int JSON_DEPTH_MAX = 32;
+constexpr int JSON_MEMBERS_MAX = 256;
 
 enum json_kind { JSON_NULL, JSON_FALSE, JSON_TRUE, JSON_NUMBER, JSON_STRING, JSON_ARRAY, JSON_OBJECT };
 

@@ -7,11 +7,11 @@
 #include <string.h>
 #include <uthash.h>
 
-enum { MAX_LABELS = 2 };
+constexpr int MAX_LABELS = 2;
 
 // The upper bounds of a histogram's buckets, in seconds. One more bucket (+Inf) follows.
 static const double bounds[] = {0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60};
-enum { BUCKETS = sizeof bounds / sizeof bounds[0] + 1 };
+constexpr int BUCKETS = sizeof bounds / sizeof bounds[0] + 1;
 
 struct series {
     UT_hash_handle hh;

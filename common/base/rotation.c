@@ -15,7 +15,7 @@
 #include <utlist.h>
 #include <uv.h>
 
-enum { PERIOD_MS = 1000 };
+constexpr int PERIOD_MS = 1000;
 
 struct reading {
     char *text; // owned; NULL: `error` says why

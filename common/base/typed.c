@@ -66,7 +66,7 @@ static bool same_letter(char a, char b) {
 
 // Optimal string alignment: a letter is added, left out or wrong, or two letters are swapped.
 int typed_distance(const char *a, const char *b) {
-    enum { MOST = 100 };
+    constexpr int MOST = 100;
     int rows = (int)strnlen(a, MOST + 1), columns = (int)strnlen(b, MOST + 1), cost[3][MOST + 1] = {{0}};
     if (rows > MOST || columns > MOST) {
         return 1000;

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { FILE_VARIABLE_SIZE = VARIABLE_SIZE + 8 };
+constexpr int FILE_VARIABLE_SIZE = VARIABLE_SIZE + 8;
 
 static const char ours[] = "ROWBELL_";
 

@@ -3,7 +3,8 @@
 #pragma once
 #include "common/base/error.h"
 
-enum { VARIABLE_SIZE = 80, VARIABLE_FILE_MOST_BYTES = 16384 };
+constexpr int VARIABLE_SIZE = 80;
+constexpr int VARIABLE_FILE_MOST_BYTES = 16384;
 
 // ROWBELL_FLAG, or with the prefix "" only FLAG.
 void variables_name(const char *flag, const char *prefix, char ret_name[VARIABLE_SIZE]);

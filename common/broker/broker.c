@@ -3,7 +3,7 @@
 #include "common/broker/broker_send.h"
 #include <stdlib.h>
 
-enum { TIME_LEAST_MS = 1000 }; // with less, a time-out would say nothing about the broker
+constexpr int TIME_LEAST_MS = 1000; // with less, a time-out would say nothing about the broker
 
 // meson.build defines each BUILT_ID.
 static const struct broker_driver *const drivers[] = {

@@ -4,7 +4,7 @@
 #include "common/broker/broker_message.h"
 
 // For one batch. It is shorter than the time after which another dispatcher takes over from a frozen one.
-enum { BROKER_DEADLINE_MS = 10000 };
+constexpr int BROKER_DEADLINE_MS = 10000;
 
 struct broker {
     const struct broker_target *target; // borrows

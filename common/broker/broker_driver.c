@@ -9,8 +9,12 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { CONNECT_MS = 3000 }; // for one address, so that a silent one leaves time for others
-enum { KEEPALIVE_IDLE_S = 60, KEEPALIVE_GAP_S = 10, KEEPALIVES_MOST = 3 }; // Linux waits for two hours
+constexpr int CONNECT_MS = 3000; // for one address, so that a silent one leaves time for others
+
+// Linux waits for two hours
+constexpr int KEEPALIVE_IDLE_S = 60;
+constexpr int KEEPALIVE_GAP_S = 10;
+constexpr int KEEPALIVES_MOST = 3;
 
 int broker_left_ms(const struct broker_batch *batch) {
     uint64_t now_ms = clock_ms();

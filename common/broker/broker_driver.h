@@ -5,7 +5,7 @@
 #include <openssl/types.h>
 
 // After a batch has timed out, a broker that answers a question within this time is taken to work.
-enum { BROKER_PING_MS = 500 };
+constexpr int BROKER_PING_MS = 500;
 
 struct broker_batch {
     const struct broker_target *target;
@@ -38,7 +38,7 @@ int broker_left_ms(const struct broker_batch *batch); // 0 after the deadline
 // Leaves only the open messages in the batch, in their order. False if all were open.
 bool broker_drop_ended(struct broker_batch *batch);
 // Names the subscription to a broker that admits only its newest writer.
-enum { BROKER_FENCE_BYTES = 128 };
+constexpr int BROKER_FENCE_BYTES = 128;
 void broker_fence_name(const struct broker_target *target, char ret_name[BROKER_FENCE_BYTES]);
 
 // False if the egress rules deny the address.

@@ -5,10 +5,9 @@
 #include "common/webhook/webhook_body.h"
 #include "common/webhook/webhook_header.h"
 
-enum {
-    BROKER_HEADERS_MOST = 10 + WEBHOOK_HEADERS_MAX, // Rowbell's, with id_header and type_header, and the custom ones
-    BROKER_TOPIC_MOST_BYTES = 249,
-};
+constexpr int BROKER_HEADERS_MOST =
+    10 + WEBHOOK_HEADERS_MAX; // Rowbell's, with id_header and type_header, and the custom ones
+constexpr int BROKER_TOPIC_MOST_BYTES = 249;
 
 enum broker_result {
     BROKER_OPEN,    // no answer yet

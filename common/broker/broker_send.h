@@ -6,7 +6,8 @@
 #pragma once
 #include "common/broker/broker_driver.h"
 
-enum { BROKER_HANGUPS_MOST = 3, BROKER_LARGE_BYTES = 16384 };
+constexpr int BROKER_HANGUPS_MOST = 3;
+constexpr int BROKER_LARGE_BYTES = 16384;
 
 // Opens or replaces *client as needed. The result is as that of the driver's `publish`.
 bool broker_send(const struct broker_driver *driver, void **client, struct broker_batch *batch);

@@ -5,7 +5,7 @@
 #include "common/broker/broker_driver.h"
 #include <openssl/types.h>
 
-enum { BROKER_READ_BYTES = 16384 }; // a whole record of TLS, so that none waits inside OpenSSL
+constexpr int BROKER_READ_BYTES = 16384; // a whole record of TLS, so that none waits inside OpenSSL
 
 struct broker_socket {
     int fd;

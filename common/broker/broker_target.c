@@ -13,7 +13,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { AUTHORITIES_MOST_BYTES = 4 << 20 };
+constexpr int AUTHORITIES_MOST_BYTES = 4 << 20;
 
 static bool has_scheme(const char *text, const char *scheme) {
     return strncasecmp(text, scheme, strlen(scheme)) == 0 && strncmp(text + strlen(scheme), "://", 3) == 0;

@@ -10,7 +10,7 @@
 #include "common/db/db_conn.h"
 #include "common/http/http_server.h"
 
-enum { ADMIN_MAX_CONNECTIONS = 64 };
+constexpr int ADMIN_MAX_CONNECTIONS = 64;
 
 struct admin_endpoint {
     struct http_server *server;

@@ -4,7 +4,7 @@
 #include "common/db/db_row.h"
 #include "common/rules/locks.h"
 
-enum { TICK_MS = 1000 };
+constexpr int TICK_MS = 1000;
 
 static const struct db_statement sql_duty = {"duty", "select pg_try_advisory_lock($1::int, $2::int)"};
 

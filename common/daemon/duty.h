@@ -7,7 +7,7 @@
 #include "common/base/closing.h"
 #include <uv.h>
 
-enum { DUTY_RESERVE_MS = 700 };
+constexpr int DUTY_RESERVE_MS = 700;
 enum duty_kind { DUTY_RELAY, DUTY_APPENDER }; // the second key of LOCK_DUTY
 
 struct db_conn;

@@ -12,7 +12,7 @@ void process_check_problem(struct process *process, const char *text) {
 
 // ---- the number of connections
 
-enum { SCOPE, NAME, MOST, RESERVED, OTHERS, PROGRAM }; // the columns of connection_limits.sql
+enum : int { SCOPE, NAME, MOST, RESERVED, OTHERS, PROGRAM }; // the columns of connection_limits.sql
 
 struct count {
     struct process *process;

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NO_VALUE SIZE_MAX // a parameter that is NULL
+constexpr size_t NO_VALUE = SIZE_MAX; // a parameter that is NULL
 
 // ---- building
 

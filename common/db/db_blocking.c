@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { POLL_MOST_MS = 60000 };
+constexpr int POLL_MOST_MS = 60000;
 
 static void look_up(struct db_target *target) {
     struct addrinfo *found;

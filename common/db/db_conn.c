@@ -30,22 +30,20 @@
 #include <string.h>
 #include <utlist.h>
 
-enum {
-    SETUP_TIMEOUT_MS = 10000,
-    STATEMENT_TIMEOUT_MS = 30000,
-    DEADLINE_MARGIN_MS = 5000, // added to the statement timeout for a batch without a deadline
-    BACKOFF_FIRST_MS = 100,
-    BACKOFF_MOST_MS = 5000,
-    FAILOVER_BACKOFF_MS = 1500, // the longest pause while a failover or a migration may be under way,
-    FAILOVER_TRIES = 40,        // which is about a minute
-    STEADY_MS = 5000,           // losing a connection that lasted this long resets the backoff
-    KEEPALIVE_MS = 3000,
-    VERSION_MS = 2500, // between two checks of the schema's version, in one process
-    YIELD_MS = 1000,   // between looks of a conn that leaves a slot to another
-    PING_DEADLINE_MS = 12000,
-    SUSPECT_DEADLINE_MS = 1000, // of a ping, when another session shows that the server may be gone
-};
-#define NEVER UINT64_MAX
+constexpr int SETUP_TIMEOUT_MS = 10000;
+constexpr int STATEMENT_TIMEOUT_MS = 30000;
+constexpr int DEADLINE_MARGIN_MS = 5000; // added to the statement timeout for a batch without a deadline
+constexpr int BACKOFF_FIRST_MS = 100;
+constexpr int BACKOFF_MOST_MS = 5000;
+constexpr int FAILOVER_BACKOFF_MS = 1500; // the longest pause while a failover or a migration may be under way,
+constexpr int FAILOVER_TRIES = 40;        // which is about a minute
+constexpr int STEADY_MS = 5000;           // losing a connection that lasted this long resets the backoff
+constexpr int KEEPALIVE_MS = 3000;
+constexpr int VERSION_MS = 2500; // between two checks of the schema's version, in one process
+constexpr int YIELD_MS = 1000;   // between looks of a conn that leaves a slot to another
+constexpr int PING_DEADLINE_MS = 12000;
+constexpr int SUSPECT_DEADLINE_MS = 1000; // of a ping, when another session shows that the server may be gone
+constexpr uint64_t NEVER = UINT64_MAX;
 
 //   waiting --timer--> connecting <--handshake, silence--> setting up --> up
 //      ^                   |                                   |         |

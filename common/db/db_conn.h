@@ -21,7 +21,7 @@
 #include "common/db/db_statement.h"
 #include <uv.h>
 
-enum { DB_LINGER_MS = 60000 }; // for db_conn_release, so that work with pauses does not reconnect each time
+constexpr int DB_LINGER_MS = 60000; // for db_conn_release, so that work with pauses does not reconnect each time
 
 // These three run no callback before they return.
 struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *options);

@@ -9,7 +9,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { REFUSALS_GAP_MS = 20000 }; // longer than any pause between two tries, unless the owner has stopped trying
+constexpr int REFUSALS_GAP_MS = 20000; // longer than any pause between two tries, unless the owner has stopped trying
 
 struct db_dial {
     struct db_dial_options options; // without url

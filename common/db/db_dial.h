@@ -24,7 +24,7 @@ const char *db_dial_addresses(const struct db_dial *dial);    // see db_target_a
 void db_dial_cancel(struct db_dial *dial);                    // done is not called any more
 void db_dial_close(struct db_dial *dial, void (*on_closed)(void *arg), void *arg);
 
-enum { DB_STALE_PASSWORD_MS = 30000 };
+constexpr int DB_STALE_PASSWORD_MS = 30000;
 // `report` is called each time that a dial of this process has had nothing but refusals of its password for that long,
 // if only a restart can change the password.
 void db_dial_on_stale_password(void (*report)(const struct error *refusal));

@@ -9,7 +9,7 @@ const char db_server_settings_sql[] =
     "pg_catalog.set_config('statement_timeout', '10s', true), pg_catalog.set_config('lock_timeout', '10s', true), "
     "pg_catalog.set_config('exit_on_error', 'off', true), " DB_NO_TRANSACTION_TIMEOUT("true");
 
-enum { PID, IN_RECOVERY, READ_ONLY, REMEDY, ISOLATION, STARTED };
+enum : int { PID, IN_RECOVERY, READ_ONLY, REMEDY, ISOLATION, STARTED };
 
 // The setting may be intentional, so we do not override it. The error says where it was set.
 const char db_server_sql[] =

@@ -25,8 +25,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { WITNESSES = 10 };
-enum { LOOK_SETTINGS, LOOK_SERVER, LOOK_OWNER, LOOK_VERSION }; // places in setup->statements
+constexpr int WITNESSES = 10;
+enum : int { LOOK_SETTINGS, LOOK_SERVER, LOOK_OWNER, LOOK_VERSION }; // places in setup->statements
 
 static const char past_it[] = "LISTEN and session locks need a session of their own";
 

@@ -9,7 +9,7 @@
 #include "common/db/db_conn_options.h"
 #include "common/db/db_statement.h"
 
-enum { DB_SETUP_MAX_CHANNELS = 16 };
+constexpr int DB_SETUP_MAX_CHANNELS = 16;
 
 enum db_setup_next {
     DB_SETUP_ASK,          // send the next question on the connection

@@ -15,11 +15,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    DEFAULT_TIMEOUT_MS = 10000,
-    MAX_ADDRESS_BYTES = 64,
-    REASONS_MOST_BYTES = 340, // leaves room in an error for its context and remedy
-};
+constexpr int DEFAULT_TIMEOUT_MS = 10000;
+constexpr int MAX_ADDRESS_BYTES = 64;
+constexpr int REASONS_MOST_BYTES = 340; // leaves room in an error for its context and remedy
 
 // One item of the lists host, hostaddr and port. "": libpq's default.
 struct host {

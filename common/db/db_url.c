@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NAME_BYTES = 48 };
+constexpr int NAME_BYTES = 48;
 
 static const char malformed[] =
     "the database URL is malformed: expected postgres://user:password@host:port/database, with special characters of "

@@ -15,7 +15,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { WIRE_BYTES_A_BYTE = 8 }; // a chunk of one byte takes six
+constexpr int WIRE_BYTES_A_BYTE = 8; // a chunk of one byte takes six
 
 // ---- llhttp's callbacks
 

@@ -4,11 +4,9 @@
 #include "common/base/buffer.h"
 #include <stddef.h>
 
-enum {
-    HTTP_ANSWER_HEADER_MAX_BYTES = 16384, // status line and headers, those of interim answers (1xx) included
-    HTTP_ANSWER_BODY_MAX_BYTES = 65536,   // unless the body is kept
-    HTTP_ANSWER_HEAD_BYTES = 4096,
-};
+constexpr int HTTP_ANSWER_HEADER_MAX_BYTES = 16384; // status line and headers, those of interim answers (1xx) included
+constexpr int HTTP_ANSWER_BODY_MAX_BYTES = 65536;   // unless the body is kept
+constexpr int HTTP_ANSWER_HEAD_BYTES = 4096;
 
 enum http_answer_state {
     HTTP_ANSWER_MORE,

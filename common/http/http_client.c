@@ -29,14 +29,12 @@
 #include <uthash.h>
 #include <utlist.h>
 
-enum {
-    DEFAULT_MAX_CONNECTIONS = 1024,
-    READ_BYTES = 65536,
-    MAX_KNOWN_URLS = 2048,
-    PROXY_PAUSE_LEAST_MS = 1000,
-    PROXY_PAUSE_MOST_MS = 15000,
-    PROXY_WARNING_MS = 60000, // between two warnings
-};
+constexpr int DEFAULT_MAX_CONNECTIONS = 1024;
+constexpr int READ_BYTES = 65536;
+constexpr int MAX_KNOWN_URLS = 2048;
+constexpr int PROXY_PAUSE_LEAST_MS = 1000;
+constexpr int PROXY_PAUSE_MOST_MS = 15000;
+constexpr int PROXY_WARNING_MS = 60000; // between two warnings
 
 // URLs that were parsed before. The oldest go first, once no call uses them.
 struct known_url {
@@ -145,7 +143,7 @@ static void watch_proxy(struct call *call) {
 
 // Also hides a word that the end of the text cuts off. A short one, such as Bearer, is no credential.
 static void hide_words(const char *words, char *text) {
-    enum { LEAST_BYTES = 8 };
+    constexpr int LEAST_BYTES = 8;
     const char *end = text + strlen(text);
     for (size_t length; *words; words += length + (words[length] == ' ')) {
         length = strcspn(words, " ");

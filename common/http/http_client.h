@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-enum { HTTP_CALL_MAX_HEADERS = 80 };
+constexpr int HTTP_CALL_MAX_HEADERS = 80;
 
 struct http_client;
 

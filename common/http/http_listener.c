@@ -12,15 +12,13 @@
 #include <string.h>
 #include <unistd.h>
 
-enum {
-    ACCEPTS_A_TURN = 64,
-    // TCP_DEFER_ACCEPT: the kernel holds a silent connection for this long before accept returns it. Such connections
-    // count in the backlog, so the backlog is large.
-    DEFER_S = 1,
-    BACKLOG = 4096,
-    ACCEPT_PAUSE_MS = 100,
-    SHED_LOG_MS = 10000,
-};
+constexpr int ACCEPTS_A_TURN = 64;
+// TCP_DEFER_ACCEPT: the kernel holds a silent connection for this long before accept returns it. Such connections
+// count in the backlog, so the backlog is large.
+constexpr int DEFER_S = 1;
+constexpr int BACKLOG = 4096;
+constexpr int ACCEPT_PAUSE_MS = 100;
+constexpr int SHED_LOG_MS = 10000;
 
 static void on_accept_pause_over(uv_timer_t *timer) {
     struct http_listener *listener = timer->data;

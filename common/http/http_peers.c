@@ -7,7 +7,7 @@
 #include <uthash.h>
 #include <utlist.h>
 
-enum { PEER_KEY_BYTES = 8 }; // an IPv6 /64, or ::ffff and an IPv4 address
+constexpr int PEER_KEY_BYTES = 8; // an IPv6 /64, or ::ffff and an IPv4 address
 
 struct http_peer {
     unsigned char key[PEER_KEY_BYTES];

@@ -5,7 +5,8 @@
 #include "common/net/egress.h"
 #include "common/net/name_cache.h"
 
-enum { HTTP_PROXY_LOGIN_MOST_BYTES = 1024, HTTP_PROXY_BYPASS_MOST = 128 };
+constexpr int HTTP_PROXY_LOGIN_MOST_BYTES = 1024;
+constexpr int HTTP_PROXY_BYPASS_MOST = 128;
 
 // Owns no memory. Zeroed: there is no proxy.
 struct http_proxy {

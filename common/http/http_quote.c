@@ -5,7 +5,7 @@
 #include <strings.h>
 
 // For each character of a secret, on average: the few longer names stand between plain letters.
-enum { ESCAPE_MOST_BYTES = sizeof "&#x002B;" - 1 };
+constexpr int ESCAPE_MOST_BYTES = sizeof "&#x002B;" - 1;
 
 // Each is a character and its escape: the plus of a form, and all names that HTML has for ASCII.
 // clang-format off

@@ -22,18 +22,16 @@
 // The head is scanned to its end before llhttp sees a byte of it, so the answer cannot depend on how the bytes were
 // cut.
 
-enum {
-    HEAD_FIRST_BYTES = 2048, // doubles up to HTTP_HEAD_MAX_BYTES
-    METHOD_MAX_BYTES = 32,
-    VERSION_BYTES = 8, // "HTTP/1.1"
-    CHUNK_SIZE_MAX_DIGITS = 8,
-    CHUNK_LINE_MAX_BYTES = 256,
-    TRAILER_MAX_BYTES = 4096,
-    // The size limit of a chunked body on the wire: one-byte chunks cost six bytes each.
-    BODY_WIRE_MAX_BYTES = 8 * HTTP_BODY_MAX_BYTES,
-    QUERY_MAX_PAIRS = 256,
-    QUERY_MAX_REPEATS = 64,
-};
+constexpr int HEAD_FIRST_BYTES = 2048; // doubles up to HTTP_HEAD_MAX_BYTES
+constexpr int METHOD_MAX_BYTES = 32;
+constexpr int VERSION_BYTES = 8; // "HTTP/1.1"
+constexpr int CHUNK_SIZE_MAX_DIGITS = 8;
+constexpr int CHUNK_LINE_MAX_BYTES = 256;
+constexpr int TRAILER_MAX_BYTES = 4096;
+// The size limit of a chunked body on the wire: one-byte chunks cost six bytes each.
+constexpr int BODY_WIRE_MAX_BYTES = 8 * HTTP_BODY_MAX_BYTES;
+constexpr int QUERY_MAX_PAIRS = 256;
+constexpr int QUERY_MAX_REPEATS = 64;
 
 enum scan {
     SCAN_LEADING,

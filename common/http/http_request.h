@@ -6,12 +6,10 @@
 #include <stddef.h>
 
 // A target has room for a ticket of 8 KiB beside its filters, and a head for as much again in cookies.
-enum {
-    HTTP_HEAD_MAX_BYTES = 32768,
-    HTTP_TARGET_MAX_BYTES = 16384,
-    HTTP_BODY_MAX_BYTES = 65536,
-    HTTP_HEADERS_MAX = 100
-};
+constexpr int HTTP_HEAD_MAX_BYTES = 32768;
+constexpr int HTTP_TARGET_MAX_BYTES = 16384;
+constexpr int HTTP_BODY_MAX_BYTES = 65536;
+constexpr int HTTP_HEADERS_MAX = 100;
 
 struct http_header {
     const char *name;  // lower case

@@ -41,17 +41,15 @@
 // To save system calls, a new connection is read at once (see DEFER_S in http_listener.c) and polled only if it stays
 // open.
 
-enum {
-    MAX_CONNECTIONS = 1000,
-    // Connections beyond the cap that may be held for a moment to tell them 503; the rest are just closed.
-    MAX_TURNED_AWAY = 64,
-    REQUEST_TIMEOUT_MS = 10000,
-    IDLE_TIMEOUT_MS = 4200000, // Google's load balancer waits 600 s, and AWS's can be set to 4,000 s
-    CROWDED_IDLE_MS = 60000,
-    WRITE_TIMEOUT_MS = 30000,
-    LINGER_MS = 2000,
-    READ_BYTES = 16384,
-};
+constexpr int MAX_CONNECTIONS = 1000;
+// Connections beyond the cap that may be held for a moment to tell them 503; the rest are just closed.
+constexpr int MAX_TURNED_AWAY = 64;
+constexpr int REQUEST_TIMEOUT_MS = 10000;
+constexpr int IDLE_TIMEOUT_MS = 4200000; // Google's load balancer waits 600 s, and AWS's can be set to 4,000 s
+constexpr int CROWDED_IDLE_MS = 60000;
+constexpr int WRITE_TIMEOUT_MS = 30000;
+constexpr int LINGER_MS = 2000;
+constexpr int READ_BYTES = 16384;
 
 enum connection_state { READING, HANDLING, WRITING, LINGERING, CLOSING };
 

@@ -6,7 +6,10 @@
 #include <string.h>
 #include <strings.h>
 
-enum { NAME_MOST_BYTES = 253, LABEL_MOST_BYTES = 63, PORT_MOST = 65535, QUOTE_LEAST_BYTES = 5 };
+constexpr int NAME_MOST_BYTES = 253;
+constexpr int LABEL_MOST_BYTES = 63;
+constexpr int PORT_MOST = 65535;
+constexpr int QUOTE_LEAST_BYTES = 5;
 
 static const char letters_digits[] = "abcdefghijklmnopqrstuvwxyz0123456789";
 

@@ -6,7 +6,7 @@
 #pragma once
 #include "common/base/error.h"
 
-enum { HTTP_URL_MAX_BYTES = 2048 };
+constexpr int HTTP_URL_MAX_BYTES = 2048;
 
 struct http_target {
     char host[256]; // in lower case, without brackets

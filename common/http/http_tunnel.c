@@ -20,7 +20,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-enum { PROBE_AFTER_MOST_MS = 1000 };
+constexpr int PROBE_AFTER_MOST_MS = 1000;
 
 // One connection to the proxy.
 struct line {

@@ -9,7 +9,7 @@
 #define PORTAL_HEADERS "authorization", "idempotency-key", "origin"
 
 // The portal's HTTP server allows this many connections. A flood can occupy only a part of them.
-enum { PORTAL_CONNECTIONS = 4000 };
+constexpr int PORTAL_CONNECTIONS = 4000;
 // Returns how many requests a gateway forwards at once. Each takes two descriptors, and half of all stay for streams.
 // The portal lets half as many polls wait, so that they never keep a page out.
 size_t portal_requests_most(void);

@@ -2,7 +2,7 @@
 #pragma once
 #include <stdint.h>
 
-enum { RETRY_AFTER_MAX_MS = 24 * 60 * 60 * 1000 };
+constexpr int RETRY_AFTER_MAX_MS = 24 * 60 * 60 * 1000;
 
 // Parses Retry-After: seconds or an HTTP date (RFC 9110, 10.2.3 and 5.6.7). Returns milliseconds, at most
 // RETRY_AFTER_MAX_MS, or 0 if it is malformed or in the past. A date is compared with the answer's `date` header,

@@ -3,7 +3,8 @@
 #include <pthread.h>
 #include <string.h>
 
-enum { ENTRIES_MOST = 1024, MEMORY_MS = 3600000 };
+constexpr int ENTRIES_MOST = 1024;
+constexpr int MEMORY_MS = 3600000;
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct entry {

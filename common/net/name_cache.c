@@ -5,7 +5,7 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { SECOND_CHANCES = 64 };
+constexpr int SECOND_CHANCES = 64;
 
 static const struct {
     const char *code, *text;

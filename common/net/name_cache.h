@@ -15,20 +15,18 @@
 #include <stdint.h>
 #include <uthash.h>
 
-enum {
-    RESOLVER_MAX_ADDRESSES = 16,
-    NAME_TTL_LEAST_MS = 5000,
-    NAME_TTL_MOST_MS = 300000, // also the maximum age of a connection
-    NAME_STALE_MS = 3600000,
-    NAME_STALE_WAIT_MS = 500,
-    NAME_FAULT_FIRST_MS = 2000,
-    NAME_FAULT_MOST_MS = 30000,
-    NAME_QUICK_MS = 250,
-    NAME_QUICK_MOST = 256,
-    NAME_SUSPECT_MOST = 256,
-    NAME_LOOKUPS_MOST = 4096,
-    NAMES_MOST = 16384, // the oldest unused name is evicted first
-};
+constexpr int RESOLVER_MAX_ADDRESSES = 16;
+constexpr int NAME_TTL_LEAST_MS = 5000;
+constexpr int NAME_TTL_MOST_MS = 300000; // also the maximum age of a connection
+constexpr int NAME_STALE_MS = 3600000;
+constexpr int NAME_STALE_WAIT_MS = 500;
+constexpr int NAME_FAULT_FIRST_MS = 2000;
+constexpr int NAME_FAULT_MOST_MS = 30000;
+constexpr int NAME_QUICK_MS = 250;
+constexpr int NAME_QUICK_MOST = 256;
+constexpr int NAME_SUSPECT_MOST = 256;
+constexpr int NAME_LOOKUPS_MOST = 4096;
+constexpr int NAMES_MOST = 16384; // the oldest unused name is evicted first
 
 union resolver_address {
     struct sockaddr any;

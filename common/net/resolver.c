@@ -26,17 +26,15 @@
 #include <sys/stat.h>
 #include <utlist.h>
 
-enum {
-    TRY_MS = 2000, // the second try waits twice as long
-    TRIES = 2,
-    LOOKUP_MOST_MS = 6000,
-    HALF_MS = 100, // after one half has addresses
-    TICK_MS = 50,
-    CONF_LOOK_MS = 1000,
-    HOST_MOST_BYTES = 254, // RFC 1035, and a trailing dot
-    ASK_AGAIN_LEAST_MS = 10,
-    ASK_AGAIN_MOST_MS = 500,
-};
+constexpr int TRY_MS = 2000; // the second try waits twice as long
+constexpr int TRIES = 2;
+constexpr int LOOKUP_MOST_MS = 6000;
+constexpr int HALF_MS = 100; // after one half has addresses
+constexpr int TICK_MS = 50;
+constexpr int CONF_LOOK_MS = 1000;
+constexpr int HOST_MOST_BYTES = 254; // RFC 1035, and a trailing dot
+constexpr int ASK_AGAIN_LEAST_MS = 10;
+constexpr int ASK_AGAIN_MOST_MS = 500;
 
 // c-ares 1.18 says "refused the connection" for servers that answer with a fault, since it goes on to the next server.
 // Then a second channel, which takes any answer, is asked what the fault is.

@@ -2,7 +2,8 @@
 #pragma once
 #include <stddef.h>
 
-enum { SEARCH_DOMAINS_MOST = 32, SEARCH_NAME_BYTES = 256 };
+constexpr int SEARCH_DOMAINS_MOST = 32;
+constexpr int SEARCH_NAME_BYTES = 256;
 
 struct search_list {
     char domains[SEARCH_DOMAINS_MOST][SEARCH_NAME_BYTES]; // without a final dot; "" is the root

@@ -7,7 +7,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { HEAD_START_MS = 200, RUNNERS_MOST = 4 };
+constexpr int HEAD_START_MS = 200;
+constexpr int RUNNERS_MOST = 4;
 
 // A socket that is connecting.
 struct runner {

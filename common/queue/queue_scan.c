@@ -1,19 +1,17 @@
 #include "common/queue/queue_scan.h"
 #include <sys/param.h>
 
-enum {
-    LEAST_WIDTH = 16, // seqs in a step
-    MOST_WIDTH = 1000000,
-    // After a restart, we assume that all finished rows are among the newest MOST_SEQS seqs. A sweep then needs a
-    // thousand steps to reach them. The number doubles if the first step times out.
-    MOST_SEQS = 1000 * MOST_WIDTH,
-    MOST_DOUBLINGS = 10,
-    GAP_ENTRIES = SCAN_ENTRIES / 10,
-    REST_FACTOR = 20,      // searches behind the claims take a twentieth of the time
-    PAUSE_MOST_MS = 10000, // but one late answer must not hide work for minutes
-    REST_LEAST_MS = 3000,
-    MEASURE_MS = 1000, // between two measured claims, while the base is 0
-};
+constexpr int LEAST_WIDTH = 16; // seqs in a step
+constexpr int MOST_WIDTH = 1000000;
+// After a restart, we assume that all finished rows are among the newest MOST_SEQS seqs. A sweep then needs a
+// thousand steps to reach them. The number doubles if the first step times out.
+constexpr int MOST_SEQS = 1000 * MOST_WIDTH;
+constexpr int MOST_DOUBLINGS = 10;
+constexpr int GAP_ENTRIES = SCAN_ENTRIES / 10;
+constexpr int REST_FACTOR = 20;      // searches behind the claims take a twentieth of the time
+constexpr int PAUSE_MOST_MS = 10000; // but one late answer must not hide work for minutes
+constexpr int REST_LEAST_MS = 3000;
+constexpr int MEASURE_MS = 1000; // between two measured claims, while the base is 0
 
 static uint64_t rest_most_ms(const struct queue_scan *scan) {
     return scan->rest_most_ms ? scan->rest_most_ms : SCAN_REST_MOST_MS;

@@ -14,12 +14,10 @@
 #pragma once
 #include <stdint.h>
 
-enum {
-    SCAN_ENTRIES = 50000, // index entries that a claim should read at most
-    SCAN_CHEAP_MS = 2,    // a claim that is faster has read far fewer
-    SCAN_PAUSE_MS = 200,  // the defaults for struct queue_scan
-    SCAN_REST_MOST_MS = 60000
-};
+constexpr int SCAN_ENTRIES = 50000; // index entries that a claim should read at most
+constexpr int SCAN_CHEAP_MS = 2;    // a claim that is faster has read far fewer
+constexpr int SCAN_PAUSE_MS = 200;  // the defaults for struct queue_scan
+constexpr int SCAN_REST_MOST_MS = 60000;
 
 struct scan_range {
     int64_t lowest, highest;

@@ -33,17 +33,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    CONNECT_TIMEOUT_MS = 5000, // name, connect, AUTH, SELECT and SUBSCRIBE together
-    SUBSCRIBER_PING_MS = 1000, // without a byte
-    PUBLISHER_PING_MS = 2000,
-    DEAD_MS = 3000,
-    BACKOFF_FIRST_MS = 100,
-    BACKOFF_MOST_MS = 5000,
-    STEADY_MS = 5000,
-    UNANSWERED_MOST = 1000, // publishes; beyond this Redis is too slow, and gateways use the log
-    DEFAULT_PORT = 6379,
-};
+constexpr int CONNECT_TIMEOUT_MS = 5000; // name, connect, AUTH, SELECT and SUBSCRIBE together
+constexpr int SUBSCRIBER_PING_MS = 1000; // without a byte
+constexpr int PUBLISHER_PING_MS = 2000;
+constexpr int DEAD_MS = 3000;
+constexpr int BACKOFF_FIRST_MS = 100;
+constexpr int BACKOFF_MOST_MS = 5000;
+constexpr int STEADY_MS = 5000;
+constexpr int UNANSWERED_MOST = 1000; // publishes; beyond this Redis is too slow, and gateways use the log
+constexpr int DEFAULT_PORT = 6379;
 
 //   waiting --timer--> resolving --address--> connecting --answers--> up
 //      ^                   |                      |                    |

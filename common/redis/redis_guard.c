@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-enum { READ_BYTES = 16384 }; // the size of one read by hiredis
+constexpr int READ_BYTES = 16384; // the size of one read by hiredis
 
 static bool is_text(const char *text, size_t length, const char *expected) {
     return length == strlen(expected) && memcmp(text, expected, length) == 0;

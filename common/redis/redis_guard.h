@@ -5,7 +5,7 @@
 #include <hiredis/async.h>
 #include <stddef.h>
 
-enum { REDIS_REPLY_MAX_BYTES = 2 << 20 };
+constexpr int REDIS_REPLY_MAX_BYTES = 2 << 20;
 
 struct redis_guard {
     redisAsyncContext *context;

@@ -11,16 +11,18 @@
 #include <string.h>
 
 static const char magic[] = "rowbell-stream 2 ";
-enum { SIGNATURE_BYTES = 16, SIGNATURE_DIGITS = 2 * SIGNATURE_BYTES, KEY_ID_DIGITS = 10 };
+constexpr int SIGNATURE_BYTES = 16;
+constexpr int SIGNATURE_DIGITS = 2 * SIGNATURE_BYTES;
+constexpr int KEY_ID_DIGITS = 10;
 // The first line before signing. Its length is fixed.
-enum { FIRST_LINE_BYTES = sizeof magic - 1 + KEY_ID_DIGITS + 1 + SIGNATURE_DIGITS + 1 };
+constexpr int FIRST_LINE_BYTES = sizeof magic - 1 + KEY_ID_DIGITS + 1 + SIGNATURE_DIGITS + 1;
 
 // The escaped characters, and the letter after the backslash (PostgreSQL docs, COPY, text format).
 static const struct {
     char byte;
     char letter;
 } escapes[] = {{'\\', '\\'}, {'\t', 't'}, {'\n', 'n'}, {'\r', 'r'}};
-enum { ESCAPES = sizeof escapes / sizeof escapes[0] };
+constexpr int ESCAPES = sizeof escapes / sizeof escapes[0];
 
 void stream_message_begin(struct buffer *buffer, int64_t prev, int64_t first, int count) {
     assert(count > 0 && count <= STREAM_MESSAGE_MAX_ENTRIES);

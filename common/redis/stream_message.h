@@ -14,13 +14,11 @@
 #include "common/base/buffer.h"
 #include <stdint.h>
 
-enum {
-    STREAM_MESSAGE_MAX_ENTRIES = 200,
-    STREAM_MESSAGE_MAX_BYTES = 1 << 20,
-    STREAM_KEYS_MAX = 8,
-    STREAM_KEY_BYTES = 32,
-    STREAM_CHANNEL_SIZE = 128,
-};
+constexpr int STREAM_MESSAGE_MAX_ENTRIES = 200;
+constexpr int STREAM_MESSAGE_MAX_BYTES = 1 << 20;
+constexpr int STREAM_KEYS_MAX = 8;
+constexpr int STREAM_KEY_BYTES = 32;
+constexpr int STREAM_CHANNEL_SIZE = 128;
 
 struct stream_key {
     int id;

@@ -2,7 +2,8 @@
 #include <openssl/sha.h>
 #include <string.h>
 
-enum { BULK_ID_MAX_BYTES = 512, MEILISEARCH_ID_MAX_BYTES = 400 };
+constexpr int BULK_ID_MAX_BYTES = 512;
+constexpr int MEILISEARCH_ID_MAX_BYTES = 400;
 
 void index_names_index(const char *pattern, const char *table, struct buffer *name) {
     static const char placeholder[] = "{table}";

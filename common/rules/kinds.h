@@ -2,8 +2,8 @@
 #pragma once
 
 // A lane's advisory locks are its shards and, above them, one that counts its dispatchers.
-enum { KIND_LOCK_SPAN = 128 };
-enum { KIND_NAME_MOST = 15 }; // letters from a to z; NOTIFY and rowbell.processes parse the name
+constexpr int KIND_LOCK_SPAN = 128;
+constexpr int KIND_NAME_MOST = 15; // letters from a to z; NOTIFY and rowbell.processes parse the name
 
 // Which event types a subscription can receive.
 enum kind_events {

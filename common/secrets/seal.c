@@ -9,12 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    KEY_BYTES = 32,
-    NONCE_BYTES = 12,
-    TAG_BYTES = 16,
-    SEALED_MAX_BYTES = NONCE_BYTES + SEAL_TEXT_MAX_BYTES + TAG_BYTES,
-};
+constexpr int KEY_BYTES = 32;
+constexpr int NONCE_BYTES = 12;
+constexpr int TAG_BYTES = 16;
+constexpr int SEALED_MAX_BYTES = NONCE_BYTES + SEAL_TEXT_MAX_BYTES + TAG_BYTES;
 
 static const char plain[] = "plain:";
 static const char sealed[] = "sealed:2:";

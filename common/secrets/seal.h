@@ -14,8 +14,10 @@
 #include "common/base/error.h"
 #include <stdint.h>
 
-enum { SEAL_KEYS_MAX = 8, SEAL_KEY_ID_BYTES = 17, SEAL_TEXT_MAX_BYTES = 8192 };
-enum { SEAL_KEY_IDS_BYTES = SEAL_KEYS_MAX * SEAL_KEY_ID_BYTES + 2 };
+constexpr int SEAL_KEYS_MAX = 8;
+constexpr int SEAL_KEY_ID_BYTES = 17;
+constexpr int SEAL_TEXT_MAX_BYTES = 8192;
+constexpr int SEAL_KEY_IDS_BYTES = SEAL_KEYS_MAX * SEAL_KEY_ID_BYTES + 2;
 
 struct seal_key {
     unsigned char bytes[32];

@@ -4,12 +4,10 @@
 #include "common/base/buffer.h"
 #include "common/http/http_client.h"
 
-enum {
-    OAUTH_ANSWER_MOST_BYTES = 65536,
-    OAUTH_TOKEN_MOST_BYTES = 8192,
-    OAUTH_LIFETIME_DEFAULT_S = 3600, // without a usable expires_in
-    OAUTH_LIFETIME_MOST_S = 86400,
-};
+constexpr int OAUTH_ANSWER_MOST_BYTES = 65536;
+constexpr int OAUTH_TOKEN_MOST_BYTES = 8192;
+constexpr int OAUTH_LIFETIME_DEFAULT_S = 3600; // without a usable expires_in
+constexpr int OAUTH_LIFETIME_MOST_S = 86400;
 
 struct oauth_token {
     struct buffer header; // "authorization: Bearer ..."

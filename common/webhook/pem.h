@@ -2,7 +2,8 @@
 #pragma once
 #include "common/base/error.h"
 
-enum { PEM_MAX_BYTES = 65536, PEM_AUTHORITIES_MAX_BYTES = 4 << 20 };
+constexpr int PEM_MAX_BYTES = 65536;
+constexpr int PEM_AUTHORITIES_MAX_BYTES = 4 << 20;
 
 // Checks that the text has at least one certificate and that all can be parsed. `what` names the text in the error.
 bool pem_certificates_check(const char *text, const char *what, struct error *ret_error);

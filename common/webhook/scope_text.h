@@ -8,7 +8,7 @@
 #pragma once
 #include "common/base/buffer.h"
 
-enum { SCOPE_TOPIC_MOST_BYTES = 80 };
+constexpr int SCOPE_TOPIC_MOST_BYTES = 80;
 
 // True for the scope of an event that concerns every tenant, as that of a TRUNCATE does. `scope` may be NULL.
 bool scope_text_is_all(const char *scope);

@@ -4,7 +4,7 @@
 #include "common/base/error.h"
 #include <json-c/json.h>
 
-enum { STATUS_POLICY_MAX = 50 };
+constexpr int STATUS_POLICY_MAX = 50;
 
 enum status_fate { STATUS_USUAL, STATUS_DELIVERED, STATUS_RETRY, STATUS_REJECT, STATUS_DISABLE };
 

@@ -2,20 +2,18 @@
 #include <stddef.h>
 #include <sys/param.h>
 
-enum {
-    RENEWAL_PERCENT = 75, // of a token's lifetime
-    EXPIRY_PERCENT = 95,  // the rest is for the request's way to the receiver
-    REFUSAL_FIRST_MS = 5000,
-    FAILURE_FIRST_MS = 1000,
-    FAILURE_MOST_MS = 60 * 1000,
-    PAUSE_MOST_MS = 6 * 60 * 60 * 1000,
-    // A pause that has been over for this long starts again from its first length.
-    REFUSALS_KEPT_MS = 24 * 60 * 60 * 1000,
-    REQUESTS_KEPT_MS = 10 * 60 * 1000,
-    FREE_FALSE_ALARMS = 2,
-    REFUSED_TOKENS_MOST = 30,
-    DOUBLINGS_MOST = 30,
-};
+constexpr int RENEWAL_PERCENT = 75; // of a token's lifetime
+constexpr int EXPIRY_PERCENT = 95;  // the rest is for the request's way to the receiver
+constexpr int REFUSAL_FIRST_MS = 5000;
+constexpr int FAILURE_FIRST_MS = 1000;
+constexpr int FAILURE_MOST_MS = 60 * 1000;
+constexpr int PAUSE_MOST_MS = 6 * 60 * 60 * 1000;
+// A pause that has been over for this long starts again from its first length.
+constexpr int REFUSALS_KEPT_MS = 24 * 60 * 60 * 1000;
+constexpr int REQUESTS_KEPT_MS = 10 * 60 * 1000;
+constexpr int FREE_FALSE_ALARMS = 2;
+constexpr int REFUSED_TOKENS_MOST = 30;
+constexpr int DOUBLINGS_MOST = 30;
 
 // ---- pauses
 

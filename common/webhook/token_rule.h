@@ -52,7 +52,7 @@ struct token_use {
     uint64_t serial;   // of the token of the last send
 };
 
-enum { TOKEN_SENDS_MOST = 2 };
+constexpr int TOKEN_SENDS_MOST = 2;
 
 struct token_step {
     bool fetches; // begin a token request, and call token_rule_granted, _failed or _abandoned at its end

@@ -5,7 +5,8 @@
 #pragma once
 #include "common/webhook/webhook_body.h"
 
-enum { WEBHOOK_BATCH_DIGEST_BYTES = 16, WEBHOOK_BATCH_ID_SIZE = sizeof "batch_" + 2UL * WEBHOOK_BATCH_DIGEST_BYTES };
+constexpr int WEBHOOK_BATCH_DIGEST_BYTES = 16;
+constexpr int WEBHOOK_BATCH_ID_SIZE = sizeof "batch_" + 2UL * WEBHOOK_BATCH_DIGEST_BYTES;
 
 // It starts as zeros, and keeps its memory from one request to the next.
 struct webhook_batch {

@@ -5,7 +5,8 @@
 
 struct json_object;
 
-enum { WEBHOOK_HEADERS_MAX = 32, WEBHOOK_HEADER_MAX_BYTES = 2048 };
+constexpr int WEBHOOK_HEADERS_MAX = 32;
+constexpr int WEBHOOK_HEADER_MAX_BYTES = 2048;
 
 // Headers that frame the message or carry a signature; ends with NULL. All names that start with
 // `webhook-` or `proxy-` are reserved too.

@@ -10,9 +10,8 @@
 #include <string.h>
 #include <strings.h>
 
-enum {
-    OWN_HEADERS = 11, // content type; id, timestamp and signature, each twice; type, source, scope and traceparent
-};
+constexpr int OWN_HEADERS =
+    11; // content type; id, timestamp and signature, each twice; type, source, scope and traceparent
 
 static_assert(2 * WEBHOOK_HEADERS_MAX + OWN_HEADERS < HTTP_CALL_MAX_HEADERS, "a call must take these and a token");
 

@@ -11,15 +11,13 @@
 #include <string.h>
 #include <time.h>
 
-enum {
-    MAX_SECRETS = 8,
-    MAX_SECRET_BYTES = 512,
-    HMAC_KEY_MIN_BYTES = 24, // Standard Webhooks: between 24 and 64 bytes
-    HMAC_KEY_MAX_BYTES = 64,
-    ED25519_SEED_BYTES = 32,
-    ED25519_PAIR_BYTES = 64, // seed, then public key
-    MAX_SIGNATURE_BYTES = 64,
-};
+constexpr int MAX_SECRETS = 8;
+constexpr int MAX_SECRET_BYTES = 512;
+constexpr int HMAC_KEY_MIN_BYTES = 24; // Standard Webhooks: between 24 and 64 bytes
+constexpr int HMAC_KEY_MAX_BYTES = 64;
+constexpr int ED25519_SEED_BYTES = 32;
+constexpr int ED25519_PAIR_BYTES = 64; // seed, then public key
+constexpr int MAX_SIGNATURE_BYTES = 64;
 
 // One secret, ready to sign: one of the three is set.
 struct key {

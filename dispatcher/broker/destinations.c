@@ -5,15 +5,13 @@
 #include <sys/param.h>
 #include <uthash.h>
 
-enum {
-    GAP_MS = 2,       // between two retries
-    LATE_GAP_MS = 20, // the same after LATE_MS, because each retry is written to the database
-    LATE_MS = 600000,
-    DELAY_MOST_MS = 3600000,
-    REVIEW_MS = 1000,
-    MEMORY_MS = 60000, // longer than the last step of the retry schedule
-    PROBE_REST = 3,    // on a shared line, others get this many times the duration of a probe
-};
+constexpr int GAP_MS = 2;       // between two retries
+constexpr int LATE_GAP_MS = 20; // the same after LATE_MS, because each retry is written to the database
+constexpr int LATE_MS = 600000;
+constexpr int DELAY_MOST_MS = 3600000;
+constexpr int REVIEW_MS = 1000;
+constexpr int MEMORY_MS = 60000; // longer than the last step of the retry schedule
+constexpr int PROBE_REST = 3;    // on a shared line, others get this many times the duration of a probe
 
 struct destination {
     UT_hash_handle hh;

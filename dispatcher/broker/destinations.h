@@ -9,11 +9,9 @@
 #pragma once
 #include "common/broker/broker_message.h"
 
-enum {
-    DESTINATIONS_MOST = 65536,     // further ones count as one
-    DESTINATION_PROBES_MOST = 200, // at one time, because each holds a slot of the subscription for seconds
-    DESTINATION_SILENT_MS = 1000,
-};
+constexpr int DESTINATIONS_MOST = 65536;     // further ones count as one
+constexpr int DESTINATION_PROBES_MOST = 200; // at one time, because each holds a slot of the subscription for seconds
+constexpr int DESTINATION_SILENT_MS = 1000;
 
 enum route { ROUTE_MAIN, ROUTE_ASIDE, ROUTE_PROBE, ROUTE_NONE };
 

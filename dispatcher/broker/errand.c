@@ -6,10 +6,8 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-enum {
-    THREADS_MOST = 1000,
-    SPARE_MOST = 8, // threads that wait for the next errand: a hot key makes one for each message
-};
+constexpr int THREADS_MOST = 1000;
+constexpr int SPARE_MOST = 8; // threads that wait for the next errand: a hot key makes one for each message
 
 // A thread, and what it does now.
 struct errand {

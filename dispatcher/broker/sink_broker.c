@@ -15,12 +15,10 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-enum {
-    WATCH_MS = 500,
-    GRACE_MS = 1000, // after its deadline, a batch's thread is given up
-    IDLE_MS = 600000,
-    CLOSE_MS = 2000,
-};
+constexpr int WATCH_MS = 500;
+constexpr int GRACE_MS = 1000; // after its deadline, a batch's thread is given up
+constexpr int IDLE_MS = 600000;
+constexpr int CLOSE_MS = 2000;
 
 struct send {
     struct broker_message message;
@@ -38,7 +36,7 @@ struct batch {
     uint64_t took_ms;  // on its thread
 };
 
-enum { LINE_MAIN, LINE_ASIDE, LINES };
+enum : int { LINE_MAIN, LINE_ASIDE, LINES };
 
 // A connection, on which one batch runs at a time.
 struct line {

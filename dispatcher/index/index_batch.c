@@ -16,7 +16,16 @@
 #include <utlist.h>
 
 // Of index_read.sql. index_write.sql has the first three, and returns only failures.
-enum { COLUMN_SEQ, COLUMN_STATE, COLUMN_PROBLEM, COLUMN_TABLE, COLUMN_KEY, COLUMN_SCOPE, COLUMN_BODY, COLUMN_VERSION };
+enum : int {
+    COLUMN_SEQ,
+    COLUMN_STATE,
+    COLUMN_PROBLEM,
+    COLUMN_TABLE,
+    COLUMN_KEY,
+    COLUMN_SCOPE,
+    COLUMN_BODY,
+    COLUMN_VERSION
+};
 
 struct batch {
     struct index_queue *queue;

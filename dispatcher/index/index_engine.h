@@ -6,11 +6,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum {
-    INDEX_REQUEST_BYTES = 4 << 20, // a body is closed when it reaches this size
-    INDEX_ANSWER_BYTES = 8 << 20,
-    INDEX_SWEEP_DOCUMENTS = 5000, // removed by one request
-};
+constexpr int INDEX_REQUEST_BYTES = 4 << 20; // a body is closed when it reaches this size
+constexpr int INDEX_ANSWER_BYTES = 8 << 20;
+constexpr int INDEX_SWEEP_DOCUMENTS = 5000; // removed by one request
 
 enum document_state { DOCUMENT_PENDING, DOCUMENT_WRITTEN, DOCUMENT_RETRY, DOCUMENT_REJECTED };
 

@@ -13,8 +13,8 @@ static const struct field {
     {INDEX_FIELD_SCOPE, "rowbell_scope", "keyword", KEYWORD_SUBFIELD},
     {INDEX_FIELD_SEQ, "rowbell_seq", "long", ""},
 };
-enum { FIELD_COUNT = sizeof fields / sizeof *fields };
-enum { MAPPING_DEPTH_MOST = 512 }; // each level of a document is two of its mapping
+constexpr int FIELD_COUNT = sizeof fields / sizeof *fields;
+constexpr int MAPPING_DEPTH_MOST = 512; // each level of a document is two of its mapping
 
 void index_fields_write(unsigned set, struct buffer *json) {
     const char *comma = "";

@@ -2,7 +2,10 @@
 #pragma once
 #include "common/base/buffer.h"
 
-enum { INDEX_FIELD_KEY = 1, INDEX_FIELD_SCOPE = 2, INDEX_FIELD_SEQ = 4, INDEX_FIELDS_ALL = 7 };
+constexpr int INDEX_FIELD_KEY = 1;
+constexpr int INDEX_FIELD_SCOPE = 2;
+constexpr int INDEX_FIELD_SEQ = 4;
+constexpr int INDEX_FIELDS_ALL = 7;
 
 struct index_fields {
     unsigned missing, wrong; // sets of fields

@@ -2,14 +2,12 @@
 #include "common/base/clock.h"
 #include <utlist.h>
 
-enum {
-    CONNECT_MS = 5000,
-    HEARTBEAT_MS = 1000,
-    STALL_MS = 5000,   // without a heartbeat
-    SILENCE_MS = 7000, // without an answer from the database, which ends idle sessions after 10 s
-    // An engine with versions remembers a deletion for 60 s (index.gc_deletes). A request can take INDEX_DEADLINE_MS.
-    READING_MS = 30000,
-};
+constexpr int CONNECT_MS = 5000;
+constexpr int HEARTBEAT_MS = 1000;
+constexpr int STALL_MS = 5000;   // without a heartbeat
+constexpr int SILENCE_MS = 7000; // without an answer from the database, which ends idle sessions after 10 s
+// An engine with versions remembers a deletion for 60 s (index.gc_deletes). A request can take INDEX_DEADLINE_MS.
+constexpr int READING_MS = 30000;
 
 static void on_wait_timer(uv_timer_t *timer) {
     index_io_fire_waits(timer->data);

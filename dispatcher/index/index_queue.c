@@ -9,12 +9,10 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-enum {
-    BATCH_MAX_ITEMS = 1000,
-    BUSY_LEAST_MS = 50,
-    BUSY_MOST_MS = 1000,
-    BUSY_GAP_MS = 5000, // without a locked table; the next one begins a new series
-};
+constexpr int BATCH_MAX_ITEMS = 1000;
+constexpr int BUSY_LEAST_MS = 50;
+constexpr int BUSY_MOST_MS = 1000;
+constexpr int BUSY_GAP_MS = 5000; // without a locked table; the next one begins a new series
 
 struct index_subject {
     char *name; // owned

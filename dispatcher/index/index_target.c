@@ -7,7 +7,7 @@
 #include <string.h>
 #include <uthash.h>
 
-enum { CHECK_HOLDS_MS = 10000 }; // somebody may delete or replace the index at any time
+constexpr int CHECK_HOLDS_MS = 10000; // somebody may delete or replace the index at any time
 
 struct index_checked {
     UT_hash_handle hh;

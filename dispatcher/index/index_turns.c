@@ -8,13 +8,11 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-enum {
-    SHARED_TURN_MS = 200,
-    LONE_TURN_MS = 4000,      // well within the deadline
-    BUILD_TURN_MS = 800,      // well within INDEX_BUILD_MS
-    TIMEOUT_MARGIN_MS = 1000, // so the deadline comes first
-    VALUES_MAX = 5,
-};
+constexpr int SHARED_TURN_MS = 200;
+constexpr int LONE_TURN_MS = 4000;      // well within the deadline
+constexpr int BUILD_TURN_MS = 800;      // well within INDEX_BUILD_MS
+constexpr int TIMEOUT_MARGIN_MS = 1000; // so the deadline comes first
+constexpr int VALUES_MAX = 5;
 
 struct index_owner {
     struct index_owner *next;

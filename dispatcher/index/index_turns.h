@@ -6,7 +6,7 @@
 #include "common/db/db_conn.h"
 
 // The session's statement_timeout, so builders need no statement to set it. Unlike the deadline, SQL can handle it.
-enum { INDEX_BUILD_MS = 5000 };
+constexpr int INDEX_BUILD_MS = 5000;
 
 // Zeroed memory with a conn and a deadline is a valid start.
 struct index_turns {

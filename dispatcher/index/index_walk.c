@@ -19,7 +19,8 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { STEP_ROWS = 500, WAITING_MS = 100 };
+constexpr int STEP_ROWS = 500;
+constexpr int WAITING_MS = 100;
 
 enum phase { PHASE_WAITING, PHASE_ROWS, PHASE_SWEEP, PHASE_DONE };
 static const char *const phase_names[] = {"waiting", "rows", "sweep", "done"}; // index_walks.phase
@@ -225,7 +226,7 @@ static void on_written(void *arg, struct attempt_outcome overall) {
 }
 
 static void on_rows(struct index_walk *walk, const PGresult *rows) {
-    enum { KEY, SCOPE, BODY, PROBLEM, POSTPONED };
+    enum : int { KEY, SCOPE, BODY, PROBLEM, POSTPONED };
     int row = 0, count = PQntuples(rows);
     walk->documents = memory_alloc(sizeof *walk->documents * ((size_t)count + 1));
     for (; row < count && !db_bool(rows, row, POSTPONED); row++) {
@@ -258,7 +259,7 @@ static void on_refreshed(struct index_walk *walk, const char *answer) {
 // ---- The sweep by list: the engine lists its keys, and we delete those without a row
 
 static void on_keys_read(struct index_walk *walk, const PGresult *rows) {
-    enum { KEY, EXISTS };
+    enum : int { KEY, EXISTS };
     walk->list_offset += (int64_t)walk->listed;
     walk->documents = memory_alloc(sizeof *walk->documents * ((size_t)PQntuples(rows) + 1));
     for (int row = 0; row < PQntuples(rows); row++) {
@@ -342,7 +343,7 @@ static enum phase phase_of(const char *name) {
 }
 
 static void on_opened(struct index_walk *walk, const PGresult *result) {
-    enum { PHASE, VERSION, AFTER_KEY, REFUSED, FIRST_REFUSED };
+    enum : int { PHASE, VERSION, AFTER_KEY, REFUSED, FIRST_REFUSED };
     const struct index_engine *engine = walk->target->engine;
     walk->phase = phase_of(PQgetvalue(result, 0, PHASE));
     walk->refused = db_int64(result, 0, REFUSED);

@@ -11,12 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    TASK_FIRST_MS = 10,
-    TASK_MAX_MS = 500,
-    TASK_DEADLINE_MS = 60000, // leases are renewed meanwhile
-    RANGES_MAX = 64,          // each halving adds two at most
-};
+constexpr int TASK_FIRST_MS = 10;
+constexpr int TASK_MAX_MS = 500;
+constexpr int TASK_DEADLINE_MS = 60000; // leases are renewed meanwhile
+constexpr int RANGES_MAX = 64;          // each halving adds two at most
 
 struct range {
     size_t first, count;

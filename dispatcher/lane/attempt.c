@@ -8,11 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-enum {
-    QUARANTINE_REST = 2,   // after a quarantine, other jobs get this many times its duration
-    ANSWER_AGE_MS = 7000,  // a session whose last answer is older may be gone already
-    SEND_MARGIN_MS = 1000, // must be left of the lease after the longest request
-};
+constexpr int QUARANTINE_REST = 2;   // after a quarantine, other jobs get this many times its duration
+constexpr int ANSWER_AGE_MS = 7000;  // a session whose last answer is older may be gone already
+constexpr int SEND_MARGIN_MS = 1000; // must be left of the lease after the longest request
 
 // Compares event ids too, because after a failover a seq can belong to another event.
 static struct job *find(struct job *list, const struct claimed_job *claimed) {

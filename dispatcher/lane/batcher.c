@@ -2,7 +2,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { DELIVERIES_TO_GROW = 2 }; // one delivery may be only the good half of a rejected batch
+constexpr int DELIVERIES_TO_GROW = 2; // one delivery may be only the good half of a rejected batch
 
 static void resize(struct batcher *batcher, int size) {
     batcher->size = MAX(MIN(size, batcher->size_most), 1);

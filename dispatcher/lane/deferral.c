@@ -5,11 +5,9 @@
 #include "dispatcher/lane/lane_state.h"
 #include <sys/param.h>
 
-enum {
-    MAX_DEFERRED = 100,             // with those in flight, lease_survey.sql must find them all
-    MAX_DEFERRED_BYTES = 64 * 1024, // of one job, whose memory no slot counts any more
-    MIN_RETRY_FACTOR = 3,           // a retry's delay begins with the write, so it must be much longer than the wait
-};
+constexpr int MAX_DEFERRED = 100;             // with those in flight, lease_survey.sql must find them all
+constexpr int MAX_DEFERRED_BYTES = 64 * 1024; // of one job, whose memory no slot counts any more
+constexpr int MIN_RETRY_FACTOR = 3; // a retry's delay begins with the write, so it must be much longer than the wait
 
 unsigned deferral_most_ms(const struct lane *lane, const struct subscription_version *version) {
     return version->subscription.customer ? lane->options.customer_defer_ms : lane->options.defer_ms;

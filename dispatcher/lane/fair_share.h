@@ -28,10 +28,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum {
-    FAIR_SHARE_SLOW_MS = 1000,
-    FAIR_SHARE_WEIGHT_MOST = 16,
-};
+constexpr int FAIR_SHARE_SLOW_MS = 1000;
+constexpr int FAIR_SHARE_WEIGHT_MOST = 16;
 
 // How long one subscription holds its slots.
 struct slot_use {

@@ -1,13 +1,11 @@
 #include "dispatcher/lane/headroom.h"
 #include <math.h>
 
-enum {
-    RECENT_ANSWERS = 64,
-    SKIPPED_ANSWERS = 32, // before a base: they may have met a cold cache, or more requests
-    BASE_ANSWERS = 256,   // fewer suffice if they vary little
-    ANSWERS_PER_SLOT =
-        16, // the headroom changes slowly, because the recent mean lags behind it. It shrinks 3 times as fast
-};
+constexpr int RECENT_ANSWERS = 64;
+constexpr int SKIPPED_ANSWERS = 32; // before a base: they may have met a cold cache, or more requests
+constexpr int BASE_ANSWERS = 256;   // fewer suffice if they vary little
+constexpr int ANSWERS_PER_SLOT =
+    16; // the headroom changes slowly, because the recent mean lags behind it. It shrinks 3 times as fast
 
 static void times_add(struct answer_times *times, double took_ms, int count_most) {
     times->count += times->count < count_most;

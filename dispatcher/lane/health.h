@@ -18,8 +18,11 @@
 #include "dispatcher/lane/sink.h"
 #include <stdint.h>
 
-enum { HEALTH_FAULTS = 5, HEALTH_EXCUSES = 32, HEALTH_PROBE_FIRST_MS = 500, HEALTH_PROBE_MOST_MS = 30000 };
-enum { HEALTH_DECLINED = 100 };
+constexpr int HEALTH_FAULTS = 5;
+constexpr int HEALTH_EXCUSES = 32;
+constexpr int HEALTH_PROBE_FIRST_MS = 500;
+constexpr int HEALTH_PROBE_MOST_MS = 30000;
+constexpr int HEALTH_DECLINED = 100;
 
 struct health {
     enum { HEALTH_WELL, HEALTH_FAILING, HEALTH_PROBING } state;

@@ -7,7 +7,7 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-enum { MOST_THROTTLED_ATTEMPTS = 10000 }; // attempt numbers are smallint
+constexpr int MOST_THROTTLED_ATTEMPTS = 10000; // attempt numbers are smallint
 
 static const unsigned allowed_moves[JOB_FREED] = {
     [JOB_NEW] = 1 << JOB_BEHIND | 1 << JOB_CLAIMED | 1 << JOB_UNSENT | 1 << JOB_TESTING,

@@ -6,15 +6,13 @@
 #include "dispatcher/metrics.h"
 #include <string.h>
 
-enum {
-    ABSENT_MS = 5000, // a live process has a new session sooner than this
-    // Between two comparisons of all subscriptions. They find what fires no trigger, such as a rewrite of the table.
-    COMPARE_MS = 10000,
-    COMPARE_EACH_MS = 30, // more for each subscription, so that the cost of a second does not grow
-    LOAD_SHARDS = 8,      // in one load, because the process does nothing else while it reads their subscriptions
-    SHARED_MOST = 100,    // requests of one subscription whose leases lease_survey.sql is sure to find
-    FIND_HELD_MS = 5000,  // after a resume, relays with an older snapshot have committed by then
-};
+constexpr int ABSENT_MS = 5000; // a live process has a new session sooner than this
+// Between two comparisons of all subscriptions. They find what fires no trigger, such as a rewrite of the table.
+constexpr int COMPARE_MS = 10000;
+constexpr int COMPARE_EACH_MS = 30; // more for each subscription, so that the cost of a second does not grow
+constexpr int LOAD_SHARDS = 8; // in one load, because the process does nothing else while it reads their subscriptions
+constexpr int SHARED_MOST = 100;   // requests of one subscription whose leases lease_survey.sql is sure to find
+constexpr int FIND_HELD_MS = 5000; // after a resume, relays with an older snapshot have committed by then
 
 // ---- locks
 

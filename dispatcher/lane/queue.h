@@ -21,7 +21,7 @@
 #include <stdint.h>
 #include <uthash.h>
 
-enum { QUEUE_SETTLE_MS = 1000 };
+constexpr int QUEUE_SETTLE_MS = 1000;
 
 // A scan that holds the jobs of an inactive subscription, step by step.
 struct hold_progress {

@@ -4,7 +4,7 @@
 
 static const uint64_t default_delays_ms[] = {SETTINGS_RETRY_MS};
 static const double jitter_share = 0.2;
-enum { FAILURES_MOST = 30000 }; // jobs.attempts is a smallint
+constexpr int FAILURES_MOST = 30000; // jobs.attempts is a smallint
 
 const struct retry_schedule retry_schedule_of_brokers = {
     .count = 6, .forever = true, .delay_ms = {500, 1000, 2000, 5000, 10000, 30000}};

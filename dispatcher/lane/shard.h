@@ -14,7 +14,7 @@
 #include "common/rules/shards.h"
 #include <stdint.h>
 
-#define ALL_SHARDS UINT64_MAX
+constexpr uint64_t ALL_SHARDS = UINT64_MAX;
 
 static inline int shard_of(int subscription_id) {
     return (int)((unsigned)subscription_id % SHARD_COUNT);

@@ -9,11 +9,9 @@
 #pragma once
 #include <stdint.h>
 
-enum {
-    STANDING_HAND_OVER_MS = 10000,   // replicas notice the start or the end of a shared fault within this time
-    STANDING_RETURN_FIRST_MS = 5000, // doubles each time that the process stands aside again
-    STANDING_RETURN_MOST_MS = 300000,
-};
+constexpr int STANDING_HAND_OVER_MS = 10000; // replicas notice the start or the end of a shared fault within this time
+constexpr int STANDING_RETURN_FIRST_MS = 5000; // doubles each time that the process stands aside again
+constexpr int STANDING_RETURN_MOST_MS = 300000;
 
 struct standing {
     enum { STANDING_COUNTED, STANDING_FAULTY, STANDING_ASIDE } state;

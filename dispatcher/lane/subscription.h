@@ -6,7 +6,8 @@
 #include "dispatcher/lane/sink.h"
 
 // Without settings.max_in_flight, the concurrency starts at the first and may grow to the second.
-enum { SUBSCRIPTION_MAX_IN_FLIGHT = 16, SUBSCRIPTION_CONCURRENCY_MOST = 64 };
+constexpr int SUBSCRIPTION_MAX_IN_FLIGHT = 16;
+constexpr int SUBSCRIPTION_CONCURRENCY_MOST = 64;
 
 struct subscription_version {
     struct subscription subscription;

@@ -2,7 +2,7 @@
 // its failure changes none. It brings its subscription's row, so it has the newest URL, and any dispatcher can send it.
 #include "dispatcher/lane/lane_state.h"
 
-enum { MOST_TESTS = 64 }; // in flight, besides the lane's slots
+constexpr int MOST_TESTS = 64; // in flight, besides the lane's slots
 
 void testing_claim(struct lane *lane) {
     int room = MOST_TESTS - lane->jobs.count[JOB_TESTING];

@@ -3,7 +3,7 @@
 #include "common/base/memory.h"
 #include <stdlib.h>
 
-enum { DEADLINE_MS = 1000 };
+constexpr int DEADLINE_MS = 1000;
 
 struct waiting {
     sink_done *done;

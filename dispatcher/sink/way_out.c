@@ -9,12 +9,10 @@
 #include <string.h>
 #include <unistd.h>
 
-enum {
-    PROBE_EVERY_MS = 2000,
-    PROXY_MS = 3000,
-    DISPROVED_MS = 10000,
-    PROBE_NAMES = NAME_FAULT_MOST_MS / PROBE_EVERY_MS + 1, // in turns, so that no answer comes from the cache
-};
+constexpr int PROBE_EVERY_MS = 2000;
+constexpr int PROXY_MS = 3000;
+constexpr int DISPROVED_MS = 10000;
+constexpr int PROBE_NAMES = NAME_FAULT_MOST_MS / PROBE_EVERY_MS + 1; // in turns, so that no answer comes from the cache
 
 // In the order of their reports: each fault can cause the later ones.
 enum probe_id { PROBE_MACHINE, PROBE_NAMES_ANSWER, PROBE_PROXY, PROBES };

@@ -3,7 +3,7 @@
 #include "common/base/log.h"
 #include <math.h>
 
-enum { WRONG_S = 60 };
+constexpr int WRONG_S = 60;
 
 double clock_watch_offset_s(const struct clock_watch *watch) {
     int64_t wall_us = clock_wall_us();

@@ -4,7 +4,8 @@
 #pragma once
 #include <stdint.h>
 
-enum { EVENT_ID_BYTES = 37, EVENT_TIME_BYTES = 28 };
+constexpr int EVENT_ID_BYTES = 37;
+constexpr int EVENT_TIME_BYTES = 28;
 
 // A UUIDv7 of the microseconds since 1970 and the seq.
 void event_id_write(char text[EVENT_ID_BYTES], int64_t occurred_us, int64_t seq);

@@ -5,7 +5,8 @@
 #include "dispatcher/metrics.h"
 #include <string.h>
 
-enum { WARY_MS = 60000, SCREEN_MS = 30000 };
+constexpr int WARY_MS = 60000;
+constexpr int SCREEN_MS = 30000;
 
 bool screening_is_on(const struct screening *screening, uint64_t now_ms) {
     return now_ms < screening->until_ms;

@@ -12,7 +12,7 @@
 #include <time.h>
 #include <utlist.h>
 
-enum { OAUTH_LISTS = 256 };
+constexpr int OAUTH_LISTS = 256;
 
 // The sink_state of one version of a subscription.
 struct prepared {

@@ -18,11 +18,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    IN_FLIGHT_MOST = 256,
-    ANSWER_MAX_BYTES = 256 * 1024,
-    LOG_EVERY_MS = 1000,
-};
+constexpr int IN_FLIGHT_MOST = 256;
+constexpr int ANSWER_MAX_BYTES = 256 * 1024;
+constexpr int LOG_EVERY_MS = 1000;
 
 struct callout_method {
     const struct gateway_config *config;

@@ -1,7 +1,8 @@
 #include "gateway/auth/auth_health.h"
 
 // FORGET_MS is above the longest pause between two reads of a JWK Set that fails.
-enum { GRACE_MS = 10000, FORGET_MS = 120000 };
+constexpr int GRACE_MS = 10000;
+constexpr int FORGET_MS = 120000;
 
 static bool has_failed;
 static uint64_t first_failure_ms, last_failure_ms;

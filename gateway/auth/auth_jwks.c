@@ -14,16 +14,14 @@
 #include <string.h>
 #include <utlist.h>
 
-enum {
-    SET_MAX_BYTES = 256 * 1024,
-    COOLDOWN_MS = 5000, // least time between two reads
-    DEADLINE_MS = 10000,
-    CONNECT_MS = 5000,
-    WAITERS_MOST = 1024,
-    BACKOFF_FIRST_MS = 1000,
-    BACKOFF_MOST_MS = 60000,
-    KEYS_LAST_MS = 12 * 3600 * 1000,
-};
+constexpr int SET_MAX_BYTES = 256 * 1024;
+constexpr int COOLDOWN_MS = 5000; // least time between two reads
+constexpr int DEADLINE_MS = 10000;
+constexpr int CONNECT_MS = 5000;
+constexpr int WAITERS_MOST = 1024;
+constexpr int BACKOFF_FIRST_MS = 1000;
+constexpr int BACKOFF_MOST_MS = 60000;
+constexpr int KEYS_LAST_MS = 12 * 3600 * 1000;
 
 struct auth_jwks {
     const char *source;

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { PEM_MAX_BYTES = 256 * 1024 };
+constexpr int PEM_MAX_BYTES = 256 * 1024;
 
 struct jwt_method {
     const struct gateway_config *config;

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { EVENT_FILTER_REQUEST_MAX = 64 }; // entries in one request
+constexpr int EVENT_FILTER_REQUEST_MAX = 64; // entries in one request
 
 struct event_filter {
     uint32_t count;

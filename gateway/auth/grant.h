@@ -5,12 +5,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { GRANT_SCOPES_MAX = 1024, SCOPE_BYTES_MAX = 256, GRANT_SUBJECT_BYTES = 16 };
+constexpr int GRANT_SCOPES_MAX = 1024;
+constexpr int SCOPE_BYTES_MAX = 256;
+constexpr int GRANT_SUBJECT_BYTES = 16;
 
-enum { GRANT_RULES_MAX = 64, SCOPE_PARTS_MAX = 4 };
+constexpr int GRANT_RULES_MAX = 64;
+constexpr int SCOPE_PARTS_MAX = 4;
 
 // Joins the parts of a scope of several columns. No part contains it, so no tenant's name can imitate such a scope.
-enum { SCOPE_SEPARATOR = 0x1f };
+constexpr int SCOPE_SEPARATOR = 0x1f;
 
 // An entry of a grant other than a plain scope.
 struct grant_rule {

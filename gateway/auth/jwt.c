@@ -12,11 +12,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    SIGNATURE_MAX_BYTES = JWT_RSA_MAX_BITS / 8,
-    // The most keys that are tried for one token.
-    CANDIDATES_MAX = 8,
-};
+constexpr int SIGNATURE_MAX_BYTES = JWT_RSA_MAX_BITS / 8;
+// The most keys that are tried for one token.
+constexpr int CANDIDATES_MAX = 8;
 
 // The end of the year 9999.
 static const double latest_ms = 253402300800000.0;

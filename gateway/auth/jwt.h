@@ -8,7 +8,7 @@
 #include "gateway/auth/jwt_keys.h"
 #include <stdint.h>
 
-enum { JWT_MAX_BYTES = 8192 };
+constexpr int JWT_MAX_BYTES = 8192;
 
 struct jwt_names {
     const char *const *items;

@@ -9,7 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { EXPONENT_MAX_BITS = 64, COORDINATE_MAX_BYTES = 66, KID_MAX_BYTES = 512 };
+constexpr int EXPONENT_MAX_BITS = 64;
+constexpr int COORDINATE_MAX_BYTES = 66;
+constexpr int KID_MAX_BYTES = 512;
 
 struct jwk_kind {
     const char *kty;

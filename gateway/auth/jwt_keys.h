@@ -8,7 +8,10 @@
 #include <openssl/evp.h>
 #include <stddef.h>
 
-enum { JWT_SECRET_MIN_BYTES = 32, JWT_RSA_MIN_BITS = 2048, JWT_RSA_MAX_BITS = 8192, JWT_KEYS_MAX = 64 };
+constexpr int JWT_SECRET_MIN_BYTES = 32;
+constexpr int JWT_RSA_MIN_BITS = 2048;
+constexpr int JWT_RSA_MAX_BITS = 8192;
+constexpr int JWT_KEYS_MAX = 64;
 
 struct jwt_key {
     enum jwt_key_type type;

@@ -1,7 +1,9 @@
 // subject: the name of a row, `table/key`, as requests and grants write it (docs/browsers/rows.md). Pure.
 #pragma once
 
-enum { SUBJECT_TABLE_BYTES_MAX = 190, SUBJECT_KEY_BYTES_MAX = 1024 }; // as in publish and capture
+// as in publish and capture
+constexpr int SUBJECT_TABLE_BYTES_MAX = 190;
+constexpr int SUBJECT_KEY_BYTES_MAX = 1024;
 
 // What decides who receives an event. The strings are views.
 struct event_address {

@@ -9,7 +9,8 @@
 #include <string.h>
 #include <uthash.h>
 
-enum { LOG_EVERY_MS = 60000, KEY_BYTES = 16 };
+constexpr int LOG_EVERY_MS = 60000;
+constexpr int KEY_BYTES = 16;
 
 struct admission_share {
     unsigned char key[KEY_BYTES];

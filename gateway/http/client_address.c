@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { ADDRESS_SIZE = INET6_ADDRSTRLEN };
+constexpr int ADDRESS_SIZE = INET6_ADDRSTRLEN;
 
 // "1.2.3.4", "1.2.3.4:567", "2001:db8::1", "[2001:db8::1]", "[2001:db8::1]:567".
 static bool read_address(const char *text, size_t length, char ret_address[ADDRESS_SIZE]) {

@@ -7,7 +7,8 @@
 #include <strings.h>
 
 // Limits on requests that wait for auth. Each holds its parser, up to 35 KiB.
-enum { IN_AUTH_MOST = 2048, IN_AUTH_PER_ADDRESS_MOST = 256 };
+constexpr int IN_AUTH_MOST = 2048;
+constexpr int IN_AUTH_PER_ADDRESS_MOST = 256;
 
 static const char outage[] = "database"; // an obstacle
 

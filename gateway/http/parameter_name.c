@@ -2,7 +2,7 @@
 #include <stddef.h>
 #include <string.h>
 
-enum { WORD_BYTES = 32 }; // longer than any of ours; the rest of a name does not matter
+constexpr int WORD_BYTES = 32; // longer than any of ours; the rest of a name does not matter
 
 struct word {
     char text[WORD_BYTES];

@@ -9,12 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    DEADLINE_MS = 45000, // above the portal's own deadlines, for a token's lookup and the request together
-    CHECK_MS = 500,
-    ANSWER_MOST_BYTES = 64 << 20,
-    FAILURE_LOG_MS = 10000,
-};
+constexpr int DEADLINE_MS = 45000; // above the portal's own deadlines, for a token's lookup and the request together
+constexpr int CHECK_MS = 500;
+constexpr int ANSWER_MOST_BYTES = 64 << 20;
+constexpr int FAILURE_LOG_MS = 10000;
 
 struct portal_route {
     uv_loop_t *loop;

@@ -17,20 +17,18 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-enum {
-    TOKEN_MOST_BYTES = 200,
-    EVENT_ID_BYTES = 36,
-    POLL_INDEX_MS = 20,
-    POLL_FANOUT_MS = 250, // for a lost NOTIFY, and for a rollback
-    NOTIFY_PAUSE_MS = 10, // between checks that NOTIFY causes, because any login can send one
-    CONNECT_WAIT_MS = 5000,
-    WAIT_MOST_MS = 30000,
-    REQUESTS_MOST = 256,        // further requests get 503
-    WAITERS_MOST = 64,          // further requests are checked once and do not wait
-    WAITERS_PER_USER_MOST = 32, // likewise
-};
+constexpr int TOKEN_MOST_BYTES = 200;
+constexpr int EVENT_ID_BYTES = 36;
+constexpr int POLL_INDEX_MS = 20;
+constexpr int POLL_FANOUT_MS = 250; // for a lost NOTIFY, and for a rollback
+constexpr int NOTIFY_PAUSE_MS = 10; // between checks that NOTIFY causes, because any login can send one
+constexpr int CONNECT_WAIT_MS = 5000;
+constexpr int WAIT_MOST_MS = 30000;
+constexpr int REQUESTS_MOST = 256;        // further requests get 503
+constexpr int WAITERS_MOST = 64;          // further requests are checked once and do not wait
+constexpr int WAITERS_PER_USER_MOST = 32; // likewise
 // The columns of receipt_status.sql.
-enum { STATE, EVENTS, PENDING, POISONED, OPEN_WEBHOOK, OPEN_INDEX, OPEN_SSE, FANNED_OUT, INDEXED, FIRST_SEQ };
+enum : int { STATE, EVENTS, PENDING, POISONED, OPEN_WEBHOOK, OPEN_INDEX, OPEN_SSE, FANNED_OUT, INDEXED, FIRST_SEQ };
 
 static const char not_a_receipt[] = "this is not a receipt of this installation, nor the id of a committed event";
 

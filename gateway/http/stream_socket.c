@@ -7,15 +7,14 @@
 #include <string.h>
 #include <utlist.h>
 
-enum {
-    // By default the kernel buffers megabytes, which would hide a slow reader.
-    SEND_BUFFER_BYTES = 16384,
-    // A vanished peer is detected by unacknowledged data, or by keepalive probes on a quiet stream.
-    UNACKNOWLEDGED_MS = 30000,
-    KEEPALIVE_IDLE_S = 60,
-    KEEPALIVE_INTERVAL_S = 10,
-    KEEPALIVE_PROBES = 3,
-};
+// By default the kernel buffers megabytes, which would hide a slow reader.
+constexpr int SEND_BUFFER_BYTES = 16384;
+// A vanished peer is detected by unacknowledged data, or by keepalive probes on a quiet stream.
+constexpr int UNACKNOWLEDGED_MS = 30000;
+constexpr int KEEPALIVE_IDLE_S = 60;
+constexpr int KEEPALIVE_INTERVAL_S = 10;
+constexpr int KEEPALIVE_PROBES = 3;
+constexpr int WITHOUT_KEEPALIVE = 2; // the first settings of stream_sockets_tune
 
 struct stream_socket {
     struct subscriber subscriber; // first, so that the port can cast
@@ -49,7 +48,7 @@ void stream_sockets_tune(int listener, uint64_t heartbeat_ms) {
         {IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S},
         {IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES},
     };
-    enum { WITHOUT_KEEPALIVE = 2, ALL = sizeof settings / sizeof settings[0] };
+    constexpr int ALL = sizeof settings / sizeof settings[0];
     size_t count = heartbeat_ms <= 1000 * KEEPALIVE_IDLE_S ? WITHOUT_KEEPALIVE : ALL;
     for (size_t i = 0; i < count; i++) {
         // Without them a stream still works.

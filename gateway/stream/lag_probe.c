@@ -5,7 +5,9 @@
 #include <stdio.h>
 
 // While there is a lag, the probe hurries, so that clients learn soon when it passes the limit and when it is over.
-enum { EVERY_MS = 5000, HURRIED_MS = 1000, DEADLINE_MS = 10000 };
+constexpr int EVERY_MS = 5000;
+constexpr int HURRIED_MS = 1000;
+constexpr int DEADLINE_MS = 10000;
 
 static void on_due(uv_timer_t *timer) {
     lag_probe_ask(timer->data);

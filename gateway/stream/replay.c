@@ -14,7 +14,10 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-enum { IN_FLIGHT_MOST = 8, RETRY_MS = 100, LAG_MS = 5000, PATIENCE_MS = 10000 };
+constexpr int IN_FLIGHT_MOST = 8;
+constexpr int RETRY_MS = 100;
+constexpr int LAG_MS = 5000;
+constexpr int PATIENCE_MS = 10000;
 enum request_state { QUEUED, READING, DELAYED, STATE_COUNT };
 
 struct replay_request {

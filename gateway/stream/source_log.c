@@ -19,7 +19,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { READ_DEADLINE_MS = 10000, ROWS_LOOKED_AT_MOST = 50000 };
+constexpr int READ_DEADLINE_MS = 10000;
+constexpr int ROWS_LOOKED_AT_MOST = 50000;
 
 struct source_log {
     struct stream_listener listener;
@@ -138,12 +139,12 @@ static void port_read_keys(void *arg, stream_keys_done *done, void *done_arg) {
     db_query(source->follow, &sql_stream_keys, DB_VALUES(DB_INT(STREAM_ID)), READ_DEADLINE_MS, on_keys, pending);
 }
 
-enum { HOLDS, OLDEST, NEWEST, OVER_BUDGET, HOLDS_HEAD, PRIMARY, ALL_FACTS };
+enum : int { HOLDS, OLDEST, NEWEST, OVER_BUDGET, HOLDS_HEAD, PRIMARY, ALL_FACTS };
 
 // A result is one position, or it has facts about the log and then the columns of an entry. Only the statements of
 // READ_MISSED have all the facts. entries has room for every row.
 static struct stream_page page_of(const PGresult *result, struct stream_entry *entries) {
-    enum { POSITION, PREV, SCOPE, NAME, KEY, OP, ENTRY_COLUMNS };
+    enum : int { POSITION, PREV, SCOPE, NAME, KEY, OP, ENTRY_COLUMNS };
     if (PQnfields(result) == 1) {
         return (struct stream_page){.position = db_int64(result, 0, 0)};
     }
@@ -185,7 +186,9 @@ static void on_read(void *arg, const struct db_reply *reply, const struct error 
 
 // ---- turning the stream on ----
 
-enum { START_STEPS = 2, FIRST_WARNED_CALL = 4, WARN_EVERY_CALLS = 30 };
+constexpr int START_STEPS = 2;
+constexpr int FIRST_WARNED_CALL = 4;
+constexpr int WARN_EVERY_CALLS = 30;
 
 static const char *start_obstacle(const char *state) {
     if (strcmp(state, "off") == 0) {
@@ -232,7 +235,7 @@ static void on_follow_read(void *arg, const struct db_reply *reply, const struct
 // ---- sending reads ----
 
 // The text[] parameters of a replay.
-enum { TABLES, SCOPES, ROWS, RULE_KINDS, RULE_SCOPES, RULE_SUBJECTS, ARRAY_COUNT };
+enum : int { TABLES, SCOPES, ROWS, RULE_KINDS, RULE_SCOPES, RULE_SUBJECTS, ARRAY_COUNT };
 
 static void array_add_subject(struct buffer *array, const struct subject *subject) {
     struct buffer text = {0};

@@ -7,7 +7,7 @@
 #include "gateway/stream/stream_source.h"
 #include <uv.h>
 
-enum { STREAM_ID = 1 }; // the stream `default`
+constexpr int STREAM_ID = 1; // the stream `default`
 
 // Keeps both URLs and readers; direct_url may be NULL.
 // needs_notify: there is no other feed, so every append must be announced.

@@ -20,9 +20,12 @@
 
 // The link counts as dead after MISSES_MOST misses in a row. A dispatcher without --redis-url looks the same, so the
 // link is reopened at most once per REOPEN_MS.
-enum { MISSES_MOST = 3, REOPEN_MS = 30000 };
+constexpr int MISSES_MOST = 3;
+constexpr int REOPEN_MS = 30000;
+
 // A new key signs 30 s after it was made (rowbell.stream_signing_key), so that it is known here by then.
-enum { KEYS_MS = 5000, REJECTED_LOG_MS = 60000 };
+constexpr int KEYS_MS = 5000;
+constexpr int REJECTED_LOG_MS = 60000;
 
 struct source_redis {
     struct stream_source log; // owned

@@ -15,9 +15,9 @@
 #include <string.h>
 
 // Entries that wait for their predecessor. Further ones are dropped and read from the log.
-enum { STASH_MOST = 1024 };
+constexpr int STASH_MOST = 1024;
 // After this many hints that found nothing, hints cause one read per STREAM_POLL_MS.
-enum { IDLE_HINTS_BURST = 10 };
+constexpr int IDLE_HINTS_BURST = 10;
 
 enum stream_state { BEGINNING, LOADING, FOLLOWING, REWINDING };
 

@@ -8,13 +8,11 @@
 #include "gateway/stream/stream_source.h"
 #include <stdint.h>
 
-enum {
-    STREAM_CHECK_MS = 1000, // head is compared with the log this often
-    STREAM_POLL_MS = 200,   // and this often while the feed is down
-    STREAM_GAP_WAIT_MS = 5, // for the predecessor of an entry
-    STREAM_PAGE = 1000,     // rows in one read
-    STREAM_LAG_MS = 5000,   // a log that ends before the head may be a standby that lags
-};
+constexpr int STREAM_CHECK_MS = 1000; // head is compared with the log this often
+constexpr int STREAM_POLL_MS = 200;   // and this often while the feed is down
+constexpr int STREAM_GAP_WAIT_MS = 5; // for the predecessor of an entry
+constexpr int STREAM_PAGE = 1000;     // rows in one read
+constexpr int STREAM_LAG_MS = 5000;   // a log that ends before the head may be a standby that lags
 
 struct stream;
 

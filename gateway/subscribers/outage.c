@@ -1,7 +1,8 @@
 #include "gateway/subscribers/outage.h"
 #include <sys/param.h>
 
-enum { TURN_MS = 1000 / OUTAGE_CLIENTS_PER_S, DOUBLED_AFTER_MS = 20000 };
+constexpr int TURN_MS = 1000 / OUTAGE_CLIENTS_PER_S;
+constexpr int DOUBLED_AFTER_MS = 20000;
 
 void outage_begin(struct outage *outage, size_t streams, uint64_t now_ms) {
     outage->on = true;

@@ -7,11 +7,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum {
-    OUTAGE_CLIENTS_PER_S = 500,
-    OUTAGE_SPREAD_MOST_MS = 12000, // all streams end within this time, however many they are
-    OUTAGE_RETRY_MOST_MS = 20000,  // before the jitter
-};
+constexpr int OUTAGE_CLIENTS_PER_S = 500;
+constexpr int OUTAGE_SPREAD_MOST_MS = 12000; // all streams end within this time, however many they are
+constexpr int OUTAGE_RETRY_MOST_MS = 20000;  // before the jitter
 
 struct outage {
     bool on;

@@ -9,7 +9,7 @@
 #include "gateway/stream/ring.h"
 #include <sys/uio.h>
 
-enum { FRAMES_PER_WRITE = 256 };
+constexpr int FRAMES_PER_WRITE = 256;
 enum subscriber_state { SUBSCRIBER_JOINING, SUBSCRIBER_LIVE, SUBSCRIBER_LEAVING, SUBSCRIBER_CLOSED };
 
 // The port embeds it in its connection, so that both are one allocation. The fields are private to this folder.

@@ -11,11 +11,12 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-enum { TICK_MS = 200, GRANT_SCAN_MS = 1000 };
+constexpr int TICK_MS = 200;
+constexpr int GRANT_SCAN_MS = 1000;
 
 // A script with ?control=1 and ?ping=1 gets a ping at each beat, so that it soon notices a silent connection.
 // client/rowbell.js counts on this interval. A heartbeat of the other clients is a whole number of beats.
-enum { BEAT_MOST_MS = 4000 };
+constexpr int BEAT_MOST_MS = 4000;
 
 // A frame of the current flush that one subscriber may see.
 struct visible_frame {

@@ -3,7 +3,7 @@
 #pragma once
 #include "gateway/subscribers/subscriber.h"
 
-enum { DRAIN_STEP_MS = 50 };
+constexpr int DRAIN_STEP_MS = 50;
 
 struct subscribers_options {
     struct subscriber_port port;

@@ -4,7 +4,7 @@
 #include <openssl/crypto.h>
 
 // As in sasl.h. It is weak, because only some programs load Cyrus SASL.
-enum { SASL_PATH_TYPE_PLUGIN = 0 };
+constexpr int SASL_PATH_TYPE_PLUGIN = 0;
 __attribute__((weak)) int sasl_set_path(int path_type, char *path);
 
 __attribute__((constructor)) static void isolate_libraries(void) {

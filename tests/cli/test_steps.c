@@ -6,7 +6,9 @@
 #include "tests/support/fixture.h"
 #include <stdio.h>
 
-enum { ROWS = 6000, STEP_ROWS = 200, MAX_READS = 6 * STEP_ROWS };
+constexpr int ROWS = 6000;
+constexpr int STEP_ROWS = 200;
+constexpr int MAX_READS = 6 * STEP_ROWS;
 
 static const struct search {
     const struct db_statement *statement;

@@ -3,7 +3,7 @@
 #pragma once
 #include "tests/support/fixture.h"
 
-enum { WAIT_MS = HANG_MS };
+constexpr int WAIT_MS = HANG_MS;
 extern const char *const plain[];        // arguments: both lanes
 extern const char *const webhook_only[]; // and one of them
 extern const char *const sse_only[];

@@ -23,7 +23,8 @@ static const struct config_option options[] = {
 static const struct config_program program = {"sample", "is a sample", options, sizeof options / sizeof options[0]};
 static const char *const variables[] = {"ROWBELL_COUNT", "ROWBELL_PAUSE", "ROWBELL_ONCE",
                                         "ROWBELL_AUTH",  "REDIS_URL",     "ROWBELL_ALLOW_EGRESS"};
-enum { ARGUMENTS_MOST = 16, VARIABLES = sizeof variables / sizeof variables[0] };
+constexpr int ARGUMENTS_MOST = 16;
+constexpr int VARIABLES = sizeof variables / sizeof variables[0];
 
 static void check_texts(const char *text) {
     struct error error = {0};

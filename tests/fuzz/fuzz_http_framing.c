@@ -4,7 +4,8 @@
 #include "tests/fuzz/fuzz.h"
 #include <strings.h>
 
-enum { NONE = -1, NEXT_STATUS = 299 };
+constexpr int NONE = -1;
+constexpr int NEXT_STATUS = 299;
 static const char next[] = "HTTP/1.1 299 Next\r\nContent-Length: 4\r\n\r\nnext";
 
 struct head {

@@ -4,7 +4,7 @@
 #include "dispatcher/index/index_fields.h"
 #include "tests/fuzz/fuzz.h"
 
-enum { DOCUMENTS = 2 };
+constexpr int DOCUMENTS = 2;
 
 static void check_documents(struct index_document *documents, enum index_judgement judgement, char *problem) {
     require((judgement == JUDGED_FAILED || judgement == JUDGED_SPLIT) == (problem != nullptr));

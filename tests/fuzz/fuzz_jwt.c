@@ -26,7 +26,7 @@ static void count_visit(void *arg, void *member) {
 // No grant sees a tenant that it does not name (JSON cannot spell \377), and the index agrees with the rights.
 static void read_grant(const struct json_value *value) {
     static const char *const scopes[] = {"\377", "\377\037red", "\037red", "acme", "acme\037red", "*", nullptr};
-    enum { FOREIGN = 3 };
+    constexpr int FOREIGN = 3;
     struct grant grant = {0};
     grant_add_scopes(&grant, value, false);
     int visits = 0;

@@ -7,7 +7,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-enum { SENT_MOST_BYTES = 60000 };
+constexpr int SENT_MOST_BYTES = 60000;
 static const char channel[] = "rowbell:0123abcd:stream:1";
 
 struct client {

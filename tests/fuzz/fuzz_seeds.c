@@ -4,7 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SEED_MOST_BYTES = 1 << 16, BEGINNINGS = 64 };
+constexpr int SEED_MOST_BYTES = 1 << 16;
+constexpr int BEGINNINGS = 64;
 
 static void run_file(const char *path, int (*target)(const uint8_t *bytes, size_t length)) {
     static uint8_t bytes[SEED_MOST_BYTES];

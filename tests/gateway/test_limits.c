@@ -101,7 +101,8 @@ START_TEST(a_slow_reader_is_disconnected_and_loses_nothing) { // G5, G7
 END_TEST
 
 START_TEST(a_reader_that_the_ring_left_behind_gets_it_from_the_log) { // G5
-    enum { BATCHES = 30, BATCH = 30 };
+    constexpr int BATCHES = 30;
+    constexpr int BATCH = 30;
     fresh_database();
     struct gateway gateway = gateway_start(WITH("--ring", "40"));
     int64_t start = log_newest();
@@ -124,7 +125,8 @@ END_TEST
 
 // Random readers on two gateways: they read or not, break off in the middle of a block, come back anywhere.
 START_TEST(random_readers_see_everything_or_a_reset) { // G5, G6
-    enum { READERS = 8, STEPS = 120 };
+    constexpr int READERS = 8;
+    constexpr int STEPS = 120;
     unsigned seed = (unsigned)_i * 7919 + 17;
     fresh_database();
     struct gateway gateways[] = {
@@ -204,7 +206,7 @@ static void open_streams(const struct gateway *gateway, struct sse_client *clien
 }
 
 START_TEST(sigterm_tells_each_stream_when_to_come_back) {
-    enum { STREAMS = 20 };
+    constexpr int STREAMS = 20;
     fresh_database();
     struct gateway gateway = gateway_start(WITH("--drain", "4s"));
     struct sse_client *clients[STREAMS];

@@ -16,7 +16,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { RING = 4, FIRST = 1000 };
+constexpr int RING = 4;
+constexpr int FIRST = 1000;
 
 static uv_loop_t loop;
 static struct source_memory *source;

@@ -13,7 +13,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { WAIT_MS = HANG_MS, CAP = 64, OVER = 6 };
+constexpr int WAIT_MS = HANG_MS;
+constexpr int CAP = 64;
+constexpr int OVER = 6;
 
 static PGconn *fresh(void) {
     prepared_database("alter sequence rowbell.events_seq_seq restart 9007199254000000;"

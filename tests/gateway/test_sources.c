@@ -84,7 +84,7 @@ START_TEST(redis_carries_and_the_log_completes) { // G5, G9
 END_TEST
 
 START_TEST(a_message_larger_than_the_ring_loses_nothing) { // G5
-    enum { COUNT = 100 };
+    constexpr int COUNT = 100;
     fresh_database();
     struct redis redis = {0};
     redis_start(&redis);

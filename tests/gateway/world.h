@@ -4,7 +4,7 @@
 #include "tests/support/gateway.h"
 #include <stdint.h>
 
-enum { SOON_MS = HANG_MS };
+constexpr int SOON_MS = HANG_MS;
 
 extern PGconn *db;
 void fresh_database(void); // sets db

@@ -15,7 +15,7 @@
     "update rowbell.installation set timeline = 'FFFFFFF0'; select (rowbell.follow_database('{}')).rebuilds"
 #define ANNOUNCE "select string_agg(loss, ' ') from rowbell.failover_announce()"
 
-enum { SERVERS = 3 };
+constexpr int SERVERS = 3;
 
 static struct cluster *servers[SERVERS];
 static struct daemon *dispatcher;

@@ -87,7 +87,8 @@ START_TEST(sixteen_writers_with_rollbacks_and_a_long_one_lose_nothing) { // G2
     sql_run(longest, "begin; insert into posts values (-1, 'long', null)");
     relay();
     relay();
-    enum { WRITERS = 16, ROUNDS = 30 };
+    constexpr int WRITERS = 16;
+    constexpr int ROUNDS = 30;
     PGconn *writers[WRITERS];
     for (int i = 0; i < WRITERS; i++) {
         writers[i] = fixture_connect();
@@ -242,7 +243,7 @@ END_TEST
 
 // G3, in each kind of pass. Another session only touches the event, or fans it out as a relay would.
 START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) {
-    enum { SHORT, SIMPLE, CONDITIONS, KINDS };
+    enum : int { SHORT, SIMPLE, CONDITIONS, KINDS };
     int kind = _i % KINDS;
     bool taken = _i >= KINDS;
     PGconn *conn = fresh();
@@ -285,7 +286,7 @@ END_TEST
 
 // A session keeps one event locked; the others go out, whatever kind of pass takes them.
 START_TEST(a_locked_event_holds_back_no_other) {
-    enum { PLAIN, CONDITIONS, ONE_BY_ONE };
+    enum : int { PLAIN, CONDITIONS, ONE_BY_ONE };
     PGconn *conn = fresh();
     PGconn *other = fixture_connect();
     if (_i == CONDITIONS) {

@@ -13,7 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { MAX_CLUSTERS = 8, MAX_CONNECTIONS = 16 };
+constexpr int MAX_CLUSTERS = 8;
+constexpr int MAX_CONNECTIONS = 16;
 
 struct cluster {
     int port;

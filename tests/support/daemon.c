@@ -13,7 +13,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { MAX_DAEMONS = 256, MAX_ARGUMENTS = 64, RUN_DEADLINE_MS = 5 * HANG_MS };
+constexpr int MAX_DAEMONS = 256;
+constexpr int MAX_ARGUMENTS = 64;
+constexpr int RUN_DEADLINE_MS = 5 * HANG_MS;
 
 static struct daemon *daemons[MAX_DAEMONS];
 static char *log_paths[MAX_DAEMONS];

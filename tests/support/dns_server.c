@@ -11,7 +11,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { RULES_MOST = 64, MESSAGE_BYTES = 1500, HEAD_BYTES = 12, TYPE_A = 1, TYPE_AAAA = 28, NXDOMAIN = 3 };
+constexpr int RULES_MOST = 64;
+constexpr int MESSAGE_BYTES = 1500;
+constexpr int HEAD_BYTES = 12;
+constexpr int TYPE_A = 1;
+constexpr int TYPE_AAAA = 28;
+constexpr int NXDOMAIN = 3;
 
 struct rule {
     char name[256], addresses[1000];

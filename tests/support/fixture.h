@@ -14,7 +14,7 @@
 #include <sys/types.h>
 
 // Every wait lasts at least this long, even with a smaller deadline_ms. It only ends tests that hang.
-enum { HANG_MS = 60000 };
+constexpr int HANG_MS = 60000;
 
 // A database cloned from the migrated template; dropped by fixture_close. Returns a URL (owned by the fixture).
 const char *fixture_database(void);

@@ -10,7 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { MAX_DATABASES = 16, MAX_CONNECTIONS = 64 };
+constexpr int MAX_DATABASES = 16;
+constexpr int MAX_CONNECTIONS = 64;
 
 static char *databases[MAX_DATABASES]; // names
 static const char *urls[MAX_DATABASES];

@@ -22,7 +22,9 @@ static bool reserve(int port) {
 }
 
 int support_port(void) {
-    enum { FIRST = 12000, RANGE = 8000 }; // above those of port.mjs, and below those of dev/lib.sh
+    // above those of port.mjs, and below those of dev/lib.sh
+    constexpr int FIRST = 12000;
+    constexpr int RANGE = 8000;
     static int next;
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int one = 1;

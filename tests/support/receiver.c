@@ -16,7 +16,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { MAX_CONNECTIONS = 1024, MAX_RECEIVERS = 8 };
+constexpr int MAX_CONNECTIONS = 1024;
+constexpr int MAX_RECEIVERS = 8;
 
 struct connection {
     int fd;
@@ -258,7 +259,7 @@ static void accept_all(struct receiver *receiver) {
 
 static void *receiver_run(void *arg) {
     struct receiver *receiver = arg;
-    enum { FIRST = 3 };
+    constexpr int FIRST = 3;
     struct pollfd fds[MAX_CONNECTIONS + FIRST];
     for (;;) {
         fds[0] = (struct pollfd){.fd = receiver->stop_pipe[0], .events = POLLIN};

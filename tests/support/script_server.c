@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { DRIP_MS = 20 };
+constexpr int DRIP_MS = 20;
 
 struct peer {
     uv_tcp_t stream;

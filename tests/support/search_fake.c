@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { MAX_CONNECTIONS = 256 };
+constexpr int MAX_CONNECTIONS = 256;
 
 struct connection {
     int fd;

@@ -10,13 +10,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum {
-    DEFAULT_SEEDS = 200,
-    MOST_FAULTS = 12,
-    MOST_STEPS = 5000000, // of one run: more means that a core spins
-    TRACE_LINES = 60,
-    LINE_BYTES = 200,
-};
+constexpr int DEFAULT_SEEDS = 200;
+constexpr int MOST_FAULTS = 12;
+constexpr int MOST_STEPS = 5000000; // of one run: more means that a core spins
+constexpr int TRACE_LINES = 60;
+constexpr int LINE_BYTES = 200;
 
 struct strike {
     uint64_t at_ms;

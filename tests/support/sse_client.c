@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { MAX_CLIENTS = 256 };
+constexpr int MAX_CLIENTS = 256;
 
 struct sse_client {
     int fd; // -1 after sse_close

@@ -13,7 +13,7 @@
 
 static const char needs_long[] = "needs --long";
 
-enum { HANG_S = 600 }; // of a whole test
+constexpr int HANG_S = 600; // of a whole test
 
 static SRunner *runner;
 

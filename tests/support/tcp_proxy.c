@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { MAX_PAIRS = 64 };
+constexpr int MAX_PAIRS = 64;
 enum mode { MODE_PASS, MODE_REFUSE, MODE_SILENCE, MODE_ANSWER };
 
 struct pair {

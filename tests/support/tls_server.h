@@ -21,7 +21,7 @@ void tls_server_start_asking(struct tls_server *server, const char *name, const 
 typedef void tls_server_answer(SSL *ssl);
 void tls_server_start_answering(struct tls_server *server, tls_server_answer *answer, int version);
 // The same, but it closes each connection, and answers TLS_SERVER_RESUMED instead of 200 if the session was resumed.
-enum { TLS_SERVER_RESUMED = 208 };
+constexpr int TLS_SERVER_RESUMED = 208;
 void tls_server_start_reporting(struct tls_server *server, const char *name, int version);
 void tls_server_start_expired(struct tls_server *server); // its certificate for 127.0.0.1 has expired
 // A key and a self-signed certificate for it, as PEM; free() both.

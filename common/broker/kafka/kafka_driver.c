@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { MISHAPS_MOST = 3 };
+constexpr int MISHAPS_MOST = 3;
 
 struct messages {
     struct broker_message **list;

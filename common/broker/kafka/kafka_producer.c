@@ -9,12 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    FIRST_CONTACT_MS = 3000,     // a new producer tries all addresses within this time
-    SCRAM_FIXED_IN = 0x020601ff, // before 2.6.1, the nonce is repeated, which Kafka refuses since 3.8.1
-    REQUEST_PRODUCE = 0,
-    REQUEST_API_VERSIONS = 18, // the first on each connection
-};
+constexpr int FIRST_CONTACT_MS = 3000;     // a new producer tries all addresses within this time
+constexpr int SCRAM_FIXED_IN = 0x020601ff; // before 2.6.1, the nonce is repeated, which Kafka refuses since 3.8.1
+constexpr int REQUEST_PRODUCE = 0;
+constexpr int REQUEST_API_VERSIONS = 18; // the first on each connection
 
 // A subscription's properties may replace those that common/rules/settings.h lists.
 static const char *const defaults[][2] = {

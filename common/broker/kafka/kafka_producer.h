@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-enum { KAFKA_WAIT_STEP_MS = 100 };
+constexpr int KAFKA_WAIT_STEP_MS = 100;
 
 typedef void kafka_report(rd_kafka_t *handle, const rd_kafka_message_t *report, void *producer);
 

@@ -15,12 +15,10 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum {
-    WAIT_STEP_MS = 200,
-    WRITE_MS = 5000,
-    PING_MS = 20000,
-    HEADER_TOO_LARGE = 10097, // an err_code that nats.c 3.4 has no name for
-};
+constexpr int WAIT_STEP_MS = 200;
+constexpr int WRITE_MS = 5000;
+constexpr int PING_MS = 20000;
+constexpr int HEADER_TOO_LARGE = 10097; // an err_code that nats.c 3.4 has no name for
 
 struct nats {
     natsConnection *connection;

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { TOPIC_QUOTED_BYTES = 200 }; // RabbitMQ cuts an error off at 255 bytes
+constexpr int TOPIC_QUOTED_BYTES = 200; // RabbitMQ cuts an error off at 255 bytes
 
 // The messages that are written at once.
 struct flight {

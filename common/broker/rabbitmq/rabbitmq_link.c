@@ -11,7 +11,9 @@
 #include <sys/param.h>
 
 // A frame is a type, a channel and a size, then its payload, and an end mark (AMQP 0-9-1, 4.2.3).
-enum { FRAME_MOST_BYTES = AMQP_DEFAULT_FRAME_SIZE, FRAME_OVERHEAD_BYTES = 8, NAME_MOST_BYTES = 255 };
+constexpr int FRAME_MOST_BYTES = AMQP_DEFAULT_FRAME_SIZE;
+constexpr int FRAME_OVERHEAD_BYTES = 8;
+constexpr int NAME_MOST_BYTES = 255;
 
 // ---- writing
 

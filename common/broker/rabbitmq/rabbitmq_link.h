@@ -10,7 +10,7 @@
 #include <amqp_framing.h>
 #endif
 
-enum { RABBITMQ_CHANNEL = 1 };
+constexpr int RABBITMQ_CHANNEL = 1;
 
 struct rabbitmq_link {
     struct broker_socket socket;

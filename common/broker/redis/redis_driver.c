@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FENCE_KEY_BYTES = BROKER_FENCE_BYTES + BROKER_TOPIC_MOST_BYTES + 2 };
+constexpr int FENCE_KEY_BYTES = BROKER_FENCE_BYTES + BROKER_TOPIC_MOST_BYTES + 2;
 
 struct redis {
     struct redis_nodes nodes;

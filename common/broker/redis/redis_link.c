@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { REPLY_MOST_BYTES = 1 << 20 };
+constexpr int REPLY_MOST_BYTES = 1 << 20;
 
 struct redis_link {
     struct broker_socket socket;

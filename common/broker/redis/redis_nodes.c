@@ -7,7 +7,10 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { SLOTS = 16384, NODES_MOST = 1000, REPLICAS_MS = 2000, COUNTING_MS = 500 };
+constexpr int SLOTS = 16384;
+constexpr int NODES_MOST = 1000;
+constexpr int REPLICAS_MS = 2000;
+constexpr int COUNTING_MS = 500;
 
 // ---- one node
 

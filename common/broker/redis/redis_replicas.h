@@ -6,7 +6,7 @@
 #pragma once
 #include "common/broker/broker_target.h"
 
-enum { REDIS_REPLICA_GRACE_MS = 30000 };
+constexpr int REDIS_REPLICA_GRACE_MS = 30000;
 
 // `info` is the primary's answer to INFO replication.
 unsigned redis_replicas_awaited(const struct broker_host *primary, const char *info, uint64_t now_ms);

@@ -13,13 +13,11 @@
 #include <sys/param.h>
 #include <time.h>
 
-enum {
-    EARLY_S = 15 * 60,
-    RETRY_S = 30,   // after a failed renewal, while the old keys serve
-    REST_MS = 1000, // after any failed renewal, so that the threads that waited do not each repeat it
-    REQUEST_MS = 5000,
-    TOKEN_MOST_BYTES = 20000,
-};
+constexpr int EARLY_S = 15 * 60;
+constexpr int RETRY_S = 30;   // after a failed renewal, while the old keys serve
+constexpr int REST_MS = 1000; // after any failed renewal, so that the threads that waited do not each repeat it
+constexpr int REQUEST_MS = 5000;
+constexpr int TOKEN_MOST_BYTES = 20000;
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct {

@@ -2,7 +2,7 @@
 #pragma once
 #include "common/http/http_target.h"
 
-enum { AWS_REGION_BYTES = 40 };
+constexpr int AWS_REGION_BYTES = 40;
 
 #define AWS_CONTAINER_ADDRESSES "127.0.0.0/8", "::1", "169.254.170.2", "169.254.170.23", "fd00:ec2::23"
 

@@ -2,7 +2,7 @@
 #pragma once
 #include "common/base/buffer.h"
 
-enum { AWS_DIGEST_BYTES = 65 };
+constexpr int AWS_DIGEST_BYTES = 65;
 
 struct aws_keys {
     char *id, *secret; // owned

@@ -14,10 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    SLOTS = 16,
-    TIME_LEAST_MS = 1000, // a later request might be stored without an answer in time
-};
+constexpr int SLOTS = 16;
+constexpr int TIME_LEAST_MS = 1000; // a later request might be stored without an answer in time
 
 struct sqs {
     struct http_target endpoint;

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { GROUP_MOST_BYTES = 128 };
+constexpr int GROUP_MOST_BYTES = 128;
 
 struct entry {
     struct buffer json;

@@ -2,7 +2,10 @@
 #pragma once
 #include "common/broker/broker_message.h"
 
-enum { SQS_ENTRIES_MOST = 10, SQS_ATTRIBUTES_MOST = 10, SQS_MOST_BYTES = 1 << 20, SQS_QUEUE_MOST_BYTES = 80 };
+constexpr int SQS_ENTRIES_MOST = 10;
+constexpr int SQS_ATTRIBUTES_MOST = 10;
+constexpr int SQS_MOST_BYTES = 1 << 20;
+constexpr int SQS_QUEUE_MOST_BYTES = 80;
 
 // Zeroed: it is empty. An entry's Id is its index.
 struct sqs_request {

@@ -16,7 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { PROCESS, COMMAND };
+enum : int { PROCESS, COMMAND };
 
 static PGconn *pg;
 static int listener; // the newest of silent_at

@@ -9,7 +9,9 @@
 #include <librdkafka/rdkafka_mock.h>
 #include <nats/nats.h>
 
-enum { KAFKA_NODES = 3, KAFKA_PARTITIONS = 4, PEERS_MOST = 3 };
+constexpr int KAFKA_NODES = 3;
+constexpr int KAFKA_PARTITIONS = 4;
+constexpr int PEERS_MOST = 3;
 
 // A further Redis process: a replica, a Sentinel or a node of a cluster.
 struct redis_peer {

@@ -35,7 +35,9 @@ static const struct {
     {BROKER_RABBITMQ, DENIED, false, RABBITMQ_TENANT_USER, "access to topic 'audit.x'"},
     {BROKER_RABBITMQ, SILENT, false, nullptr, "did not confirm the routing key audit.x"},
 };
-enum { CASES = sizeof cases / sizeof *cases, RABBITMQ_CASES = 4, SQS_CASE = CASES - RABBITMQ_CASES - 1 };
+constexpr int CASES = sizeof cases / sizeof *cases;
+constexpr int RABBITMQ_CASES = 4;
+constexpr int SQS_CASE = CASES - RABBITMQ_CASES - 1;
 
 // Makes audit.x fail, where the server's configuration does not. Returns the NATS subscriber that never answers.
 static natsSubscription *spoil(enum fault fault) {

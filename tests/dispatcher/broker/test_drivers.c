@@ -11,7 +11,11 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { MESSAGES_MOST = 8, KAFKA_PRODUCE = 0, KAFKA_INIT_PRODUCER = 22, KAFKA_ADD_PARTITIONS = 24, KAFKA_END = 26 };
+constexpr int MESSAGES_MOST = 8;
+constexpr int KAFKA_PRODUCE = 0;
+constexpr int KAFKA_INIT_PRODUCER = 22;
+constexpr int KAFKA_ADD_PARTITIONS = 24;
+constexpr int KAFKA_END = 26;
 
 static struct egress_policy egress;
 static struct broker_target target;

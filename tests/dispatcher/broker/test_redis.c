@@ -202,7 +202,9 @@ START_TEST(doctor_reports_a_login_that_cannot_wait) {
 // ---- a cluster
 
 // The nodes 0, 1 and 2 have the streams b, c and a. The URL names node 1, which also has the stream of the test event.
-enum { NODES = 3, SLOT_OF_D = 11298 };
+constexpr int NODES = 3;
+constexpr int SLOT_OF_D = 11298;
+
 static struct redis_peer *nodes[NODES];
 
 static void start_cluster(void) {

@@ -8,7 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SERVERS = 3, WAIT_MS = HANG_MS, LOST = 200 };
+constexpr int SERVERS = 3;
+constexpr int WAIT_MS = HANG_MS;
+constexpr int LOST = 200;
 
 #define LAST_SEQ "select last_value from rowbell.events_seq_seq"
 #define QUIET                                                                                                          \

@@ -15,7 +15,7 @@ static const struct {
     {"lock authors_2", "lock authors, posts"},
     {"reindex table authors_1", "lock posts, authors"},
 };
-enum { MIGRATIONS = sizeof migrations / sizeof *migrations };
+constexpr int MIGRATIONS = sizeof migrations / sizeof *migrations;
 
 static PGconn *posts_with_authors(void) {
     PGconn *conn = fresh();

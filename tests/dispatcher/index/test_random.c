@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum { WRITERS = 8, ROWS = 50 };
+constexpr int WRITERS = 8;
+constexpr int ROWS = 50;
 
 struct writer {
     pthread_t thread;
@@ -14,7 +15,7 @@ struct writer {
     unsigned seed;
 };
 
-enum { CHANGES = 70 }; // of each writer, and more until the kills are over
+constexpr int CHANGES = 70; // of each writer, and more until the kills are over
 static atomic_bool kills_are_over;
 
 static void *write_at_random(void *arg) {

@@ -64,7 +64,7 @@ static void note_place(void *place, const struct attempt_outcome *outcome) {
 
 // The last index has another owner. The sink closes while turns of the first still wait.
 START_TEST(an_owner_with_many_indexes_goes_before_another_only_once) {
-    enum { COUNT = 8 };
+    constexpr int COUNT = 8;
     fixture_connect();
     static const struct egress_policy egress;
     uv_loop_t loop;

@@ -4,7 +4,7 @@
 #include "tests/support/fixture.h"
 #include "tests/support/search_fake.h"
 
-enum { WAIT_MS = HANG_MS };
+constexpr int WAIT_MS = HANG_MS;
 
 // Nothing is left to do for an index subscription; what was given up, or is held, is not waited for.
 #define QUIET                                                                                                          \
@@ -19,7 +19,7 @@ struct target {
     enum search_fake_kind kind;
     const char *authorization;
 };
-enum { POSTGRES, OPENSEARCH, ELASTICSEARCH, MEILISEARCH, TARGETS };
+enum : int { POSTGRES, OPENSEARCH, ELASTICSEARCH, MEILISEARCH, TARGETS };
 extern const struct target targets[TARGETS];
 const struct target *target_of_this_login(int target); // skips the test if this login need not run it
 

@@ -131,7 +131,8 @@ END_TEST
 // A dozen kills; `dev/reconcile --faults` goes on for as long as one likes. A request of at most 1 s has a lease of 6
 // s.
 START_TEST(field_1_killed_again_and_again_nothing_is_locked_for_longer_than_its_lease) {
-    enum { KILLS = 12, ENDPOINTS = 20 };
+    constexpr int KILLS = 12;
+    constexpr int ENDPOINTS = 20;
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     webhooks(conn, "w", ENDPOINTS, receiver_url(receiver),

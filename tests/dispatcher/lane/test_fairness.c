@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { HOLD_MS = 3600000 };
+constexpr int HOLD_MS = 3600000;
 
 // The slots that endpoints of this name hold: leases that run.
 #define LEASES(names)                                                                                                  \
@@ -81,7 +81,7 @@ static void large_events(PGconn *conn, int subscription, int count, int bytes) {
 }
 
 START_TEST(events_of_any_size_stop_nobody) {
-    enum { LARGE = 4 }; // and so in the wait below
+    constexpr int LARGE = 4; // and so in the wait below
     PGconn *conn = fresh();
     struct receiver *large = receiver_start(), *well = receiver_start();
     // A machine that needs over 20 s for some of these at once tries again soon.

@@ -41,7 +41,7 @@ END_TEST
 
 // Failure seen in other systems: a whole batch waits for its slowest member.
 START_TEST(field_8_the_slowest_of_a_batch_delays_nobody_else) {
-    enum { JOBS = 200 };
+    constexpr int JOBS = 200;
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     receiver_hold(receiver, "\"key\":\"5\"");

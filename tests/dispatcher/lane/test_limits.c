@@ -139,7 +139,8 @@ END_TEST
 
 // Failure seen in other systems: the concurrency limit overshoots.
 START_TEST(field_3_max_in_flight_holds_while_three_dispatchers_come_and_go) {
-    enum { LIMIT = 4, JOBS = 250 };
+    constexpr int LIMIT = 4;
+    constexpr int JOBS = 250;
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     receiver_answer(receiver, 200, nullptr, 40);
@@ -173,7 +174,8 @@ END_TEST
 // Its owner dies with all its slots in use. The new owner sends nothing until those requests are surely over: the
 // claim that sends again is the one that books the four as lost.
 START_TEST(field_3_max_in_flight_holds_across_a_takeover) {
-    enum { LIMIT = 4, JOBS = 24 };
+    constexpr int LIMIT = 4;
+    constexpr int JOBS = 24;
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     receiver_answer(receiver, 200, nullptr, 60000);
@@ -212,7 +214,9 @@ END_TEST
 
 // Failure seen in other systems: ports ran out, since kept connections were not used.
 START_TEST(field_7_of_20000_requests_to_one_host_under_one_in_twenty_opens_a_connection) {
-    enum { ENDPOINTS = 40, EACH = 500, REQUESTS = ENDPOINTS * EACH };
+    constexpr int ENDPOINTS = 40;
+    constexpr int EACH = 500;
+    constexpr int REQUESTS = ENDPOINTS * EACH;
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     webhooks(conn, "w", ENDPOINTS, receiver_url(receiver), "");

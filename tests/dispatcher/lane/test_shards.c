@@ -144,7 +144,9 @@ END_TEST
 
 // Failure seen in other systems: a duplicate when scaling from 1 to 2, or rolling.
 START_TEST(field_14_scaling_and_rolling_make_no_duplicate_and_a_kill_only_of_what_is_in_flight) {
-    enum { JOBS = 600, AT_ONCE = 16, DEFERRED = 100 };
+    constexpr int JOBS = 600;
+    constexpr int AT_ONCE = 16;
+    constexpr int DEFERRED = 100;
     const char *const arguments[] = {"--allow-egress", "127.0.0.1",        "--lanes", "webhook",
                                      "--pace",         _i ? "50ms" : "0s", nullptr};
     PGconn *conn = fresh();

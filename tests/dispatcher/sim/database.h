@@ -3,7 +3,10 @@
 #pragma once
 #include "dispatcher/lane/job_store.h"
 
-enum { SUBSCRIPTIONS = 3, SEQS = 16, SUBJECTS = 4, MOST_SESSIONS = 16 };
+constexpr int SUBSCRIPTIONS = 3;
+constexpr int SEQS = 16;
+constexpr int SUBJECTS = 4;
+constexpr int MOST_SESSIONS = 16;
 
 struct row {
     enum { ROW_UNWRITTEN, ROW_READY, ROW_WAITING, ROW_HELD, ROW_BLOCKED, ROW_POISONED, ROW_DELIVERED } state;
@@ -12,7 +15,7 @@ struct row {
     int attempts, uncounted, lost, lost_alone;
 };
 
-enum { VERSION_BYTES = 12 }; // as text
+constexpr int VERSION_BYTES = 12; // as text
 
 struct model_subscription {
     int id, max_in_flight;

@@ -3,7 +3,11 @@
 #include "dispatcher/lane/lane.h"
 #include "tests/dispatcher/sim/database.h"
 
-enum { PROCESSES = 3, CONCURRENCY = 6, BROKER_CONCURRENCY = 32, DEADLINE_MS = 8000, DEFER_MS = 250 };
+constexpr int PROCESSES = 3;
+constexpr int CONCURRENCY = 6;
+constexpr int BROKER_CONCURRENCY = 32;
+constexpr int DEADLINE_MS = 8000;
+constexpr int DEFER_MS = 250;
 
 struct connection;
 

@@ -6,13 +6,11 @@
 #include "tests/support/fixture.h"
 #include "tests/support/sim.h"
 
-enum {
-    CALM_MS = 3000, // the process has its shards by then
-    SHORTEST_REST_MS = 5,
-    LONGEST_REST_MS = 50,
-    HINT_MS = 10, // the longest way of a notification
-    ROUND_MS = 16,
-};
+constexpr int CALM_MS = 3000; // the process has its shards by then
+constexpr int SHORTEST_REST_MS = 5;
+constexpr int LONGEST_REST_MS = 50;
+constexpr int HINT_MS = 10; // the longest way of a notification
+constexpr int ROUND_MS = 16;
 
 static struct world {
     uint64_t passed_ms[SUBSCRIPTIONS][SEQS];

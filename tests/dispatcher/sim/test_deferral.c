@@ -6,11 +6,9 @@
 #include "tests/support/fixture.h"
 #include "tests/support/sim.h"
 
-enum {
-    CALM_MS = 3000, // the process has its shards by then
-    GAP_MS = 100,   // between two jobs
-    WRITE_MS = 40,  // a round in flight, gathering, and the way to the database
-};
+constexpr int CALM_MS = 3000; // the process has its shards by then
+constexpr int GAP_MS = 100;   // between two jobs
+constexpr int WRITE_MS = 40;  // a round in flight, gathering, and the way to the database
 
 static const struct variant {
     int64_t customer;

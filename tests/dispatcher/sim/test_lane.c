@@ -13,7 +13,9 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { LOAD_MS = 20000, ABSENT_MS = 5000, BATCH_BYTES = 1024 };
+constexpr int LOAD_MS = 20000;
+constexpr int ABSENT_MS = 5000;
+constexpr int BATCH_BYTES = 1024;
 
 // An HTTP request or a message in flight. A batch has one for each of its jobs.
 struct request {

@@ -4,7 +4,11 @@
 #include "tests/support/fixture.h"
 #include "tests/support/sim.h"
 
-enum { TOTAL = 256, ENDPOINTS_MOST = 24, HEALTHY = 1, EVENTS = 24, LOAD_MS = 60000 };
+constexpr int TOTAL = 256;
+constexpr int ENDPOINTS_MOST = 24;
+constexpr int HEALTHY = 1;
+constexpr int EVENTS = 24;
+constexpr int LOAD_MS = 60000;
 
 // Requests that begin and end together.
 struct flight {

@@ -8,7 +8,11 @@
 #include <math.h>
 #include <sys/param.h>
 
-enum { TOTAL = 256, RECEIVERS_MOST = 512, WORKERS_MOST = 16, MEAN_MS = 200, ENDLESS = INT_MAX / 2 };
+constexpr int TOTAL = 256;
+constexpr int RECEIVERS_MOST = 512;
+constexpr int WORKERS_MOST = 16;
+constexpr int MEAN_MS = 200;
+constexpr int ENDLESS = INT_MAX / 2;
 
 enum shape { CONSTANT, UNIFORM, EXPONENTIAL, LONG_TAIL, TWO_MODES, RARE_STALL, SHAPES };
 
@@ -158,7 +162,7 @@ static void end(void) {
 
 // ---- answers that vary, and a receiver that queues
 
-enum { STEADY, VARYING, QUEUEING, CHANGES_MS = 5000, MEASURE_MS = 25000, SHAPES_END_MS = 40000 };
+enum : int { STEADY, VARYING, QUEUEING, CHANGES_MS = 5000, MEASURE_MS = 25000, SHAPES_END_MS = 40000 };
 
 static void measure(void) {
     for (struct receiver *receiver = world.receivers; receiver < world.receivers + world.count; receiver++) {
@@ -259,8 +263,9 @@ END_TEST
 // ---- slow customers
 
 // The first four receivers are bystanders, which get a burst of jobs now and then.
-enum { OWN_SLOW, OWN_QUICK, OTHER_SLOW, OTHER_QUICK, BYSTANDERS, BURST = 12 };
-enum { SETTLED_MS = 45000, CROWD_END_MS = 70000 };
+enum : int { OWN_SLOW, OWN_QUICK, OTHER_SLOW, OTHER_QUICK, BYSTANDERS, BURST = 12 };
+constexpr int SETTLED_MS = 45000;
+constexpr int CROWD_END_MS = 70000;
 
 // The slow customers, and how many jobs of a burst each bystander must begin at once: while those become slow, which
 // may be with many requests in flight, and from SETTLED_MS on.

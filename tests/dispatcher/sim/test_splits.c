@@ -8,13 +8,11 @@
 #include "tests/support/sim.h"
 #include <stdio.h>
 
-enum {
-    DOWN = 0, // the index of the receiver that is down
-    LOAD_MS = 10000,
-    PROBES = 4, // in LOAD_MS, at most
-    MOST_BAD = 6,
-    HALVINGS = 4, // from SEQS to 1
-};
+constexpr int DOWN = 0; // the index of the receiver that is down
+constexpr int LOAD_MS = 10000;
+constexpr int PROBES = 4; // in LOAD_MS, at most
+constexpr int MOST_BAD = 6;
+constexpr int HALVINGS = 4; // from SEQS to 1
 
 struct request {
     struct process *process;

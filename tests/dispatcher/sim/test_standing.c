@@ -8,14 +8,12 @@
 #include "tests/support/fixture.h"
 #include "tests/support/sim.h"
 
-enum {
-    LOAD_MS = 60000,
-    CALM_MS = 5000,   // the start, before any fault
-    TAKE_MS = 2500,   // two surveys
-    NOTICE_MS = 4000, // replicas notice a shared fault at most so far apart
-    FLAP_MS = STANDING_HAND_OVER_MS + 3000,
-    FLAPS = 10,
-};
+constexpr int LOAD_MS = 60000;
+constexpr int CALM_MS = 5000;   // the start, before any fault
+constexpr int TAKE_MS = 2500;   // two surveys
+constexpr int NOTICE_MS = 4000; // replicas notice a shared fault at most so far apart
+constexpr int FLAP_MS = STANDING_HAND_OVER_MS + 3000;
+constexpr int FLAPS = 10;
 
 static struct world {
     uint64_t changed_ms; // when a fault last began or ended

@@ -4,7 +4,7 @@
 #include "tests/support/fixture.h"
 #include <uv.h>
 
-enum { MOST = 64 };
+constexpr int MOST = 64;
 
 struct bench {
     const char *url;

@@ -100,7 +100,9 @@ static void queue_vacuumed(PGconn *conn, int subscription, int count) {
 // 10 million take minutes to make; a claim that read history would show with 300,000 already: its cost is counted in
 // blocks touched, which neither the machine nor its load changes.
 START_TEST(field_15_delivered_rows_cost_the_claim_no_block) {
-    enum { READY = 100, MODES = 2, STATISTICS = 3 };
+    constexpr int READY = 100;
+    constexpr int MODES = 2;
+    constexpr int STATISTICS = 3;
     static const char *const modes[MODES] = {"force_custom_plan", "force_generic_plan"};
     // Of the small tables; of large ones whose queue is empty, as autovacuum may take them; of the large ones.
     static const char *const statistics[STATISTICS] = {"select 1", "analyze rowbell.events", "analyze"};

@@ -219,7 +219,7 @@ static void outage_begin(enum outage outage, struct cluster *cluster, struct tcp
 // 6 s, not 60, and not silent: `dev/reconcile --outage 60` does that. Longer than any first wait, so that each process
 // tries in vain, and short enough for a test.
 START_TEST(field_13_the_fleet_survives_a_database_that_was_away_and_readiness_says_so) {
-    enum { AWAY_MS = 6000 };
+    constexpr int AWAY_MS = 6000;
     struct cluster *cluster = cluster_new();
     cluster_start_primary(cluster);
     const char *direct = clusters_url(&cluster, 1, "any"), *out, *err;

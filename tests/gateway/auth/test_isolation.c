@@ -74,7 +74,9 @@ END_TEST
 
 // ---- G7 ----
 
-enum { TENANTS = 8, READERS = 16, ROUNDS = 30 };
+constexpr int TENANTS = 8;
+constexpr int READERS = 16;
+constexpr int ROUNDS = 30;
 
 struct reader {
     struct sse_client *client;
@@ -217,7 +219,7 @@ START_TEST(no_client_gets_the_id_of_a_foreign_event) { // _i: the ring reaches t
     static const struct {
         const char *target, *id;
     } openings[] = {{"/events", ""}, {"/events?control=1", ""}, {"/events", "garbage"}, {"/events?control=1", "5"}};
-    enum { OPENINGS = sizeof openings / sizeof openings[0] };
+    constexpr int OPENINGS = sizeof openings / sizeof openings[0];
     fresh_database();
     struct gateway gateway = gateway_told_all(
         WITH("--auth", "header", "--trusted-peer", "127.0.0.1", "--ring", _i ? "2" : "100", "--max-replay", "2"));

@@ -73,8 +73,8 @@ static const struct {
     {nullptr, "subject=posts/p1", "ahijkmv"},
     {nullptr, "subject=tags/1&table=posts2", "fln"},
 };
-enum { STREAMS = sizeof streams / sizeof streams[0] };
-enum { LIVE, FROM_RING, FROM_LOG, FROM_LOG_WITHOUT_INDEXES, WAYS };
+constexpr int STREAMS = sizeof streams / sizeof streams[0];
+enum : int { LIVE, FROM_RING, FROM_LOG, FROM_LOG_WITHOUT_INDEXES, WAYS };
 
 START_TEST(filters_and_grants_select_exactly_their_rows) {
     fresh_database();

@@ -5,7 +5,9 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { EPOCH_MS = 1008000, JUMP_US = 60000000, CLOCK_SKEW_MS = 20000 };
+constexpr int EPOCH_MS = 1008000;
+constexpr int JUMP_US = 60000000;
+constexpr int CLOCK_SKEW_MS = 20000;
 
 struct model_log model_log;
 

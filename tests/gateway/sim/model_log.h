@@ -2,7 +2,7 @@
 #pragma once
 #include "gateway/stream/stream_source.h"
 
-enum { ENTRIES_MOST = 300 };
+constexpr int ENTRIES_MOST = 300;
 
 struct model_entry {
     struct stream_entry entry; // its key is its index

@@ -2,7 +2,7 @@
 #pragma once
 #include "common/base/buffer.h"
 
-enum { STORY_KEYS = 64 };
+constexpr int STORY_KEYS = 64;
 
 struct story {
     int client;

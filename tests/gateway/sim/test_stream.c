@@ -11,7 +11,10 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-enum { GATEWAYS = 3, CLIENTS = 6, LOAD_MS = 8000, DRAIN_MS = 45000 };
+constexpr int GATEWAYS = 3;
+constexpr int CLIENTS = 6;
+constexpr int LOAD_MS = 8000;
+constexpr int DRAIN_MS = 45000;
 
 struct read {
     struct read *prev, *next;

@@ -9,7 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SERVERS = 3, LOST = 3 };
+constexpr int SERVERS = 3;
+constexpr int LOST = 3;
 
 static struct cluster *servers[SERVERS];
 static PGconn *primary;

@@ -114,7 +114,8 @@ static bool has_a_heartbeat(void *arg) {
 }
 
 START_TEST(field_04_a_client_that_stops_delays_nobody_and_loses_nothing) { // G5, G7
-    enum { READERS = 10, ROWS = 12000 };
+    constexpr int READERS = 10;
+    constexpr int ROWS = 12000;
     PGconn *db = world_database();
     world_relay_and_dispatcher(nullptr);
     struct gateway gateway = gateway_start(WITH("--heartbeat", "500ms"));
@@ -238,7 +239,7 @@ START_TEST(field_06_thousands_of_abrupt_closes_leave_nothing) {
     wait_for(is_back_at_base, &base, SOON_MS, "no subscribers");
     base.descriptors = descriptors_of(base.gateway.daemon->pid) + 2; // the metrics' own connection
     // How many are open at once depends on the machine, and so does what the allocator keeps; a leak is in each round.
-    enum { ROUNDS = 10 };
+    constexpr int ROUNDS = 10;
     int rounds = 0;
     for (bool grows = true; grows && rounds < ROUNDS; rounds++) {
         long kib = resident_kib(base.gateway.daemon->pid);
@@ -257,7 +258,7 @@ START_TEST(field_06_thousands_of_abrupt_closes_leave_nothing) {
 END_TEST
 
 START_TEST(field_08_a_deploy_does_not_send_everybody_back_at_once) {
-    enum { STREAMS = 240 }; // at most one each 50 ms in such a window
+    constexpr int STREAMS = 240; // at most one each 50 ms in such a window
     world_database();
     struct gateway gateway = gateway_start(WITH("--drain", "60s"));
     struct watcher watchers[STREAMS] = {0};

@@ -38,7 +38,7 @@ static const struct {
     {"the newest of all", "c3", nullptr, {"z", "z"}},
     {"from nowhere", nullptr, "Last-Event-ID: 9007199254740991\r\n", {"!id_ahead z", "!id_ahead c1 c2 c3 z"}},
 };
-enum { CASES = sizeof cases / sizeof cases[0] };
+constexpr int CASES = sizeof cases / sizeof cases[0];
 
 START_TEST(every_last_event_id_on_two_replicas_one_behind) { // field failure 2
     static struct watcher watchers[CASES][GATEWAYS];

@@ -13,7 +13,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { READERS = 8, TENANTS = 4, STEPS = 220, LATE = 3, KILLS_MOST = 8 };
+constexpr int READERS = 8;
+constexpr int TENANTS = 4;
+constexpr int STEPS = 220;
+constexpr int LATE = 3;
+constexpr int KILLS_MOST = 8;
 
 static unsigned seed;
 static unsigned roll(unsigned sides) {

@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { STALL_MS = 1500 };
+constexpr int STALL_MS = 1500;
 
 static uv_loop_t loop;
 static struct ring *ring;
@@ -178,7 +178,8 @@ END_TEST
 START_TEST(what_a_full_socket_gets_is_whole) {
     setup(100000);
     int client = connected();
-    enum { EVENTS = 3000, MOST = EVENTS * 700 };
+    constexpr int EVENTS = 3000;
+    constexpr int MOST = EVENTS * 700;
     append(EVENTS, 500);
     char *all = calloc(1, MOST);
     size_t length = 0;
@@ -205,7 +206,7 @@ START_TEST(what_a_full_socket_gets_is_whole) {
 END_TEST
 
 START_TEST(a_drain_finishes_the_held_frame_within_its_window) {
-    enum { WINDOW_MS = 1000 };
+    constexpr int WINDOW_MS = 1000;
     setup(100000);
     sockets.stall_ms = HANG_MS;
     int slow = connected();

@@ -8,7 +8,10 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { CROWD = 10000, RETRY_MS = 3000, ENTRIES = 100, SECONDS = 120 };
+constexpr int CROWD = 10000;
+constexpr int RETRY_MS = 3000;
+constexpr int ENTRIES = 100;
+constexpr int SECONDS = 120;
 
 struct client {
     struct subscriber subscriber; // first, so that the port can cast

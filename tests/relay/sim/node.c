@@ -6,7 +6,9 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { POISON_ATTEMPTS = 5, RETRY_MS = 300, HINT_DELAY_MS = 50 };
+constexpr int POISON_ATTEMPTS = 5;
+constexpr int RETRY_MS = 300;
+constexpr int HINT_DELAY_MS = 50;
 
 static const struct error bad_data = {.code = ERROR_SQL, .sqlstate = "23514"};
 static const struct error timed_out = {.code = ERROR_SQL, .sqlstate = "57014"};

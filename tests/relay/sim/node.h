@@ -4,7 +4,7 @@
 #include "relay/relay.h"
 #include "tests/relay/sim/outbox.h"
 
-enum { NODE_BATCH_SIZE = 6 }; // small, so that batches are often full
+constexpr int NODE_BATCH_SIZE = 6; // small, so that batches are often full
 
 struct node;
 typedef void node_step(struct node *node);

@@ -3,7 +3,8 @@
 #pragma once
 #include "relay/low_water.h"
 
-enum { OUTBOX_EVENTS = 400, OUTBOX_TRANSACTIONS = 64 };
+constexpr int OUTBOX_EVENTS = 400;
+constexpr int OUTBOX_TRANSACTIONS = 64;
 
 enum event_state { EVENT_ABSENT, EVENT_UNCOMMITTED, EVENT_WAITING, EVENT_SET_ASIDE, EVENT_POISONED, EVENT_FANNED_OUT };
 

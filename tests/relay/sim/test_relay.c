@@ -7,7 +7,10 @@
 #include "tests/support/fixture.h"
 #include "tests/support/sim.h"
 
-enum { MOST_NODES = 3, MOST_WRITERS = 40, LOAD_MS = 6000, DRAIN_MS = 60000 };
+constexpr int MOST_NODES = 3;
+constexpr int MOST_WRITERS = 40;
+constexpr int LOAD_MS = 6000;
+constexpr int DRAIN_MS = 60000;
 
 static struct node nodes[MOST_NODES];
 static int node_count;

@@ -4,7 +4,9 @@
 
 #define ALL "`include`: [`id`, `tenant`, `status`, `total`]"
 
-enum { ROWS = 1500, WRITERS = 2, KILLS = 3 };
+constexpr int ROWS = 1500;
+constexpr int WRITERS = 2;
+constexpr int KILLS = 3;
 
 // Changes values, keys and scopes, inserts and deletes, until the table `stop` has a row. Transactions stay open for a
 // moment, so that they commit out of order. Live events go before a backfill, so on a slow machine the writers must

@@ -14,7 +14,8 @@ static int64_t temp_bytes(PGconn *conn, const char *sql) {
     return sql_int(conn, so_far) - before;
 }
 
-enum { ROWS = 20000, ROW_BYTES = 700 };
+constexpr int ROWS = 20000;
+constexpr int ROW_BYTES = 700;
 
 // Two tables alike, of 14 MB; in `bare` nothing is captured, but PostgreSQL stores the changed rows as for a captured
 // one.

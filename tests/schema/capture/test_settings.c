@@ -54,7 +54,7 @@ static const struct {
     {"commit_delay", nullptr, "only slow"},
     {"trace_sort", nullptr, "only talk"},
 };
-enum { VALUES = sizeof values / sizeof *values };
+constexpr int VALUES = sizeof values / sizeof *values;
 
 static const char *const tables =
     "create table p (id int primary key, tenant text, gone timestamptz, n int, f float8);"
@@ -118,7 +118,7 @@ static const char *const writes[] = {
     "select rowbell.record('it.happened', 'one', '{\"a\": [1.50, null]}', 'acme')",
     "select count(rowbell.record('it.happened', 'n' || n)) from generate_series(1, 3) n",
 };
-enum { WRITES = sizeof writes / sizeof *writes };
+constexpr int WRITES = sizeof writes / sizeof *writes;
 
 static int warnings;
 static char last_warning[500];
@@ -204,7 +204,7 @@ static void try_value(PGconn *owner, PGconn *admin, const char *url, const char 
 }
 
 // In a few parts, for the time that it takes.
-enum { PARTS = 4 };
+constexpr int PARTS = 4;
 START_TEST(every_setting_leaves_the_same_events) {
     fixture_database();
     PGconn *owner = fixture_connect();

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { TRANSACTIONS = 40 };
+constexpr int TRANSACTIONS = 40;
 
 // Each statement has a savepoint, and one in five is rolled back. %1$s and %2$s are orders, and %3$s is a shop.
 static const char writer[] =

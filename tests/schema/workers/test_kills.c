@@ -7,8 +7,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { KILLS = 200, AT_ONCE = 4, JOBS = 1000, STEPS = 5 };
-enum { ONE_TRANSACTION = 1, ORDERED = 2 };
+constexpr int KILLS = 200;
+constexpr int AT_ONCE = 4;
+constexpr int JOBS = 1000;
+constexpr int STEPS = 5;
+constexpr int ONE_TRANSACTION = 1;
+constexpr int ORDERED = 2;
 
 // Works on one batch. The process kills itself right after it has sent the statement of fatal_step (-1: never).
 // Returns false after any error except a stale token.

@@ -11,7 +11,9 @@
 #include <string.h>
 #include <time.h>
 
-enum { MOST_CLIENTS = 64, MOST_STATEMENTS = 8, ROWS = 1000 };
+constexpr int MOST_CLIENTS = 64;
+constexpr int MOST_STATEMENTS = 8;
+constexpr int ROWS = 1000;
 
 // One is chosen at random, again and again. $1 is a row's number.
 static const char *const transactions[][MOST_STATEMENTS] = {

@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SILENT = 20, HEALTHY = 5 };
+constexpr int SILENT = 20;
+constexpr int HEALTHY = 5;
 
 static struct dns_server *server;
 static char database_url[500];

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { COUNT = 3000, TEXT_SIZE = 6000, DEPTH_MOST = 6 };
+constexpr int COUNT = 3000;
+constexpr int TEXT_SIZE = 6000;
+constexpr int DEPTH_MOST = 6;
 
 struct text {
     char bytes[TEXT_SIZE];

@@ -167,7 +167,8 @@ static bool is_told_to_wait(struct sse_client *client) {
 }
 
 START_TEST(one_user_does_not_fill_the_gateway) {
-    enum { MOST = 50, OF_ONE = 8 };
+    constexpr int MOST = 50;
+    constexpr int OF_ONE = 8;
     static const char mallory[] = "X-Rowbell-Scopes: acme\r\nX-User: mallory\r\n";
     fresh_database();
     struct gateway gateway = gateway_start(WITH("--auth", "header", "--trusted-peer", "127.0.0.1", "--subject-header",
@@ -243,7 +244,8 @@ START_TEST(one_address_does_not_fill_the_gateway) {
 }
 END_TEST
 
-enum { WAITS = 40, WAITS_OF_ONE = 32 };
+constexpr int WAITS = 40;
+constexpr int WAITS_OF_ONE = 32;
 
 static int answered(struct sse_client *const *clients) {
     int count = 0;
@@ -289,7 +291,9 @@ static int half_head(int port) {
 }
 
 START_TEST(heads_that_never_end_keep_nobody_out) {
-    enum { HALVES = 4200, STREAMS = 200 }; // more than the 4,000 places for heads
+    // more than the 4,000 places for heads
+    constexpr int HALVES = 4200;
+    constexpr int STREAMS = 200;
     static int halves[HALVES];
     struct rlimit limit;
     getrlimit(RLIMIT_NOFILE, &limit);

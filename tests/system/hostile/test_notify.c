@@ -9,7 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NOTIFICATIONS = 200000, SOON_MS = 60000 };
+constexpr int NOTIFICATIONS = 200000;
+constexpr int SOON_MS = 60000;
 
 static struct {
     PGconn *conn;

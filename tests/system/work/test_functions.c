@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { STATISTICS_EMPTY = 1, OUR_SESSION = 2, CASES = 4 };
+constexpr int STATISTICS_EMPTY = 1;
+constexpr int OUR_SESSION = 2;
+constexpr int CASES = 4;
 
 static void prepare_planner(PGconn *conn, int flags) {
     sql_run(conn, "analyze");

@@ -11,7 +11,7 @@
 #include <string.h>
 
 enum case_column { STATEMENT, WORK, READS, ARGUMENTS };
-enum { PROCESSES = 3 };
+constexpr int PROCESSES = 3;
 
 static const struct db_statement *const *const processes[PROCESSES] = {relay_statements, dispatcher_statements,
                                                                        gateway_statements};
@@ -167,7 +167,7 @@ static const char *const periodic[][2] = {
     {"dispatcher_turns_tend", "(0)"},
     {"dispatcher_unblock_subjects", "('0')"},
 };
-enum { PERIODIC = sizeof periodic / sizeof *periodic };
+constexpr int PERIODIC = sizeof periodic / sizeof *periodic;
 
 static void count_periodic_reads(PGconn *conn, int64_t ret_reads[PERIODIC]) {
     static const char reads[] = "select sum(pg_stat_get_xact_tuples_returned(oid)) from pg_class "
@@ -282,7 +282,9 @@ START_TEST(a_report_reads_a_few_rows_for_each_endpoint) {
         {"cli/subscription/sql/subscription_find.sql",
          "execute it(null, null, 'ep', null, null, null, 10, false, false)", 5},
     };
-    enum { REPORTS = sizeof reports / sizeof *reports, FEW = 20, MANY = 200 };
+    constexpr int REPORTS = sizeof reports / sizeof *reports;
+    constexpr int FEW = 20;
+    constexpr int MANY = 200;
     fixture_database();
     PGconn *conn = fixture_connect();
     sql_run(conn, "create table orders (id int primary key, tenant text, total int);"

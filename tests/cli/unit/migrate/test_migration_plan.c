@@ -14,13 +14,13 @@ static const struct migration_file files[] = {
     {MIGRATION_FUNCTIONS, "views.sql", "functions/views", 0, "v", ""},
     {MIGRATION_GRANTS, "grants.sql", "grants", 0, "g", ""},
 };
-enum { FILE_COUNT = sizeof files / sizeof *files };
+constexpr int FILE_COUNT = sizeof files / sizeof *files;
 
 static const struct migration_record all[] = {
     {"0001_first", 1, "one", ""},    {"0002_second", 2, "two", ""}, {"functions/publish", 0, "p", ""},
     {"functions/views", 0, "v", ""}, {"grants", 0, "g", ""},
 };
-enum { ALL = sizeof all / sizeof *all };
+constexpr int ALL = sizeof all / sizeof *all;
 
 static const char *runs(const struct migration_record *records, size_t count) {
     static struct buffer names;

@@ -42,7 +42,7 @@ static struct result post_resolved(struct http_call call) {
 
 // No address gets a share of the time for connecting, which is longer here than the test may take.
 START_TEST(silent_addresses_are_overtaken_and_then_come_last) {
-    enum { SILENT = 5 };
+    constexpr int SILENT = 5;
     struct tls_server tls;
     tls_server_start(&tls, "DNS:hook.test");
     start(allowed, 1, tls.ca_file);

@@ -124,7 +124,8 @@ START_TEST(a_refused_port_is_connect) {
 END_TEST
 
 START_TEST(connections_are_used_again) {
-    enum { CONCURRENT = 10, ROUNDS = 100 };
+    constexpr int CONCURRENT = 10;
+    constexpr int ROUNDS = 100;
     start_allowing_loopback();
     for (int round = 0; round < ROUNDS; round++) {
         struct result results[CONCURRENT] = {0};

@@ -350,7 +350,7 @@ static int post_trusting(const struct tls_server *tls) {
 }
 
 START_TEST(many_receivers_resume_their_sessions) {
-    enum { RECEIVERS = 30 }; // more than any cache of libcurl holds
+    constexpr int RECEIVERS = 30; // more than any cache of libcurl holds
     struct tls_server tls[RECEIVERS];
     start_allowing_loopback();
     for (size_t i = 0; i < RECEIVERS; i++) {

@@ -14,7 +14,7 @@
                   (expected), (result).outcome.error)
 
 // Longer than any test. So a slow machine closes no connection, and one that ends was closed for another reason.
-enum { KEEP_IDLE_MS = 3600000 };
+constexpr int KEEP_IDLE_MS = 3600000;
 
 struct result {
     struct http_outcome outcome;

@@ -29,7 +29,8 @@ START_TEST(a_large_answer_waits_for_its_reader) {
 END_TEST
 
 START_TEST(a_reader_may_be_slow_but_not_stand_still) {
-    enum { LENGTH = 30000000, PIECE = 100000 };
+    constexpr int LENGTH = 30000000;
+    constexpr int PIECE = 100000;
     start_server((struct http_server_options){.write_timeout_ms = 1000});
     struct client still = client_open(http_server_port(server));
     struct client slow = client_open(http_server_port(server));
@@ -259,7 +260,7 @@ static int serve_without_descriptors(void) {
     struct client served = client_open(http_server_port(server));
     client_send(&served, GET("/1"));
     client_wait(&served, "GET /1", 1);
-    enum { WAITING = 20 };
+    constexpr int WAITING = 20;
     struct client clients[WAITING];
     for (int i = 0; i < WAITING; i++) {
         clients[i] = client_open(http_server_port(server)); // in the backlog: not accepted yet
@@ -273,7 +274,7 @@ static int serve_without_descriptors(void) {
     limit.rlim_cur = (rlim_t)lowest;
     setrlimit(RLIMIT_NOFILE, &limit);
     // The loop is not kept busy by the listener, which has clients that it cannot accept.
-    enum { AWAY = 5 };
+    constexpr int AWAY = 5;
     int turns = 0, turned_away = 0;
     for (uint64_t began_ns = clock_ns(); turned_away < AWAY || clock_ns() - began_ns < 1000000000; turns++) {
         uv_run(&loop, UV_RUN_ONCE);

@@ -17,7 +17,8 @@ uv_tcp_t *taken;
 int handled;
 bool closed;
 
-enum { TURN_MS = 20, TURN_NS = TURN_MS * 1000000 };
+constexpr int TURN_MS = 20;
+constexpr int TURN_NS = TURN_MS * 1000000;
 static uint64_t turned_ns = 1000000000000;
 
 // The linker sends calls of clock_ms here.

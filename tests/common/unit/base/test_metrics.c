@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { PASSES, ATTEMPTS, PENDING, LATENCY, LANE_SECONDS, METRICS };
+enum : int { PASSES, ATTEMPTS, PENDING, LATENCY, LANE_SECONDS, METRICS };
 static const struct metric table[METRICS] = {
     [PASSES] = {METRIC_COUNTER, "t_passes_total", "", "passes"},
     [ATTEMPTS] = {METRIC_COUNTER, "t_attempts_total", "lane,class", "attempts"},

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { START_MS = 1000000 };
+constexpr int START_MS = 1000000;
 
 static struct name_cache cache;
 static const struct resolver_answer one = {.count = 1, .addresses = {{.v4 = {.sin_family = AF_INET}}}};

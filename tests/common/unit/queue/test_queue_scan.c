@@ -249,7 +249,8 @@ START_TEST(a_stored_start_spares_the_first_claim_but_hides_nothing) {
 END_TEST
 
 START_TEST(a_queue_of_seconds_is_swept_in_few_narrow_steps) {
-    enum { NOW_S = 1800000000, HOUR_S = 3600 };
+    constexpr int NOW_S = 1800000000;
+    constexpr int HOUR_S = 3600;
     scan = (struct queue_scan){.most_width = HOUR_S, .most_seqs = (int64_t)24 * HOUR_S};
     struct scan_result empty = {.next = NOW_S, .cost = {.entries = SCAN_ENTRIES + 1, .newest = NOW_S - 1}};
     int claims = 0;

@@ -32,7 +32,7 @@ static const struct stream_entry awkward[] = {
     {0, 0, "\r\r", "a", "", "create"},
     {0, 0, "*", "\xC3\xA9\x01\xFF", "a%2Fb/c", "update"},
 };
-enum { AWKWARD = sizeof awkward / sizeof awkward[0] };
+constexpr int AWKWARD = sizeof awkward / sizeof awkward[0];
 
 #define CHANNEL "rowbell:0123abcd:stream:1"
 #define FIRST_LINE "rowbell-stream 2 0000000007 "

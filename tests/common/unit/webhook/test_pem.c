@@ -5,7 +5,7 @@
 #include <openssl/pem.h>
 #include <string.h>
 
-enum { TEXT_BYTES = 1024 };
+constexpr int TEXT_BYTES = 1024;
 
 struct identity {
     char certificate[TEXT_BYTES], key[TEXT_BYTES], encrypted_key[TEXT_BYTES];

@@ -3,13 +3,13 @@
 #include "tests/dispatcher/unit/webhook/tests.h"
 #include "tests/support/fixture.h"
 
-#define SECOND UINT64_C(1000)
-#define MINUTE (60 * SECOND)
-#define HOUR (60 * MINUTE)
-#define DAY (24 * HOUR)
-#define MONTH (30 * DAY)
+constexpr uint64_t SECOND = 1000;
+constexpr uint64_t MINUTE = 60 * SECOND;
+constexpr uint64_t HOUR = 60 * MINUTE;
+constexpr uint64_t DAY = 24 * HOUR;
+constexpr uint64_t MONTH = 30 * DAY;
 
-enum { NO_TOKEN = 0 };
+constexpr int NO_TOKEN = 0;
 
 static struct world {
     struct token_rule rule;

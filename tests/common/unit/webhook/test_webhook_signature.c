@@ -5,7 +5,7 @@
 #include <string.h>
 
 #define ID "msg_p5jXN8AQM9LWM0D4loKWxJek"
-#define TIMESTAMP 1614265330
+constexpr int TIMESTAMP = 1614265330;
 #define BODY "{\"test\": 2432232314}"
 
 #define WHSEC_1 "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"

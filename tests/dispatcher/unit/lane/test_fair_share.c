@@ -3,7 +3,9 @@
 #include "tests/dispatcher/unit/dispatcher_tests.h"
 #include <stdlib.h>
 
-enum { TOTAL = 256, ROUND = 128, MOST = 400 };
+constexpr int TOTAL = 256;
+constexpr int ROUND = 128;
+constexpr int MOST = 400;
 
 // An endpoint of a small simulation: it answers after hold_ms, and always has work for `concurrency` slots.
 struct neighbour {

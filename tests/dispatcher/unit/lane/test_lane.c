@@ -8,7 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { MOST = 64, LEASE_MS = 6000, DRAIN_MS = 15000 };
+constexpr int MOST = 64;
+constexpr int LEASE_MS = 6000;
+constexpr int DRAIN_MS = 15000;
 
 static const struct metric metrics[] = {
 #define METRIC(kind, id, name, labels, help) [METRIC_##id] = {METRIC_##kind, name, labels, help},
@@ -502,7 +504,7 @@ START_TEST(a_claim_on_a_silent_session_is_given_back) { // the check before each
 END_TEST
 
 START_TEST(a_claim_that_is_answered_late_is_given_back) { // its lease would end before its request may
-    enum { LATEST_MS = LEASE_MS - 1000 - 1000 };          // the request's deadline, and a margin
+    constexpr int LATEST_MS = LEASE_MS - 1000 - 1000;     // the request's deadline, and a margin
     struct world *world = open_world();
     wait_round(world);
     now_ms += LATEST_MS;

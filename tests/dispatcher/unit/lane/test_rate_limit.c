@@ -3,7 +3,8 @@
 #include "tests/dispatcher/unit/dispatcher_tests.h"
 #include <limits.h>
 
-enum { SECONDS = 30, MOST = 200000 };
+constexpr int SECONDS = 30;
+constexpr int MOST = 200000;
 
 // Sends all that is allowed, asking at steps of step_ms; fails if any window of span_ms holds more than most. A passed
 // ck_assert is a system call, so what is looked at a million times is an if.

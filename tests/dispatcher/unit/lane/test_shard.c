@@ -3,7 +3,7 @@
 #include "tests/dispatcher/unit/dispatcher_tests.h"
 #include <stdlib.h>
 
-enum { FLEET = 7 };
+constexpr int FLEET = 7;
 
 struct fleet {
     struct shard_set sets[FLEET];

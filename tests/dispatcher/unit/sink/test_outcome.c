@@ -5,8 +5,8 @@
 #include <check.h>
 #include <string.h>
 
-#define NOW 1700000000 // Tue, 14 Nov 2023 22:13:20 GMT
-#define DAY_MS 86400000u
+constexpr int NOW = 1700000000; // Tue, 14 Nov 2023 22:13:20 GMT
+constexpr unsigned DAY_MS = 86400000u;
 
 static const struct {
     int status;

@@ -2,7 +2,9 @@
 #include "dispatcher/lane/queue.h"
 #include "tests/support/fixture.h"
 
-enum { SLOTS = 256, QUEUES = 40, NOW_MS = 1000 };
+constexpr int SLOTS = 256;
+constexpr int QUEUES = 40;
+constexpr int NOW_MS = 1000;
 
 START_TEST(a_batch_is_filled_to_its_last_byte) {
     struct batcher batcher = {0};

@@ -61,7 +61,8 @@ static void on_one_of_many(void *arg, const struct attempt_outcome *outcome) {
 }
 
 START_TEST(field_7_ports_are_not_used_up) {
-    enum { REQUESTS = 20000, CONCURRENT = 64 };
+    constexpr int REQUESTS = 20000;
+    constexpr int CONCURRENT = 64;
     start(false);
     prepare_usual();
     struct many many = {.left = REQUESTS - CONCURRENT, .in_flight = CONCURRENT};

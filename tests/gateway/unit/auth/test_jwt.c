@@ -64,7 +64,7 @@ static const struct vector {
 #include "tests/gateway/unit/auth/jwt_vectors.def"
 #undef VECTOR
 };
-enum { VECTORS = sizeof vectors / sizeof vectors[0] };
+constexpr int VECTORS = sizeof vectors / sizeof vectors[0];
 
 static struct jwt_keys read_keys(enum key_id id) {
     struct jwt_keys keys = {0};

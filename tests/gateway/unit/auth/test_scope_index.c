@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { MEMBERS = 60, SCOPES = 12 };
+constexpr int MEMBERS = 60;
+constexpr int SCOPES = 12;
 
 static int hits[MEMBERS];
 

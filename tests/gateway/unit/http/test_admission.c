@@ -2,7 +2,8 @@
 #include "tests/gateway/unit/tests.h"
 #include "tests/support/fixture.h"
 
-enum { MOST = 2, TRIES = 5 };
+constexpr int MOST = 2;
+constexpr int TRIES = 5;
 
 static const struct client_address private_one = {{[15] = 1}, .is_public = false};
 static const struct client_address public_one = {{[15] = 2}, .is_public = true};

@@ -5,7 +5,7 @@
 #include "tests/support/fixture.h"
 #include "tests/support/source_memory.h"
 
-enum { FIRST = 1000 };
+constexpr int FIRST = 1000;
 
 struct outcomes {
     int replayed, failed;

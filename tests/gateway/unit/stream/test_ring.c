@@ -79,7 +79,8 @@ END_TEST
 // Against a plain array, for random operations.
 START_TEST(random_operations_keep_the_invariants) {
     unsigned seed = (unsigned)_i + 1;
-    enum { CAPACITY = 5, MOST = 2000 };
+    constexpr int CAPACITY = 5;
+    constexpr int MOST = 2000;
     int64_t model[MOST];
     size_t count = 1;
     struct ring *ring = ring_new(CAPACITY);
