@@ -19,7 +19,8 @@ json_object *import_line_new(int number);                            // returns 
 const char *import_line_text(json_object *line, const char *key);    // a view, or NULL
 const char *import_line_header(json_object *line, const char *name); // the same; the name in any case
 // Marks the line as bad, unless it is already. Returns false.
-bool import_line_refuse(json_object *line, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+bool import_line_refuse(json_object *line, const char *format, ...);
 
 // These set a column, or refuse the line.
 void import_line_set_text(json_object *line, const char *column, const char *text);

@@ -39,8 +39,8 @@ static bool describe(struct cli *cli, bool compares, json_object *outcome, struc
            error_wrap(ret_error, "comparing it with the other databases");
 }
 
-static _Noreturn void work_and_exit(struct cli *cli, const struct database_work *work,
-                                    const struct database_turns *turns, int outcome_fd) {
+[[noreturn]] static void work_and_exit(struct cli *cli, const struct database_work *work,
+                                       const struct database_turns *turns, int outcome_fd) {
     setvbuf(stdout, nullptr, _IOLBF, 0); // an apply that is killed has still reported its changes
     progress_enable();                   // turns it off, because stderr is a pipe now
     struct error error = {0}, later = {0};

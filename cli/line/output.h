@@ -26,5 +26,6 @@ void output_rows(const PGresult *result, bool json);
 void output_text(const char *text);
 
 // Reports a change: as a JSON object of the fields (name, text, name, text, ...), or as one line.
-void output_done(bool json, const char *const *fields, const char *format, ...) __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]]
+void output_done(bool json, const char *const *fields, const char *format, ...);
 #define FIELDS(...) ((const char *const[]){__VA_ARGS__, nullptr})

@@ -3,4 +3,5 @@
 
 bool question_can_be_asked(void); // false unless stdin and stderr are terminals
 // Prints the question on stderr. Returns true only for the answer y or yes.
-bool question_ask(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]]
+bool question_ask(const char *format, ...);

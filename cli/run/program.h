@@ -17,5 +17,6 @@ struct words {
     char **items; // owned; ends with NULL
     size_t count;
 };
-void words_add(struct words *words, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+void words_add(struct words *words, const char *format, ...);
 void words_free(struct words *words);

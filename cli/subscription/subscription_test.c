@@ -53,8 +53,8 @@ static double ms_since(uint64_t began_ns) {
 }
 
 // Reports one step in one line. Returns `passed`.
-static bool step(struct test *test, bool passed, const char *name, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
+[[gnu::format(printf, 4, 5)]]
+static bool step(struct test *test, bool passed, const char *name, const char *format, ...);
 static bool step(struct test *test, bool passed, const char *name, const char *format, ...) {
     char text[2000];
     va_list arguments;

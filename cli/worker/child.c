@@ -27,7 +27,7 @@ struct child {
 };
 
 // Nothing is written to the pipe, so the read returns when the runner is gone.
-static _Noreturn void guard(int pipe_fd) {
+[[noreturn]] static void guard(int pipe_fd) {
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, nullptr);

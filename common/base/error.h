@@ -20,10 +20,11 @@ struct error {
 
 // Sets code and text; clears sqlstate. Newlines in the text become spaces. Always returns false, so that
 // `return error_set(ret_error, ERROR_IO, "...")` reads well. ret_error may be NULL.
-bool error_set(struct error *ret_error, enum error_code code, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]]
+bool error_set(struct error *ret_error, enum error_code code, const char *format, ...);
 
 // Puts "context: " before the text. Always returns false.
-bool error_wrap(struct error *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+bool error_wrap(struct error *error, const char *format, ...);
 
 int error_exit_status(const struct error *error); // 1 failed, 2 usage, 3 unreachable, 4 schema, 5 problems

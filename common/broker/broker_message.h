@@ -57,5 +57,5 @@ void broker_message_end(struct broker_message *message, enum broker_result resul
 void broker_message_blame_destination(struct broker_message *message, const struct broker_fault *fault);
 
 // Always returns false, like error_set.
-bool broker_fault_set(struct broker_fault *fault, enum attempt_class class, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]]
+bool broker_fault_set(struct broker_fault *fault, enum attempt_class class, const char *format, ...);

@@ -196,8 +196,8 @@ static void call_finish(struct call *call) {
 }
 
 // If the caller wants no body, failures after the status are ignored.
-__attribute__((format(printf, 3, 4))) static void set_failure(struct call *call, enum http_failure failure,
-                                                              const char *format, ...) {
+[[gnu::format(printf, 3, 4)]]
+static void set_failure(struct call *call, enum http_failure failure, const char *format, ...) {
     if (call->answer.status != 0 && call->answer.whole_max_bytes == 0) {
         return;
     }

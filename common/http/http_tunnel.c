@@ -142,8 +142,8 @@ static void finish(struct http_tunnel *tunnel) {
 }
 
 // Notes why the current attempt failed. With a code, the destination is at fault, and else the proxy.
-__attribute__((format(printf, 3, 4))) static void note(struct http_tunnel *tunnel, const char *code, const char *format,
-                                                       ...) {
+[[gnu::format(printf, 3, 4)]]
+static void note(struct http_tunnel *tunnel, const char *code, const char *format, ...) {
     struct http_tunnel_result *result = &tunnel->result;
     result->failure = code ? HTTP_CONNECT : HTTP_PROXY;
     result->code = code;

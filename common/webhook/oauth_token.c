@@ -108,8 +108,8 @@ static const char *error_of_status(int status) {
 }
 
 // Always returns NULL.
-__attribute__((format(printf, 3, 4))) static struct oauth_token *fail(struct oauth_failure *failure, const char *error,
-                                                                      const char *format, ...) {
+[[gnu::format(printf, 3, 4)]]
+static struct oauth_token *fail(struct oauth_failure *failure, const char *error, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(failure->text, sizeof failure->text, format, arguments);

@@ -5,9 +5,9 @@
 
 // As in sasl.h. It is weak, because only some programs load Cyrus SASL.
 constexpr int SASL_PATH_TYPE_PLUGIN = 0;
-__attribute__((weak)) int sasl_set_path(int path_type, char *path);
+[[gnu::weak]] int sasl_set_path(int path_type, char *path);
 
-__attribute__((constructor)) static void isolate_libraries(void) {
+[[gnu::constructor]] static void isolate_libraries(void) {
     // Without a configuration, OpenSSL uses only the provider that is built into it.
     OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
     // librdkafka makes Cyrus SASL load every plugin, although it implements PLAIN and SCRAM itself.

@@ -10,7 +10,8 @@
 static const char *out, *err;
 
 // Returns a text that lasts as long as the test.
-__attribute__((format(printf, 1, 2))) static const char *text(const char *format, ...) {
+[[gnu::format(printf, 1, 2)]]
+static const char *text(const char *format, ...) {
     static char texts[200][400];
     static size_t used;
     ck_assert_uint_lt(used, sizeof texts / sizeof *texts);

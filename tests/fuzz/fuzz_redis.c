@@ -23,7 +23,7 @@ static void on_gone(const redisAsyncContext *context, int status) {
 
 static char path[100];
 
-static void __attribute__((destructor)) remove_path(void) {
+[[gnu::destructor]] static void remove_path(void) {
     unlink(path);
 }
 

@@ -26,12 +26,14 @@ bool stream_is_closed(void *client); // for wait_for
 int count_of(const char *text, const char *part);
 void check_has(const char *text, const char *part);
 // Waits for what follows the format's last colon, then everything must be as it says.
-void check_body(struct sse_client *client, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+void check_body(struct sse_client *client, const char *format, ...);
 void wait_gateway(const struct gateway *gateway); // until it has everything that is in the log
 // Opens at a position that cannot be resumed, and expects the reset, then an event as usual.
 void check_reset(const struct gateway *gateway, const char *target, const char *header, const char *reason);
 // One request on a connection of its own; returns everything that came back until the server closed.
-const char *request(int port, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+const char *request(int port, const char *format, ...);
 
 void opening_tests(Suite *suite);
 void resuming_tests(Suite *suite);

@@ -30,7 +30,7 @@ const char *fixture_login(const char *role);
 void fixture_close(void); // teardown: kills daemons, closes connections, drops databases
 
 // A test that cannot run here ends with one of these, never with a plain return: it then counts as skipped.
-_Noreturn void fixture_skip(const char *why);
+[[noreturn]] void fixture_skip(const char *why);
 void fixture_need_server(const PGconn *conn, int major); // skips the test on an older PostgreSQL
 // Brings the stored starts up to date, as if no other test wrote in this cluster.
 void fixture_raise_starts(PGconn *conn);

@@ -59,7 +59,8 @@ struct search_document *search_model_document(struct search_model *model, const 
 void search_model_store(struct search_document *document, int64_t version, json_object *source); // takes source
 bool search_model_is_unindexable(json_object *source);
 
-struct search_answer search_model_reply(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+struct search_answer search_model_reply(int status, const char *format, ...);
 // For a request that breaks a rule of the protocol.
 struct search_answer search_model_complain(struct search_model *model, int status, const char *text);
 json_object *search_model_parse(const char *text, size_t length);     // one document and nothing else; NULL otherwise

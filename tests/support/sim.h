@@ -38,6 +38,8 @@ uint64_t sim_between(uint64_t least, uint64_t most); // uniform; includes both e
 bool sim_chance(double probability);
 
 // A line of the trace. It is formatted only in the run that is reported.
-void sim_trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
-_Noreturn void sim_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]]
+void sim_trace(const char *format, ...);
+[[noreturn, gnu::format(printf, 1, 2)]]
+void sim_fail(const char *format, ...);
 #define sim_require(condition, ...) ((condition) ? (void)0 : sim_fail(__VA_ARGS__))

@@ -33,7 +33,8 @@ static int silent_at(const char *address, int port) {
 }
 
 // The test's login and database, with these parameters.
-__attribute__((format(printf, 1, 2))) static const char *url_with(const char *format, ...) {
+[[gnu::format(printf, 1, 2)]]
+static const char *url_with(const char *format, ...) {
     static char url[600];
     int length = snprintf(url, sizeof url, "user=%s password=%s dbname=%s ", PQuser(pg), PQpass(pg), PQdb(pg));
     va_list arguments;

@@ -18,7 +18,8 @@
 
 static const char *out, *err;
 
-__attribute__((format(printf, 1, 2))) static const char *text(const char *format, ...) {
+[[gnu::format(printf, 1, 2)]]
+static const char *text(const char *format, ...) {
     char *made = nullptr;
     va_list arguments;
     va_start(arguments, format);

@@ -10,8 +10,8 @@
 // A gateway with debug logging, to check that no secret is logged.
 struct gateway gateway_told_all(const char *const *extra);
 // With these header lines.
-struct sse_client *open_as(const struct gateway *gateway, const char *target, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]]
+struct sse_client *open_as(const struct gateway *gateway, const char *target, const char *format, ...);
 int status_of(struct sse_client *client);
 void wait_closed(struct sse_client *client, unsigned deadline_ms);
 bool has(struct sse_client *client, const char *text);

@@ -15,7 +15,8 @@ void fan_out(void);
 void expire_leases(void);
 
 // These texts are owned by the fixture.
-const char *text(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]]
+const char *text(const char *format, ...);
 // Fetches from `w` for an hour. Returns the events' numbers, such as "1 2", and sets `tokens` to a uuid[] expression.
 const char *fetch(PGconn *conn, int qty);
 extern const char *tokens;

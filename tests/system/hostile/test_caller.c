@@ -8,7 +8,8 @@
 static PGconn *admin, *ann, *ben;
 
 // Returns SQL made like printf. It is valid until the next call.
-static const char *sql_of(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]]
+static const char *sql_of(const char *format, ...);
 static const char *sql_of(const char *format, ...) {
     static char sql[2000];
     va_list arguments;

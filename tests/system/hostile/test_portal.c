@@ -16,7 +16,8 @@ static void prepare_statements(void) {
     sql_run(app, text);
 }
 
-__attribute__((format(printf, 1, 2))) static const char *ask(const char *format, ...) {
+[[gnu::format(printf, 1, 2)]]
+static const char *ask(const char *format, ...) {
     char sql[300];
     va_list arguments;
     va_start(arguments, format);

@@ -11,7 +11,8 @@ void expect_text(const char *text, const char *part);
 
 // A command line; its status. What it prints is in `said`.
 extern char said[4000];
-__attribute__((format(printf, 1, 2))) int shell(const char *format, ...);
+[[gnu::format(printf, 1, 2)]]
+int shell(const char *format, ...);
 #define SHELL(...) ck_assert_msg(shell(__VA_ARGS__) == 0, "%s", said)
 const char *dump_file(void);          // a name for a dump
 PGconn *connect_url(const char *url); // closed by the test
