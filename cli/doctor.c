@@ -184,7 +184,7 @@ static void hint_if_unused(struct cli *cli) {
     PQclear(row);
 }
 
-static bool examine(struct cli *cli, void *arg, struct error *ret_error) {
+[[nodiscard]] static bool examine(struct cli *cli, void *arg, struct error *ret_error) {
     PGresult *schema = nullptr, *problems = nullptr;
     char now[24];
     snprintf(now, sizeof now, "%" PRId64, clock_wall_us() / 1000000);

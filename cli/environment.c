@@ -53,7 +53,8 @@ static void print_text(const PGresult *result) {
     }
 }
 
-static bool run_statement(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
+[[nodiscard]] static bool run_statement(struct cli *cli, const struct db_statement *statement,
+                                        struct error *ret_error) {
     PGresult *result = nullptr;
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
         !cli_query(cli, statement, cli->argument_count, cli->arguments, &result, ret_error)) {

@@ -122,7 +122,7 @@ static void append_keys(struct buffer *out, const struct table *table) {
 }
 
 // Adds an object with `key` and `joins` to `tables` for each table, under the table's name.
-static bool read_tables(const PGresult *rows, json_object *tables, struct error *ret_error) {
+[[nodiscard]] static bool read_tables(const PGresult *rows, json_object *tables, struct error *ret_error) {
     for (int row = 0; row < PQntuples(rows); row++) {
         json_object *members = json_object_new_object();
         json_object_object_add(tables, PQgetvalue(rows, row, 0), members);

@@ -14,7 +14,7 @@ constexpr int HOUR_MS = 60 * MINUTE_MS;
 constexpr int KEPT_MS = 7 * 24 * HOUR_MS;
 
 // Prints the steps of one subscription: minutes for up to an hour, otherwise hours.
-static bool list_subscription(struct cli *cli, const char *name, long range_ms, struct error *ret_error) {
+[[nodiscard]] static bool list_subscription(struct cli *cli, const char *name, long range_ms, struct error *ret_error) {
     PGresult *found = nullptr, *steps = nullptr;
     bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
               cli_query(cli, &sql_subscription_exists, DB_VALUES(name), &found, ret_error) &&

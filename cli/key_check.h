@@ -14,7 +14,8 @@ struct secret_write {
 };
 
 // Reads the command's --replace-key and --unsealed. ERROR_USAGE if it must not store this.
-bool key_check(struct cli *cli, const struct seal_keys *keys, struct secret_write write, struct error *ret_error);
+[[nodiscard]] bool key_check(struct cli *cli, const struct seal_keys *keys, struct secret_write write,
+                             struct error *ret_error);
 // After a change, warns of the subscription's secrets that the keys cannot open. Call it outside a transaction.
 void key_check_rest(struct cli *cli, const struct seal_keys *keys, const char *subscription);
 // True if the keys stand for those of the dispatchers: there is one, or --unsealed says that they have none.

@@ -35,7 +35,7 @@ static void print_published(const PGresult *published, const struct relation *re
 }
 
 // The table may have kept limits that the flags do not name, so the database is asked.
-static bool print_visibility(struct cli *cli, const struct relation *relation, struct error *ret_error) {
+[[nodiscard]] static bool print_visibility(struct cli *cli, const struct relation *relation, struct error *ret_error) {
     PGresult *access;
     if (!cli_query(cli, &sql_published_access, 1, &relation->oid, &access, ret_error)) {
         return false;
@@ -97,8 +97,8 @@ static json_object *read_list(const struct cli *cli, const char *flag) {
     return list;
 }
 
-static bool read_flag(const struct cli *cli, const struct publish_flag *row, json_object *options,
-                      struct error *ret_error) {
+[[nodiscard]] static bool read_flag(const struct cli *cli, const struct publish_flag *row, json_object *options,
+                                    struct error *ret_error) {
     const char *value = option_value(cli, row->flag);
     bool is_true = true;
     if (row->type == OPTION_BOOLEAN && value && !config_parse_boolean(value, &is_true, ret_error)) {
@@ -121,7 +121,8 @@ static bool unset_flag(void *arg, const char *flag) {
     return true;
 }
 
-static bool read_negation(const struct cli *cli, const char *flag, json_object *options, struct error *ret_error) {
+[[nodiscard]] static bool read_negation(const struct cli *cli, const char *flag, json_object *options,
+                                        struct error *ret_error) {
     const char *key = flag + strlen("no-");
     if (!option_given(cli, flag)) {
         return true;
@@ -131,7 +132,7 @@ static bool read_negation(const struct cli *cli, const char *flag, json_object *
 }
 
 // Adds the given flags to `options`, under the keys of publish_options.def.
-static bool read_options(const struct cli *cli, json_object *options, struct error *ret_error) {
+[[nodiscard]] static bool read_options(const struct cli *cli, json_object *options, struct error *ret_error) {
     bool changes = option_find(cli, "unset") != nullptr;
     if (!option_each(cli, "scope", 0, has_no_gap, ret_error)) {
         return false;
@@ -161,7 +162,7 @@ static bool read_options(const struct cli *cli, json_object *options, struct err
 }
 
 // Runs `statement` with the table and its options.
-static bool publish(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
+[[nodiscard]] static bool publish(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
     struct relation relation = {0};
     json_object *options = json_object_new_object();
     PGresult *published = nullptr;
@@ -202,7 +203,8 @@ static bool add_schema(void *arg, const char *schema) {
 }
 
 // Rows: oid and name.
-static bool choose_tables(struct cli *cli, const char *options, PGresult **ret_tables, struct error *ret_error) {
+[[nodiscard]] static bool choose_tables(struct cli *cli, const char *options, PGresult **ret_tables,
+                                        struct error *ret_error) {
     struct buffer patterns = {0}, exclusions = {0};
     db_array_begin(&patterns);
     for (int i = 0; i < cli->argument_count; i++) {
@@ -240,7 +242,8 @@ static void tell_outcome(json_object *list, const char *name, int outcome, const
 }
 
 // Each table has a transaction of its own, so that its writers wait only for it.
-static bool publish_each(struct cli *cli, const PGresult *tables, const char *options, struct error *ret_error) {
+[[nodiscard]] static bool publish_each(struct cli *cli, const PGresult *tables, const char *options,
+                                       struct error *ret_error) {
     int counts[OUTCOMES] = {0}, total = PQntuples(tables), done = 0;
     json_object *list = cli->json ? json_object_new_array() : nullptr;
     struct error failure = {0};
@@ -279,7 +282,7 @@ static bool publish_each(struct cli *cli, const PGresult *tables, const char *op
            error_set(ret_error, ERROR_SQL, "%d of %d tables failed", counts[OUTCOME_FAILED], total);
 }
 
-static bool publish_many(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool publish_many(struct cli *cli, struct error *ret_error) {
     if (option_given(cli, "name") && !option_given(cli, "schema-scope")) {
         return error_set(ret_error, ERROR_USAGE, "--name is for one table, or for tables with --schema-scope");
     }

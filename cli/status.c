@@ -60,7 +60,7 @@ static int64_t count_subscriptions(const PGresult *health) {
     return count;
 }
 
-static bool report_read(struct report *report, struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool report_read(struct report *report, struct cli *cli, struct error *ret_error) {
     PGresult **lists = report->lists;
     bool is_brief = option_given(cli, "brief") || !(cli->json || option_given(cli, "all"));
     if (is_brief && !cli_query(cli, &sql_status_health, 0, nullptr, &lists[HEALTH], ret_error)) {
@@ -126,7 +126,8 @@ static void print_text(const struct report *report, const struct verdict *verdic
     }
 }
 
-static bool print_status(struct cli *cli, struct verdict *verdict, bool clear_screen, struct error *ret_error) {
+[[nodiscard]] static bool print_status(struct cli *cli, struct verdict *verdict, bool clear_screen,
+                                       struct error *ret_error) {
     struct report report = {0};
     bool ok = report_read(&report, cli, ret_error);
     if (ok && cli->json) {
@@ -143,7 +144,7 @@ static bool print_status(struct cli *cli, struct verdict *verdict, bool clear_sc
     return ok;
 }
 
-static bool show_status(struct cli *cli, void *arg, struct error *ret_error) {
+[[nodiscard]] static bool show_status(struct cli *cli, void *arg, struct error *ret_error) {
     bool watch = option_given(cli, "watch");
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) {
         return false;

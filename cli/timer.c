@@ -16,7 +16,7 @@ constexpr int LIMIT_USUAL = 50;
 constexpr int LIMIT_MOST = 100000;
 enum : int { ID, KEY, IS_SCHEDULE, MANAGING_FILE }; // the columns of timer_find.sql
 
-static bool list(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
+[[nodiscard]] static bool list(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
     int64_t limit = LIMIT_USUAL;
     char *since = nullptr;
     struct buffer types = {0};
@@ -57,8 +57,8 @@ static bool is_gone(const struct cli *cli, struct error *ret_error) {
 
 // Connects and runs a statement on the timer that the argument names. The caller owns both results, also after a
 // failure. *ret_result has a row whose first column is not NULL.
-static bool on_timer(struct cli *cli, bool only_schedule, const struct db_statement *statement, PGresult **ret_found,
-                     PGresult **ret_result, struct error *ret_error) {
+[[nodiscard]] static bool on_timer(struct cli *cli, bool only_schedule, const struct db_statement *statement,
+                                   PGresult **ret_found, PGresult **ret_result, struct error *ret_error) {
     const char *name = cli->arguments[0];
     *ret_found = *ret_result = nullptr;
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
@@ -92,7 +92,7 @@ bool run_timer_show(struct cli *cli, struct error *ret_error) {
     return ok;
 }
 
-static bool cancel(struct cli *cli, bool only_schedule, struct error *ret_error) {
+[[nodiscard]] static bool cancel(struct cli *cli, bool only_schedule, struct error *ret_error) {
     PGresult *found, *result;
     bool ok = on_timer(cli, only_schedule, &sql_timer_cancel, &found, &result, ret_error);
     if (ok) {

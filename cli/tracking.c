@@ -62,7 +62,8 @@ static void take_step(struct cli *cli, struct walk *walk, const char *tracker) {
 }
 
 // Takes a step of the walk, or waits for a dispatcher's. Returns false, with the reason, if waiting is of no use.
-static bool walk_on(struct cli *cli, struct walk *walk, const PGresult *trackers, int row, struct error *ret_reason) {
+[[nodiscard]] static bool walk_on(struct cli *cli, struct walk *walk, const PGresult *trackers, int row,
+                                  struct error *ret_reason) {
     if (db_int64(trackers, row, ROWS_DONE) != walk->rows_done) {
         walk->rows_done = db_int64(trackers, row, ROWS_DONE);
         walk->moved_ms = clock_ms();
@@ -94,8 +95,8 @@ static bool walk_on(struct cli *cli, struct walk *walk, const PGresult *trackers
     return true;
 }
 
-static bool await_walk(struct cli *cli, const char *file, const char *type, int tracker, const char *types,
-                       struct error *ret_error) {
+[[nodiscard]] static bool await_walk(struct cli *cli, const char *file, const char *type, int tracker,
+                                     const char *types, struct error *ret_error) {
     struct walk walk = {.moved_ms = clock_ms()};
     struct error reason = {0};
     for (bool waits = true; waits;) {

@@ -8,4 +8,4 @@ const char *tracking_allows_deletes(const struct cli *cli);
 // Waits until the types of a file, or one type, have begun; the other name is NULL. While no dispatcher makes progress,
 // it takes the first walk itself. It also removes the copies of types that have ended. With --no-wait it does neither.
 // A type that cannot begin now gets a warning on stderr, and is no failure: a deploy may start its dispatchers next.
-bool tracking_finish(struct cli *cli, const char *file, const char *type, struct error *ret_error);
+[[nodiscard]] bool tracking_finish(struct cli *cli, const char *file, const char *type, struct error *ret_error);

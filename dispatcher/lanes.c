@@ -33,7 +33,7 @@ static bool lane_find(const char *text, size_t length, enum lane_kind *ret_lane)
     return false;
 }
 
-static bool read_lane(struct lanes *lanes, const char *word, int length, struct error *error) {
+[[nodiscard]] static bool read_lane(struct lanes *lanes, const char *word, int length, struct error *error) {
     enum lane_kind lane;
     if (!lane_find(word, (size_t)length, &lane)) {
         return error_set(error, ERROR_USAGE, "--lanes: %.*s is not a lane; lanes are %s and sse", length, word,
@@ -43,7 +43,7 @@ static bool read_lane(struct lanes *lanes, const char *word, int length, struct 
     return true;
 }
 
-static bool read_concurrency(struct lanes *lanes, const char *word, int length, struct error *error) {
+[[nodiscard]] static bool read_concurrency(struct lanes *lanes, const char *word, int length, struct error *error) {
     enum lane_kind lane;
     const char *equals = memchr(word, '=', (size_t)length);
     if (!equals || !lane_find(word, (size_t)(equals - word), &lane)) {
@@ -60,9 +60,9 @@ static bool read_concurrency(struct lanes *lanes, const char *word, int length, 
     return true;
 }
 
-static bool each_word(const struct config_list *list, struct lanes *lanes,
-                      bool (*read)(struct lanes *lanes, const char *word, int length, struct error *error),
-                      struct error *error) {
+[[nodiscard]] static bool
+each_word(const struct config_list *list, struct lanes *lanes,
+          bool (*read)(struct lanes *lanes, const char *word, int length, struct error *error), struct error *error) {
     for (size_t i = 0; i < list->count; i++) {
         for (const char *word = list->items[i]; *word;) {
             size_t length = strcspn(word, ",");

@@ -24,5 +24,5 @@ typedef unsigned kind_set;
 kind_set lanes_needed(const struct lanes *lanes, kind_set in_use);
 const char *lane_name(enum lane_kind lane); // static
 // Values may hold several words between commas. ERROR_USAGE names the bad one and what is allowed.
-bool lanes_read(const struct config_list *names, const struct config_list *concurrency, struct lanes *ret_lanes,
-                struct error *ret_error);
+[[nodiscard]] bool lanes_read(const struct config_list *names, const struct config_list *concurrency,
+                              struct lanes *ret_lanes, struct error *ret_error);

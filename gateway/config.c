@@ -25,7 +25,7 @@ const struct config_program gateway_program = {
     .option_count = sizeof options / sizeof options[0],
 };
 
-static bool check_auth_none(const struct gateway_config *config, struct error *ret_error) {
+[[nodiscard]] static bool check_auth_none(const struct gateway_config *config, struct error *ret_error) {
     char host[64];
     int port;
     if (!config_parse_address(config->listen, host, sizeof host, &port, ret_error)) {
@@ -40,7 +40,7 @@ static bool check_auth_none(const struct gateway_config *config, struct error *r
     return true;
 }
 
-static bool check_auth_jwt(const struct gateway_config *config, struct error *ret_error) {
+[[nodiscard]] static bool check_auth_jwt(const struct gateway_config *config, struct error *ret_error) {
     if (!config->jwt_secret + !config->jwt_key + !config->jwt_jwks != 2) {
         return error_set(ret_error, ERROR_USAGE,
                          "--auth jwt takes one of --jwt-secret, --jwt-key and --jwt-jwks, to check tokens with");
@@ -55,7 +55,7 @@ static bool check_auth_jwt(const struct gateway_config *config, struct error *re
            config_check_range("jwks-refresh", config->jwks_refresh_ms, 1000, 86400000, ret_error);
 }
 
-static bool check_auth_callout(const struct gateway_config *config, struct error *ret_error) {
+[[nodiscard]] static bool check_auth_callout(const struct gateway_config *config, struct error *ret_error) {
     if (!config->callout_url) {
         return error_set(ret_error, ERROR_USAGE, "--auth callout needs --callout-url, the application's URL to ask");
     }
@@ -68,7 +68,7 @@ static bool is_header_name(const char *name) {
     return name[0] != '\0' && name[strspn(name, token)] == '\0';
 }
 
-static bool check_auth_header(const struct gateway_config *config, struct error *ret_error) {
+[[nodiscard]] static bool check_auth_header(const struct gateway_config *config, struct error *ret_error) {
     if (config->trusted_peers.count == 0) {
         return error_set(ret_error, ERROR_USAGE,
                          "--auth header needs --trusted-peer, the addresses of the trusted proxies");
@@ -83,7 +83,7 @@ static bool check_auth_header(const struct gateway_config *config, struct error 
            error_set(ret_error, ERROR_USAGE, "--subject-header takes the name of a header");
 }
 
-static bool check_auth(const struct gateway_config *config, struct error *ret_error) {
+[[nodiscard]] static bool check_auth(const struct gateway_config *config, struct error *ret_error) {
     static const struct {
         const char *auth;
         bool (*check)(const struct gateway_config *config, struct error *ret_error);
@@ -107,7 +107,7 @@ static bool check_auth(const struct gateway_config *config, struct error *ret_er
     return config_check_range("auth-max-age", config->auth_max_age_ms, 1000, INT32_MAX, ret_error);
 }
 
-static bool check_proxies(const struct gateway_config *config, struct error *ret_error) {
+[[nodiscard]] static bool check_proxies(const struct gateway_config *config, struct error *ret_error) {
     struct egress_policy proxies;
     if (!egress_policy_init(&proxies, &config->trusted_proxies, ret_error)) {
         return error_wrap(ret_error, "--trusted-proxy");
@@ -116,7 +116,7 @@ static bool check_proxies(const struct gateway_config *config, struct error *ret
     return true;
 }
 
-static bool check_outbound(struct gateway_config *config, struct error *ret_error) {
+[[nodiscard]] static bool check_outbound(struct gateway_config *config, struct error *ret_error) {
     if (config->auth_ca_only && !(config->auth_ca_file && *config->auth_ca_file)) {
         return error_set(ret_error, ERROR_USAGE, "--auth-ca-only needs --auth-ca, the authorities to trust");
     }

@@ -17,4 +17,4 @@ extern const struct config_program gateway_program;
 
 // Refuses unsafe or invalid flags with ERROR_USAGE; the text names the flag and the remedy. Raises `buffer` to
 // max_replay + 1 and fills in the connection limits. Call it after process_init, which raises the descriptor limit.
-bool gateway_config_check(struct gateway_config *config, struct error *ret_error);
+[[nodiscard]] bool gateway_config_check(struct gateway_config *config, struct error *ret_error);

@@ -181,7 +181,7 @@ static void on_auth_tried(void *arg, const char *problem) {
     process_check(&gateway->process, (struct process_needs){.session = true, .conns = conns});
 }
 
-static bool start_check(struct gateway *gateway, struct error *ret_error) {
+[[nodiscard]] static bool start_check(struct gateway *gateway, struct error *ret_error) {
     char host[64];
     int port;
     gateway->process.on_stop = on_check_stopped;
@@ -263,7 +263,7 @@ static void start_core(struct gateway *gateway) {
                                                         on_source_news, on_source_entry, on_source_lag});
 }
 
-static bool start(struct gateway *gateway, struct error *ret_error) {
+[[nodiscard]] static bool start(struct gateway *gateway, struct error *ret_error) {
     uv_loop_t *loop = &gateway->process.loop;
     const struct gateway_config *config = &gateway->config;
     struct routes *routes = &gateway->routes;

@@ -20,7 +20,7 @@ static const char *image_type(const struct buffer *image) {
     return strstr(buffer_cstr(image), "<svg") ? "image/svg+xml" : nullptr;
 }
 
-static bool logo_read(struct brand *brand, const char *path, struct error *ret_error) {
+[[nodiscard]] static bool logo_read(struct brand *brand, const char *path, struct error *ret_error) {
     static char bytes[LOGO_MOST_KIB * 1024 + 1];
     FILE *file = fopen(path, "rbe");
     if (!file) {

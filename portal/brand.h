@@ -9,5 +9,5 @@ struct brand {
 };
 
 // The brand must be zeroed. Close it also after a failure.
-bool brand_init(struct brand *brand, const struct portal_config *config, struct error *ret_error);
+[[nodiscard]] bool brand_init(struct brand *brand, const struct portal_config *config, struct error *ret_error);
 void brand_close(struct brand *brand);

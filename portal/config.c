@@ -29,7 +29,7 @@ static bool is_base_path(const char *text) {
 }
 
 // A browser opens this URL, so it may have a fragment.
-static bool return_url_check(const char *url, struct error *ret_error) {
+[[nodiscard]] static bool return_url_check(const char *url, struct error *ret_error) {
     char *address = memory_copy_text(url);
     address[strcspn(address, "#")] = '\0';
     bool valid = http_url_check(address, true, ret_error) || error_wrap(ret_error, "--return-url %s", url);

@@ -12,4 +12,4 @@ struct portal_config {
 extern const struct config_program portal_program;
 
 // Refuses unsafe or invalid flags with ERROR_USAGE; the text names the flag and the remedy.
-bool portal_config_check(const struct portal_config *config, struct error *ret_error);
+[[nodiscard]] bool portal_config_check(const struct portal_config *config, struct error *ret_error);

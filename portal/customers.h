@@ -32,4 +32,4 @@ void customers_forget(struct customers *customers, const char *token);
 struct customer *customers_ref(struct customer *customer);
 void customers_unref(struct customers *customers, struct customer *customer);
 // Counts one request. Returns false, and counts nothing, if the customer is over the rate.
-bool customers_admit(const struct customers *customers, struct customer *customer, uint64_t now_ns);
+[[nodiscard]] bool customers_admit(const struct customers *customers, struct customer *customer, uint64_t now_ns);

@@ -21,14 +21,14 @@ const char *input_token(const struct http_request *request) {
     return strspn(digits, "0123456789abcdef") == TOKEN_DIGITS && digits[TOKEN_DIGITS] == '\0' ? token : nullptr;
 }
 
-static bool is_json(const char *text, size_t length, struct error *ret_error) {
+[[nodiscard]] static bool is_json(const char *text, size_t length, struct error *ret_error) {
     struct json_document *document = json_read(text, length, ret_error);
     bool valid = document != nullptr;
     json_free(document);
     return valid;
 }
 
-static bool append_pair(void *arg, const char *name, const char *value) {
+[[nodiscard]] static bool append_pair(void *arg, const char *name, const char *value) {
     struct buffer *members = arg;
     buffer_json_string(members, name, strlen(name));
     buffer_char(members, ':');
@@ -38,8 +38,8 @@ static bool append_pair(void *arg, const char *name, const char *value) {
            u8_check((const uint8_t *)value, strlen(value)) == nullptr;
 }
 
-static bool read_parameters(struct buffer *object, const struct route *route, const char *path,
-                            const struct http_request *request, struct error *ret_error) {
+[[nodiscard]] static bool read_parameters(struct buffer *object, const struct route *route, const char *path,
+                                          const struct http_request *request, struct error *ret_error) {
     buffer_char(object, '{');
     routes_append_parameters(route, path, object);
     if (!http_query_each(request->query, append_pair, object)) {

@@ -15,5 +15,5 @@ struct input {
 // Returns a view of the bearer token, or NULL if the request has nothing in the form of a token or a pull key.
 const char *input_token(const struct http_request *request);
 // The error is a sentence for the customer. The caller frees input->parameters, also after a failure.
-bool input_read(struct input *input, const struct route *route, const char *path, const struct http_request *request,
-                struct error *ret_error);
+[[nodiscard]] bool input_read(struct input *input, const struct route *route, const char *path,
+                              const struct http_request *request, struct error *ret_error);

@@ -74,7 +74,7 @@ static void warn_of_sealing_key(void) {
     }
 }
 
-static bool start(struct portal *portal, struct error *ret_error) {
+[[nodiscard]] static bool start(struct portal *portal, struct error *ret_error) {
     uv_loop_t *loop = &portal->process.loop;
     const struct portal_config *config = &portal->config;
     if (!portal_config_check(config, ret_error) || !site_init(&portal->site, config, ret_error)) {

@@ -30,6 +30,7 @@ struct pool *pool_new(uv_loop_t *loop, const struct portal_config *config, struc
 // connection, the call fails and does not wait.
 void pool_run(struct pool *pool, struct pool_call *call);
 // Judges the result of sql/login_check.sql.
-bool pool_login_passes(const struct portal_config *config, const PGresult *result, struct error *ret_error);
+[[nodiscard]] bool pool_login_passes(const struct portal_config *config, const PGresult *result,
+                                     struct error *ret_error);
 struct db_conn *pool_first_conn(struct pool *pool); // a view, for --check
 void pool_close(struct pool *pool);                 // no call may be open

@@ -12,7 +12,7 @@ struct site {
 };
 
 // Keeps config. Close the site also after a failure.
-bool site_init(struct site *site, const struct portal_config *config, struct error *ret_error);
+[[nodiscard]] bool site_init(struct site *site, const struct portal_config *config, struct error *ret_error);
 void site_close(struct site *site);
 // An http_handler; arg is the site.
 void site_handle(void *arg, struct http_exchange *exchange, const struct http_request *request);

@@ -83,7 +83,7 @@ static void on_drained(void *arg) {
     process_stop(arg);
 }
 
-static bool check_config(const struct relay_config *config, struct error *ret_error) {
+[[nodiscard]] static bool check_config(const struct relay_config *config, struct error *ret_error) {
     if (config->poll_ms != 0 && (config->poll_ms < 10 || config->poll_ms > 60000)) {
         return error_set(ret_error, ERROR_USAGE, "--poll: must be 10ms to 1m, or 0s for none");
     }

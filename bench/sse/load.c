@@ -280,7 +280,7 @@ static bool publish_http(const struct event *events, int count) {
     return true;
 }
 
-static bool publish_pushpin(const struct event *events, int count) {
+[[nodiscard]] static bool publish_pushpin(const struct event *events, int count) {
     struct publisher *publisher = idle_publisher();
     char event[128];
     char text[1024];

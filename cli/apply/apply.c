@@ -49,8 +49,8 @@ static bool is_marked(json_object *step, const char *key) {
 }
 
 // Runs a statement that takes a document and a setting. *ret_steps is owned.
-static bool ask(struct cli *cli, const struct db_statement *statement, json_object *document, bool prune,
-                const char *setting, json_object **ret_steps, struct error *ret_error) {
+[[nodiscard]] static bool ask(struct cli *cli, const struct db_statement *statement, json_object *document, bool prune,
+                              const char *setting, json_object **ret_steps, struct error *ret_error) {
     PGresult *result;
     if (!cli_query(cli, statement,
                    DB_VALUES(json_object_to_json_string_ext(document, JSON_C_TO_STRING_PLAIN), prune ? "true" : "false",
@@ -118,7 +118,7 @@ static bool locate(const struct applying *applying, json_object *step, struct er
 }
 
 // Adds a problem to each step whose secrets cannot be used. Fails only if it cannot check them.
-static bool check_secrets(struct applying *applying, json_object *steps, struct error *ret_error) {
+[[nodiscard]] static bool check_secrets(struct applying *applying, json_object *steps, struct error *ret_error) {
     for (size_t i = 0; i < json_object_array_length(steps); i++) {
         json_object *step = json_object_array_get_idx(steps, i);
         struct error problem = {0};
@@ -163,7 +163,7 @@ static bool lacks_flag(const struct applying *applying, json_object *step) {
 }
 
 // Names every problem, and leaves the last one to the caller.
-static bool check_steps(struct applying *applying, json_object *steps, struct error *ret_error) {
+[[nodiscard]] static bool check_steps(struct applying *applying, json_object *steps, struct error *ret_error) {
     settle_broken(applying, steps);
     bool ok = true;
     for (size_t i = 0; i < json_object_array_length(steps); i++) {
@@ -187,7 +187,7 @@ static bool check_steps(struct applying *applying, json_object *steps, struct er
 }
 
 // Takes a step's edit out of the document, warns and alerts.
-static bool keep_former(struct applying *applying, json_object *step, struct error *ret_error) {
+[[nodiscard]] static bool keep_former(struct applying *applying, json_object *step, struct error *ret_error) {
     struct error warning;
     error_set(&warning, ERROR_USAGE, "it keeps its former definition until you run rowbell apply --allow-deletes: %s",
               text_at(step, "deletes"));
@@ -201,7 +201,7 @@ static bool keep_former(struct applying *applying, json_object *step, struct err
     return cli_query(applying->cli, &sql_apply_kept, DB_VALUES(json_object_to_json_string(step)), nullptr, ret_error);
 }
 
-static bool ask_plan(struct applying *applying, json_object **ret_steps, struct error *ret_error) {
+[[nodiscard]] static bool ask_plan(struct applying *applying, json_object **ret_steps, struct error *ret_error) {
     struct cli *cli = applying->cli;
     const char *messages = applying->applies ? "error" : "warning"; // the steps would repeat their warnings
     return ask(cli, &sql_plan, applying->file.document, option_given(cli, "prune"), messages, ret_steps, ret_error) &&
@@ -221,7 +221,7 @@ static bool has_wrong_entry(json_object *steps) {
 
 // Gets the checked steps. *ret_steps is owned, also after a failure. With --skip-broken, it plans again without the
 // edits that lack their flag, because the options of other tables can derive from them.
-static bool make_plan(struct applying *applying, json_object **ret_steps, struct error *ret_error) {
+[[nodiscard]] static bool make_plan(struct applying *applying, json_object **ret_steps, struct error *ret_error) {
     bool ok = ask_plan(applying, ret_steps, ret_error);
     bool skips = ok && applying->applies && option_given(applying->cli, "skip-broken") && !has_wrong_entry(*ret_steps);
     for (size_t i = 0; ok && skips && i < json_object_array_length(*ret_steps); i++) {
@@ -279,7 +279,7 @@ static bool is_addition(const char *action) {
 
 // The database plans the part again, so what another deploy has done meanwhile is not done twice. Marks the
 // step as `done` if it has changed something.
-static bool apply_step(struct applying *applying, json_object *step, struct error *ret_error) {
+[[nodiscard]] static bool apply_step(struct applying *applying, json_object *step, struct error *ret_error) {
     json_object *part, *options = part_make(applying, step, &part), *done = nullptr;
     bool seals = json_object_object_get(options, "fingerprints") != nullptr;
     bool is_new = is_addition(text_at(step, "action"));
@@ -305,7 +305,7 @@ static bool locks_last(json_object *step) {
     return is_marked(step, "together") && is_marked(step, "leaves");
 }
 
-static bool apply_options(struct applying *applying, json_object *step, struct error *ret_error) {
+[[nodiscard]] static bool apply_options(struct applying *applying, json_object *step, struct error *ret_error) {
     applying->holds_table = true;
     return cli_query(applying->cli, &sql_apply_options, DB_VALUES(json_object_to_json_string(step)), nullptr,
                      ret_error) ||
@@ -313,8 +313,8 @@ static bool apply_options(struct applying *applying, json_object *step, struct e
 }
 
 // Applies the steps from `first` to before `end` in one transaction, and then shows them.
-static bool apply_steps(struct applying *applying, json_object *steps, size_t first, size_t end,
-                        struct error *ret_error) {
+[[nodiscard]] static bool apply_steps(struct applying *applying, json_object *steps, size_t first, size_t end,
+                                      struct error *ret_error) {
     // A single statement commits without a further round trip, for which writers would wait.
     bool begins = end > first + 1 || is_marked(json_object_array_get_idx(steps, first), "seals");
     bool ok = !begins || cli_script(applying->cli, "begin", ret_error);
@@ -351,13 +351,13 @@ static size_t transaction_end(json_object *steps, size_t first) {
 }
 
 // The steps name single tables, so the database has not seen the file's patterns yet.
-static bool note_patterns(const struct applying *applying, struct error *ret_error) {
+[[nodiscard]] static bool note_patterns(const struct applying *applying, struct error *ret_error) {
     const char *document = json_object_to_json_string_ext(applying->file.document, JSON_C_TO_STRING_PLAIN);
     return cli_query(applying->cli, &sql_apply_patterns, DB_VALUES(document, applying->cli->search_path), nullptr,
                      ret_error);
 }
 
-static bool take_turn(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool take_turn(struct cli *cli, struct error *ret_error) {
     uint64_t give_up_ms = clock_ms() + TURN_MOST_MS;
     for (bool told = false;
          !cli_query(cli, &sql_apply_lock, DB_VALUES(DB_INT(PQbackendPID(cli->conn))), nullptr, ret_error);
@@ -373,7 +373,7 @@ static bool take_turn(struct cli *cli, struct error *ret_error) {
 }
 
 // A first walk can be long, and another deploy must not wait for it.
-static bool finish_tracking(const struct applying *applying, struct error *ret_error) {
+[[nodiscard]] static bool finish_tracking(const struct applying *applying, struct error *ret_error) {
     struct cli *cli = applying->cli;
     const char *name = text_at(applying->file.document, "name");
     return cli_query(cli, &sql_apply_unlock, DB_VALUES(DB_INT(PQbackendPID(cli->conn))), nullptr, ret_error) &&
@@ -381,7 +381,7 @@ static bool finish_tracking(const struct applying *applying, struct error *ret_e
 }
 
 // Runs `rowbell migrate` on a connection of its own. Its report goes to stderr, because stdout is the plan.
-static bool migrate(const struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool migrate(const struct cli *cli, struct error *ret_error) {
     struct cli migration = *cli;
     struct given_option given[3];
     migration.command = command_find("schema migrate");
@@ -406,7 +406,7 @@ static bool migrate(const struct cli *cli, struct error *ret_error) {
     return ok;
 }
 
-static bool connect_to_schema(struct applying *applying, struct error *ret_error) {
+[[nodiscard]] static bool connect_to_schema(struct applying *applying, struct error *ret_error) {
     if (cli_connect(applying->cli, CONNECT_FOR_APPLY, ret_error)) {
         return true;
     }
@@ -414,7 +414,7 @@ static bool connect_to_schema(struct applying *applying, struct error *ret_error
     return applying->is_on_trial && migrate_on_trial(applying->cli, ret_error);
 }
 
-static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
+[[nodiscard]] static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
     struct applying *applying = arg;
     bool applies = applying->applies;
     json_object *steps = nullptr;
@@ -467,7 +467,7 @@ static bool tell_more_faults(struct cli *cli, void *arg, struct error *ret_error
     return true;
 }
 
-static bool read_file(struct applying *applying, struct error *ret_error) {
+[[nodiscard]] static bool read_file(struct applying *applying, struct error *ret_error) {
     const char *path = option_value(applying->cli, "file");
     struct file *file = &applying->file;
     if (file_read(file, path ? path : "rowbell.yaml", ret_error)) {
@@ -484,7 +484,7 @@ static bool read_file(struct applying *applying, struct error *ret_error) {
     return false;
 }
 
-static bool run(struct cli *cli, bool applies, struct error *ret_error) {
+[[nodiscard]] static bool run(struct cli *cli, bool applies, struct error *ret_error) {
     if (option_given(cli, "drop-jobs") && !option_given(cli, "prune")) {
         return error_set(ret_error, ERROR_USAGE, "--drop-jobs is an option of --prune: give both, or neither");
     }

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
-static bool read_keys(struct reading *reading, const char *place, json_object *map, json_object *json);
+[[nodiscard]] static bool read_keys(struct reading *reading, const char *place, json_object *map, json_object *json);
 
 static bool unknown_key(struct reading *reading, const struct file_keys *keys, const char *place, const char *typed) {
     if (strcmp(place, "types") == 0 && (strcmp(typed, "where") == 0 || strcmp(typed, "settle") == 0)) {
@@ -61,7 +61,7 @@ static void split_scope(json_object *options) {
     json_object_array_del_idx(columns, 0, 1);
 }
 
-static bool read_subscription(struct reading *reading, json_object *map, json_object *options) {
+[[nodiscard]] static bool read_subscription(struct reading *reading, json_object *map, json_object *options) {
     const char *kind = kind_of(reading, map);
     if (!kind || !read_keys(reading, kind, map, options)) {
         return false;
@@ -73,7 +73,8 @@ static bool read_subscription(struct reading *reading, json_object *map, json_ob
     return !certificate || !key || pem_pair_check(certificate, key, reading->error);
 }
 
-static bool read_entry(struct reading *reading, const char *section, json_object *node, json_object *options) {
+[[nodiscard]] static bool read_entry(struct reading *reading, const char *section, json_object *node,
+                                     json_object *options) {
     bool is_subscription = strcmp(section, "subscriptions") == 0;
     if (yaml_tree_is_empty(node) && !is_subscription) {
         return true;
@@ -91,7 +92,8 @@ static bool read_entry(struct reading *reading, const char *section, json_object
     return ok;
 }
 
-static bool read_section(struct reading *reading, const char *section, json_object *map, json_object *entries) {
+[[nodiscard]] static bool read_section(struct reading *reading, const char *section, json_object *map,
+                                       json_object *entries) {
     json_object *lines = json_object_new_object();
     json_object_object_add(reading->lines, section, lines);
     if (yaml_tree_is_empty(map)) {
@@ -154,8 +156,8 @@ static void note_reference(json_object *options, const struct file_key *key, jso
     }
 }
 
-static bool read_key(struct reading *reading, const struct file_key *key, bool negated, json_object *node,
-                     json_object *json) {
+[[nodiscard]] static bool read_key(struct reading *reading, const struct file_key *key, bool negated, json_object *node,
+                                   json_object *json) {
     if (json_object_object_get_ex(json, key->rule.key, nullptr) ||
         json_object_object_get_ex(json_object_object_get(json, "references"), key->rule.key, nullptr)) {
         return error_set(reading->error, ERROR_USAGE, "%s is given twice, in two ways", key->name);

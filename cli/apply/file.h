@@ -13,6 +13,7 @@ struct file {
 };
 
 // The path "-" is standard input. An error starts with "PATH:LINE: ". Close the file also after a failure.
-bool file_read(struct file *file, const char *path, struct error *ret_error);
-bool file_parse(struct file *file, const char *path, const char *bytes, size_t length, struct error *ret_error);
+[[nodiscard]] bool file_read(struct file *file, const char *path, struct error *ret_error);
+[[nodiscard]] bool file_parse(struct file *file, const char *path, const char *bytes, size_t length,
+                              struct error *ret_error);
 void file_close(struct file *file);

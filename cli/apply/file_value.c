@@ -48,7 +48,8 @@ static bool count_items(struct reading *reading, const char *text) {
 }
 
 // A single text is split at commas, as the value of a flag is. The items of a YAML list of texts are whole.
-static bool read_list(struct reading *reading, const struct file_key *key, json_object *node, json_object *json) {
+[[nodiscard]] static bool read_list(struct reading *reading, const struct file_key *key, json_object *node,
+                                    json_object *json) {
     json_object *list = json_object_new_array();
     json_object_object_add(json, key->rule.key, list);
     bool of_texts = key->rule.type == VALUE_LIST || key->rule.type == VALUE_PATTERNS;
@@ -64,7 +65,8 @@ static bool read_list(struct reading *reading, const struct file_key *key, json_
 }
 
 // A header without a value keeps the one that is stored.
-static bool read_pairs(struct reading *reading, const struct file_key *key, json_object *map, json_object *json) {
+[[nodiscard]] static bool read_pairs(struct reading *reading, const struct file_key *key, json_object *map,
+                                     json_object *json) {
     json_object *pairs = json_object_new_object();
     json_object_object_add(json, key->rule.key, pairs);
     bool is_header = key->rule.type == VALUE_HEADERS;
@@ -90,8 +92,8 @@ static bool read_pairs(struct reading *reading, const struct file_key *key, json
 }
 
 // ret_path gets the path as this process sees it. A template keeps its blanks, because they are sent.
-static bool read_other_file(struct reading *reading, const struct file_key *key, const char *name,
-                            struct buffer *ret_path, struct buffer *ret_text) {
+[[nodiscard]] static bool read_other_file(struct reading *reading, const struct file_key *key, const char *name,
+                                          struct buffer *ret_path, struct buffer *ret_text) {
     const char *base = reading->path, *slash = strrchr(base, '/');
     buffer_format(ret_path, "%.*s%s", *name != '/' && slash ? (int)(slash + 1 - base) : 0, base, name);
     const char *path = buffer_cstr(ret_path);
@@ -136,8 +138,8 @@ static json_object *read_credential(struct reading *reading, const struct file_k
     return json;
 }
 
-static bool read_scalar(struct reading *reading, const struct file_key *key, const char *text, bool is_literal,
-                        json_object *json) {
+[[nodiscard]] static bool read_scalar(struct reading *reading, const struct file_key *key, const char *text,
+                                      bool is_literal, json_object *json) {
     json_object *value;
     bool truth = false;
     switch (key->rule.type) {
@@ -174,7 +176,7 @@ static bool is_number(const char *text) {
 
 // Data has no key that knows its type, so YAML decides: without quotes, numbers, true, false and null are no text.
 // The caller owns *ret_value, also after a failure.
-static bool read_data(struct reading *reading, json_object *node, json_object **ret_value) {
+[[nodiscard]] static bool read_data(struct reading *reading, json_object *node, json_object **ret_value) {
     bool ok = true;
     json_object *part = nullptr;
     const char *text = json_object_is_type(node, json_type_string) ? json_object_get_string(node) : nullptr;
@@ -246,8 +248,8 @@ static bool is_collection(json_object *node) {
 
 // Reads JSON that is written as YAML, as a text, or in the file that a text names. Such a file has no variables.
 // Adds it to `json` under `name`: data as it is, and a template as its text.
-static bool read_json(struct reading *reading, const struct file_key *key, json_object *node, const char *name,
-                      json_object *json) {
+[[nodiscard]] static bool read_json(struct reading *reading, const struct file_key *key, json_object *node,
+                                    const char *name, json_object *json) {
     bool is_data = key->rule.type == VALUE_JSON, ok;
     json_object *value = nullptr;
     reading->expansion->in_template = !is_data;
@@ -278,7 +280,8 @@ static bool read_json(struct reading *reading, const struct file_key *key, json_
                   refuse(reading, "expected keys below it, or a file with a JSON object"));
 }
 
-static bool read_templates(struct reading *reading, const struct file_key *key, json_object *map, json_object *json) {
+[[nodiscard]] static bool read_templates(struct reading *reading, const struct file_key *key, json_object *map,
+                                         json_object *json) {
     json_object *templates = json_object_new_object();
     json_object_object_add(json, key->rule.key, templates);
     json_object_object_foreach(map, type, node) {

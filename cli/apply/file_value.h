@@ -18,6 +18,7 @@ struct reading {
 };
 
 // Adds the value to `json`, in the form that the SQL functions take.
-bool file_value_read(struct reading *reading, const struct file_key *key, json_object *node, json_object *json);
+[[nodiscard]] bool file_value_read(struct reading *reading, const struct file_key *key, json_object *node,
+                                   json_object *json);
 // Returns a template as one text with its variables, or the path of its file (owned).
 json_object *file_value_template_written(json_object *node);

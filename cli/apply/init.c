@@ -180,7 +180,7 @@ static int write_document(json_object *roots, struct buffer *out) {
     return draft.questions;
 }
 
-static bool create_file(const char *path, const struct buffer *text, struct error *ret_error) {
+[[nodiscard]] static bool create_file(const char *path, const struct buffer *text, struct error *ret_error) {
     FILE *file = fopen(path, "wx");
     if (!file && errno == EEXIST) {
         return error_set(ret_error, ERROR_USAGE, "%s exists: remove it, or add --file - to print the proposal", path);
@@ -190,7 +190,7 @@ static bool create_file(const char *path, const struct buffer *text, struct erro
            error_set(ret_error, ERROR_USAGE, "cannot write %s: %s", path, strerror(errno));
 }
 
-static bool propose(struct cli *cli, const PGresult *rows, struct error *ret_error) {
+[[nodiscard]] static bool propose(struct cli *cli, const PGresult *rows, struct error *ret_error) {
     json_object *roots = json_object_new_array();
     bool ok = true;
     for (int row = 0; ok && row < PQntuples(rows); row++) {

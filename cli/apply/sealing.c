@@ -49,7 +49,7 @@ static void take_secrets(struct sealing *sealing, const char *name, json_object 
     secrets_seal(&sealing->keys, &(struct secret_place){.seal_id = "plan"}, texts, options);
 }
 
-static bool check_needs_no_key(const char *name, json_object *options, struct error *ret_error) {
+[[nodiscard]] static bool check_needs_no_key(const char *name, json_object *options, struct error *ret_error) {
     for (const struct option_rule *rule = option_rules; rule->key; rule++) {
         if (rule->type == VALUE_SEALED && json_object_object_get(options, rule->key)) {
             return error_set(ret_error, ERROR_USAGE,

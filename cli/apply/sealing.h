@@ -13,17 +13,19 @@ struct sealing {
 };
 
 // Close it also after a failure.
-bool sealing_init(struct sealing *sealing, json_object *subscriptions, struct error *ret_error);
+[[nodiscard]] bool sealing_init(struct sealing *sealing, json_object *subscriptions, struct error *ret_error);
 void sealing_close(struct sealing *sealing);
 // Notes in the document which of its headers equal the sealed ones of this database, and which keys can be used.
 // Call it before the plan.
-bool sealing_compare(struct sealing *sealing, struct cli *cli, json_object *document, struct error *ret_error);
+[[nodiscard]] bool sealing_compare(struct sealing *sealing, struct cli *cli, json_object *document,
+                                   struct error *ret_error);
 // Checks that the keys may store the secrets of a step, if it has any (cli/key_check.h).
-bool sealing_check_key(const struct sealing *sealing, struct cli *cli, json_object *step, struct error *ret_error);
+[[nodiscard]] bool sealing_check_key(const struct sealing *sealing, struct cli *cli, json_object *step,
+                                     struct error *ret_error);
 // Makes the checks that the plan could not make on sealed secrets, for a step that is marked `seals` and its entry.
-bool sealing_check(struct sealing *sealing, struct cli *cli, json_object *step, json_object *entry,
-                   struct error *ret_error);
+[[nodiscard]] bool sealing_check(struct sealing *sealing, struct cli *cli, json_object *step, json_object *entry,
+                                 struct error *ret_error);
 // Seals the secrets in `options`, a copy of the step's entry, for its subscription. Call it in the step's transaction.
 // `is_new`: the step adds or replaces it. A new webhook without a secret gets one.
-bool sealing_fill(struct sealing *sealing, struct cli *cli, json_object *step, bool is_new, json_object *options,
-                  struct error *ret_error);
+[[nodiscard]] bool sealing_fill(struct sealing *sealing, struct cli *cli, json_object *step, bool is_new,
+                                json_object *options, struct error *ret_error);

@@ -18,7 +18,7 @@ struct yaml_tree {
 };
 
 // The error (ERROR_USAGE) starts with "LINE: ", and quotes no value. Close the tree in any case.
-bool yaml_tree_read(struct yaml_tree *tree, const char *bytes, size_t length, struct error *ret_error);
+[[nodiscard]] bool yaml_tree_read(struct yaml_tree *tree, const char *bytes, size_t length, struct error *ret_error);
 // A node that the caller has kept with json_object_get lives on, but has no line and no style any more.
 void yaml_tree_close(struct yaml_tree *tree);
 int yaml_tree_line(json_object *node);      // of a member, that of its key

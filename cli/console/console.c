@@ -299,7 +299,7 @@ static void handle(void *arg, struct http_exchange *exchange, const struct http_
 
 // ---- start and end
 
-static bool take_token(void *arg, const char *line, struct error *ret_error) {
+[[nodiscard]] static bool take_token(void *arg, const char *line, struct error *ret_error) {
     struct console *console = arg;
     bool ok = strlen(line) >= TOKEN_LEAST;
     for (const char *c = line; *c; c++) {

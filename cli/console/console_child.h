@@ -16,8 +16,8 @@ struct console_outcome {
 // deadline_ms 0 means no limit. After a successful start, on_end is called once, later, and the caller owns the
 // outcome's buffers. If `error` is set, the child was killed (time limit, output limit or console_child_stop) and there
 // is no outcome.
-struct console_child *console_child_start(uv_loop_t *loop, char *const *arguments, unsigned deadline_ms,
-                                          void (*on_end)(void *arg, const struct console_outcome *outcome,
-                                                         const struct error *error),
-                                          void *arg, struct error *ret_error);
+[[nodiscard]] struct console_child *console_child_start(uv_loop_t *loop, char *const *arguments, unsigned deadline_ms,
+                                                        void (*on_end)(void *arg, const struct console_outcome *outcome,
+                                                                       const struct error *error),
+                                                        void *arg, struct error *ret_error);
 void console_child_stop(struct console_child *child);

@@ -34,7 +34,8 @@ struct command_line {
 
 // Fills a zeroed `line` from {"arguments": [text], "options": {name: text, true or [text]}}. Returns false if the
 // request has another shape or an option that is not allowed. The caller frees `line` in both cases.
-bool command_line_read(const struct json_value *request, const struct runnable *runnable, struct command_line *line);
+[[nodiscard]] bool command_line_read(const struct json_value *request, const struct runnable *runnable,
+                                     struct command_line *line);
 // Appends the line as a person would type it.
 void command_line_show(const struct command_line *line, struct buffer *text);
 void command_line_free(struct command_line *line);

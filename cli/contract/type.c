@@ -17,8 +17,8 @@
 #include <string.h>
 
 // Runs a statement for --subscription and --type. `standard` is its third parameter, or NULL if it has two.
-static bool query_types(struct cli *cli, const struct db_statement *statement, const char *standard,
-                        PGresult **ret_result, struct error *ret_error) {
+[[nodiscard]] static bool query_types(struct cli *cli, const struct db_statement *statement, const char *standard,
+                                      PGresult **ret_result, struct error *ret_error) {
     if (!cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error)) {
         return false;
     }
@@ -82,7 +82,8 @@ bool run_type_show(struct cli *cli, struct error *ret_error) {
 // ---- type declare
 
 // Reads a flag that has JSON, or names a file with JSON. ret_text->bytes stays NULL if the flag was not given.
-static bool read_json_flag(const struct cli *cli, const char *flag, struct buffer *ret_text, struct error *ret_error) {
+[[nodiscard]] static bool read_json_flag(const struct cli *cli, const char *flag, struct buffer *ret_text,
+                                         struct error *ret_error) {
     const char *value = option_value(cli, flag);
     if (!value) {
         return true;
@@ -104,7 +105,7 @@ struct source_changes {
     struct error *error;
 };
 
-static bool unset_source_key(void *arg, const char *flag) {
+[[nodiscard]] static bool unset_source_key(void *arg, const char *flag) {
     static const char *const flags[] = {
 #define SOURCE_OPTION(key, type, name, ...) name,
 #include "common/rules/source_options.def"
@@ -118,7 +119,8 @@ static bool unset_source_key(void *arg, const char *flag) {
     return option_check_choice("unset", flag, flags, changes->error);
 }
 
-static bool read_source_json(const struct cli *cli, const struct option_rule *rule, struct source_changes *changes) {
+[[nodiscard]] static bool read_source_json(const struct cli *cli, const struct option_rule *rule,
+                                           struct source_changes *changes) {
     if (!option_given(cli, rule->flag)) {
         return true;
     }
@@ -131,7 +133,7 @@ static bool read_source_json(const struct cli *cli, const struct option_rule *ru
     return value || error_set(changes->error, ERROR_USAGE, "--%s takes a JSON object (%s)", rule->flag, rule->help);
 }
 
-static bool read_source_flags(const struct cli *cli, struct source_changes *changes) {
+[[nodiscard]] static bool read_source_flags(const struct cli *cli, struct source_changes *changes) {
     static const struct option_rule rules[] = {
 #define SOURCE_OPTION(name, value, ...) {.key = #name, .type = VALUE_##value, OPTION_FLAG(__VA_ARGS__)},
 #include "common/rules/source_options.def"
@@ -148,7 +150,8 @@ static bool read_source_flags(const struct cli *cli, struct source_changes *chan
 
 // Changes the source, if a flag asks for that. It is a statement of its own, so a plain type needs no right to it.
 // *ret_begun is owned, and stays NULL if there is no change.
-static bool change_source(struct cli *cli, json_object *changes, PGresult **ret_begun, struct error *ret_error) {
+[[nodiscard]] static bool change_source(struct cli *cli, json_object *changes, PGresult **ret_begun,
+                                        struct error *ret_error) {
     return json_object_object_length(changes) == 0 ||
            cli_query(cli, &sql_type_source,
                      DB_VALUES(cli->arguments[0], json_object_to_json_string(changes), tracking_allows_deletes(cli)),
@@ -198,7 +201,7 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
 // ---- generate
 
 // Prints the document of a standard: openapi or asyncapi.
-static bool print_document(struct cli *cli, const char *standard, struct error *ret_error) {
+[[nodiscard]] static bool print_document(struct cli *cli, const char *standard, struct error *ret_error) {
     PGresult *result;
     if (!query_types(cli, &sql_type_document, standard, &result, ret_error)) {
         return false;
@@ -223,8 +226,8 @@ bool run_generate_asyncapi(struct cli *cli, struct error *ret_error) {
 }
 
 // Prints the types in one language.
-static bool print_types(struct cli *cli, bool (*write)(const PGresult *, struct buffer *, struct error *),
-                        struct error *ret_error) {
+[[nodiscard]] static bool print_types(struct cli *cli, bool (*write)(const PGresult *, struct buffer *, struct error *),
+                                      struct error *ret_error) {
     PGresult *types;
     if (!query_types(cli, &sql_type_describe, nullptr, &types, ret_error)) {
         return false;

@@ -207,7 +207,8 @@ static void write_aliases(struct writer *writer, json_object *schema) {
 
 // Writes a member for each type that has a schema in this column. A worker needs no handlers for backfills, and gets
 // no tests.
-static bool write_members(struct writer *writer, const PGresult *types, int column, struct error *ret_error) {
+[[nodiscard]] static bool write_members(struct writer *writer, const PGresult *types, int column,
+                                        struct error *ret_error) {
     for (int row = 0; row < PQntuples(types); row++) {
         const char *type = PQgetvalue(types, row, COLUMN_TYPE), *kind = PQgetvalue(types, row, COLUMN_KIND);
         bool is_body = column == COLUMN_BODY_SCHEMA;

@@ -6,4 +6,4 @@
 #include <libpq-fe.h>
 
 // Appends a module for the rows of cli/contract/sql/type_describe.sql.
-bool typescript_write(const PGresult *types, struct buffer *text, struct error *ret_error);
+[[nodiscard]] bool typescript_write(const PGresult *types, struct buffer *text, struct error *ret_error);

@@ -38,8 +38,8 @@ struct erasure {
 
 // Runs a statement about the erasure. Its texts last only for one transaction, and are no parameter, which the server
 // might log.
-static bool query(struct erasure *erasure, const struct db_statement *statement, PGresult **ret_result,
-                  struct error *ret_error) {
+[[nodiscard]] static bool query(struct erasure *erasure, const struct db_statement *statement, PGresult **ret_result,
+                                struct error *ret_error) {
     struct cli *cli = erasure->cli;
     return (!erasure->hold ||
             (cli_script(cli, "begin isolation level read committed; set local client_encoding = 'UTF8'", ret_error) &&
@@ -50,7 +50,8 @@ static bool query(struct erasure *erasure, const struct db_statement *statement,
 }
 
 // Runs steps until the phase `last` is next; NULL means the end.
-static bool run_steps(struct erasure *erasure, const char *last, const char *verb, struct error *ret_error) {
+[[nodiscard]] static bool run_steps(struct erasure *erasure, const char *last, const char *verb,
+                                    struct error *ret_error) {
     bool ok = true;
     const char *phase = nullptr;
     while (ok && (phase = db_text(erasure->step, 0, STEP_PHASE)) && !(last && strcmp(phase, last) == 0)) {
@@ -159,7 +160,7 @@ static void print_remains(const json_object *report) {
     }
 }
 
-static bool print_report(struct erasure *erasure, struct error *ret_error) {
+[[nodiscard]] static bool print_report(struct erasure *erasure, struct error *ret_error) {
     PGresult *result = nullptr;
     bool ok = query(erasure, &sql_erase_report, &result, ret_error);
     if (ok && erasure->cli->json) {
@@ -181,7 +182,7 @@ static bool print_report(struct erasure *erasure, struct error *ret_error) {
     return ok;
 }
 
-static bool confirm(struct erasure *erasure, struct error *ret_error) {
+[[nodiscard]] static bool confirm(struct erasure *erasure, struct error *ret_error) {
     if (!print_report(erasure, ret_error)) {
         return false;
     }
@@ -191,7 +192,7 @@ static bool confirm(struct erasure *erasure, struct error *ret_error) {
     return question_ask("\nErase these events?") || error_set(ret_error, ERROR_CANCELLED, "nothing was erased");
 }
 
-static bool check_flags(const struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool check_flags(const struct cli *cli, struct error *ret_error) {
     bool has_scope = option_given(cli, "scope"), all_scopes = option_given(cli, "all-scopes");
     if (option_given(cli, "text-file")) {
         return has_scope != all_scopes ||
@@ -204,7 +205,7 @@ static bool check_flags(const struct cli *cli, struct error *ret_error) {
            error_set(ret_error, ERROR_USAGE, "give --scope, --subject, or both");
 }
 
-static bool read_texts(const char *path, json_object **ret_texts, struct error *ret_error) {
+[[nodiscard]] static bool read_texts(const char *path, json_object **ret_texts, struct error *ret_error) {
     if (strcmp(path, "-") == 0 && question_can_be_asked()) {
         fputs("The text to erase, such as an address: ", stderr);
     }
@@ -220,7 +221,7 @@ static bool read_texts(const char *path, json_object **ret_texts, struct error *
     return ok;
 }
 
-static bool begin(struct erasure *erasure, struct error *ret_error) {
+[[nodiscard]] static bool begin(struct erasure *erasure, struct error *ret_error) {
     struct cli *cli = erasure->cli;
     bool has_text = option_given(cli, "text-file");
     if (cli_query(cli, &sql_erase_begin,
@@ -238,7 +239,7 @@ static bool begin(struct erasure *erasure, struct error *ret_error) {
     return false;
 }
 
-static bool erase(struct erasure *erasure, struct error *ret_error) {
+[[nodiscard]] static bool erase(struct erasure *erasure, struct error *ret_error) {
     return run_steps(erasure, nullptr, "erased", ret_error) || error_wrap(ret_error, INCOMPLETE);
 }
 

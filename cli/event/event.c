@@ -11,7 +11,8 @@ bool run_event_list(struct cli *cli, struct error *ret_error) {
                      ret_error);
 }
 
-static bool change_events(struct cli *cli, const struct db_statement *step, const char *verb, struct error *ret_error) {
+[[nodiscard]] static bool change_events(struct cli *cli, const struct db_statement *step, const char *verb,
+                                        struct error *ret_error) {
     struct filter_defaults defaults = {.events = cli->arguments[0], .states = "{poisoned}"};
     return scan_change(cli, &(struct scan){.step = step, .defaults = defaults, .noun = "events", .verb = verb},
                        ret_error);

@@ -38,7 +38,8 @@ bool filter_check_subscription(const struct cli *cli, const char *argument, stru
            error_set(ret_error, ERROR_USAGE, "give the subscription as an argument or as --subscription, not both");
 }
 
-static bool check_flags(const struct cli *cli, const struct filter_defaults *defaults, struct error *ret_error) {
+[[nodiscard]] static bool check_flags(const struct cli *cli, const struct filter_defaults *defaults,
+                                      struct error *ret_error) {
     if (defaults->events && filter_given(cli)) {
         return error_set(ret_error, ERROR_USAGE, "to combine events with filters, give them as --id %s",
                          defaults->events);
@@ -52,7 +53,7 @@ static bool check_flags(const struct cli *cli, const struct filter_defaults *def
 }
 
 // `events` is an array literal.
-static bool check_stored(struct cli *cli, const char *events, struct error *ret_error) {
+[[nodiscard]] static bool check_stored(struct cli *cli, const char *events, struct error *ret_error) {
     enum : int { FIRST, COUNT };
     PGresult *unknown = nullptr;
     bool ok = cli_query(cli, &sql_event_unknown, DB_VALUES(events), &unknown, ret_error);
@@ -79,8 +80,8 @@ bool filter_check_single(struct cli *cli, const char *event, struct error *ret_e
            (check_stored(cli, array, ret_error) || strcmp(ret_error->sqlstate, "42501") == 0);
 }
 
-static bool resolve(struct filter *filter, struct cli *cli, const char *subscription, const char *events,
-                    const char *subject, struct error *ret_error) {
+[[nodiscard]] static bool resolve(struct filter *filter, struct cli *cli, const char *subscription, const char *events,
+                                  const char *subject, struct error *ret_error) {
     bool hides =
         option_find(cli, "internal") && !option_given(cli, "internal") && !subscription && !given_besides_time(cli);
     const char *types = patterns_array(cli, "type", &filter->types), *scope = option_value(cli, "scope");

@@ -48,11 +48,11 @@ bool filter_given(const struct cli *cli);
 // True if the argument (may be NULL) names one event, and there is no filter and no --dry-run.
 bool filter_is_single(const struct cli *cli, const char *events);
 // Connects, and fails unless that one event is stored.
-bool filter_check_single(struct cli *cli, const char *event, struct error *ret_error);
+[[nodiscard]] bool filter_check_single(struct cli *cli, const char *event, struct error *ret_error);
 // Fails with ERROR_USAGE if both the argument (may be NULL) and --subscription are given.
-bool filter_check_subscription(const struct cli *cli, const char *argument, struct error *ret_error);
+[[nodiscard]] bool filter_check_subscription(const struct cli *cli, const char *argument, struct error *ret_error);
 // Checks the flags (ERROR_USAGE), connects if need be, and looks up names. For a change, each id must name a stored
 // event. Call filter_close even after a failure.
-bool filter_init(struct filter *filter, struct cli *cli, const struct filter_defaults *defaults,
-                 struct error *ret_error);
+[[nodiscard]] bool filter_init(struct filter *filter, struct cli *cli, const struct filter_defaults *defaults,
+                               struct error *ret_error);
 void filter_close(struct filter *filter);

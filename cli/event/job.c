@@ -48,8 +48,8 @@ bool run_attempt_errors(struct cli *cli, struct error *ret_error) {
     return scan_list(cli, &scan, ret_error);
 }
 
-static bool change_jobs(struct cli *cli, const struct db_statement *step, const char *states, const char *verb,
-                        struct error *ret_error) {
+[[nodiscard]] static bool change_jobs(struct cli *cli, const struct db_statement *step, const char *states,
+                                      const char *verb, struct error *ret_error) {
     struct filter_defaults defaults = {
         .subscription = cli->arguments[0], .events = cli->arguments[1], .states = states};
     return scan_change(cli, &(struct scan){.step = step, .defaults = defaults, .noun = "jobs", .verb = verb},

@@ -24,8 +24,8 @@ static const struct pruned {
 };
 constexpr int PRUNED = sizeof pruned_table / sizeof *pruned_table;
 
-static bool prune_one(struct cli *cli, const struct pruned *pruned, const char *older_ms, int64_t *ret_count,
-                      struct error *ret_error) {
+[[nodiscard]] static bool prune_one(struct cli *cli, const struct pruned *pruned, const char *older_ms,
+                                    int64_t *ret_count, struct error *ret_error) {
     char after[24] = "0";
     bool ok = true;
     for (bool more = true; ok && more;) {

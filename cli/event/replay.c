@@ -11,7 +11,8 @@
 #include "common/db/db_row.h"
 #include <stdlib.h>
 
-static bool replay(struct cli *cli, const char *since, const char *until, const char *rate, struct error *ret_error) {
+[[nodiscard]] static bool replay(struct cli *cli, const char *since, const char *until, const char *rate,
+                                 struct error *ret_error) {
     enum : int { QUEUED, LAST_SEQ, BEGAN_AT, ERASED };
     static const struct scan scan = {.noun = "events", .verb = "queued"};
     struct buffer buffer = {0};

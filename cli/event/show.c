@@ -22,7 +22,8 @@ static const char *field(const PGresult *result, const char *name) {
 }
 
 // Begins one snapshot, so that the parts agree while the event is being delivered.
-static bool event_read(struct history *history, struct cli *cli, const char *id, struct error *ret_error) {
+[[nodiscard]] static bool event_read(struct history *history, struct cli *cli, const char *id,
+                                     struct error *ret_error) {
     if (!parameter_event(id, ret_error) || !cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
         !cli_script(cli, "begin isolation level repeatable read, read only", ret_error) ||
         !cli_query(cli, &sql_event_show, 1, &id, &history->event, ret_error)) {
@@ -34,8 +35,8 @@ static bool event_read(struct history *history, struct cli *cli, const char *id,
 }
 
 // subscription may be NULL. limit applies to the subscriptions that did not get the event; if brief, to all lists.
-static bool history_read(struct history *history, struct cli *cli, const char *id, const char *subscription,
-                         int64_t limit, bool brief, struct error *ret_error) {
+[[nodiscard]] static bool history_read(struct history *history, struct cli *cli, const char *id,
+                                       const char *subscription, int64_t limit, bool brief, struct error *ret_error) {
     if (!event_read(history, cli, id, ret_error)) {
         return false;
     }
@@ -122,7 +123,7 @@ static void print_body(const char *body) {
 }
 
 // Prints the row of job_body.sql. As text, a hidden body is an error.
-static bool print_job_body(const PGresult *shown, bool as_json, struct error *ret_error) {
+[[nodiscard]] static bool print_job_body(const PGresult *shown, bool as_json, struct error *ret_error) {
     if (as_json) {
         output_json(output_json_row(shown, 0));
         return true;
@@ -141,8 +142,8 @@ static bool print_job_body(const PGresult *shown, bool as_json, struct error *re
 }
 
 // Shows what one subscription has sent. attempt 0 means the latest.
-static bool show_job_body(struct cli *cli, const char *subscription, const char *id, int64_t attempt,
-                          struct error *ret_error) {
+[[nodiscard]] static bool show_job_body(struct cli *cli, const char *subscription, const char *id, int64_t attempt,
+                                        struct error *ret_error) {
     struct history history = {0};
     PGresult *shown = nullptr;
     bool ok = event_read(&history, cli, id, ret_error) &&
@@ -163,7 +164,8 @@ static void print_body_alone(const struct cli *cli, const char *body) {
 }
 
 // Queries the body for the row that --type and --key name.
-static bool preview_object(struct cli *cli, const char *template, PGresult **ret_shown, struct error *ret_error) {
+[[nodiscard]] static bool preview_object(struct cli *cli, const char *template, PGresult **ret_shown,
+                                         struct error *ret_error) {
     const char *type = option_value(cli, "type"), *key = option_value(cli, "key");
     PGresult *row = nullptr;
     bool ok = cli_query(cli, &sql_preview_object, DB_VALUES(type, key, option_value(cli, "op")), &row, ret_error) &&
@@ -210,7 +212,7 @@ bool run_subscription_preview(struct cli *cli, struct error *ret_error) {
     return ok;
 }
 
-static bool show_default_body(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool show_default_body(struct cli *cli, struct error *ret_error) {
     struct history history = {0};
     struct buffer body = {0};
     PGresult *parts = nullptr;

@@ -60,7 +60,7 @@ static void copy_member(json_object *from, const char *key, json_object *to) {
 
 // ---- the file and the flags
 
-static bool read_file(struct import *import, struct error *ret_error) {
+[[nodiscard]] static bool read_file(struct import *import, struct error *ret_error) {
     struct buffer text = {0}, ignored = {0};
     const char *path = strcmp(import->path, "-") == 0 ? "/dev/stdin" : import->path;
     if (!text_file_read_untrimmed(path, FILE_MOST_BYTES, &text, ret_error)) {
@@ -77,11 +77,11 @@ static bool read_file(struct import *import, struct error *ret_error) {
     return line_at(import->lines, 0) || error_set(ret_error, ERROR_USAGE, "%s has no endpoint", import->path);
 }
 
-static bool add_pattern(void *patterns, const char *pattern) {
+[[nodiscard]] static bool add_pattern(void *patterns, const char *pattern) {
     return json_object_array_add(patterns, json_object_new_string(pattern)) == 0;
 }
 
-static bool read_flags(struct import *import, struct error *ret_error) {
+[[nodiscard]] static bool read_flags(struct import *import, struct error *ret_error) {
     struct cli *cli = import->cli;
     if (option_given(cli, "ed25519")) {
         return error_set(ret_error, ERROR_USAGE, "--ed25519 makes a new key: put each whsk_ key into the file instead");
@@ -276,7 +276,8 @@ static json_object *line_to_send(const struct import *import, json_object *line,
 }
 
 // The fast path keeps the lines out of the server's log: see rowbell.import_hold.
-static bool send_lines(struct import *import, json_object *const *lines, int count, struct error *ret_error) {
+[[nodiscard]] static bool send_lines(struct import *import, json_object *const *lines, int count,
+                                     struct error *ret_error) {
     PGresult *places = nullptr;
     if (!cli_query(import->cli, &sql_import_begin, DB_VALUES(DB_INT(count)), &places, ret_error)) {
         return false;
@@ -310,7 +311,7 @@ static void compare_secret(struct import *import, json_object *line, const PGres
 }
 
 // The database has compared the names of the headers, and the values that are not sealed.
-static bool compare_headers(struct import *import, json_object *line, struct error *ret_error) {
+[[nodiscard]] static bool compare_headers(struct import *import, json_object *line, struct error *ret_error) {
     json_object *differences = json_object_object_get(line, "differences");
     for (size_t i = 0; i < json_object_array_length(differences); i++) {
         if (strcmp(json_object_get_string(json_object_array_get_idx(differences, i)), "headers") == 0) {
@@ -333,8 +334,8 @@ static bool compare_headers(struct import *import, json_object *line, struct err
     return ok;
 }
 
-static bool run_batch(struct import *import, json_object *const *lines, int count, bool is_rehearsal,
-                      struct error *ret_error) {
+[[nodiscard]] static bool run_batch(struct import *import, json_object *const *lines, int count, bool is_rehearsal,
+                                    struct error *ret_error) {
     struct cli *cli = import->cli;
     PGresult *rows = nullptr;
     bool ok = cli_script(cli, "begin", ret_error) && send_lines(import, lines, count, ret_error) &&
@@ -361,7 +362,7 @@ static bool run_batch(struct import *import, json_object *const *lines, int coun
 }
 
 // Sends the first line of each endpoint, unless it is known to be bad, or to exist.
-static bool run_pass(struct import *import, bool is_rehearsal, struct error *ret_error) {
+[[nodiscard]] static bool run_pass(struct import *import, bool is_rehearsal, struct error *ret_error) {
     const char *verb = is_rehearsal ? "checking" : "storing";
     size_t total = json_object_array_length(import->lines);
     json_object *batch[BATCH_LINES], *line;
@@ -484,7 +485,7 @@ static void print_json(const struct import *import, bool dry_run, int bad) {
     output_json(report);
 }
 
-static bool check_and_store(struct import *import, struct error *ret_error) {
+[[nodiscard]] static bool check_and_store(struct import *import, struct error *ret_error) {
     keep_padded_secrets(import);
     warn_of_patterns(import);
     json_object *seen = json_object_new_object();

@@ -222,7 +222,7 @@ static void parser_init(struct csv_parser *parser, char separator) {
 }
 
 // libcsv gets one piece at a time, so that on_cell can see how the cell was written.
-static bool parse_line(struct csv_parser *parser, struct table *table, const char *text, size_t length) {
+[[nodiscard]] static bool parse_line(struct csv_parser *parser, struct table *table, const char *text, size_t length) {
     const char ends[] = {(char)csv_get_delim(parser), '\r', '\n', '\0'};
     for (size_t part; length > 0; text += part, length -= part) {
         table->piece = text;
@@ -277,7 +277,7 @@ static char separator_of_titles(const char *text, const char *candidates) {
 }
 
 // A heading, or Excel's line "sep=;", may come before the titles. A line with a URL is data, and is never skipped.
-static bool read_csv(const char *text, const char *ignored, json_object *lines, struct error *ret_error) {
+[[nodiscard]] static bool read_csv(const char *text, const char *ignored, json_object *lines, struct error *ret_error) {
     struct error error = {0};
     struct table table = {.ignored = ignored, .lines = lines, .error = &error, .number = 1};
     char separator;

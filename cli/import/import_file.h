@@ -6,4 +6,4 @@
 // Returns an owned array of lines (import_line.h), the bad ones included, or NULL if the file as a whole cannot be
 // read. The error is then ERROR_USAGE, and begins with a line's number. `ignored` lists the titles or numbers of
 // columns to skip, with commas.
-json_object *import_file_read(const char *text, const char *ignored, struct error *ret_error);
+[[nodiscard]] json_object *import_file_read(const char *text, const char *ignored, struct error *ret_error);

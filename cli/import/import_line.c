@@ -227,7 +227,7 @@ static void read_headers(json_object *line, char *text) {
 // ---- a column
 
 // Returns false unless the value is an array of types, or an object of headers. Either may be empty, or null.
-static bool read_collection(json_object *line, const char *column, const struct json_value *value) {
+[[nodiscard]] static bool read_collection(json_object *line, const char *column, const struct json_value *value) {
     bool is_types = strcmp(column, "types") == 0;
     if (!value || (!is_types && strcmp(column, "headers") != 0) || value->text ||
         !(value->kind == (is_types ? JSON_ARRAY : JSON_OBJECT) || value->kind == JSON_NULL ||

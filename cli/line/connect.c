@@ -67,8 +67,8 @@ static const char settings_sql[] =
     "pg_catalog.set_config('exit_on_error', 'off', true), " DB_NO_TRANSACTION_TIMEOUT("true");
 static const char name_sql[] = "select pg_catalog.set_config('application_name', 'rowbell', true)";
 
-static bool send_all(PGconn *conn, const char *const *before, const char *sql, int value_count,
-                     const char *const *values) {
+[[nodiscard]] static bool send_all(PGconn *conn, const char *const *before, const char *sql, int value_count,
+                                   const char *const *values) {
     if (!PQenterPipelineMode(conn)) {
         return false;
     }
@@ -123,7 +123,8 @@ static void explain_read_only(struct cli *cli, struct error *error) {
     PQclear(server);
 }
 
-static bool take_result(struct cli *cli, PGresult *result, PGresult **ret_result, struct error *ret_error) {
+[[nodiscard]] static bool take_result(struct cli *cli, PGresult *result, PGresult **ret_result,
+                                      struct error *ret_error) {
     ExecStatusType status = PQresultStatus(result);
     if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK || status == PGRES_EMPTY_QUERY) {
         if (ret_result) {
@@ -183,7 +184,7 @@ bool cli_script(struct cli *cli, const char *sql, struct error *ret_error) {
 // ---- connecting
 
 // Uses SHOW, because the search path may contain another current_setting().
-static bool read_search_path(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool read_search_path(struct cli *cli, struct error *ret_error) {
     PGresult *result = nullptr;
     if (!take_result(cli, PQexec(cli->conn, "show search_path"), &result, ret_error)) {
         return false;
@@ -193,7 +194,7 @@ static bool read_search_path(struct cli *cli, struct error *ret_error) {
     return true;
 }
 
-static bool check_schema(struct cli *cli, enum connect_for purpose, struct error *ret_error) {
+[[nodiscard]] static bool check_schema(struct cli *cli, enum connect_for purpose, struct error *ret_error) {
     const char *const before[] = {settings_sql, sql_schema_check.sql, nullptr};
     PGresult *result = run(cli->conn, before, schema_version_sql, 0, nullptr);
     bool ok = PQresultStatus(result) == PGRES_TUPLES_OK;
@@ -211,7 +212,7 @@ static bool check_schema(struct cli *cli, enum connect_for purpose, struct error
 
 // A command may wait for an engine or a person between two statements. The setting is for the session, so it is made
 // only if no pooler is in between: a pooler announces an invented process ID.
-static bool allow_idling(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool allow_idling(struct cli *cli, struct error *ret_error) {
     char sql[200];
     snprintf(sql, sizeof sql,
              "select pg_catalog.set_config('idle_session_timeout', '0', false) "

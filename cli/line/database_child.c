@@ -20,8 +20,8 @@
 
 // ---- in the child
 
-static bool add_rows(struct cli *cli, const struct db_statement *statement, json_object *outcome, const char *key,
-                     struct error *ret_error) {
+[[nodiscard]] static bool add_rows(struct cli *cli, const struct db_statement *statement, json_object *outcome,
+                                   const char *key, struct error *ret_error) {
     PGresult *rows;
     if (!cli_query(cli, statement, 0, nullptr, &rows, ret_error)) {
         return false;
@@ -31,7 +31,7 @@ static bool add_rows(struct cli *cli, const struct db_statement *statement, json
     return true;
 }
 
-static bool describe(struct cli *cli, bool compares, json_object *outcome, struct error *ret_error) {
+[[nodiscard]] static bool describe(struct cli *cli, bool compares, json_object *outcome, struct error *ret_error) {
     cli->transaction_sets = false;
     return ((PQtransactionStatus(cli->conn) == PQTRANS_IDLE || cli_script(cli, "rollback", ret_error)) &&
             add_rows(cli, &sql_database_place, outcome, "place", ret_error) &&

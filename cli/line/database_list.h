@@ -15,5 +15,5 @@ struct database_list {
 };
 
 // The list must be zeroed. Close it also after a failure, which is ERROR_USAGE and names the line.
-bool database_list_read(struct database_list *list, const char *path, struct error *ret_error);
+[[nodiscard]] bool database_list_read(struct database_list *list, const char *path, struct error *ret_error);
 void database_list_close(struct database_list *list);

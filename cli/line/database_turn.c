@@ -24,8 +24,8 @@ void database_turn_stop_clock(void) {
 }
 
 // Waits until fewer than `most` others have a turn of this name. The wait does not count against the timeout.
-static bool take(const struct database_turns *turns, const char *name, size_t length, int most,
-                 struct error *ret_error) {
+[[nodiscard]] static bool take(const struct database_turns *turns, const char *name, size_t length, int most,
+                               struct error *ret_error) {
     unsigned hash;
     HASH_VALUE(name, length, hash);
     database_turn_stop_clock();
@@ -43,7 +43,8 @@ static bool take(const struct database_turns *turns, const char *name, size_t le
     }
 }
 
-static bool take_connection(const struct database_turns *turns, const char *url, struct error *ret_error) {
+[[nodiscard]] static bool take_connection(const struct database_turns *turns, const char *url,
+                                          struct error *ret_error) {
     PQconninfoOption *options = db_url_read(url, ret_error);
     if (!options) {
         return false;
@@ -61,7 +62,7 @@ static bool take_connection(const struct database_turns *turns, const char *url,
 }
 
 // One migration takes a large part of a default lock table. A server can have many names, so it is asked who it is.
-static bool take_server(const struct database_turns *turns, struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool take_server(const struct database_turns *turns, struct cli *cli, struct error *ret_error) {
     PGresult *place = nullptr;
     bool ok = cli_connect(cli, CONNECT_FOR_MIGRATE, ret_error);
     cli->transaction_sets = false;

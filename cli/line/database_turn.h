@@ -9,5 +9,6 @@ struct database_turns {
 };
 
 // In a child: waits until it may work on the database of cli->url. `changes`: no other child may change that server.
-bool database_turn_take(const struct database_turns *turns, struct cli *cli, bool changes, struct error *ret_error);
+[[nodiscard]] bool database_turn_take(const struct database_turns *turns, struct cli *cli, bool changes,
+                                      struct error *ret_error);
 void database_turn_stop_clock(void);

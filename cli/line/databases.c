@@ -178,7 +178,7 @@ static void print_json(struct databases *all) {
     output_json(document);
 }
 
-static bool conclude(const struct databases *all, struct error *ret_error) {
+[[nodiscard]] static bool conclude(const struct databases *all, struct error *ret_error) {
     struct error worst = {.code = all->listed_twice ? ERROR_USAGE : ERROR_NONE};
     struct buffer failed = {0}, troubled = {0}, text = {0};
     for (int i = 0; i < all->list.count; i++) {
@@ -211,7 +211,7 @@ static bool conclude(const struct databases *all, struct error *ret_error) {
 
 // ---- the command
 
-static bool read_timeout(const struct cli *cli, long *timeout_ms, struct error *ret_error) {
+[[nodiscard]] static bool read_timeout(const struct cli *cli, long *timeout_ms, struct error *ret_error) {
     const char *text = option_value(cli, "timeout");
     return !text ||
            (config_parse_duration_ms(text, timeout_ms, ret_error) &&
@@ -219,8 +219,8 @@ static bool read_timeout(const struct cli *cli, long *timeout_ms, struct error *
            error_wrap(ret_error, "--timeout");
 }
 
-static bool run_all(struct databases *all, struct cli *cli, const struct database_work *work, long timeout_ms,
-                    struct error *ret_error) {
+[[nodiscard]] static bool run_all(struct databases *all, struct cli *cli, const struct database_work *work,
+                                  long timeout_ms, struct error *ret_error) {
     struct database_turns turns = {.fd = memfd_create("turns", MFD_CLOEXEC), .timeout_ms = timeout_ms};
     for (int i = 0; i < all->list.count; i++) {
         database_child_start(&all->children[i], &all->list.items[i], cli, work, &turns);

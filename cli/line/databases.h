@@ -6,4 +6,4 @@
 #include "cli/line/database_child.h"
 
 // The command must have the flags --databases and --timeout. It checks its other flags and reads its files before.
-bool databases_run(struct cli *cli, const struct database_work *work, struct error *ret_error);
+[[nodiscard]] bool databases_run(struct cli *cli, const struct database_work *work, struct error *ret_error);

@@ -54,8 +54,8 @@ static void note_name(struct buffer *names, const char *name) {
 }
 
 // `text` is after the ${. Returns what follows the }, or NULL.
-static const char *expand_one(struct expansion *expansion, const char *text, struct buffer *out,
-                              struct error *ret_error) {
+[[nodiscard]] static const char *expand_one(struct expansion *expansion, const char *text, struct buffer *out,
+                                            struct error *ret_error) {
     size_t length = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_");
     const char *rest = text + length, *end = strchr(rest, '}');
     bool has_default = strncmp(rest, ":-", 2) == 0;

@@ -12,9 +12,10 @@ struct expansion {
 };
 
 // Appends the text with its references replaced. A variable that is unset or empty and has no default is ERROR_USAGE.
-bool expansion_run(struct expansion *expansion, const char *text, struct buffer *out, struct error *ret_error);
+[[nodiscard]] bool expansion_run(struct expansion *expansion, const char *text, struct buffer *out,
+                                 struct error *ret_error);
 // Counts bytes that a variable or a named file brings in. Too many in all are ERROR_USAGE.
-bool expansion_count(struct expansion *expansion, size_t bytes, struct error *ret_error);
+[[nodiscard]] bool expansion_count(struct expansion *expansion, size_t bytes, struct error *ret_error);
 // Appends a text that expansion_run turns into this one.
 void expansion_escape(const char *text, struct buffer *out);
 // Replaces the values of the variables in a message with their references.

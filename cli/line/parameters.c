@@ -46,7 +46,7 @@ struct choice_check {
     struct error *error;
 };
 
-static bool check_choice(void *arg, const char *value) {
+[[nodiscard]] static bool check_choice(void *arg, const char *value) {
     const struct choice_check *check = arg;
     return option_check_choice(check->option->flag, value, check->option->choices, check->error);
 }
@@ -70,12 +70,12 @@ bool parameter_event(const char *text, struct error *ret_error) {
                      text);
 }
 
-static bool check_event(void *arg, const char *value) {
+[[nodiscard]] static bool check_event(void *arg, const char *value) {
     return parameter_is_event(value) ||
            error_set(arg, ERROR_USAGE, "--id %s: expected an event's number or UUID, as in rowbell event list", value);
 }
 
-static bool check_argument(void *arg, const char *value) {
+[[nodiscard]] static bool check_argument(void *arg, const char *value) {
     return parameter_event(value, arg);
 }
 
@@ -106,7 +106,7 @@ const char *parameter_list(const struct cli *cli, const char *flag, struct buffe
 }
 
 // "2h", "2 hours ago" or "now".
-static bool read_age(const char *text, long *ret_ms) {
+[[nodiscard]] static bool read_age(const char *text, long *ret_ms) {
     char *duration = typed_copy(text);
     size_t length = strlen(duration);
     if (length > 4 && strcasecmp(duration + length - 4, " ago") == 0) {

@@ -50,7 +50,7 @@ static bool is_not_an_item(void *arg, const char *item) {
     return false;
 }
 
-static bool split(void *arg, const char *value) {
+[[nodiscard]] static bool split(void *arg, const char *value) {
     struct splitting *splitting = arg;
     if (!strchr(value, ',') || typed_each(value, is_not_an_item, nullptr)) {
         return option_each_part(value, ',', splitting->each, splitting->arg);

@@ -9,4 +9,4 @@ struct relation {
 };
 
 // Takes the name as psql would. The error offers similar names. Clear relation->row in any case.
-bool relation_find(struct cli *cli, const char *name, struct relation *relation, struct error *ret_error);
+[[nodiscard]] bool relation_find(struct cli *cli, const char *name, struct relation *relation, struct error *ret_error);

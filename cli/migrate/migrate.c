@@ -43,7 +43,7 @@ static int line_at(const char *text, size_t offset) {
 }
 
 // Runs one step; an error names the file and the line that PostgreSQL's position points to.
-static bool run_step(struct cli *cli, const struct migration_step *step, struct error *ret_error) {
+[[nodiscard]] static bool run_step(struct cli *cli, const struct migration_step *step, struct error *ret_error) {
     struct buffer sql = {0};
     if (step->file) {
         buffer_text(&sql, step->file->sql);
@@ -90,11 +90,11 @@ static void database_close(struct database *database) {
 }
 
 // A login may be allowed to SET ROLE to the schema's owner without inheriting its rights.
-static bool become_owner(struct cli *cli, const struct database *database, struct error *ret_error) {
+[[nodiscard]] static bool become_owner(struct cli *cli, const struct database *database, struct error *ret_error) {
     return database->missing_grant || cli_script(cli, migration_sql_become_owner, ret_error);
 }
 
-static bool read_records(struct cli *cli, struct database *database, struct error *ret_error) {
+[[nodiscard]] static bool read_records(struct cli *cli, struct database *database, struct error *ret_error) {
     if (!become_owner(cli, database, ret_error) ||
         !cli_query(cli, &sql_migration_records, 0, nullptr, &database->records_result, ret_error) ||
         (cli->checks_mark && !cli_query(cli, &sql_migration_mark_reader, 0, nullptr, nullptr, ret_error)) ||
@@ -128,7 +128,7 @@ static bool read_records(struct cli *cli, struct database *database, struct erro
 }
 
 // Reads only the catalog, because verify.sql has not run yet.
-static bool read_schema(struct cli *cli, struct database *database, struct error *ret_error) {
+[[nodiscard]] static bool read_schema(struct cli *cli, struct database *database, struct error *ret_error) {
     PGresult *schema;
     if (!cli_query(cli, &sql_migration_schema, 0, nullptr, &schema, ret_error)) {
         return false;
@@ -151,7 +151,7 @@ static bool read_schema(struct cli *cli, struct database *database, struct error
     return ok;
 }
 
-static bool verify(struct cli *cli, bool roles, struct error *ret_error) {
+[[nodiscard]] static bool verify(struct cli *cli, bool roles, struct error *ret_error) {
     struct buffer sql = {0};
     migration_script_append(&sql, migration_parts_mode, cli, roles);
     PGresult *problems = nullptr;
@@ -172,7 +172,7 @@ static bool verify(struct cli *cli, bool roles, struct error *ret_error) {
 }
 
 // Any login can take the lock, so the message names the holder.
-static bool wait_for_lock(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool wait_for_lock(struct cli *cli, struct error *ret_error) {
     PGresult *holder;
     if (!cli_query(cli, &sql_migration_lock_holder, 0, nullptr, &holder, ret_error)) {
         return false;
@@ -186,7 +186,7 @@ static bool wait_for_lock(struct cli *cli, struct error *ret_error) {
     return cli_query(cli, &sql_migration_lock, 0, nullptr, nullptr, ret_error);
 }
 
-static bool take_lock(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool take_lock(struct cli *cli, struct error *ret_error) {
     PGresult *result;
     if (!cli_query(cli, &sql_migration_lock_try, 0, nullptr, &result, ret_error)) {
         return false;
@@ -196,7 +196,7 @@ static bool take_lock(struct cli *cli, struct error *ret_error) {
     return (taken || wait_for_lock(cli, ret_error)) && cli_script(cli, migration_sql_lock_timeout, ret_error);
 }
 
-static bool begin(struct cli *cli, bool changes, struct error *ret_error) {
+[[nodiscard]] static bool begin(struct cli *cli, bool changes, struct error *ret_error) {
     // READ COMMITTED: after waiting for the lock, we must see the other migration's changes.
     struct buffer sql = {0};
     buffer_text(&sql, changes ? "begin isolation level read committed read write;\n"
@@ -285,7 +285,8 @@ static void print_summary(const struct cli *cli, const struct migration_plan *pl
     }
 }
 
-static bool run_steps(struct cli *cli, const struct migration_plan *plan, bool roles, struct error *ret_error) {
+[[nodiscard]] static bool run_steps(struct cli *cli, const struct migration_plan *plan, bool roles,
+                                    struct error *ret_error) {
     for (size_t i = 0; i < plan->count; i++) {
         const struct migration_step *step = &plan->steps[i];
         progress_show("step %zu of %zu: %s", i + 1, plan->count, step->name);
@@ -299,7 +300,8 @@ static bool run_steps(struct cli *cli, const struct migration_plan *plan, bool r
     return true;
 }
 
-static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles, struct error *ret_error) {
+[[nodiscard]] static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles,
+                                struct error *ret_error) {
     PGresult *raised = nullptr;
     bool ok = run_steps(cli, plan, roles, ret_error) &&
               cli_query(cli, &sql_raise_sequences, 0, nullptr, &raised, ret_error) &&
@@ -313,7 +315,7 @@ static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles
     return ok;
 }
 
-static bool drop_schema(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool drop_schema(struct cli *cli, struct error *ret_error) {
     if (cli_script(cli, sql_uninstall.sql, ret_error)) {
         return cli_script(cli, "commit", ret_error);
     }
@@ -325,7 +327,7 @@ static bool drop_schema(struct cli *cli, struct error *ret_error) {
     return false;
 }
 
-static bool uninstall(struct cli *cli, const struct database *database, struct error *ret_error) {
+[[nodiscard]] static bool uninstall(struct cli *cli, const struct database *database, struct error *ret_error) {
     if (!database->has_tables) {
         puts(cli->json ? "[]" : "nothing to do: Rowbell is not installed in this database");
         return true;
@@ -355,7 +357,8 @@ static bool uninstall(struct cli *cli, const struct database *database, struct e
 }
 
 // Checks who can change the schema, and then reads which migrations it has.
-static bool read_verified(struct cli *cli, struct database *database, bool roles, struct error *ret_error) {
+[[nodiscard]] static bool read_verified(struct cli *cli, struct database *database, bool roles,
+                                        struct error *ret_error) {
     return verify(cli, roles, ret_error) && (!database->recorded || read_records(cli, database, ret_error));
 }
 
@@ -364,7 +367,7 @@ static bool uses_roles(const struct cli *cli, const struct database *database) {
     return database->owned_by_role || (!option_given(cli, "no-roles") && !database->without_roles);
 }
 
-static bool uninstall_once(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool uninstall_once(struct cli *cli, struct error *ret_error) {
     struct database database = {0};
     bool ok = begin(cli, !option_given(cli, "dry-run"), ret_error) && read_schema(cli, &database, ret_error) &&
               read_verified(cli, &database, database.owned_by_role, ret_error) && uninstall(cli, &database, ret_error);
@@ -372,7 +375,7 @@ static bool uninstall_once(struct cli *cli, struct error *ret_error) {
     return ok;
 }
 
-static bool status_once(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool status_once(struct cli *cli, struct error *ret_error) {
     struct database database = {0};
     bool ok =
         begin(cli, false, ret_error) && read_schema(cli, &database, ret_error) &&
@@ -388,7 +391,8 @@ static bool status_once(struct cli *cli, struct error *ret_error) {
 }
 
 // For --allow-newer: a release that was rolled back must not put its own functions into a newer schema.
-static bool accept_newer(struct cli *cli, const struct database *database, int version, struct error *ret_error) {
+[[nodiscard]] static bool accept_newer(struct cli *cli, const struct database *database, int version,
+                                       struct error *ret_error) {
     PGresult *versions = nullptr;
     bool ok = become_owner(cli, database, ret_error) &&
               cli_query(cli, &(struct db_statement){.sql = schema_version_sql}, 0, nullptr, &versions, ret_error) &&
@@ -403,7 +407,7 @@ static bool accept_newer(struct cli *cli, const struct database *database, int v
     return ok;
 }
 
-static bool migrate_once(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool migrate_once(struct cli *cli, struct error *ret_error) {
     bool changes = !option_given(cli, "dry-run");
     struct database database = {0};
     struct migration_plan plan = {0};
@@ -466,7 +470,7 @@ bool migrate_on_trial(const struct cli *cli, struct error *ret_error) {
 
 // The work for each table and sequence, in short transactions. What a failure leaves undone is found again by the next
 // call.
-static bool renew_tables(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool renew_tables(struct cli *cli, struct error *ret_error) {
     PGresult *renewals = nullptr;
     bool ok = cli_script(cli, migration_sql_renewal_begin, ret_error) &&
               cli_script(cli, sql_end_outdated_sessions.sql, ret_error) &&
@@ -495,8 +499,8 @@ static bool is_busy(const struct error *error) {
 }
 
 // Repeats `work` for a minute while other transactions are in its way. `undone` says what a failed try leaves.
-static bool run_patiently(struct cli *cli, bool (*work)(struct cli *, struct error *), const char *undone,
-                          struct error *ret_error) {
+[[nodiscard]] static bool run_patiently(struct cli *cli, bool (*work)(struct cli *, struct error *), const char *undone,
+                                        struct error *ret_error) {
     bool ok = true, told = false;
     uint64_t give_up_ms = clock_ms() + BUSY_MOST_MS;
     while (ok && !(ok = work(cli, ret_error)) && is_busy(ret_error) && clock_ms() < give_up_ms) {
@@ -511,20 +515,21 @@ static bool run_patiently(struct cli *cli, bool (*work)(struct cli *, struct err
     return ok;
 }
 
-static bool connect_and_run(struct cli *cli, bool (*work)(struct cli *, struct error *), struct error *ret_error) {
+[[nodiscard]] static bool connect_and_run(struct cli *cli, bool (*work)(struct cli *, struct error *),
+                                          struct error *ret_error) {
     return cli_connect(cli, CONNECT_FOR_MIGRATE, ret_error) &&
            run_patiently(cli, work, "nothing was changed", ret_error);
 }
 
-static bool status_of_database(struct cli *cli, void *arg, struct error *ret_error) {
+[[nodiscard]] static bool status_of_database(struct cli *cli, void *arg, struct error *ret_error) {
     return connect_and_run(cli, status_once, ret_error);
 }
 
-static bool uninstall_database(struct cli *cli, void *arg, struct error *ret_error) {
+[[nodiscard]] static bool uninstall_database(struct cli *cli, void *arg, struct error *ret_error) {
     return connect_and_run(cli, uninstall_once, ret_error);
 }
 
-static bool migrate_database(struct cli *cli, void *arg, struct error *ret_error) {
+[[nodiscard]] static bool migrate_database(struct cli *cli, void *arg, struct error *ret_error) {
     if (!connect_and_run(cli, migrate_once, ret_error)) {
         return false;
     }

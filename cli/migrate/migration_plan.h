@@ -41,7 +41,7 @@ void migration_plan_init(struct migration_plan *plan, const struct migration_fil
                          const struct migration_record *records, size_t record_count);
 void migration_plan_close(struct migration_plan *plan);
 // ERROR_SCHEMA: the database is newer than this program, or an applied table migration was edited.
-bool migration_plan_check(const struct migration_plan *plan, struct error *ret_error);
+[[nodiscard]] bool migration_plan_check(const struct migration_plan *plan, struct error *ret_error);
 // False for the steps that run every time: they have no row in rowbell.migrations.
 bool migration_step_is_recorded(const struct migration_step *step);
 // True if this step runs.

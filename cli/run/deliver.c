@@ -21,7 +21,8 @@ constexpr int SILENT_WAIT_MS = 5000;
 enum : int { TIME, PENDING, DELIVERED, REST_MS }; // the columns of deliver_progress.sql
 
 // The relay gets NULL for both flags.
-static bool run_once(enum program program, const char *egress, const char *customer_egress, struct error *ret_error) {
+[[nodiscard]] static bool run_once(enum program program, const char *egress, const char *customer_egress,
+                                   struct error *ret_error) {
     char path[PATH_MAX];
     if (!program_find(program, path, ret_error)) {
         return false;
@@ -74,7 +75,8 @@ static void await_trackers(const PGresult *progress) {
 }
 
 // *ret_progress is owned, also after a failure.
-static bool run_rounds(struct cli *cli, const char *began, PGresult **ret_progress, struct error *ret_error) {
+[[nodiscard]] static bool run_rounds(struct cli *cli, const char *began, PGresult **ret_progress,
+                                     struct error *ret_error) {
     struct buffer egress = {0}, customer_egress = {0};
     write_egress(cli, "allow-egress", &egress);
     write_egress(cli, "allow-customer-egress", &customer_egress);
@@ -96,7 +98,8 @@ static bool run_rounds(struct cli *cli, const char *began, PGresult **ret_progre
     return ok;
 }
 
-static bool report(const struct cli *cli, const PGresult *progress, const PGresult *failures, struct error *ret_error) {
+[[nodiscard]] static bool report(const struct cli *cli, const PGresult *progress, const PGresult *failures,
+                                 struct error *ret_error) {
     const char *delivered = PQgetvalue(progress, 0, DELIVERED);
     if (cli->json) {
         json_object *json = json_object_new_object();

@@ -30,7 +30,7 @@ static bool port_is_busy(uint16_t port) {
     return busy;
 }
 
-static bool listen_find(const struct cli *cli, struct buffer *ret_listen, struct error *ret_error) {
+[[nodiscard]] static bool listen_find(const struct cli *cli, struct buffer *ret_listen, struct error *ret_error) {
     bool container = option_given(cli, "container");
     if (container && option_given(cli, "portal-listen")) {
         return error_set(ret_error, ERROR_USAGE,
@@ -97,8 +97,8 @@ static void print_ready(const struct child *gateway, const struct child *portal,
     supervisor_notify("READY=1");
 }
 
-static bool start_web(struct stack *stack, const struct cli *cli, const char *listen, struct child *gateway,
-                      struct child *portal) {
+[[nodiscard]] static bool start_web(struct stack *stack, const struct cli *cli, const char *listen,
+                                    struct child *gateway, struct child *portal) {
     const char *portal_listen = option_value(cli, "portal-listen");
     portal->optional = portal_listen ? nullptr : "the portal has ended; the other processes go on";
     if (option_given(cli, "container")) {
@@ -147,7 +147,7 @@ static const char *find_next_step(struct cli *cli) {
                 : "Change a row of a published table.";
 }
 
-static bool run(struct stack *stack, struct cli *cli, const char *listen, struct error *ret_error) {
+[[nodiscard]] static bool run(struct stack *stack, struct cli *cli, const char *listen, struct error *ret_error) {
     struct inbox inbox = {0};
     bool ok = true;
     if (stack_apply(stack, cli)) {

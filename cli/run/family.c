@@ -127,7 +127,7 @@ static void on_readiness(uv_poll_t *poll, int status, int events) {
     }
 }
 
-static bool spawn(struct family *family, struct child *child, struct error *ret_error) {
+[[nodiscard]] static bool spawn(struct family *family, struct child *child, struct error *ret_error) {
     char path[PATH_MAX];
     if (!program_find(child->program, path, ret_error)) {
         return false;
@@ -203,7 +203,7 @@ bool family_open(struct family *family, struct error *ret_error) {
     return true;
 }
 
-static bool outcome(const struct family *family, struct error *ret_error) {
+[[nodiscard]] static bool outcome(const struct family *family, struct error *ret_error) {
     if (family->error.code != ERROR_NONE) {
         return error_set(ret_error, family->error.code, "%s", family->error.text);
     }

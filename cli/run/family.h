@@ -42,9 +42,9 @@ struct family {
 };
 
 // The caller has set the first four fields, and zeroed the rest. The signals stay blocked from now on.
-bool family_open(struct family *family, struct error *ret_error);
+[[nodiscard]] bool family_open(struct family *family, struct error *ret_error);
 struct child *family_add(struct family *family, enum program program, const char *name);
 // Runs the loop until the child is ready or has ended. False if the family is stopping, for whatever reason.
-bool family_start(struct family *family, struct child *child);
+[[nodiscard]] bool family_start(struct family *family, struct child *child);
 // Runs the loop until all children have ended, and closes the family. False unless a signal has stopped them cleanly.
-bool family_wait(struct family *family, struct error *ret_error);
+[[nodiscard]] bool family_wait(struct family *family, struct error *ret_error);

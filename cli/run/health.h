@@ -7,4 +7,4 @@
 #include "cli/run/program.h"
 
 // admins: the admin address of each process, or NULL if it does not run. Returns only if it cannot listen.
-bool health_run(const char *listen, const char *const admins[PROGRAMS], struct error *ret_error);
+[[nodiscard]] bool health_run(const char *listen, const char *const admins[PROGRAMS], struct error *ret_error);

@@ -45,7 +45,7 @@ static void handle(void *arg, struct http_exchange *exchange, const struct http_
     http_exchange_respond(exchange, verified ? 200 : 401, nullptr, nullptr, "", 0);
 }
 
-static bool unsubscribe(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool unsubscribe(struct cli *cli, struct error *ret_error) {
     return cli_query(cli, &sql_subscription_remove, DB_VALUES(subscription), nullptr, ret_error);
 }
 

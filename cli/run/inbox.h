@@ -9,6 +9,6 @@ struct inbox {
 };
 
 // Subscribes to the types of --inbox. cli must be connected. Call inbox_close even after a failure.
-bool inbox_init(struct inbox *inbox, uv_loop_t *loop, struct cli *cli, struct error *ret_error);
+[[nodiscard]] bool inbox_init(struct inbox *inbox, uv_loop_t *loop, struct cli *cli, struct error *ret_error);
 // Connects cli and removes the subscription. Accepts a zeroed inbox. The loop must run once more afterwards.
 void inbox_close(struct inbox *inbox, struct cli *cli);

@@ -8,7 +8,7 @@ enum program { PROGRAM_RELAY, PROGRAM_DISPATCHER, PROGRAM_GATEWAY, PROGRAM_PORTA
 extern const char *const program_names[PROGRAMS]; // "relay"
 extern const char *const program_files[PROGRAMS]; // "rowbell-relay"
 
-bool program_find(enum program program, char ret_path[PATH_MAX], struct error *ret_error);
+[[nodiscard]] bool program_find(enum program program, char ret_path[PATH_MAX], struct error *ret_error);
 // Passes --database-url on in the environment, because other users can see command lines.
 void program_export_database_url(const struct cli *cli);
 

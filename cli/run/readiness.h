@@ -14,7 +14,7 @@ struct readiness_news {
     bool is_ready, has_stale_password;
 };
 
-bool readiness_open(struct readiness *readiness, struct error *ret_error);
+[[nodiscard]] bool readiness_open(struct readiness *readiness, struct error *ret_error);
 // Takes one message. False if there is none.
-bool readiness_read(const struct readiness *readiness, struct readiness_news *ret_news);
+[[nodiscard]] bool readiness_read(const struct readiness *readiness, struct readiness_news *ret_news);
 void readiness_close(struct readiness *readiness);

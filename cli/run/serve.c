@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 
 // PORT comes from a platform whose router is on another machine, so it means every address.
-static bool listen_find(const struct cli *cli, struct buffer *ret_listen, struct error *ret_error) {
+[[nodiscard]] static bool listen_find(const struct cli *cli, struct buffer *ret_listen, struct error *ret_error) {
     if (!stack_listen(cli, ret_listen, ret_error)) {
         return false;
     }

@@ -23,7 +23,7 @@ bool stack_listen(const struct cli *cli, struct buffer *ret_listen, struct error
     return ok;
 }
 
-static bool read_admin(struct stack *stack, struct error *ret_error) {
+[[nodiscard]] static bool read_admin(struct stack *stack, struct error *ret_error) {
     return config_parse_address(stack->config.admin_listen, stack->admin_host, sizeof stack->admin_host,
                                 &stack->admin_port, ret_error) ||
            error_wrap(ret_error, "ROWBELL_ADMIN_LISTEN");

@@ -15,12 +15,12 @@ struct stack {
 };
 
 // Appends the address of --listen or ROWBELL_LISTEN, if there is one.
-bool stack_listen(const struct cli *cli, struct buffer *ret_listen, struct error *ret_error);
+[[nodiscard]] bool stack_listen(const struct cli *cli, struct buffer *ret_listen, struct error *ret_error);
 // The caller has set family.on_start and family.passes_hangup, and zeroed the rest.
-bool stack_open(struct stack *stack, const struct cli *cli, struct error *ret_error);
+[[nodiscard]] bool stack_open(struct stack *stack, const struct cli *cli, struct error *ret_error);
 struct child *stack_add(struct stack *stack, enum program program);
 // These two return what family_start does. The first runs --apply, if that was given.
-bool stack_apply(struct stack *stack, const struct cli *cli);
+[[nodiscard]] bool stack_apply(struct stack *stack, const struct cli *cli);
 // Starts the gateway, the portal below /portal/, or both, on one address. Either may be NULL.
-bool stack_start_on(struct stack *stack, const char *listen, struct child *gateway, struct child *portal);
+[[nodiscard]] bool stack_start_on(struct stack *stack, const char *listen, struct child *gateway, struct child *portal);
 void stack_close(struct stack *stack); // after family_wait

@@ -28,6 +28,6 @@ struct sse_parser {
 
 void sse_parser_init(struct sse_parser *parser, void (*on_event)(void *arg, const struct sse_event *event), void *arg);
 // False: a block is longer than SSE_EVENT_MAX_BYTES; nothing more can be read from this connection.
-bool sse_parser_feed(struct sse_parser *parser, const char *bytes, size_t length);
+[[nodiscard]] bool sse_parser_feed(struct sse_parser *parser, const char *bytes, size_t length);
 void sse_parser_reconnect(struct sse_parser *parser); // forgets the unfinished block, keeps last_id and retry_ms
 void sse_parser_close(struct sse_parser *parser);

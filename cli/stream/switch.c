@@ -10,7 +10,7 @@
 constexpr int LOOK_MS = 50;
 
 // Turning on takes at least two transactions, so the call is repeated until the stream has the wanted state.
-static bool stream_switch(struct cli *cli, bool enabled, struct error *ret_error) {
+[[nodiscard]] static bool stream_switch(struct cli *cli, bool enabled, struct error *ret_error) {
     const char *wanted = enabled ? "on" : "off", *argument = enabled ? "true" : "false";
     bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error);
     for (bool waits = ok; waits;) {

@@ -139,7 +139,7 @@ static CURLcode follow(struct tail *tail) {
 }
 
 // Called after a connection ends. Returns true to reconnect, or false with the reason.
-static bool may_reconnect(struct tail *tail, CURLcode code, struct error *ret_error) {
+[[nodiscard]] static bool may_reconnect(struct tail *tail, CURLcode code, struct error *ret_error) {
     long status = status_of(tail);
     const char *url = option_value(tail->cli, "url") ? option_value(tail->cli, "url") : buffer_cstr(&tail->url);
     if (tail->broken) {
@@ -190,7 +190,7 @@ static bool add_tables(void *arg, const char *value) {
     return option_each_part(value, ',', add_table, arg);
 }
 
-static bool tail_set_up(struct tail *tail, struct error *ret_error) {
+[[nodiscard]] static bool tail_set_up(struct tail *tail, struct error *ret_error) {
     const char *url = option_value(tail->cli, "url");
     const char *last_id = option_value(tail->cli, "last-event-id");
     if (!url) {

@@ -28,7 +28,7 @@ enum : int {
     DETAIL
 }; // backfill_status.sql
 
-static bool check_table(const struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool check_table(const struct cli *cli, struct error *ret_error) {
     int tables = 0;
     for (int i = 0; i < cli->given_count; i++) {
         tables += strcmp(cli->given[i].option->flag, "table") == 0;
@@ -81,7 +81,7 @@ static void print_progress(const PGresult *rows, int row, int left, bool as_line
 }
 
 // Waits until every table has ended. *rows is the last status. If the command is interrupted, the backfill continues.
-static bool follow(struct cli *cli, PGresult **rows, struct error *ret_error) {
+[[nodiscard]] static bool follow(struct cli *cli, PGresult **rows, struct error *ret_error) {
     const bool terminal = isatty(STDERR_FILENO);
     const int cancelled_before = count_cancelled(*rows);
     int left, current;
@@ -103,7 +103,7 @@ static bool follow(struct cli *cli, PGresult **rows, struct error *ret_error) {
            error_set(ret_error, ERROR_SQL, "a table was cancelled: see rowbell backfill status %s", cli->arguments[0]);
 }
 
-static bool print_status(struct cli *cli, bool waits, struct error *ret_error) {
+[[nodiscard]] static bool print_status(struct cli *cli, bool waits, struct error *ret_error) {
     PGresult *rows = nullptr;
     bool ok = cli_query(cli, &sql_backfill_status, 1, cli->arguments, &rows, ret_error) &&
               (!waits || follow(cli, &rows, ret_error));
@@ -114,7 +114,8 @@ static bool print_status(struct cli *cli, bool waits, struct error *ret_error) {
     return ok;
 }
 
-static bool change(struct cli *cli, const struct db_statement *statement, const char *value, struct error *ret_error) {
+[[nodiscard]] static bool change(struct cli *cli, const struct db_statement *statement, const char *value,
+                                 struct error *ret_error) {
     PGresult *result = nullptr;
     bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) &&
               cli_query(cli, statement, DB_VALUES(cli->arguments[0], value), &result, ret_error) &&
@@ -125,12 +126,13 @@ static bool change(struct cli *cli, const struct db_statement *statement, const 
     return ok && print_status(cli, false, ret_error);
 }
 
-static bool start(struct cli *cli, const char *name, json_object *settings, struct error *ret_error) {
+[[nodiscard]] static bool start(struct cli *cli, const char *name, json_object *settings, struct error *ret_error) {
     const char *rate = json_object_get_string(json_object_object_get(settings, "rate"));
     return cli_query(cli, &sql_backfill, DB_VALUES(name, option_value(cli, "table"), rate), nullptr, ret_error);
 }
 
-static bool start_selected(struct bulk *bulk, const char *name, const char *kind, struct error *ret_error) {
+[[nodiscard]] static bool start_selected(struct bulk *bulk, const char *name, const char *kind,
+                                         struct error *ret_error) {
     return start(bulk->cli, name, bulk->arg, ret_error);
 }
 

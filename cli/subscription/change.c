@@ -35,7 +35,7 @@ static bool add_pattern(void *patterns, const char *pattern) {
 }
 
 // Connects, and then adds --type to the options, because only the database knows which commas belong to a name.
-static bool connect_with_types(struct cli *cli, json_object *options, struct error *ret_error) {
+[[nodiscard]] static bool connect_with_types(struct cli *cli, json_object *options, struct error *ret_error) {
     if (!cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error)) {
         return false;
     }
@@ -49,7 +49,7 @@ static bool connect_with_types(struct cli *cli, json_object *options, struct err
 
 // ---- subscription add
 
-static bool check_url(struct cli *cli, const char *url, struct error *ret_error) {
+[[nodiscard]] static bool check_url(struct cli *cli, const char *url, struct error *ret_error) {
     struct error refused = {0};
     return http_url_check(url, option_given(cli, "allow-http"), &refused) ||
            error_set(ret_error, refused.code, "%s: expected https://host/path, or http://host/path with --allow-http",
@@ -57,7 +57,7 @@ static bool check_url(struct cli *cli, const char *url, struct error *ret_error)
 }
 
 // The command names the broker, so the scheme may be left out. rowbell.add_broker explains a malformed URL.
-static bool read_broker_url(const struct cli *cli, struct buffer *ret_url, struct error *ret_error) {
+[[nodiscard]] static bool read_broker_url(const struct cli *cli, struct buffer *ret_url, struct error *ret_error) {
     const char *name = strrchr(cli->command->path, ' ') + 1, *typed = cli->arguments[1];
     for (const struct broker_protocol *broker = broker_table; broker->name && !strstr(typed, "://"); broker++) {
         if (strcmp(broker->name, name) == 0) {
@@ -75,7 +75,8 @@ static bool read_broker_url(const struct cli *cli, struct buffer *ret_url, struc
 }
 
 // Reads the URL argument, and checks that the flags without a default are given.
-static bool read_arguments(struct cli *cli, unsigned kind, json_object *options, struct error *ret_error) {
+[[nodiscard]] static bool read_arguments(struct cli *cli, unsigned kind, json_object *options,
+                                         struct error *ret_error) {
     if (kind == FOR_INDEX && !option_given(cli, "target")) {
         return error_set(ret_error, ERROR_USAGE, "--target is missing: %s", option_rule_find("target")->help);
     }
@@ -160,7 +161,7 @@ static const char *key_to_unset(const struct cli *cli, const char *name) {
     return nullptr;
 }
 
-static bool read_unset(void *arg, const char *flag) {
+[[nodiscard]] static bool read_unset(void *arg, const char *flag) {
     struct unsetting *unsetting = arg;
     const char *key = key_to_unset(unsetting->cli, flag);
     if (!key) {
@@ -177,8 +178,8 @@ static bool read_unset(void *arg, const char *flag) {
     return true;
 }
 
-static bool store_changes(struct cli *cli, const char *name, const struct credentials *credentials,
-                          json_object *changes, struct error *ret_error) {
+[[nodiscard]] static bool store_changes(struct cli *cli, const char *name, const struct credentials *credentials,
+                                        json_object *changes, struct error *ret_error) {
     PGresult *found = nullptr;
     bool ok = secrets_check_stored(cli, &credentials->keys, name, changes, ret_error) &&
               credentials_seal(credentials, cli, name, nullptr, changes, ret_error) &&
@@ -190,8 +191,8 @@ static bool store_changes(struct cli *cli, const char *name, const struct creden
     return ok;
 }
 
-static bool set_one(struct cli *cli, const struct credentials *credentials, json_object *changes,
-                    struct error *ret_error) {
+[[nodiscard]] static bool set_one(struct cli *cli, const struct credentials *credentials, json_object *changes,
+                                  struct error *ret_error) {
     const char *name = cli->arguments[0];
     if (!connect_with_types(cli, changes, ret_error) || !store_changes(cli, name, credentials, changes, ret_error)) {
         return false;
@@ -209,7 +210,7 @@ struct shared_changes {
 };
 
 // Refuses the options that many subscriptions cannot share, and finds the kinds that have the others.
-static bool check_shared(const struct cli *cli, struct shared_changes *shared, struct error *ret_error) {
+[[nodiscard]] static bool check_shared(const struct cli *cli, struct shared_changes *shared, struct error *ret_error) {
     if (option_given(cli, "secret-file")) {
         return error_set(ret_error, ERROR_USAGE,
                          "--secret-file cannot be changed for many subscriptions, because each receiver would learn "
@@ -242,7 +243,7 @@ static bool has_options(const struct bulk *bulk, const char *kind) {
     return (option_kinds_of_stored(kind) & shared->kinds) != 0;
 }
 
-static bool set_selected(struct bulk *bulk, const char *name, const char *kind, struct error *ret_error) {
+[[nodiscard]] static bool set_selected(struct bulk *bulk, const char *name, const char *kind, struct error *ret_error) {
     const struct shared_changes *shared = bulk->arg;
     if (!store_changes(bulk->cli, name, shared->credentials, shared->changes, ret_error)) {
         return false;
@@ -251,8 +252,8 @@ static bool set_selected(struct bulk *bulk, const char *name, const char *kind, 
     return true;
 }
 
-static bool set_many(struct cli *cli, const struct credentials *credentials, json_object *changes,
-                     struct error *ret_error) {
+[[nodiscard]] static bool set_many(struct cli *cli, const struct credentials *credentials, json_object *changes,
+                                   struct error *ret_error) {
     struct shared_changes shared = {.credentials = credentials, .changes = changes};
     struct bulk bulk = {
         .cli = cli, .change = set_selected, .arg = &shared, .suits = has_options, .action = "set", .verb = "changed"};
@@ -281,8 +282,8 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
 
 // A login may rotate a secret without the right to read its style. So if the secret does not suit every
 // style, the database is asked to take a harmless text with the same faults, and that rotation is rolled back.
-static bool check_rotated(struct cli *cli, const struct secret_place *place, const char *text,
-                          struct error *ret_error) {
+[[nodiscard]] static bool check_rotated(struct cli *cli, const struct secret_place *place, const char *text,
+                                        struct error *ret_error) {
     struct error unsuited = {0};
     bool is_standard = secret_check(place->kind, nullptr, text, &unsuited);
     bool can_be_sent = secret_check(place->kind, "secret", text, &(struct error){0});

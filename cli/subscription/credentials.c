@@ -15,7 +15,7 @@ static const char *path_of(const struct cli *cli, const char *flag) {
 }
 
 // Appends the line after the first one that contains `title`.
-static bool block_read(const char *text, const char *title, struct buffer *ret_line) {
+[[nodiscard]] static bool block_read(const char *text, const char *title, struct buffer *ret_line) {
     const char *begin = strstr(text, title), *line = begin ? strchr(begin, '\n') : nullptr;
     if (line) {
         line += strspn(line, "\n");
@@ -25,8 +25,8 @@ static bool block_read(const char *text, const char *title, struct buffer *ret_l
 }
 
 // The user's JWT is public, and its seed is the password.
-static bool read_nats_file(const char *path, json_object *options, struct buffer *ret_password,
-                           struct error *ret_error) {
+[[nodiscard]] static bool read_nats_file(const char *path, json_object *options, struct buffer *ret_password,
+                                         struct error *ret_error) {
     struct buffer text = {0}, jwt = {0};
     bool ok = text_file_read(path, CREDENTIALS_MOST_BYTES, &text, ret_error) &&
               ((block_read(buffer_cstr(&text), "BEGIN NATS USER JWT", &jwt) &&
@@ -42,8 +42,8 @@ static bool read_nats_file(const char *path, json_object *options, struct buffer
 }
 
 // Reads the first line of a file, or of standard input for "-". An argument would be visible to other users.
-static bool read_line(const struct cli *cli, const char *flag, const char *what, size_t most, struct buffer *ret_text,
-                      struct error *ret_error) {
+[[nodiscard]] static bool read_line(const struct cli *cli, const char *flag, const char *what, size_t most,
+                                    struct buffer *ret_text, struct error *ret_error) {
     const char *path = path_of(cli, flag);
     if (path && !text_file_read_line(path, most, ret_text, ret_error)) {
         return error_set(ret_error, ret_error->code, "--%s %s", flag, ret_error->text);
@@ -53,8 +53,8 @@ static bool read_line(const struct cli *cli, const char *flag, const char *what,
                      most);
 }
 
-static bool read_secret(struct credentials *credentials, struct cli *cli, json_object *options,
-                        struct error *ret_error) {
+[[nodiscard]] static bool read_secret(struct credentials *credentials, struct cli *cli, json_object *options,
+                                      struct error *ret_error) {
     struct buffer *text = &credentials->secret.text;
     const char *nats_path = path_of(cli, "credentials-file");
     if (option_find(cli, "ed25519")) {
@@ -89,8 +89,9 @@ static void add_secret(const struct credentials *credentials, json_object *optio
 }
 
 // The key must belong to the certificate that it is part of.
-static bool read_private_key(const struct credentials *credentials, const struct cli *cli, json_object *options,
-                             const struct option_rule *rule, struct buffer *ret_text, struct error *ret_error) {
+[[nodiscard]] static bool read_private_key(const struct credentials *credentials, const struct cli *cli,
+                                           json_object *options, const struct option_rule *rule,
+                                           struct buffer *ret_text, struct error *ret_error) {
     const char *path = path_of(cli, rule->flag);
     const char *certificate = json_object_get_string(json_object_object_get(options, rule->part_of));
     if (!path || !certificate) {
@@ -108,8 +109,8 @@ static bool read_private_key(const struct credentials *credentials, const struct
     return pem_pair_check(certificate, buffer_cstr(ret_text), ret_error);
 }
 
-static bool read_settings(struct credentials *credentials, const struct cli *cli, json_object *options,
-                          struct error *ret_error) {
+[[nodiscard]] static bool read_settings(struct credentials *credentials, const struct cli *cli, json_object *options,
+                                        struct error *ret_error) {
     for (const struct option_rule *rule = option_rules; rule->key; rule++) {
         if (!option_rule_is_secret_setting(rule)) {
             continue;

@@ -171,8 +171,8 @@ static void start(struct engine_reader *reader, const char *table, const char *p
 }
 
 // Waits for the answer. ret_too_large NULL: an answer that is too large is an error.
-static bool finish(struct engine_reader *reader, struct exchange *exchange, bool *ret_too_large,
-                   struct error *ret_error) {
+[[nodiscard]] static bool finish(struct engine_reader *reader, struct exchange *exchange, bool *ret_too_large,
+                                 struct error *ret_error) {
     while (exchange->state == EXCHANGE_OPEN) {
         uv_run(&reader->loop, UV_RUN_ONCE);
     }
@@ -185,8 +185,8 @@ static bool finish(struct engine_reader *reader, struct exchange *exchange, bool
     return true;
 }
 
-static bool ask(struct engine_reader *reader, const char *table, const char *path, const char *body,
-                struct exchange *exchange, bool *ret_too_large, struct error *ret_error) {
+[[nodiscard]] static bool ask(struct engine_reader *reader, const char *table, const char *path, const char *body,
+                              struct exchange *exchange, bool *ret_too_large, struct error *ret_error) {
     // The loop has not run during the last statement. It must notice the time, and connections that were closed.
     uv_run(&reader->loop, UV_RUN_NOWAIT);
     exchange_close(exchange);
@@ -196,7 +196,7 @@ static bool ask(struct engine_reader *reader, const char *table, const char *pat
 
 // ---- Documents
 
-static bool check_documents(json_object *answer, size_t count, struct error *ret_error) {
+[[nodiscard]] static bool check_documents(json_object *answer, size_t count, struct error *ret_error) {
     json_object *documents = value_at(answer, "/docs", json_type_array);
     if (!documents || json_object_array_length(documents) != count) {
         return unexpected(answer, "a list of documents", ret_error);
@@ -215,8 +215,9 @@ static bool check_documents(json_object *answer, size_t count, struct error *ret
     return true;
 }
 
-static bool fetch_bulk(struct engine_reader *reader, const char *table, const char *const *keys, size_t count,
-                       struct buffer *answer, bool *ret_too_large, struct error *ret_error) {
+[[nodiscard]] static bool fetch_bulk(struct engine_reader *reader, const char *table, const char *const *keys,
+                                     size_t count, struct buffer *answer, bool *ret_too_large,
+                                     struct error *ret_error) {
     struct buffer body = {0}, id = {0};
     buffer_text(&body, "{\"ids\":");
     for (size_t i = 0; i < count; i++) {
@@ -237,8 +238,9 @@ static bool fetch_bulk(struct engine_reader *reader, const char *table, const ch
 }
 
 // Before version 1.14, Meilisearch returns only one document by its id.
-static bool fetch_meilisearch(struct engine_reader *reader, const char *table, const char *const *keys, size_t count,
-                              struct buffer *answer, bool *ret_too_large, struct error *ret_error) {
+[[nodiscard]] static bool fetch_meilisearch(struct engine_reader *reader, const char *table, const char *const *keys,
+                                            size_t count, struct buffer *answer, bool *ret_too_large,
+                                            struct error *ret_error) {
     struct exchange exchanges[REQUESTS_AT_ONCE] = {0};
     struct buffer path = {0};
     size_t started = 0;
@@ -299,8 +301,8 @@ static void take_page(struct engine_listing *listing, json_object *page, const c
 }
 
 // Without `scroll`, the engine frees the scroll after this request.
-static bool scroll(struct engine_reader *reader, const struct engine_listing *listing, bool last,
-                   struct exchange *exchange, struct error *ret_error) {
+[[nodiscard]] static bool scroll(struct engine_reader *reader, const struct engine_listing *listing, bool last,
+                                 struct exchange *exchange, struct error *ret_error) {
     struct buffer body = {0};
     buffer_text(&body, last ? "{\"scroll_id\":" : "{\"scroll\":\"5m\",\"scroll_id\":");
     buffer_json_string(&body, listing->scroll_id, strlen(listing->scroll_id));
@@ -311,8 +313,8 @@ static bool scroll(struct engine_reader *reader, const struct engine_listing *li
 }
 
 // A scroll, because search_after needs a sortable key, which the user's mapping may lack.
-static bool list_bulk(struct engine_reader *reader, const char *table, struct engine_listing *listing,
-                      struct exchange *exchange, struct buffer *keys, struct error *ret_error) {
+[[nodiscard]] static bool list_bulk(struct engine_reader *reader, const char *table, struct engine_listing *listing,
+                                    struct exchange *exchange, struct buffer *keys, struct error *ret_error) {
     char body[100];
     snprintf(body, sizeof body, "{\"size\":%d,\"sort\":[\"_doc\"],\"_source\":[\"rowbell_key\"]}", ENGINE_PAGE_KEYS);
     bool ok = listing->started ? scroll(reader, listing, false, exchange, ret_error)
@@ -335,8 +337,9 @@ static bool list_bulk(struct engine_reader *reader, const char *table, struct en
 
 // Meilisearch pages only by offset. Going backwards, a deletion repeats a document instead of skipping one. A new
 // document can take the place of an old one and push the others up, so the pages overlap. The first call only counts.
-static bool list_meilisearch(struct engine_reader *reader, const char *table, struct engine_listing *listing,
-                             struct exchange *exchange, struct buffer *keys, struct error *ret_error) {
+[[nodiscard]] static bool list_meilisearch(struct engine_reader *reader, const char *table,
+                                           struct engine_listing *listing, struct exchange *exchange,
+                                           struct buffer *keys, struct error *ret_error) {
     int64_t offset = listing->end > ENGINE_PAGE_KEYS ? listing->end - ENGINE_PAGE_KEYS : 0;
     char body[100];
     snprintf(body, sizeof body, "{\"offset\":%" PRId64 ",\"limit\":%" PRId64 ",\"fields\":[\"rowbell_key\"]}", offset,

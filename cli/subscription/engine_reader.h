@@ -16,14 +16,15 @@ struct engine_settings {
 };
 
 struct engine_reader;
-struct engine_reader *engine_reader_new(const struct cli *cli, const struct engine_settings *settings,
-                                        struct error *ret_error); // returns owned; NULL: a flag is wrong
+[[nodiscard]] struct engine_reader *engine_reader_new(const struct cli *cli, const struct engine_settings *settings,
+                                                      struct error *ret_error); // returns owned; NULL: a flag is wrong
 void engine_reader_free(struct engine_reader *reader);
 
 // Appends the current documents of some keys, in their order and in the form of an answer to _mget. The documents keep
 // their bytes, so no number is rounded. If they are too large for one call, it sets *ret_too_large instead.
-bool engine_reader_fetch(struct engine_reader *reader, const char *table, const char *const *keys, size_t count,
-                         struct buffer *answer, bool *ret_too_large, struct error *ret_error);
+[[nodiscard]] bool engine_reader_fetch(struct engine_reader *reader, const char *table, const char *const *keys,
+                                       size_t count, struct buffer *answer, bool *ret_too_large,
+                                       struct error *ret_error);
 // An answer for one key whose document exists and equals no row.
 #define ENGINE_FOREIGN_ANSWER "{\"docs\":[{\"found\":true,\"_source\":{}}]}"
 
@@ -35,6 +36,6 @@ struct engine_listing {
     json_object *previous; // the keys of the last page, as a set
 };
 // Appends the next keys to a db_array. A document without a key is not ours, and is left out.
-bool engine_reader_list(struct engine_reader *reader, const char *table, struct engine_listing *listing,
-                        struct buffer *keys, struct error *ret_error);
+[[nodiscard]] bool engine_reader_list(struct engine_reader *reader, const char *table, struct engine_listing *listing,
+                                      struct buffer *keys, struct error *ret_error);
 void engine_listing_close(struct engine_reader *reader, struct engine_listing *listing);

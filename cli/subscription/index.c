@@ -53,7 +53,7 @@ static void print_progress(const PGresult *rows, bool lasting) {
 }
 
 // Waits until every table is rebuilt. If the command is interrupted, the rebuild continues.
-static bool follow(struct cli *cli, const PGresult *rebuilds, struct error *ret_error) {
+[[nodiscard]] static bool follow(struct cli *cli, const PGresult *rebuilds, struct error *ret_error) {
     bool terminal = isatty(STDERR_FILENO), ok = true, ready = false;
     struct buffer names = {0}, events = {0};
     list_rebuilds(rebuilds, &names, &events);

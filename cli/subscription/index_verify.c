@@ -53,8 +53,8 @@ struct verify {
 };
 
 // Runs a statement that reads the application's tables. It never waits for their locks, so it is repeated for a while.
-static bool read_tables(struct cli *cli, const struct db_statement *statement, int value_count,
-                        const char *const *values, PGresult **ret_rows, struct error *ret_error) {
+[[nodiscard]] static bool read_tables(struct cli *cli, const struct db_statement *statement, int value_count,
+                                      const char *const *values, PGresult **ret_rows, struct error *ret_error) {
     uint64_t give_up_ms = clock_ms() + BUSY_MOST_MS;
     while (!cli_query(cli, statement, value_count, values, ret_rows, ret_error)) {
         if (strcmp(ret_error->sqlstate, SQLSTATE_TABLE_BUSY) != 0 || clock_ms() >= give_up_ms) {
@@ -95,8 +95,8 @@ static void note(struct verify *verify, const char *key, const char *difference,
     }
 }
 
-static bool compare(struct verify *verify, const char *const *keys, size_t count, const char *answer,
-                    PGresult **ret_rows, struct error *ret_error) {
+[[nodiscard]] static bool compare(struct verify *verify, const char *const *keys, size_t count, const char *answer,
+                                  PGresult **ret_rows, struct error *ret_error) {
     struct buffer array = {0};
     db_array_begin(&array);
     for (size_t i = 0; i < count; i++) {
@@ -112,8 +112,8 @@ static bool compare(struct verify *verify, const char *const *keys, size_t count
 
 // One round. *ret_rows stays NULL if the keys must be split: their rows or documents are too large, or one document is
 // no valid jsonb. A single such document is not one of ours.
-static bool run_round(struct verify *verify, const char *const *keys, size_t count, PGresult **ret_rows,
-                      struct error *ret_error) {
+[[nodiscard]] static bool run_round(struct verify *verify, const char *const *keys, size_t count, PGresult **ret_rows,
+                                    struct error *ret_error) {
     struct buffer answer = {0};
     bool split = false;
     bool ok =
@@ -126,7 +126,8 @@ static bool run_round(struct verify *verify, const char *const *keys, size_t cou
     return ok && (!split || count > 1 || compare(verify, keys, 1, ENGINE_FOREIGN_ANSWER, ret_rows, ret_error));
 }
 
-static bool examine(struct verify *verify, const char *const *keys, size_t count, int round, struct error *ret_error) {
+[[nodiscard]] static bool examine(struct verify *verify, const char *const *keys, size_t count, int round,
+                                  struct error *ret_error) {
     enum : int { KEY, DIFFERENCE, PROBLEM, IS_PENDING };
     PGresult *rows = nullptr;
     if (count == 0) {
@@ -160,7 +161,8 @@ static bool examine(struct verify *verify, const char *const *keys, size_t count
 
 // Examines the keys that an engine has listed, or else those after *after_key. That becomes the last key of the step,
 // or NULL at the end.
-static bool run_step(struct verify *verify, const char *listed, char **after_key, struct error *ret_error) {
+[[nodiscard]] static bool run_step(struct verify *verify, const char *listed, char **after_key,
+                                   struct error *ret_error) {
     enum : int { KEY, COMPARE, MARK };
     PGresult *rows;
     if (!read_tables(verify->cli, &sql_index_verify_keys,
@@ -189,7 +191,7 @@ static bool run_step(struct verify *verify, const char *listed, char **after_key
     return ok;
 }
 
-static bool run_pass(struct verify *verify, enum count side, struct error *ret_error) {
+[[nodiscard]] static bool run_pass(struct verify *verify, enum count side, struct error *ret_error) {
     bool lists = side == DOCUMENTS && verify->engine, ok;
     struct engine_listing listing = {0};
     struct buffer listed = {0};
@@ -208,7 +210,7 @@ static bool run_pass(struct verify *verify, enum count side, struct error *ret_e
 
 // ---- Tables
 
-static bool repair(struct verify *verify, struct error *ret_error) {
+[[nodiscard]] static bool repair(struct verify *verify, struct error *ret_error) {
     struct buffer keys = {0};
     db_array_begin(&keys);
     for (size_t i = 0; i < json_object_array_length(verify->differences); i++) {
@@ -251,7 +253,7 @@ static void report_table(const struct verify *verify, const char *queued, const 
 }
 
 // The database may refuse a single table, and the others are still compared. Any other error ends the command.
-static bool verify_tables(struct verify *verify, json_object *names, struct error *ret_error) {
+[[nodiscard]] static bool verify_tables(struct verify *verify, json_object *names, struct error *ret_error) {
     const char *name = verify->cli->arguments[0];
     bool repairs = option_given(verify->cli, "repair");
     json_object *tables = json_object_new_array();
@@ -302,7 +304,7 @@ static bool verify_tables(struct verify *verify, json_object *names, struct erro
 
 enum : int { TARGET, URL, INDEX, ALLOW_HTTP, HAS_SECRET, SECRET, SEAL_ID, TABLES }; // of index_verify_open.sql
 
-static bool read_authorization(const PGresult *index, struct buffer *line, struct error *ret_error) {
+[[nodiscard]] static bool read_authorization(const PGresult *index, struct buffer *line, struct error *ret_error) {
     if (!db_bool(index, 0, HAS_SECRET)) {
         return true;
     }
@@ -322,8 +324,8 @@ static bool read_authorization(const PGresult *index, struct buffer *line, struc
     return ok || error_wrap(ret_error, "authorization");
 }
 
-static bool open_engine(struct verify *verify, const PGresult *index, struct buffer *authorization,
-                        struct error *ret_error) {
+[[nodiscard]] static bool open_engine(struct verify *verify, const PGresult *index, struct buffer *authorization,
+                                      struct error *ret_error) {
     // Documents are UTF-8. A pooler keeps this one setting for each client.
     PGconn *conn = verify->cli->conn;
     if (PQclientEncoding(conn) != pg_char_to_encoding("UTF8") && PQsetClientEncoding(conn, "UTF8") != 0) {

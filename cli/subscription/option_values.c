@@ -38,7 +38,7 @@ static bool read_boolean(void *arg, const char *text) {
     return true;
 }
 
-static bool read_switch(void *arg, const char *text) {
+[[nodiscard]] static bool read_switch(void *arg, const char *text) {
     struct reading *reading = arg;
     bool is_on;
     reading->value = config_parse_boolean(text, &is_on, &(struct error){0})
@@ -47,7 +47,7 @@ static bool read_switch(void *arg, const char *text) {
     return reading->value || expected(reading, text, "true, false, or its settings as a JSON object");
 }
 
-static bool read_text(void *arg, const char *text) {
+[[nodiscard]] static bool read_text(void *arg, const char *text) {
     struct reading *reading = arg;
     reading->value = json_object_new_string(text);
     struct buffer list = {0};
@@ -67,7 +67,7 @@ static bool read_name(void *arg, const char *text) {
     return true;
 }
 
-static bool read_integer(void *arg, const char *text) {
+[[nodiscard]] static bool read_integer(void *arg, const char *text) {
     struct reading *reading = arg;
     long number = 0;
     bool ok = config_parse_integer(text, &number, nullptr) && is_in_range(reading, (double)number);
@@ -75,7 +75,7 @@ static bool read_integer(void *arg, const char *text) {
     return ok || expected(reading, text, "a whole number");
 }
 
-static bool read_duration(void *arg, const char *text) {
+[[nodiscard]] static bool read_duration(void *arg, const char *text) {
     struct reading *reading = arg;
     long ms = 0;
     bool ok = config_parse_duration_ms(text, &ms, nullptr) && is_in_range(reading, (double)ms);
@@ -83,7 +83,7 @@ static bool read_duration(void *arg, const char *text) {
     return ok || expected(reading, text, "a duration");
 }
 
-static bool read_delay(void *arg, const char *text) {
+[[nodiscard]] static bool read_delay(void *arg, const char *text) {
     struct reading *reading = arg;
     long ms = 0;
     bool ok = config_parse_duration_ms(text, &ms, nullptr) && is_in_range(reading, (double)ms);
@@ -91,7 +91,7 @@ static bool read_delay(void *arg, const char *text) {
     return ok || expected(reading, text, "delays such as 1s,5s,5m, each");
 }
 
-static bool read_rate(void *arg, const char *text) {
+[[nodiscard]] static bool read_rate(void *arg, const char *text) {
     struct reading *reading = arg;
     char decimal[40];
     double rate = 0;
@@ -101,7 +101,7 @@ static bool read_rate(void *arg, const char *text) {
     return ok || expected(reading, text, "a rate such as 10, 30/m or 100/h,");
 }
 
-static bool read_header(void *arg, const char *text) {
+[[nodiscard]] static bool read_header(void *arg, const char *text) {
     struct reading *reading = arg;
     const char *colon = strchr(text, ':');
     char name[WEBHOOK_HEADER_MAX_BYTES];
@@ -117,7 +117,7 @@ static bool read_header(void *arg, const char *text) {
     return ok || (*reading->name != '\0' && error_wrap(reading->error, "%s", reading->name));
 }
 
-static bool read_status(void *arg, const char *text) {
+[[nodiscard]] static bool read_status(void *arg, const char *text) {
     struct reading *reading = arg;
     const char *equals = strchr(text, '=');
     size_t length = strcspn(text, "=");
@@ -132,7 +132,7 @@ static bool read_status(void *arg, const char *text) {
 }
 
 // A property or a template. The database checks the name and the value.
-static bool read_pair(void *arg, const char *text) {
+[[nodiscard]] static bool read_pair(void *arg, const char *text) {
     struct reading *reading = arg;
     size_t length = strcspn(text, "=");
     if (text[length] == '\0') {
@@ -146,7 +146,7 @@ static bool read_pair(void *arg, const char *text) {
     return true;
 }
 
-static bool read_certificates(void *arg, const char *path) {
+[[nodiscard]] static bool read_certificates(void *arg, const char *path) {
     struct reading *reading = arg;
     struct buffer text = {0};
     bool ok = (text_file_read(path, PEM_MAX_BYTES, &text, reading->error) ||

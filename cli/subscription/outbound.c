@@ -23,7 +23,7 @@ static bool add_range(void *arg, const char *value) {
     return true;
 }
 
-static bool read_dns_servers(struct error *ret_error) {
+[[nodiscard]] static bool read_dns_servers(struct error *ret_error) {
     char name[VARIABLE_SIZE], *servers = nullptr;
     bool ok = variables_read("dns-servers", flags_traits("dns-servers", nullptr), &servers, name, ret_error) &&
               (resolver_set_servers(servers, ret_error) || error_wrap(ret_error, "%s", name));
@@ -32,7 +32,7 @@ static bool read_dns_servers(struct error *ret_error) {
 }
 
 // True if the flag is given, or its variable says yes.
-static bool switch_read(const struct cli *cli, const char *flag, bool *ret_on, struct error *ret_error) {
+[[nodiscard]] static bool switch_read(const struct cli *cli, const char *flag, bool *ret_on, struct error *ret_error) {
     char name[VARIABLE_SIZE], *variable = nullptr;
     *ret_on = option_given(cli, flag);
     bool ok = *ret_on ||
@@ -42,7 +42,7 @@ static bool switch_read(const struct cli *cli, const char *flag, bool *ret_on, s
     return ok;
 }
 
-static bool authorities_read(const struct cli *cli, struct outbound *outbound, struct error *ret_error) {
+[[nodiscard]] static bool authorities_read(const struct cli *cli, struct outbound *outbound, struct error *ret_error) {
     char name[VARIABLE_SIZE] = "--ca-file", *variable = nullptr;
     bool ok = switch_read(cli, "ca-only", &outbound->ca_only, ret_error) &&
               (option_given(cli, "ca-file") ||
@@ -57,8 +57,8 @@ static bool authorities_read(const struct cli *cli, struct outbound *outbound, s
     return ok;
 }
 
-static bool egress_read(const struct cli *cli, const char *flag, struct egress_policy *ret_egress,
-                        struct error *ret_error) {
+[[nodiscard]] static bool egress_read(const struct cli *cli, const char *flag, struct egress_policy *ret_egress,
+                                      struct error *ret_error) {
     char name[VARIABLE_SIZE], *variable = nullptr;
     if (!variables_read(flag, 0, &variable, name, ret_error)) {
         return false;
@@ -78,7 +78,7 @@ static bool egress_read(const struct cli *cli, const char *flag, struct egress_p
     return ok;
 }
 
-static bool proxy_read(const struct cli *cli, struct http_proxy *ret_proxy, struct error *ret_error) {
+[[nodiscard]] static bool proxy_read(const struct cli *cli, struct http_proxy *ret_proxy, struct error *ret_error) {
     char name[VARIABLE_SIZE], *url = nullptr, *bypassed = nullptr;
     bool resolves = false;
     bool ok = (option_given(cli, "proxy") || variables_read("proxy", FLAG_SECRET, &url, name, ret_error)) &&

@@ -15,9 +15,9 @@ struct outbound {
 const char *outbound_flag_given(const struct cli *cli);
 // Applies ROWBELL_DNS_SERVERS, and reads these flags, or else their variables. *ret_outbound must be zeroed before.
 // Close it in any case.
-bool outbound_read(const struct cli *cli, struct outbound *ret_outbound, struct error *ret_error);
+[[nodiscard]] bool outbound_read(const struct cli *cli, struct outbound *ret_outbound, struct error *ret_error);
 void outbound_close(struct outbound *outbound);
 // Fails if the database, or this subscription, belongs to another environment than ROWBELL_ENVIRONMENT.
-bool outbound_check_environment(struct cli *cli, const char *subscription, struct error *ret_error);
+[[nodiscard]] bool outbound_check_environment(struct cli *cli, const char *subscription, struct error *ret_error);
 // Returns an owned client, which keeps outbound.
 struct http_client *outbound_client_new(uv_loop_t *loop, const struct outbound *outbound);

@@ -14,13 +14,13 @@ bool selection_given(const struct cli *cli) {
 }
 
 // An unset shell variable must not select everything, nor pass unnoticed.
-static bool check_not_empty(const struct cli *cli, const char *flag, struct error *ret_error) {
+[[nodiscard]] static bool check_not_empty(const struct cli *cli, const char *flag, struct error *ret_error) {
     const char *value = option_value(cli, flag);
     return !value || *value || error_set(ret_error, ERROR_USAGE, "--%s is empty: give a text or omit the flag", flag);
 }
 
-static bool find(struct cli *cli, const char *search, bool all, const char *after, const char *limit,
-                 PGresult **ret_rows, struct error *ret_error) {
+[[nodiscard]] static bool find(struct cli *cli, const char *search, bool all, const char *after, const char *limit,
+                               PGresult **ret_rows, struct error *ret_error) {
     struct buffer name_array = {0}, health_array = {0};
     const char *names = parameter_array(cli, "subscription", ',', &name_array), *healths = nullptr;
     bool ok =

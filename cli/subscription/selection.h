@@ -9,7 +9,7 @@ bool selection_given(const struct cli *cli);
 bool selection_has_facts(const struct cli *cli);
 // Checks the flags (ERROR_USAGE), connects, and returns the rows of sql/subscription_find.sql, which the caller owns.
 // `after` is a name and `limit` a number; each may be NULL.
-bool selection_read(struct cli *cli, const char *after, const char *limit, PGresult **ret_rows,
-                    struct error *ret_error);
+[[nodiscard]] bool selection_read(struct cli *cli, const char *after, const char *limit, PGresult **ret_rows,
+                                  struct error *ret_error);
 // The same for a command whose --search looks at jobs. Lists of jobs have those of builders, so it hides none.
-bool selection_read_for_jobs(struct cli *cli, PGresult **ret_rows, struct error *ret_error);
+[[nodiscard]] bool selection_read_for_jobs(struct cli *cli, PGresult **ret_rows, struct error *ret_error);

@@ -20,7 +20,7 @@
 #include <string.h>
 
 // Lists the selected subscriptions with their customers. A full page has a cursor, so the last page may be empty.
-static bool list_selected(struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool list_selected(struct cli *cli, struct error *ret_error) {
     const char *after = option_value(cli, "after");
     int64_t limit = after || option_given(cli, "page") ? 50 : INT32_MAX;
     PGresult *rows = nullptr;
@@ -64,8 +64,8 @@ static bool no_such_subscription(const char *name, struct error *ret_error) {
 }
 
 // Prints the row of subscription_show.sql, its options and its backfills.
-static bool print_subscription(const struct cli *cli, const PGresult *row, const PGresult *backfills,
-                               struct error *ret_error) {
+[[nodiscard]] static bool print_subscription(const struct cli *cli, const PGresult *row, const PGresult *backfills,
+                                             struct error *ret_error) {
     json_object *json = output_json_row(row, 0); // its settings are unparsed text
     json_object *parsed = result_json_parse(json_object_to_json_string(json), json_type_object, ret_error);
     if (!parsed) {
@@ -104,8 +104,8 @@ bool run_subscription_show(struct cli *cli, struct error *ret_error) {
 }
 
 // Runs a statement that returns whether the subscription exists. The first value is its name.
-static bool change(struct cli *cli, const struct db_statement *statement, int value_count, const char *const *values,
-                   struct error *ret_error) {
+[[nodiscard]] static bool change(struct cli *cli, const struct db_statement *statement, int value_count,
+                                 const char *const *values, struct error *ret_error) {
     PGresult *result = nullptr;
     bool ok = (cli->conn || cli_connect(cli, CONNECT_FOR_WORK, ret_error)) &&
               cli_query(cli, statement, value_count, values, &result, ret_error) &&
@@ -131,7 +131,7 @@ bool run_subscription_set_owner(struct cli *cli, struct error *ret_error) {
 }
 
 // Asks only on a terminal, so scripts need no flag.
-static bool confirm_removal(const struct cli *cli, struct error *ret_error) {
+[[nodiscard]] static bool confirm_removal(const struct cli *cli, struct error *ret_error) {
     return option_given(cli, "yes") || !question_can_be_asked() ||
            question_ask("Remove subscription %s with its secrets and undelivered jobs?", cli->arguments[0]) ||
            error_set(ret_error, ERROR_CANCELLED, "subscription %s was not removed", cli->arguments[0]);
@@ -151,7 +151,8 @@ bool run_subscription_remove(struct cli *cli, struct error *ret_error) {
     return ok;
 }
 
-static bool pause_selected(struct bulk *bulk, const char *name, const char *kind, struct error *ret_error) {
+[[nodiscard]] static bool pause_selected(struct bulk *bulk, const char *name, const char *kind,
+                                         struct error *ret_error) {
     return change(bulk->cli, &sql_subscription_set_state, DB_VALUES(name, "paused"), ret_error);
 }
 
@@ -165,7 +166,7 @@ bool run_subscription_pause(struct cli *cli, struct error *ret_error) {
 }
 
 // A pause leaves most of a large backlog for the dispatchers to hold. Jobs that are not held yet would ignore the rate.
-static bool finish_pause(struct cli *cli, const char *name, struct error *ret_error) {
+[[nodiscard]] static bool finish_pause(struct cli *cli, const char *name, struct error *ret_error) {
     bool ok = true;
     int steps = 0;
     for (bool more = true; more;) {
@@ -179,7 +180,7 @@ static bool finish_pause(struct cli *cli, const char *name, struct error *ret_er
     return ok;
 }
 
-static bool resume(struct cli *cli, const char *name, const char *rate, struct error *ret_error) {
+[[nodiscard]] static bool resume(struct cli *cli, const char *name, const char *rate, struct error *ret_error) {
     return (!rate || finish_pause(cli, name, ret_error)) &&
            change(cli, &sql_subscription_resume, DB_VALUES(name, rate), ret_error);
 }
@@ -191,7 +192,8 @@ struct resuming {
 };
 
 // A broker is not tested, because its address is usually private; see rowbell.doctor_jobs.
-static bool resume_selected(struct bulk *bulk, const char *name, const char *kind, struct error *ret_error) {
+[[nodiscard]] static bool resume_selected(struct bulk *bulk, const char *name, const char *kind,
+                                          struct error *ret_error) {
     const struct resuming *resuming = bulk->arg;
     bulk->action = "test";
     if (option_given(bulk->cli, "test") && strcmp(kind, "webhook") == 0 &&
@@ -202,7 +204,7 @@ static bool resume_selected(struct bulk *bulk, const char *name, const char *kin
     return resume(bulk->cli, name, resuming->rate, ret_error);
 }
 
-static bool resume_many(struct cli *cli, const char *rate, struct error *ret_error) {
+[[nodiscard]] static bool resume_many(struct cli *cli, const char *rate, struct error *ret_error) {
     struct resuming resuming = {.rate = rate};
     struct bulk bulk = {.cli = cli, .change = resume_selected, .arg = &resuming, .action = "resume", .verb = "resumed"};
     bool ok = (!option_given(cli, "test") ||

@@ -83,7 +83,8 @@ static bool step(struct test *test, bool passed, const char *name, const char *f
 
 // ---- settings and secrets
 
-static bool read_broker(struct test *test, const PGresult *row, const char *secret, struct error *ret_error) {
+[[nodiscard]] static bool read_broker(struct test *test, const PGresult *row, const char *secret,
+                                      struct error *ret_error) {
     struct broker_stored stored = {PQgetvalue(row, 0, 1), secret, PQgetvalue(row, 0, 6),
                                    PQgetvalue(row, 0, PQfnumber(row, "source")),
                                    db_bool(row, 0, PQfnumber(row, "of_operator"))};
@@ -92,7 +93,7 @@ static bool read_broker(struct test *test, const PGresult *row, const char *secr
            broker_is_built(test->broker.url.kind, ret_error);
 }
 
-static bool read_settings(struct test *test, const PGresult *row) {
+[[nodiscard]] static bool read_settings(struct test *test, const PGresult *row) {
     struct error error = {0};
     test->of_customer = db_bool(row, 0, PQfnumber(row, "of_customer"));
     test->is_broker = strcmp(PQgetvalue(row, 0, 0), "broker") == 0;
@@ -175,7 +176,7 @@ static void on_resolved(void *arg, const struct resolver_answer *answer, const s
     }
 }
 
-static bool resolve(struct test *test) {
+[[nodiscard]] static bool resolve(struct test *test) {
     if (http_proxy_takes_name(&test->outbound->proxy, &test->target)) {
         return step(test, true, "dns", "%s is left to the proxy, which must check its address", test->target.host);
     }
@@ -371,7 +372,7 @@ static void publish_event(struct test *test, const PGresult *row) {
 
 // ---- the command
 
-static bool verdict(struct test *test, struct error *ret_error) {
+[[nodiscard]] static bool verdict(struct test *test, struct error *ret_error) {
     if (test->steps) {
         json_object *json = json_object_new_object();
         json_object_object_add(json, "name", json_object_new_string(test->name));
@@ -384,7 +385,8 @@ static bool verdict(struct test *test, struct error *ret_error) {
 }
 
 // Reads test->sample, if SQL must make the event. `type` may be NULL.
-static bool read_sample(struct test *test, const PGresult *row, const char *type, struct error *ret_error) {
+[[nodiscard]] static bool read_sample(struct test *test, const PGresult *row, const char *type,
+                                      struct error *ret_error) {
     return (!type && !db_bool(row, 0, PQfnumber(row, "has_template"))) ||
            cli_query(test->cli, &sql_subscription_test_event,
                      DB_VALUES(test->name, type ? type : "rowbell.test", db_text(row, 0, PQfnumber(row, "scope"))),

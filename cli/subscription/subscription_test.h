@@ -4,5 +4,5 @@
 #include "cli/subscription/outbound.h"
 
 // Sends the test event, and prints nothing. The error names the step that failed. Needs a connection.
-bool subscription_test_quietly(struct cli *cli, const struct outbound *outbound, const struct seal_keys *keys,
-                               const char *name, struct error *ret_error);
+[[nodiscard]] bool subscription_test_quietly(struct cli *cli, const struct outbound *outbound,
+                                             const struct seal_keys *keys, const char *name, struct error *ret_error);

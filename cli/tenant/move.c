@@ -36,8 +36,9 @@ struct move {
     json_object *report;   // what --json prints
 };
 
-static bool ask(const struct move *move, const struct side *side, const struct db_statement *statement, int value_count,
-                const char *const *values, PGresult **ret_result, struct error *ret_error) {
+[[nodiscard]] static bool ask(const struct move *move, const struct side *side, const struct db_statement *statement,
+                              int value_count, const char *const *values, PGresult **ret_result,
+                              struct error *ret_error) {
     return cli_query(side->cli, statement, value_count, values, ret_result, ret_error) ||
            (side == &move->target && error_wrap(ret_error, "target"));
 }
@@ -71,7 +72,8 @@ static void print_notes(const struct move *move, const char *key, const char *la
 // ---- the two installations
 
 // Reads a flag, or else its variable. *ret_value is owned, or NULL.
-static bool read_setting(const struct cli *cli, const char *flag, char **ret_value, struct error *ret_error) {
+[[nodiscard]] static bool read_setting(const struct cli *cli, const char *flag, char **ret_value,
+                                       struct error *ret_error) {
     if (option_given(cli, flag)) {
         *ret_value = memory_copy_text(option_value(cli, flag));
         return true;
@@ -80,7 +82,7 @@ static bool read_setting(const struct cli *cli, const char *flag, char **ret_val
     return variables_read(flag, flags_traits(flag, nullptr) | FLAG_SECRET, ret_value, name, ret_error);
 }
 
-static bool read_target(struct move *move, struct error *ret_error) {
+[[nodiscard]] static bool read_target(struct move *move, struct error *ret_error) {
     const struct cli *cli = move->source.cli;
     char *key = nullptr;
     bool ok = read_setting(cli, "target-database-url", &move->target.cli->url, ret_error) &&
@@ -100,7 +102,7 @@ static bool read_target(struct move *move, struct error *ret_error) {
     return ok;
 }
 
-static bool side_connect(struct side *side, struct error *ret_error) {
+[[nodiscard]] static bool side_connect(struct side *side, struct error *ret_error) {
     PGresult *row = nullptr;
     bool ok = cli_connect(side->cli, CONNECT_FOR_WORK, ret_error) &&
               cli_query(side->cli, &sql_tenant_installation, 0, nullptr, &row, ret_error) &&
@@ -130,8 +132,8 @@ static void report_subscription(struct move *move, const PGresult *rows, int row
     }
 }
 
-static bool carry_subscription(struct move *move, const PGresult *rows, int row, bool is_rehearsal,
-                               struct error *ret_error) {
+[[nodiscard]] static bool carry_subscription(struct move *move, const PGresult *rows, int row, bool is_rehearsal,
+                                             struct error *ret_error) {
     const char *name = db_text(rows, row, NAME);
     struct buffer secrets = {0};
     PGresult *answer = nullptr;
@@ -157,7 +159,7 @@ static bool carry_subscription(struct move *move, const PGresult *rows, int row,
     return ok || error_wrap(ret_error, "subscription %s", name);
 }
 
-static bool carry_subscriptions(struct move *move, bool is_rehearsal, struct error *ret_error) {
+[[nodiscard]] static bool carry_subscriptions(struct move *move, bool is_rehearsal, struct error *ret_error) {
     PGresult *rows = nullptr;
     bool ok = ask(move, &move->source, &sql_tenant_subscriptions, DB_VALUES(move->scope), &rows, ret_error);
     db_array_begin(&move->carried);
@@ -178,7 +180,7 @@ static bool carry_subscriptions(struct move *move, bool is_rehearsal, struct err
 // ---- timers
 
 // *ret_moved is -1 if nothing is left.
-static bool carry_batch(struct move *move, int64_t *ret_moved, struct error *ret_error) {
+[[nodiscard]] static bool carry_batch(struct move *move, int64_t *ret_moved, struct error *ret_error) {
     PGresult *read = nullptr, *staged = nullptr, *withheld = nullptr, *moved = nullptr;
     bool ok = ask(move, &move->source, &sql_tenant_timers, DB_VALUES(move->scope), &read, ret_error) &&
               ask(move, &move->target, &sql_tenant_timers_stage,
@@ -199,7 +201,7 @@ static bool carry_batch(struct move *move, int64_t *ret_moved, struct error *ret
 }
 
 // tenant_finish reports the timers that this leaves behind.
-static bool carry_timers(struct move *move, struct error *ret_error) {
+[[nodiscard]] static bool carry_timers(struct move *move, struct error *ret_error) {
     int64_t total = 0, moved = 0;
     for (int empty = 0; empty < EMPTY_BATCHES_MOST && moved >= 0; empty = moved == 0 ? empty + 1 : 0) {
         progress_show("timer %lld of %lld", (long long)total, (long long)move->timers);
@@ -219,7 +221,7 @@ static bool carry_timers(struct move *move, struct error *ret_error) {
 // ---- the steps
 
 // Changes nothing. Its problems are in the report.
-static bool plan(struct move *move, struct error *ret_error) {
+[[nodiscard]] static bool plan(struct move *move, struct error *ret_error) {
     PGresult *survey = nullptr, *notes = nullptr;
     bool ok =
         ask(move, &move->source, &sql_tenant_survey, DB_VALUES(move->scope), &survey, ret_error) &&
@@ -251,7 +253,7 @@ static bool plan(struct move *move, struct error *ret_error) {
     return ok;
 }
 
-static bool begin(struct move *move, struct error *ret_error) {
+[[nodiscard]] static bool begin(struct move *move, struct error *ret_error) {
     PGresult *row = nullptr;
     bool ok = ask(move, &move->source, &sql_tenant_depart, DB_VALUES(move->scope, move->target.id), &row, ret_error);
     if (ok) {
@@ -266,7 +268,7 @@ static bool begin(struct move *move, struct error *ret_error) {
     return ok;
 }
 
-static bool finish(struct move *move, struct error *ret_error) {
+[[nodiscard]] static bool finish(struct move *move, struct error *ret_error) {
     PGresult *copies;
     if (!ask(move, &move->source, &sql_tenant_finish, DB_VALUES(move->scope, move->carried.bytes), &copies,
              ret_error)) {
@@ -292,7 +294,7 @@ static bool finish(struct move *move, struct error *ret_error) {
     return true;
 }
 
-static bool plan_and_move(struct move *move, bool dry_run, struct error *ret_error) {
+[[nodiscard]] static bool plan_and_move(struct move *move, bool dry_run, struct error *ret_error) {
     json_object *report = move->report;
     json_object_object_add(report, "scope", json_object_new_string(move->scope));
     json_object_object_add(report, "source", json_object_new_string(move->source.id));

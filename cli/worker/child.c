@@ -106,8 +106,8 @@ static char **environment_new(const struct buffer *variables) {
 }
 
 // Forks and executes. Signals are blocked meanwhile, because our handlers would report the child's signals to our loop.
-static bool spawn(volatile struct group *group, char *const *argv, char *const *environment, int stdin_fd,
-                  int stderr_fd) {
+[[nodiscard]] static bool spawn(volatile struct group *group, char *const *argv, char *const *environment, int stdin_fd,
+                                int stderr_fd) {
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);

@@ -16,13 +16,13 @@ struct child_end {
 
 // Starts the guard, a process that kills all groups when this process is gone, even after SIGKILL. Call it once, before
 // any connection is open.
-bool child_guard_start(struct error *ret_error);
+[[nodiscard]] bool child_guard_start(struct error *ret_error);
 
 // Starts argv, found by PATH, with `input` on stdin. Its output goes to ours. Its environment is ours without Rowbell's
 // settings and credentials, plus `variables`: NAME=VALUE strings, each with its NUL. Returns owned, or NULL (ERROR_IO).
 // At most CHILD_MAX may exist.
-struct child *child_start(uv_loop_t *loop, char *const *argv, const char *input, const struct buffer *variables,
-                          struct error *ret_error);
+[[nodiscard]] struct child *child_start(uv_loop_t *loop, char *const *argv, const char *input,
+                                        const struct buffer *variables, struct error *ret_error);
 void child_signal(const struct child *child, int number); // to the whole group
 // Call it after SIGCHLD. Returns true and frees the child if it has ended.
 bool child_reap(struct child *child, struct child_end *ret_end);

@@ -15,4 +15,4 @@ struct runner_options {
 
 // Runs until SIGTERM or SIGINT, then waits for the running commands; a second signal stops them. It survives outages of
 // the database. It fails, after the same wait, if the command cannot be run or the database refuses a statement.
-bool runner_run(const struct runner_options *options, struct error *ret_error);
+[[nodiscard]] bool runner_run(const struct runner_options *options, struct error *ret_error);

@@ -11,8 +11,8 @@ constexpr int MINUTE_MS = 60000;
 constexpr int DAY_MS = 24 * 60 * MINUTE_MS;
 
 // *ret_ms is left alone when the flag was not given.
-static bool read_duration(const struct cli *cli, const char *flag, long least_ms, uint64_t *ret_ms,
-                          struct error *ret_error) {
+[[nodiscard]] static bool read_duration(const struct cli *cli, const char *flag, long least_ms, uint64_t *ret_ms,
+                                        struct error *ret_error) {
     const char *text = option_value(cli, flag);
     long ms = (long)*ret_ms;
     if (text && (!config_parse_duration_ms(text, &ms, nullptr) || ms < least_ms || ms > DAY_MS)) {
@@ -22,7 +22,7 @@ static bool read_duration(const struct cli *cli, const char *flag, long least_ms
     return true;
 }
 
-static bool read_options(const struct cli *cli, struct runner_options *options, struct error *ret_error) {
+[[nodiscard]] static bool read_options(const struct cli *cli, struct runner_options *options, struct error *ret_error) {
     int64_t concurrency = 1;
     json_object *settings = json_object_new_object();
     bool ok = option_integer(cli, "concurrency", 1, CHILD_MAX, &concurrency, ret_error) &&

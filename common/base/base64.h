@@ -6,6 +6,7 @@
 // Appends the padded form with the standard alphabet.
 void base64_encode(struct buffer *text, const void *bytes, size_t length);
 // Reads what base64_encode writes. False for any other text, and if the result has more than `size` bytes.
-bool base64_decode(const char *text, size_t length, unsigned char *ret_bytes, size_t size, size_t *ret_length);
+[[nodiscard]] bool base64_decode(const char *text, size_t length, unsigned char *ret_bytes, size_t size,
+                                 size_t *ret_length);
 // Reads the form of tokens (RFC 7515, 2): the URL alphabet, and no padding. ret_bytes holds length * 3 / 4 bytes.
-bool base64url_decode(const char *text, size_t length, unsigned char *ret_bytes, size_t *ret_length);
+[[nodiscard]] bool base64url_decode(const char *text, size_t length, unsigned char *ret_bytes, size_t *ret_length);

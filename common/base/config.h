@@ -55,8 +55,8 @@ struct config_program {
 // Fills `config` (its first member is a struct config_common). An unknown flag, a bad value or a stray argument is
 // ERROR_USAGE and names the flag or variable and what it takes. `--help` and `--version` print to stdout and set
 // *ret_exit. Unknown ROWBELL_* variables are not an error (variables_check).
-bool config_read(const struct config_program *program, int argc, char **argv, void *config, bool *ret_exit,
-                 struct error *ret_error);
+[[nodiscard]] bool config_read(const struct config_program *program, int argc, char **argv, void *config,
+                               bool *ret_exit, struct error *ret_error);
 // The field of a STRING flag, or NULL if the program has no such flag.
 const char **config_text(const struct config_program *program, void *config, const char *flag);
 const char *config_keep(void *config, char *text); // takes the text, and returns it; freed by config_free

@@ -26,7 +26,7 @@ static const char *after_export(const char *text) {
 }
 
 // Reads a value that begins with a quote. Returns the problem, or NULL.
-static const char *read_quoted(const char *text, struct buffer *value) {
+[[nodiscard]] static const char *read_quoted(const char *text, struct buffer *value) {
     char quote = *text++;
     for (; *text != quote; text++) {
         if (*text == '\0') {

@@ -92,7 +92,7 @@ static bool is_last_comma(struct json_document *document) {
 
 // ---- strings ----
 
-static bool read_hex4(struct json_document *document, uint16_t *ret_unit) {
+[[nodiscard]] static bool read_hex4(struct json_document *document, uint16_t *ret_unit) {
     unsigned char bytes[2];
     if (document->end - document->at < 4 || !hex_read(document->at, 2, bytes)) {
         return fail(document, "a bad \\u escape");
@@ -102,7 +102,7 @@ static bool read_hex4(struct json_document *document, uint16_t *ret_unit) {
     return true;
 }
 
-static bool read_unicode_escape(struct json_document *document) {
+[[nodiscard]] static bool read_unicode_escape(struct json_document *document) {
     uint16_t units[2] = {0};
     if (!read_hex4(document, &units[0])) {
         return false;
@@ -122,7 +122,7 @@ static bool read_unicode_escape(struct json_document *document) {
     return true;
 }
 
-static bool read_escape(struct json_document *document) {
+[[nodiscard]] static bool read_escape(struct json_document *document) {
     static const char from[] = "\"\\/bfnrt";
     static const char to[] = "\"\\/\b\f\n\r\t";
     if (take(document, 'u')) {
@@ -137,7 +137,7 @@ static bool read_escape(struct json_document *document) {
     return true;
 }
 
-static bool read_string(struct json_document *document, const char **ret_text) {
+[[nodiscard]] static bool read_string(struct json_document *document, const char **ret_text) {
     if (!take(document, '"')) {
         return fail_at_token(document, next_is(document, '{') && document->at[-1] == '{'
                                            ? "{{ outside a string: a placeholder needs quotes, also for a number"
@@ -167,7 +167,7 @@ static bool read_string(struct json_document *document, const char **ret_text) {
 
 // ---- values ----
 
-static bool read_value(struct json_document *document, struct json_value *value);
+[[nodiscard]] static bool read_value(struct json_document *document, struct json_value *value);
 
 static size_t read_digits(struct json_document *document) {
     const char *start = document->at;
@@ -185,7 +185,7 @@ static bool copy_one_of(struct json_document *document, const char *characters) 
     return true;
 }
 
-static bool read_number(struct json_document *document, struct json_value *value) {
+[[nodiscard]] static bool read_number(struct json_document *document, struct json_value *value) {
     value->kind = JSON_NUMBER;
     value->text = document->text;
     copy_one_of(document, "-");
@@ -219,7 +219,7 @@ static struct json_value *append_value(struct json_document *document, struct js
     return value;
 }
 
-static bool read_array(struct json_document *document, struct json_value *array) {
+[[nodiscard]] static bool read_array(struct json_document *document, struct json_value *array) {
     struct json_value *last = nullptr;
     array->kind = JSON_ARRAY;
     skip_space(document);
@@ -235,7 +235,7 @@ static bool read_array(struct json_document *document, struct json_value *array)
     return take_end(document, ']');
 }
 
-static bool read_object(struct json_document *document, struct json_value *object) {
+[[nodiscard]] static bool read_object(struct json_document *document, struct json_value *object) {
     struct json_value *last = nullptr;
     object->kind = JSON_OBJECT;
     skip_space(document);
@@ -266,7 +266,7 @@ static bool read_object(struct json_document *document, struct json_value *objec
     return take_end(document, '}');
 }
 
-static bool read_word(struct json_document *document, struct json_value *value) {
+[[nodiscard]] static bool read_word(struct json_document *document, struct json_value *value) {
     static const struct {
         const char *word;
         enum json_kind kind;
@@ -282,7 +282,7 @@ static bool read_word(struct json_document *document, struct json_value *value) 
     return fail_at_token(document, "expected a value: a text needs double quotes");
 }
 
-static bool read_bare_value(struct json_document *document, struct json_value *value) {
+[[nodiscard]] static bool read_bare_value(struct json_document *document, struct json_value *value) {
     if (next_is(document, '"')) {
         value->kind = JSON_STRING;
         return read_string(document, &value->text);

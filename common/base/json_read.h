@@ -27,9 +27,10 @@ struct json_document;
 
 // Returns an owned document, or NULL if the text is invalid or exceeds a limit. The error (ERROR_PROTOCOL) gives the
 // line and the cause, and never quotes the text.
-struct json_document *json_read(const char *bytes, size_t length, struct error *ret_error);
+[[nodiscard]] struct json_document *json_read(const char *bytes, size_t length, struct error *ret_error);
 // The same for what a user has written, so the error is ERROR_USAGE. It starts with `path`, unless that is NULL.
-struct json_document *json_read_typed(const struct buffer *text, const char *path, struct error *ret_error);
+[[nodiscard]] struct json_document *json_read_typed(const struct buffer *text, const char *path,
+                                                    struct error *ret_error);
 bool json_names_file(const char *given);        // of a value that may be JSON or the path of a file
 void json_free(struct json_document *document); // NULL is allowed
 const struct json_value *json_root(const struct json_document *document); // view, like all its children
@@ -39,4 +40,4 @@ const struct json_value *json_member(const struct json_value *value, const char 
 const char *json_member_text(const struct json_value *value, const char *name);
 bool json_is(const struct json_value *value, enum json_kind kind); // false for NULL
 // Accepts only a number that fits int64_t and has no fraction or exponent.
-bool json_integer(const struct json_value *value, int64_t *ret_number);
+[[nodiscard]] bool json_integer(const struct json_value *value, int64_t *ret_number);

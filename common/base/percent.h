@@ -4,4 +4,4 @@
 
 // Decodes in place, updates *length, and adds a NUL, for which the text must have room. %00 also becomes a NUL.
 // Returns false if a % begins no escape, as in %zz. Such a % is kept, and the rest is still decoded.
-bool percent_decode(char *text, size_t *length);
+[[nodiscard]] bool percent_decode(char *text, size_t *length);

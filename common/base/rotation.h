@@ -15,8 +15,9 @@ typedef bool rotation_take(void *arg, const char *text, struct error *ret_error)
 typedef bool rotation_reader(const char *path, size_t most, struct buffer *ret_text, struct error *ret_error);
 
 // Reads the file of a flag such as "jwt-key", calls `take`, and follows the file. NULL: one of the two has failed.
-struct rotation_file *rotation_follow_file(const char *flag, const char *path, rotation_reader *reader, size_t most,
-                                           rotation_take *take, void *arg, struct error *ret_error);
+[[nodiscard]] struct rotation_file *rotation_follow_file(const char *flag, const char *path, rotation_reader *reader,
+                                                         size_t most, rotation_take *take, void *arg,
+                                                         struct error *ret_error);
 bool rotation_read_now(struct rotation_file *file); // blocks; false if what the file holds now is not in use
 // The time since a file of rotation_follow_file has changed, or UINT64_MAX. Older caches may rest on a removed key.
 uint64_t rotation_quiet_ms(void);

@@ -82,8 +82,8 @@ static const char *shown(const char *path) {
 
 enum extent { FIRST_LINE, GIVEN_LINES, TRIMMED_LINES, UNTRIMMED_LINES };
 
-static bool read_text(const char *path, size_t most, enum extent extent, struct buffer *ret_text,
-                      struct error *ret_error) {
+[[nodiscard]] static bool read_text(const char *path, size_t most, enum extent extent, struct buffer *ret_text,
+                                    struct error *ret_error) {
     bool one_line = extent == FIRST_LINE;
     size_t raw_most = 4 * most + 4096; // UTF-16 and blanks take more room than the result
     bool is_stdin = (one_line || extent == GIVEN_LINES) && strcmp(path, "-") == 0, complete = false;

@@ -8,11 +8,13 @@
 #include "common/base/error.h"
 
 // `most` limits the bytes of the result. *ret_text must be empty.
-bool text_file_read(const char *path, size_t most, struct buffer *ret_text, struct error *ret_error);
+[[nodiscard]] bool text_file_read(const char *path, size_t most, struct buffer *ret_text, struct error *ret_error);
 // The same, but the lines keep their blanks and their ends.
-bool text_file_read_untrimmed(const char *path, size_t most, struct buffer *ret_text, struct error *ret_error);
+[[nodiscard]] bool text_file_read_untrimmed(const char *path, size_t most, struct buffer *ret_text,
+                                            struct error *ret_error);
 // Only the first line that is not empty, without its end; "" if there is none. The path "-" is standard input, which
 // need not end after that line.
-bool text_file_read_line(const char *path, size_t most, struct buffer *ret_line, struct error *ret_error);
+[[nodiscard]] bool text_file_read_line(const char *path, size_t most, struct buffer *ret_line, struct error *ret_error);
 // As text_file_read, but the path "-" is standard input. Of a terminal, it reads only one line.
-bool text_file_read_given(const char *path, size_t most, struct buffer *ret_text, struct error *ret_error);
+[[nodiscard]] bool text_file_read_given(const char *path, size_t most, struct buffer *ret_text,
+                                        struct error *ret_error);

@@ -52,7 +52,7 @@ char *variables_get(const char *name, unsigned traits) {
 }
 
 // Returns why the text of a file is not a value, or NULL.
-static const char *file_problem(const char *value, unsigned traits) {
+[[nodiscard]] static const char *file_problem(const char *value, unsigned traits) {
     const char *line_end = strchr(value, '\n');
     if (!line_end) {
         return *value ? nullptr : "is empty";

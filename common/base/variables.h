@@ -14,12 +14,13 @@ char *variables_get(const char *name, unsigned traits); // one variable, cleaned
 // Finds the value of a flag in ROWBELL_FLAG, ROWBELL_FLAG_FILE, FLAG and FLAG_FILE, in this order and as far as they
 // apply, and cleans it by the flag's traits (flags.h). *ret_value is owned, or NULL if all are unset or empty. ret_name
 // is the variable that was used. Fails (ERROR_USAGE) only if a file cannot be used.
-bool variables_read(const char *flag, unsigned traits, char **ret_value, char ret_name[VARIABLE_SIZE],
-                    struct error *ret_error);
+[[nodiscard]] bool variables_read(const char *flag, unsigned traits, char **ret_value, char ret_name[VARIABLE_SIZE],
+                                  struct error *ret_error);
 bool variables_has(const char *flag, unsigned traits); // one of them is set; reads no file
 // The path (owned) if that value is in a file, or else NULL.
 char *variables_file(const char *flag, unsigned traits, char ret_name[VARIABLE_SIZE]);
-bool variables_read_file(const char *path, unsigned traits, char **ret_value, struct error *ret_error); // any thread
+[[nodiscard]] bool variables_read_file(const char *path, unsigned traits, char **ret_value,
+                                       struct error *ret_error); // any thread
 
 bool variables_is_read_by(const char *process, const char *name); // process: "gateway"
 // Calls `warn` for each ROWBELL_ variable that no program reads. `likely` says that a name which works is near.

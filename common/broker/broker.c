@@ -24,7 +24,7 @@ void broker_disconnect(struct broker *broker) {
     }
 }
 
-static bool publish_batch(struct broker *broker, struct broker_batch *batch) {
+[[nodiscard]] static bool publish_batch(struct broker *broker, struct broker_batch *batch) {
     return broker_send(drivers[broker->target->url.kind], &broker->client, batch);
 }
 

@@ -17,7 +17,7 @@ struct broker {
 void broker_publish(struct broker *broker, struct broker_message **messages, size_t count, uint64_t deadline_ms);
 // Looks for what could stop or lose other messages than those just stored, and describes it in one line, or not at all.
 // False if some would not be delivered.
-bool broker_inspect(struct broker *broker, uint64_t deadline_ms, struct buffer *ret_text);
+[[nodiscard]] bool broker_inspect(struct broker *broker, uint64_t deadline_ms, struct buffer *ret_text);
 void broker_disconnect(struct broker *broker);
 // ERROR_USAGE if this program was built without that client.
-bool broker_is_built(enum broker_kind kind, struct error *ret_error);
+[[nodiscard]] bool broker_is_built(enum broker_kind kind, struct error *ret_error);

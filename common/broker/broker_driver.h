@@ -42,8 +42,8 @@ constexpr int BROKER_FENCE_BYTES = 128;
 void broker_fence_name(const struct broker_target *target, char ret_name[BROKER_FENCE_BYTES]);
 
 // False if the egress rules deny the address.
-bool broker_may_connect(const struct broker_target *target, const struct sockaddr *address,
-                        struct broker_fault *ret_fault);
+[[nodiscard]] bool broker_may_connect(const struct broker_target *target, const struct sockaddr *address,
+                                      struct broker_fault *ret_fault);
 // Connects to one address within time_ms. Returns the client, or NULL with the batch's fault.
 typedef void *broker_connect(struct broker_batch *batch, const struct broker_host *host,
                              const union resolver_address *address, int time_ms);

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 // Writes without stdio, whose buffer would keep a copy of the key.
-static bool write_text(int fd, const char *text) {
+[[nodiscard]] static bool write_text(int fd, const char *text) {
     return write(fd, text, strlen(text)) == (ssize_t)strlen(text);
 }
 

@@ -10,5 +10,5 @@ struct broker_identity {
 
 // Returns the file's path. NULL: the target has no certificate, or the system has no such files, as without /proc.
 // Close it in either case, once the library has read it.
-const char *broker_identity_open(struct broker_identity *identity, const struct broker_target *target);
+[[nodiscard]] const char *broker_identity_open(struct broker_identity *identity, const struct broker_target *target);
 void broker_identity_close(struct broker_identity *identity);

@@ -23,7 +23,8 @@ static int compare_sizes(const void *a, const void *b) {
 }
 
 // Publishes the batch's first `count` messages, on a new connection if the last one has ended.
-static bool send_piece(const struct broker_driver *driver, void **client, struct broker_batch *batch, size_t count) {
+[[nodiscard]] static bool send_piece(const struct broker_driver *driver, void **client, struct broker_batch *batch,
+                                     size_t count) {
     if (*client && (batch->hangups > 0 || !driver->is_usable(*client))) {
         driver->close(*client);
         *client = nullptr;

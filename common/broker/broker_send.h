@@ -10,6 +10,6 @@ constexpr int BROKER_HANGUPS_MOST = 3;
 constexpr int BROKER_LARGE_BYTES = 16384;
 
 // Opens or replaces *client as needed. The result is as that of the driver's `publish`.
-bool broker_send(const struct broker_driver *driver, void **client, struct broker_batch *batch);
+[[nodiscard]] bool broker_send(const struct broker_driver *driver, void **client, struct broker_batch *batch);
 // True if the open ones of these messages together are large enough to explain a hang-up.
 bool broker_send_is_large(struct broker_message *const *messages, size_t count);

@@ -19,7 +19,8 @@ bool broker_socket_fail(const struct broker_socket *sock, struct broker_batch *b
                             why, class == CLASS_TLS ? broker_target_tls_hint(batch->target) : "");
 }
 
-static bool await(const struct broker_socket *sock, struct broker_batch *batch, short events, uint64_t until_ms) {
+[[nodiscard]] static bool await(const struct broker_socket *sock, struct broker_batch *batch, short events,
+                                uint64_t until_ms) {
     for (uint64_t now_ms = clock_ms(); now_ms < until_ms; now_ms = clock_ms()) {
         if (poll(&(struct pollfd){.fd = sock->fd, .events = events}, 1, (int)(until_ms - now_ms)) > 0) {
             return true;
@@ -29,7 +30,7 @@ static bool await(const struct broker_socket *sock, struct broker_batch *batch, 
 }
 
 // After a call on the bio that did nothing: waits until it can be repeated.
-static bool await_retry(const struct broker_socket *sock, struct broker_batch *batch, uint64_t until_ms) {
+[[nodiscard]] static bool await_retry(const struct broker_socket *sock, struct broker_batch *batch, uint64_t until_ms) {
     if (BIO_should_retry(sock->bio)) {
         return await(sock, batch, BIO_should_write(sock->bio) ? POLLOUT : POLLIN, until_ms);
     }
@@ -58,7 +59,7 @@ static void trust(SSL_CTX *context, const char *pem) {
     BIO_free(text);
 }
 
-static bool identify(SSL_CTX *context, const char *certificates, const char *key_pem) {
+[[nodiscard]] static bool identify(SSL_CTX *context, const char *certificates, const char *key_pem) {
     BIO *chain = BIO_new_mem_buf(certificates, -1), *key_text = BIO_new_mem_buf(key_pem, -1);
     EVP_PKEY *key = PEM_read_bio_PrivateKey(key_text, nullptr, nullptr, (void *)"");
     X509 *certificate = PEM_read_bio_X509(chain, nullptr, nullptr, nullptr);
@@ -75,7 +76,7 @@ static bool identify(SSL_CTX *context, const char *certificates, const char *key
 }
 
 // Puts TLS over the socket. False if the client's certificate is unusable.
-static bool push_tls(struct broker_socket *sock, const struct broker_batch *batch) {
+[[nodiscard]] static bool push_tls(struct broker_socket *sock, const struct broker_batch *batch) {
     const struct broker_target *target = batch->target;
     if (batch->tls_context) {
         sock->bio = BIO_push(BIO_new_ssl(batch->tls_context, 1), sock->bio);
@@ -93,7 +94,7 @@ static bool push_tls(struct broker_socket *sock, const struct broker_batch *batc
     return ok;
 }
 
-static bool start_tls(struct broker_socket *sock, struct broker_batch *batch, uint64_t until_ms) {
+[[nodiscard]] static bool start_tls(struct broker_socket *sock, struct broker_batch *batch, uint64_t until_ms) {
     uint64_t began_ms = clock_ms();
     bool ok = push_tls(sock, batch);
     // Parsing the authorities is slow where the CPU is rationed, and is no delay of the broker.
@@ -111,8 +112,8 @@ static bool start_tls(struct broker_socket *sock, struct broker_batch *batch, ui
     return ok;
 }
 
-static bool connect_socket(struct broker_socket *sock, struct broker_batch *batch,
-                           const union resolver_address *address, uint64_t until_ms) {
+[[nodiscard]] static bool connect_socket(struct broker_socket *sock, struct broker_batch *batch,
+                                         const union resolver_address *address, uint64_t until_ms) {
     int on = 1, code = 0;
     sock->fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (sock->fd < 0 || (connect(sock->fd, &address->any, sizeof *address) != 0 && errno != EINPROGRESS)) {

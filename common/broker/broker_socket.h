@@ -17,12 +17,13 @@ struct broker_socket {
 };
 
 // TLS checks the host's name. Close the socket also after a failure.
-bool broker_socket_open(struct broker_socket *sock, struct broker_batch *batch, const struct broker_host *host,
-                        const union resolver_address *address, uint64_t until_ms);
+[[nodiscard]] bool broker_socket_open(struct broker_socket *sock, struct broker_batch *batch,
+                                      const struct broker_host *host, const union resolver_address *address,
+                                      uint64_t until_ms);
 void broker_socket_close(struct broker_socket *sock);
 bool broker_socket_is_quiet(const struct broker_socket *sock); // it has nothing to read, and has not ended
 // Writes what is queued. False if the time ran out. It is true if the broker has hung up, so that its reason is read.
-bool broker_socket_flush(struct broker_socket *sock, struct broker_batch *batch);
+[[nodiscard]] bool broker_socket_flush(struct broker_socket *sock, struct broker_batch *batch);
 // Returns the number of bytes, or 0 if it failed. What has arrived is read even after the deadline.
 size_t broker_socket_read(struct broker_socket *sock, struct broker_batch *batch, char ret_bytes[BROKER_READ_BYTES]);
 // Sets a fault that names the broker and its host. Returns false.

@@ -55,7 +55,7 @@ static bool path_is_allowed(const struct broker_url *url) {
 }
 
 // A host is written as in the URL of a webhook.
-static bool read_host(const char *text, int length, struct broker_url *url, struct error *ret_error) {
+[[nodiscard]] static bool read_host(const char *text, int length, struct broker_url *url, struct error *ret_error) {
     const struct broker_protocol *protocol = &broker_table[url->kind];
     char as_http[300];
     struct http_target http;
@@ -91,7 +91,7 @@ bool broker_url_parse(const char *text, struct broker_url *ret_url, struct error
     return path_is_allowed(ret_url) || error_set(ret_error, ERROR_USAGE, "the URL has a path");
 }
 
-static bool append_file(struct buffer *text, const char *path, struct error *ret_error) {
+[[nodiscard]] static bool append_file(struct buffer *text, const char *path, struct error *ret_error) {
     struct buffer content = {0};
     bool ok = text_file_read(path, AUTHORITIES_MOST_BYTES, &content, ret_error);
     buffer_format(text, "%s\n", buffer_cstr(&content));
@@ -100,7 +100,8 @@ static bool append_file(struct buffer *text, const char *path, struct error *ret
 }
 
 // The clients take one text, so the system's authorities are read here if they count besides the file's.
-static bool read_authorities(struct broker_target *target, const struct broker_rules *rules, struct error *ret_error) {
+[[nodiscard]] static bool read_authorities(struct broker_target *target, const struct broker_rules *rules,
+                                           struct error *ret_error) {
     if (target->values.ca) {
         buffer_text(&target->authorities, target->values.ca);
     } else if (target->url.tls && rules->ca_file && *rules->ca_file) {
@@ -115,14 +116,14 @@ static bool read_authorities(struct broker_target *target, const struct broker_r
     return true;
 }
 
-static bool open_secret(const struct seal_keys *keys, struct seal_place place, const char *stored,
-                        struct buffer *ret_text, struct error *ret_error) {
+[[nodiscard]] static bool open_secret(const struct seal_keys *keys, struct seal_place place, const char *stored,
+                                      struct buffer *ret_text, struct error *ret_error) {
     int64_t end_s; // only signing secrets expire
     return !stored || seal_open(keys, place, seal_split(stored, &end_s), ret_text, ret_error);
 }
 
 // SQL has checked them, but the schema's owner can store anything.
-static bool check_headers(const struct settings *values, struct error *ret_error) {
+[[nodiscard]] static bool check_headers(const struct settings *values, struct error *ret_error) {
     return (!values->headers || webhook_headers_check(values->headers, ret_error)) &&
            (!values->id_header || webhook_header_check_own(values->id_header, ret_error)) &&
            (!values->type_header || webhook_header_check_own(values->type_header, ret_error));

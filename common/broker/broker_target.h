@@ -21,7 +21,7 @@ struct broker_url {
 };
 
 // The error never quotes the URL, which may hold a password by mistake.
-bool broker_url_parse(const char *text, struct broker_url *ret_url, struct error *ret_error);
+[[nodiscard]] bool broker_url_parse(const char *text, struct broker_url *ret_url, struct error *ret_error);
 
 // What a process offers to all its brokers.
 struct broker_rules {
@@ -52,8 +52,9 @@ struct broker_stored {
 };
 
 // Errors never contain a secret. Close the target also after a failure.
-bool broker_target_init(struct broker_target *target, const struct broker_stored *stored, const struct seal_keys *keys,
-                        const struct broker_rules *rules, struct error *ret_error);
+[[nodiscard]] bool broker_target_init(struct broker_target *target, const struct broker_stored *stored,
+                                      const struct seal_keys *keys, const struct broker_rules *rules,
+                                      struct error *ret_error);
 void broker_target_close(struct broker_target *target);
 
 // What to append to an error of TLS: a remedy if the target has no authorities at all, else "".

@@ -11,7 +11,7 @@ struct admin_endpoint;
 
 // Every function except _new accepts NULL and does nothing (the address is ""), because a stopping process has no
 // endpoint.
-struct admin_endpoint *admin_endpoint_new(uv_loop_t *loop, const char *listen, struct error *ret_error);
+[[nodiscard]] struct admin_endpoint *admin_endpoint_new(uv_loop_t *loop, const char *listen, struct error *ret_error);
 const char *admin_endpoint_address(const struct admin_endpoint *admin);
 // reason NULL: ready. Else a static text such as "database: not connected". Not ready ("starting") at first.
 // Sets rowbell_working too.

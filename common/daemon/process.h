@@ -41,9 +41,10 @@ struct process {
 // Parses flags (exit_status 0 for --help, 2 for a usage error, printed to stderr; a missing database URL is a usage
 // error), sets up log, ignores SIGPIPE, raises RLIMIT_NOFILE, initialises the loop, binds the admin listener (a taken
 // port is a one-line error). On false, main must return exit_status.
-bool process_init(struct process *process, const struct config_program *program, int argc, char **argv, void *config);
+[[nodiscard]] bool process_init(struct process *process, const struct config_program *program, int argc, char **argv,
+                                void *config);
 // Ends the process with this error: one line on stderr "rowbell-relay: TEXT", exit status by error_exit_status.
 // Calls on_stop, as a signal would.
 void process_fail(struct process *process, const struct error *error);
 void process_stop(struct process *process); // like SIGTERM, from inside (--once)
-int process_run(struct process *process);
+[[nodiscard]] int process_run(struct process *process);

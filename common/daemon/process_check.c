@@ -57,7 +57,7 @@ static void print_need(const struct count *count) {
 }
 
 // The program's running processes do not make the check fail: this one may be about to replace one of them.
-static bool limits_suffice(const struct count *count, const PGresult *limits, struct error *ret_error) {
+[[nodiscard]] static bool limits_suffice(const struct count *count, const PGresult *limits, struct error *ret_error) {
     bool ok = true;
     for (int row = 0; ok && row < PQntuples(limits); row++) {
         struct buffer text = {0};

@@ -46,7 +46,7 @@ void process_settings_warn(const struct config_program *program, void *config) {
     }
 }
 
-static bool take_authorities(void *copy, const char *text, struct error *ret_error) {
+[[nodiscard]] static bool take_authorities(void *copy, const char *text, struct error *ret_error) {
     return pem_authorities_store(copy, text, ret_error);
 }
 
@@ -70,7 +70,7 @@ bool process_settings_check(const struct config_program *program, void *config, 
     return true;
 }
 
-static bool take_redis_url(void *arg, const char *url, struct error *ret_error) {
+[[nodiscard]] static bool take_redis_url(void *arg, const char *url, struct error *ret_error) {
     return redis_url_check(url, ret_error);
 }
 

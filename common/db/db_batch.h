@@ -66,7 +66,8 @@ struct db_batch_list {
 
 // Hands the messages to libpq. prelude: that of db_setup. With one, there is a pooler, and nothing is prepared. False:
 // libpq refused, and the connection is unusable.
-bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *prepared, const char *const *prelude);
+[[nodiscard]] bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *prepared,
+                                  const char *const *prelude);
 void db_batch_finish(struct db_batch *batch); // calls done, frees
 void db_batch_free(struct db_batch *batch);
 void db_batch_free_values(struct db_batch *batch);

@@ -28,7 +28,7 @@ static void look_up(struct db_target *target) {
 }
 
 // False: the time is over.
-static bool handshake(PGconn *pg, uint64_t timeout_ms) {
+[[nodiscard]] static bool handshake(PGconn *pg, uint64_t timeout_ms) {
     uint64_t deadline = timeout_ms ? clock_ms() + timeout_ms : UINT64_MAX;
     PostgresPollingStatusType wanted = PQstatus(pg) == CONNECTION_BAD ? PGRES_POLLING_FAILED : PGRES_POLLING_WRITING;
     while (wanted != PGRES_POLLING_OK && wanted != PGRES_POLLING_FAILED) {

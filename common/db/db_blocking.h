@@ -5,4 +5,4 @@
 #include <libpq-fe.h>
 
 // Returns an owned connection, or NULL. The error never holds the password.
-PGconn *db_blocking_connect(const char *url, struct error *ret_error);
+[[nodiscard]] PGconn *db_blocking_connect(const char *url, struct error *ret_error);

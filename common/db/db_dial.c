@@ -61,7 +61,7 @@ void db_dial_cancel(struct db_dial *dial) {
 }
 
 // Waits for what libpq asks for. False: the handshake has failed, and is ended.
-static bool handshake_wait(struct db_dial *dial, PostgresPollingStatusType polled) {
+[[nodiscard]] static bool handshake_wait(struct db_dial *dial, PostgresPollingStatusType polled) {
     struct error error;
     if (polled == PGRES_POLLING_FAILED) {
         db_error_from_conn(dial->pg, &error);
@@ -94,7 +94,7 @@ static void on_timer(uv_timer_t *timer) {
     db_dial_go_on(dial, db_target_timeout_ms(dial->target));
 }
 
-static bool handshake_start(struct db_dial *dial) {
+[[nodiscard]] static bool handshake_start(struct db_dial *dial) {
     dial->pg = db_target_start(dial->target);
     PQsetNoticeReceiver(dial->pg, dial->options.on_notice, dial->options.arg);
     if (db_target_timeout_ms(dial->target)) {

@@ -7,7 +7,7 @@
 // ---- writing
 
 // Unsent bytes wait until the socket is writable. libpq may read while it writes, and so find the peer gone.
-static bool flush(struct db_pipeline *pipeline) {
+[[nodiscard]] static bool flush(struct db_pipeline *pipeline) {
     int left = PQflush(pipeline->pg);
     if (left < 0 || PQstatus(pipeline->pg) == CONNECTION_BAD) {
         return false;

@@ -26,7 +26,7 @@ struct db_pipeline {
 };
 
 void db_pipeline_init(struct db_pipeline *pipeline, uv_loop_t *loop);
-bool db_pipeline_open(struct db_pipeline *pipeline, PGconn *pg); // takes pg; false after on_lost
+[[nodiscard]] bool db_pipeline_open(struct db_pipeline *pipeline, PGconn *pg); // takes pg; false after on_lost
 void db_pipeline_write(struct db_pipeline *pipeline, struct db_batch *batch);
 // Finishes the batches whose answers have come. It also runs by itself when the socket is ready.
 void db_pipeline_read(struct db_pipeline *pipeline);

@@ -16,6 +16,6 @@ int db_server_pid(const PGresult *result);
 int64_t db_server_primary_started_us(const PGresult *result); // when it started; 0 for a standby
 // Fails with ERROR_READ_ONLY, a cause and a remedy. A hot standby allows neither LISTEN nor writes. A read-only login
 // allows no writes.
-bool db_server_gives(const PGresult *result, enum db_need need, struct error *ret_error);
+[[nodiscard]] bool db_server_gives(const PGresult *result, enum db_need need, struct error *ret_error);
 // True if transactions begin as READ COMMITTED.
 bool db_server_reads_committed(const PGresult *result);

@@ -119,7 +119,8 @@ bool db_setup_guard_failed(const PGresult *result, struct error *ret_error) {
     return true;
 }
 
-static enum db_setup_next session_choose(struct db_setup *setup, const PGresult *server, struct error *ret_error) {
+[[nodiscard]] static enum db_setup_next session_choose(struct db_setup *setup, const PGresult *server,
+                                                       struct error *ret_error) {
     const struct db_conn_options *options = setup->options;
     setup->server_pid = db_server_pid(server);
     setup->primary_started_us = db_server_primary_started_us(server);
@@ -142,8 +143,8 @@ static enum db_setup_next session_choose(struct db_setup *setup, const PGresult 
     return DB_SETUP_FAILED;
 }
 
-static enum db_setup_next look_answered(struct db_setup *setup, const struct db_reply *reply, const struct error *error,
-                                        struct error *ret_error) {
+[[nodiscard]] static enum db_setup_next look_answered(struct db_setup *setup, const struct db_reply *reply,
+                                                      const struct error *error, struct error *ret_error) {
     const struct db_conn_options *options = setup->options;
     enum db_need need = options->writes ? DB_WRITES : options->channels ? DB_LISTENS : DB_READS;
     if (error) {

@@ -44,9 +44,9 @@ void db_setup_close(struct db_setup *setup);                    // leaves it zer
 // Adds the next question to the batch, which must be sent before the next call.
 void db_setup_ask(struct db_setup *setup, struct db_batch *batch);
 // Takes the reply or the error. Writes *ret_error only with DB_SETUP_FAILED.
-enum db_setup_next db_setup_answer(struct db_setup *setup, const struct db_reply *reply, const struct error *error,
-                                   struct error *ret_error);
+[[nodiscard]] enum db_setup_next db_setup_answer(struct db_setup *setup, const struct db_reply *reply,
+                                                 const struct error *error, struct error *ret_error);
 // The same for the process that served a witness. pid is 0 if the witness got no answer.
-enum db_setup_next db_setup_witnessed(struct db_setup *setup, int pid, struct error *ret_error);
+[[nodiscard]] enum db_setup_next db_setup_witnessed(struct db_setup *setup, int pid, struct error *ret_error);
 // Takes a result of the prelude. True, with ERROR_USAGE, if a pooler has given the batch another session than ours.
-bool db_setup_guard_failed(const PGresult *result, struct error *ret_error);
+[[nodiscard]] bool db_setup_guard_failed(const PGresult *result, struct error *ret_error);

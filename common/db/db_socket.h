@@ -12,7 +12,7 @@ struct db_socket {
 };
 
 // Waits for these events on the connection's current socket, if it has one.
-bool db_socket_want(struct db_socket *socket, const PGconn *pg, int events, struct error *ret_error);
+[[nodiscard]] bool db_socket_want(struct db_socket *socket, const PGconn *pg, int events, struct error *ret_error);
 // Call this before libpq closes the socket, or directly after. Otherwise libuv would poll a descriptor that has been
 // reused.
 void db_socket_forget(struct db_socket *socket);

@@ -99,7 +99,7 @@ static const char *parameter(const struct db_target *target, const char *keyword
     return value ? value : "";
 }
 
-static bool timeout_read(struct db_target *target) {
+[[nodiscard]] static bool timeout_read(struct db_target *target) {
     const char *text = parameter(target, "connect_timeout");
     char *end;
     errno = 0;
@@ -164,7 +164,7 @@ static void shuffle(void *items, size_t count, size_t size) {
     }
 }
 
-static bool hosts_read(struct db_target *target) {
+[[nodiscard]] static bool hosts_read(struct db_target *target) {
     const char *names = parameter(target, "host"), *addresses = parameter(target, "hostaddr");
     const char *ports = parameter(target, "port");
     size_t count = *addresses ? list_count(addresses) : *names ? list_count(names) : 1;
@@ -235,7 +235,7 @@ void db_target_begin(struct db_target *target) {
 
 // Open connections stay, so another name would put one process into two databases. The name is also what a URL that was
 // cut off has lost.
-static bool take_url(void *old_url, const char *url, struct error *ret_error) {
+[[nodiscard]] static bool take_url(void *old_url, const char *url, struct error *ret_error) {
     struct db_target *old = db_target_new(old_url, DB_TARGET_PROCESS), *next = db_target_new(url, DB_TARGET_PROCESS);
     const char *old_name = db_url_value(old->options, "dbname"), *name = db_url_value(next->options, "dbname");
     db_target_begin(next);

@@ -174,7 +174,7 @@ static bool ports_are_good(const char *ports) {
     return true;
 }
 
-static bool sslmode_is_good(const char *mode, struct error *ret_error) {
+[[nodiscard]] static bool sslmode_is_good(const char *mode, struct error *ret_error) {
     static const char *const modes[] = {"disable", "allow", "prefer", "require", "verify-ca", "verify-full"};
     for (size_t i = 0; mode && i < sizeof modes / sizeof *modes; i++) {
         if (strcmp(modes[i], mode) == 0) {
@@ -225,7 +225,7 @@ static void translate_no_verify(PQconninfoOption *options) {
 }
 
 // libpq's default goes on in plain text after any error of TLS, such as a certificate that it cannot use.
-static bool require_tls_with_certificates(PQconninfoOption *options, struct error *ret_error) {
+[[nodiscard]] static bool require_tls_with_certificates(PQconninfoOption *options, struct error *ret_error) {
     const char *own = db_url_value(options, "sslcert"), *authority = db_url_value(options, "sslrootcert");
     if (db_url_value(options, "service")) { // it may have the key, or a stricter mode, which libpq does not tell
         return true;

@@ -6,8 +6,8 @@
 #include <libpq-fe.h>
 
 // The parameters of the URL, to be freed by PQconninfoFree; NULL: ERROR_USAGE. Those of an ORM's pool are ignored.
-PQconninfoOption *db_url_read(const char *url, struct error *ret_error);
-bool db_url_check(const char *url, struct error *ret_error);
+[[nodiscard]] PQconninfoOption *db_url_read(const char *url, struct error *ret_error);
+[[nodiscard]] bool db_url_check(const char *url, struct error *ret_error);
 const char *db_url_value(const PQconninfoOption *options, const char *keyword); // view; NULL: absent or empty
 // True if the URL or PGAPPNAME sets application_name. We do not override it.
 bool db_url_named(PGconn *conn);

@@ -16,4 +16,4 @@ extern const char schema_version_sql[]; // one row: version int, compatible_from
 extern const char schema_version_public_sql[]; // the same for a login without rights, from schema 74 on
 // From the answer (or the error, result NULL) of these. Fails with ERROR_EARLY, ERROR_OUTDATED or ERROR_SCHEMA, and
 // names the remedy.
-bool schema_version_check(const PGresult *result, const struct error *sql_error, struct error *ret_error);
+[[nodiscard]] bool schema_version_check(const PGresult *result, const struct error *sql_error, struct error *ret_error);

@@ -10,7 +10,7 @@ struct cors_grant {
 };
 
 // Each must be an origin as browsers send it, such as "https://app.example". The error names the flag.
-bool cors_check_origins(const char *flag, const struct config_list *origins, struct error *ret_error);
+[[nodiscard]] bool cors_check_origins(const char *flag, const struct config_list *origins, struct error *ret_error);
 // Appends header lines (each with CRLF) for an answer to a request with this Origin header (NULL if it had none).
 // preflight: also what a preflight asks about.
 void cors_append_headers(const struct config_list *origins, const struct cors_grant *grant, const char *origin,

@@ -182,7 +182,7 @@ static bool has_bare_lf(struct http_answer *answer, const char *bytes, size_t le
 }
 
 // Handles a complete head. An interim (1xx) head is discarded.
-static const char *judge_head(struct http_answer *answer) {
+[[nodiscard]] static const char *judge_head(struct http_answer *answer) {
     const llhttp_t *llhttp = answer->llhttp;
     if (llhttp->http_major != 1) {
         return "is not HTTP/1.1";

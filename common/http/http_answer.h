@@ -40,7 +40,7 @@ struct http_answer {
 // The answer must be zeroed or previously used. whole_max_bytes: keep the body up to this size; 0: only its start.
 void http_answer_start(struct http_answer *answer, size_t whole_max_bytes);
 // Call it while it returns MORE. Bytes after a complete answer clear keep_alive.
-enum http_answer_state http_answer_read(struct http_answer *answer, const char *bytes, size_t length);
+[[nodiscard]] enum http_answer_state http_answer_read(struct http_answer *answer, const char *bytes, size_t length);
 // Call it if the stream ends after MORE. Returns DONE if the body is delimited by the end of the stream.
-enum http_answer_state http_answer_end(struct http_answer *answer);
+[[nodiscard]] enum http_answer_state http_answer_end(struct http_answer *answer);
 void http_answer_close(struct http_answer *answer);

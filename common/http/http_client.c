@@ -267,7 +267,7 @@ static void handle_end_of_stream(struct call *call, const char *text) {
 }
 
 // False: there is nothing more to read now.
-static bool read_more(struct call *call) {
+[[nodiscard]] static bool read_more(struct call *call) {
     struct http_client *client = call->client;
     const char *text;
     ptrdiff_t count = http_connection_read(call->connection, client->bytes, sizeof client->bytes, &text);
@@ -389,7 +389,7 @@ static void forget_oldest_url(struct http_client *client) {
     }
 }
 
-static bool call_set_url(struct call *call, const struct http_call *spec, struct error *ret_error) {
+[[nodiscard]] static bool call_set_url(struct call *call, const struct http_call *spec, struct error *ret_error) {
     struct http_client *client = call->client;
     struct known_url *url;
     HASH_FIND_STR(client->known_urls, spec->url, url);
@@ -417,7 +417,7 @@ static bool is_header(const char *line, const char *name) {
 }
 
 // The whole request, in one piece.
-static bool call_write(struct call *call, const struct http_call *spec, struct error *ret_error) {
+[[nodiscard]] static bool call_write(struct call *call, const struct http_call *spec, struct error *ret_error) {
     const struct http_target *target = &call->url->target;
     struct buffer *out = &call->request;
     bool has_agent = false;

@@ -79,7 +79,7 @@ static void on_listener_readable(struct socket_watch *watch, int events, bool fa
     }
 }
 
-static bool listener_bind(struct http_listener *listener, const char *where, struct error *ret_error) {
+[[nodiscard]] static bool listener_bind(struct http_listener *listener, const char *where, struct error *ret_error) {
     char host[64];
     int port = 0;
     int yes = 1, no = 0;

@@ -29,8 +29,8 @@ struct http_listener {
 };
 
 // where: HOST:PORT. After a failure there is nothing to close.
-bool http_listener_open(struct http_listener *listener, uv_loop_t *loop, const char *where, http_accepted *on_accept,
-                        void *arg, struct error *ret_error);
+[[nodiscard]] bool http_listener_open(struct http_listener *listener, uv_loop_t *loop, const char *where,
+                                      http_accepted *on_accept, void *arg, struct error *ret_error);
 // True if it lately lacked descriptors or memory for a client.
 bool http_listener_has_shed(const struct http_listener *listener, uint64_t now_ms);
 void http_listener_close(struct http_listener *listener); // once; on_accept may call it

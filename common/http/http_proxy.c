@@ -16,7 +16,8 @@ static const char separators[] = ", \t\r\n";
 // ---- the URL
 
 // user:password, percent-encoded.
-static bool login_read(struct http_proxy *proxy, const char *text, size_t length, struct error *ret_error) {
+[[nodiscard]] static bool login_read(struct http_proxy *proxy, const char *text, size_t length,
+                                     struct error *ret_error) {
     struct buffer plain = {0}, encoded = {0};
     buffer_append(&plain, text, length);
     bool ok =
@@ -36,7 +37,7 @@ static bool login_read(struct http_proxy *proxy, const char *text, size_t length
     return ok;
 }
 
-static bool url_read(struct http_proxy *proxy, const char *url, struct error *ret_error) {
+[[nodiscard]] static bool url_read(struct http_proxy *proxy, const char *url, struct error *ret_error) {
     size_t scheme = strspn(url, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789");
     if (strncasecmp(url, "http://", 7) == 0) {
         url += 7;
@@ -61,7 +62,7 @@ static bool url_read(struct http_proxy *proxy, const char *url, struct error *re
     return true;
 }
 
-static bool take_url(void *arg, const char *url, struct error *ret_error) {
+[[nodiscard]] static bool take_url(void *arg, const char *url, struct error *ret_error) {
     struct http_proxy *proxy = arg, next = *proxy;
     next.login[0] = '\0';
     if (!url_read(&next, url, ret_error)) {
@@ -78,7 +79,7 @@ static bool take_url(void *arg, const char *url, struct error *ret_error) {
 
 // ---- the bypass list
 
-static bool bypass_add(struct http_proxy *proxy, char *item, struct error *ret_error) {
+[[nodiscard]] static bool bypass_add(struct http_proxy *proxy, char *item, struct error *ret_error) {
     if (proxy->name_count + proxy->range_count == HTTP_PROXY_BYPASS_MOST) {
         return error_set(ret_error, ERROR_USAGE, "at most %d entries: use domains and ranges", HTTP_PROXY_BYPASS_MOST);
     }
@@ -113,7 +114,7 @@ static bool bypass_add(struct http_proxy *proxy, char *item, struct error *ret_e
     return true;
 }
 
-static bool bypass_read(struct http_proxy *proxy, const char *list, struct error *ret_error) {
+[[nodiscard]] static bool bypass_read(struct http_proxy *proxy, const char *list, struct error *ret_error) {
     while (*(list += strspn(list, separators))) {
         char item[280];
         size_t length = strcspn(list, separators);

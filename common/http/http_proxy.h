@@ -22,8 +22,8 @@ struct http_proxy {
 
 // From --proxy (NULL or "": none), --proxy-bypass and --proxy-resolves. ERROR_USAGE names the flag, never the password.
 // If the URL is a followed value (rotation.h), *ret_proxy changes with it, and must stay in place.
-bool http_proxy_init(struct http_proxy *ret_proxy, const char *url, const struct config_list *bypass, bool resolves,
-                     struct error *ret_error);
+[[nodiscard]] bool http_proxy_init(struct http_proxy *ret_proxy, const char *url, const struct config_list *bypass,
+                                   bool resolves, struct error *ret_error);
 // True if the proxy looks this host up, and we do not.
 bool http_proxy_takes_name(const struct http_proxy *proxy, const struct http_target *target);
 // True if a connection goes through the proxy. A range of the bypass list must hold all the addresses.

@@ -368,7 +368,7 @@ static int scan_body(struct http_parser *parser, const char *bytes, size_t lengt
 // ---- from the head's bytes to the request ----
 
 // In place. False for a malformed escape or a control character.
-static bool decode_path(char *path) {
+[[nodiscard]] static bool decode_path(char *path) {
     size_t length = strlen(path);
     bool good = percent_decode(path, &length);
     for (size_t i = 0; good && i < length; i++) {
@@ -378,7 +378,7 @@ static bool decode_path(char *path) {
 }
 
 // A name or a value, in place. False for a malformed escape or a NUL.
-static bool decode_query_part(char *text) {
+[[nodiscard]] static bool decode_query_part(char *text) {
     for (char *plus = text; (plus = strchr(plus, '+'));) {
         *plus = ' ';
     }

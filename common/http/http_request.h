@@ -35,8 +35,8 @@ enum http_parse { HTTP_PARSE_MORE, HTTP_PARSE_DONE, HTTP_PARSE_BAD };
 struct http_parser *http_parser_new(void);
 // *ret_consumed bytes were used (less than length when a pipelined request follows). On BAD, *ret_status is 400, 413,
 // 414, 417, 431, 501 or 505, and the connection must be closed. How the bytes are cut never changes the result.
-enum http_parse http_parser_feed(struct http_parser *parser, const char *bytes, size_t length, size_t *ret_consumed,
-                                 int *ret_status);
+[[nodiscard]] enum http_parse http_parser_feed(struct http_parser *parser, const char *bytes, size_t length,
+                                               size_t *ret_consumed, int *ret_status);
 const struct http_request *http_parser_request(const struct http_parser *parser); // after DONE
 // True once, when the client waits for "100 Continue" before it sends the body.
 bool http_parser_expects_continue(struct http_parser *parser);

@@ -27,8 +27,8 @@ struct http_server_options {
 };
 
 // Binds and listens at once; a taken port is ERROR_IO "listen on 127.0.0.1:8080: address already in use".
-struct http_server *http_server_new(uv_loop_t *loop, const struct http_server_options *options,
-                                    struct error *ret_error);
+[[nodiscard]] struct http_server *http_server_new(uv_loop_t *loop, const struct http_server_options *options,
+                                                  struct error *ret_error);
 int http_server_listener(const struct http_server *server);        // accepted sockets inherit its options
 int http_server_port(const struct http_server *server);            // the bound one
 const char *http_server_address(const struct http_server *server); // "127.0.0.1:40001", view

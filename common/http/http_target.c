@@ -14,7 +14,7 @@ constexpr int QUOTE_LEAST_BYTES = 5;
 static const char letters_digits[] = "abcdefghijklmnopqrstuvwxyz0123456789";
 
 // Accepts only the canonical form, and so rejects forms such as 127.1.
-static bool address_read(const char *text, int family, char *ret_text, size_t size) {
+[[nodiscard]] static bool address_read(const char *text, int family, char *ret_text, size_t size) {
     unsigned char bytes[sizeof(struct in6_addr)];
     return inet_pton(family, text, bytes) == 1 && inet_ntop(family, bytes, ret_text, (socklen_t)size);
 }
@@ -26,7 +26,7 @@ static bool is_number(const char *label) {
 }
 
 // Labels of letters, digits, - and _, with dots between; `host` is in lower case.
-static const char *name_problem(const char *host) {
+[[nodiscard]] static const char *name_problem(const char *host) {
     if (strlen(host) > NAME_MOST_BYTES) {
         return "the host is too long";
     }
@@ -53,14 +53,14 @@ static const char *name_problem(const char *host) {
     }
 }
 
-static const char *port_problem(const char *port) {
+[[nodiscard]] static const char *port_problem(const char *port) {
     size_t length = strlen(port);
     bool good = length >= 1 && length <= 5 && port[0] != '0' && strspn(port, "0123456789") == length;
     return good && atoi(port) <= PORT_MOST ? nullptr : "a port is 1 to 65535, without leading zeros";
 }
 
 // host, host:port or [address]:port. Returns what is wrong.
-static const char *authority_read(const char *text, size_t length, struct http_target *target) {
+[[nodiscard]] static const char *authority_read(const char *text, size_t length, struct http_target *target) {
     char copy[sizeof target->authority];
     if (memchr(text, '@', length)) {
         return "no user or password in the URL; use a header such as 'Authorization: Basic BASE64'";

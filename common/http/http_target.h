@@ -19,7 +19,8 @@ struct http_target {
 };
 
 // The scheme must be https, or http if allowed. An invalid URL is ERROR_USAGE, with the reason.
-bool http_target_parse(const char *text, bool allow_http, struct http_target *ret_target, struct error *ret_error);
-bool http_url_check(const char *url, bool allow_http, struct error *ret_error); // only validates
+[[nodiscard]] bool http_target_parse(const char *text, bool allow_http, struct http_target *ret_target,
+                                     struct error *ret_error);
+[[nodiscard]] bool http_url_check(const char *url, bool allow_http, struct error *ret_error); // only validates
 // Overwrites with asterisks each part of a text that quotes the target's path or query.
 void http_target_hide_resource(const struct http_target *target, char *text);

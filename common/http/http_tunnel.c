@@ -93,7 +93,7 @@ static struct line *line_open(struct http_tunnel *tunnel) {
 }
 
 // False: see errno. The first send also reports a connection that failed.
-static bool line_send(struct line *line) {
+[[nodiscard]] static bool line_send(struct line *line) {
     ssize_t count =
         send(line->socket.fd, line->request.bytes + line->sent, line->request.length - line->sent, MSG_NOSIGNAL);
     if (count < 0 && errno != EAGAIN && errno != EINTR) {

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <time.h>
 
-static bool parse_seconds(const char *text, uint64_t *ret_ms) {
+[[nodiscard]] static bool parse_seconds(const char *text, uint64_t *ret_ms) {
     size_t length = strlen(text);
     if (length == 0 || strspn(text, "0123456789") != length) {
         return false;
@@ -20,7 +20,7 @@ static bool parse_seconds(const char *text, uint64_t *ret_ms) {
 #pragma GCC diagnostic ignored "-Wformat-y2k" // RFC 850 has a year of two digits
 // curl_getdate also takes 31 February, a wrong weekday and other zones. So the time is written again in HTTP's three
 // formats, and one of them must equal the text.
-static bool parse_date(const char *text, time_t *ret_time) {
+[[nodiscard]] static bool parse_date(const char *text, time_t *ret_time) {
     *ret_time = curl_getdate(text, nullptr);
     struct tm parts;
     char again[40];

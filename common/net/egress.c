@@ -151,7 +151,7 @@ bool egress_allows(const struct egress_policy *policy, const struct sockaddr *ad
     return !range;
 }
 
-static bool parse_range(const char *text, struct egress_range *ret_range, struct error *ret_error) {
+[[nodiscard]] static bool parse_range(const char *text, struct egress_range *ret_range, struct error *ret_error) {
     char host[64];
     size_t host_length = strcspn(text, "/");
     if (host_length >= sizeof host) {

@@ -15,7 +15,8 @@ struct egress_policy {
 };
 
 // From values such as those of --allow-egress: "10.1.0.0/16", "::1/128" or a bare address. ERROR_USAGE names a bad one.
-bool egress_policy_init(struct egress_policy *policy, const struct config_list *allowed, struct error *ret_error);
+[[nodiscard]] bool egress_policy_init(struct egress_policy *policy, const struct config_list *allowed,
+                                      struct error *ret_error);
 void egress_policy_close(struct egress_policy *policy);
 // Is this address ("10.1.2.3", "::1") in one of the allowed ranges? Use egress_allows to decide about a delivery.
 bool egress_policy_lists(const struct egress_policy *policy, const char *address);

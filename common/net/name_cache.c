@@ -40,7 +40,7 @@ struct name *name_cache_find(const struct name_cache *cache, const char *host) {
 }
 
 // Evicts an unused name. A recently used name moves to the end instead.
-static bool make_room(struct name_cache *cache) {
+[[nodiscard]] static bool make_room(struct name_cache *cache) {
     struct name *name;
     struct name *next;
     int chances = SECOND_CHANCES;

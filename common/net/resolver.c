@@ -540,7 +540,7 @@ static void on_tick(uv_timer_t *timer) {
 
 // ---- asking
 
-static bool parse_literal(const char *host, struct resolver_answer *ret_answer) {
+[[nodiscard]] static bool parse_literal(const char *host, struct resolver_answer *ret_answer) {
     ret_answer->addresses[0] = (union resolver_address){0};
     ret_answer->count = 1;
     if (uv_ip4_addr(host, 0, &ret_answer->addresses[0].v4) == 0) {

@@ -16,7 +16,7 @@ typedef void resolver_done(void *arg, const struct resolver_answer *answer, cons
 
 // Name servers instead of those of /etc/resolv.conf: "192.0.2.53,[2001:db8::53]:5353". NULL or "": none. For resolvers
 // made from now on.
-bool resolver_set_servers(const char *servers, struct error *ret_error);
+[[nodiscard]] bool resolver_set_servers(const char *servers, struct error *ret_error);
 
 struct resolver *resolver_get(uv_loop_t *loop);   // the first call creates it
 void resolver_release(struct resolver *resolver); // waits of this user must have ended. NULL is allowed

@@ -18,7 +18,7 @@ struct socket_watch {
 };
 
 // Returns 0 or a libuv error. After an error there is nothing to close.
-int socket_watch_init(struct socket_watch *watch, uv_loop_t *loop, int fd, socket_watch_ready *on_ready);
+[[nodiscard]] int socket_watch_init(struct socket_watch *watch, uv_loop_t *loop, int fd, socket_watch_ready *on_ready);
 // Sets the events to wait for. 0 stops polling.
 void socket_watch_want(struct socket_watch *watch, int events);
 // Stops polling now and calls release(watch) later. Call it before the descriptor's number can be reused.

@@ -94,7 +94,7 @@ static void on_ready(struct socket_watch *socket, int events, bool failed) {
 }
 
 // Begins to connect to an address. False: it failed at once.
-static bool runner_start(struct tcp_race *race, size_t index) {
+[[nodiscard]] static bool runner_start(struct tcp_race *race, size_t index) {
     union resolver_address address = race->answer.addresses[index];
     bool v6 = address.any.sa_family == AF_INET6;
     *(v6 ? &address.v6.sin6_port : &address.v4.sin_port) = htons((uint16_t)race->port);

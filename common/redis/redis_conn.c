@@ -119,7 +119,8 @@ static char *url_part(CURLU *handle, CURLUPart part, unsigned flags) {
     return copy;
 }
 
-static bool address_complete(struct redis_address *address, const char *scheme, const char *path, bool extra) {
+[[nodiscard]] static bool address_complete(struct redis_address *address, const char *scheme, const char *path,
+                                           bool extra) {
     address->tls = scheme && strcmp(scheme, "rediss") == 0;
     if (!scheme || (!address->tls && strcmp(scheme, "redis") != 0) || !address->host || extra) {
         return false;
@@ -143,7 +144,7 @@ static bool address_complete(struct redis_address *address, const char *scheme, 
 }
 
 // The text never quotes the URL, which may hold a password.
-static bool address_read(struct redis_address *address, const char *url, struct error *ret_error) {
+[[nodiscard]] static bool address_read(struct redis_address *address, const char *url, struct error *ret_error) {
     *address = (struct redis_address){.port = DEFAULT_PORT};
     CURLU *handle = curl_url();
     assert(handle);
@@ -276,7 +277,8 @@ static int context_attach(struct redis_conn *conn, redisAsyncContext *context) {
 
 // ---- commands
 
-static bool command_send(struct redis_conn *conn, redisCallbackFn *callback, int count, const char *const *words) {
+[[nodiscard]] static bool command_send(struct redis_conn *conn, redisCallbackFn *callback, int count,
+                                       const char *const *words) {
     size_t lengths[4];
     const char *copy[4];
     assert(count <= 4);
@@ -294,7 +296,7 @@ static void ping_send(struct redis_conn *conn) {
     }
 }
 
-static bool publisher_ask(struct redis_conn *conn);
+[[nodiscard]] static bool publisher_ask(struct redis_conn *conn);
 static void timer_start(struct redis_conn *conn, uint64_t in_ms);
 
 // Sends a PING on a silent link, and drops the link after DEAD_MS without a reply. The time counts from the PING, so a
@@ -488,7 +490,7 @@ static void on_disconnected(const redisAsyncContext *context, int status) {
     conn_drop(conn, &error);
 }
 
-static bool greeting_send(struct redis_conn *conn) {
+[[nodiscard]] static bool greeting_send(struct redis_conn *conn) {
     const struct redis_address *address = &conn->address;
     bool sent = true;
     if (address->password && address->user) {

@@ -19,11 +19,11 @@ struct redis_conn_options {
     void (*on_message)(void *arg, const char *bytes, size_t length); // view
 };
 
-bool redis_url_check(const char *url, struct error *ret_error); // ERROR_USAGE
+[[nodiscard]] bool redis_url_check(const char *url, struct error *ret_error); // ERROR_USAGE
 struct redis_conn *redis_conn_new(uv_loop_t *loop, const struct redis_conn_options *options);
 bool redis_conn_is_up(const struct redis_conn *conn);
 // Sent if up, else dropped: true when it was handed to the socket.
-bool redis_conn_publish(struct redis_conn *conn, const char *channel, const char *bytes, size_t length);
+[[nodiscard]] bool redis_conn_publish(struct redis_conn *conn, const char *channel, const char *bytes, size_t length);
 void redis_conn_reset(struct redis_conn *conn,
                       const char *reason); // reconnects; for an open link that delivers nothing
 void redis_conn_close(struct redis_conn *conn, void (*on_closed)(void *arg), void *arg); // NULL conn is allowed

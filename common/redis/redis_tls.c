@@ -13,7 +13,7 @@ bool redis_tls_is_possible(struct error *ret_error) {
 }
 
 // Before version 1.5, hiredis verifies the chain but not the host name, so we create the handle ourselves.
-static SSL *handle_new(const char *host, const char *ca_file, struct error *ret_error) {
+[[nodiscard]] static SSL *handle_new(const char *host, const char *ca_file, struct error *ret_error) {
     unsigned char address[sizeof(struct in6_addr)];
     bool is_address = inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1;
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());

@@ -164,7 +164,7 @@ struct reader {
 };
 
 // Reads a decimal number and the delimiter after it.
-static bool read_number(struct reader *reader, char end, int64_t *ret_number) {
+[[nodiscard]] static bool read_number(struct reader *reader, char end, int64_t *ret_number) {
     int64_t number = 0;
     const char *start = reader->at;
     while (reader->at < reader->end && *reader->at >= '0' && *reader->at <= '9') {
@@ -181,7 +181,7 @@ static bool read_number(struct reader *reader, char end, int64_t *ret_number) {
     return true;
 }
 
-static bool unescape(char letter, char *ret_byte) {
+[[nodiscard]] static bool unescape(char letter, char *ret_byte) {
     for (size_t i = 0; i < ESCAPES; i++) {
         if (letter == escapes[i].letter) {
             *ret_byte = escapes[i].byte;
@@ -192,7 +192,7 @@ static bool unescape(char letter, char *ret_byte) {
 }
 
 // Unescapes the field in place (it can only get shorter) and replaces `end` with NUL.
-static bool read_field(struct reader *reader, char end, const char **ret_text) {
+[[nodiscard]] static bool read_field(struct reader *reader, char end, const char **ret_text) {
     char *start = reader->at;
     char *out = start;
     if (reader->end - start >= 3 && memcmp(start, "\\N", 2) == 0 && start[2] == end) {
@@ -222,7 +222,8 @@ static bool is_op(const char *text) {
     return text && (strcmp(text, "create") == 0 || strcmp(text, "update") == 0 || strcmp(text, "delete") == 0);
 }
 
-static bool read_body(struct reader reader, void (*each)(void *arg, const struct stream_entry *entry), void *arg) {
+[[nodiscard]] static bool read_body(struct reader reader, void (*each)(void *arg, const struct stream_entry *entry),
+                                    void *arg) {
     int64_t prev;
     int64_t first;
     int64_t count;

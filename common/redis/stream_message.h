@@ -47,7 +47,7 @@ struct stream_entry {
 // Empties the buffer first. Then `count` entries, in order, then the signature. False: it is too long to be sent.
 void stream_message_begin(struct buffer *buffer, int64_t prev, int64_t first, int count);
 void stream_message_entry(struct buffer *buffer, const struct stream_entry *entry);
-bool stream_message_sign(struct buffer *buffer, const struct stream_key *key, const char *channel);
+[[nodiscard]] bool stream_message_sign(struct buffer *buffer, const struct stream_key *key, const char *channel);
 
 // Why a message is dropped.
 enum stream_message_fault {
@@ -63,6 +63,7 @@ const char *stream_message_fault_name(enum stream_message_fault fault);
 // Checks the signature, which costs a hash, then reads the message in place (the bytes are changed: escapes are
 // undone). each is called per entry, in order; its strings are views. It is called only after the signature is
 // verified. If the message turns out to be damaged it may have been called for some entries.
-enum stream_message_fault stream_message_read(char *bytes, size_t length, const struct stream_keys *keys,
-                                              const char *channel,
-                                              void (*each)(void *arg, const struct stream_entry *entry), void *arg);
+[[nodiscard]] enum stream_message_fault stream_message_read(char *bytes, size_t length, const struct stream_keys *keys,
+                                                            const char *channel,
+                                                            void (*each)(void *arg, const struct stream_entry *entry),
+                                                            void *arg);

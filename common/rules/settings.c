@@ -27,7 +27,8 @@ static bool is_in_range(const struct option_rule *rule, json_object *value) {
            number >= rule->least && number <= rule->most && (rule->type == VALUE_RATE || number == floor(number));
 }
 
-static bool read_number(const struct option_rule *rule, json_object *value, void *field, struct error *ret_error) {
+[[nodiscard]] static bool read_number(const struct option_rule *rule, json_object *value, void *field,
+                                      struct error *ret_error) {
     if (value && !is_in_range(rule, value)) {
         return error_set(ret_error, ERROR_USAGE, "must be %.10g to %.10g", rule->least, rule->most);
     }
@@ -40,8 +41,8 @@ static bool read_number(const struct option_rule *rule, json_object *value, void
     return true;
 }
 
-static bool read_delays(const struct option_rule *rule, json_object *array, struct setting_delays *delays,
-                        struct error *ret_error) {
+[[nodiscard]] static bool read_delays(const struct option_rule *rule, json_object *array, struct setting_delays *delays,
+                                      struct error *ret_error) {
     bool ok = json_object_is_type(array, json_type_array) && json_object_array_length(array) <= OPTION_DELAYS_MOST;
     for (size_t i = 0; ok && i < json_object_array_length(array); i++) {
         json_object *delay = json_object_array_get_idx(array, i);
@@ -53,7 +54,8 @@ static bool read_delays(const struct option_rule *rule, json_object *array, stru
                            OPTION_DELAYS_MOST, rule->least, rule->most);
 }
 
-static bool read_text(const struct option_rule *rule, json_object *value, const char **text, struct error *ret_error) {
+[[nodiscard]] static bool read_text(const struct option_rule *rule, json_object *value, const char **text,
+                                    struct error *ret_error) {
     if (!json_object_is_type(value, json_type_string)) {
         return error_set(ret_error, ERROR_USAGE, "must be a text");
     }
@@ -70,7 +72,8 @@ static bool read_text(const struct option_rule *rule, json_object *value, const 
 }
 
 // value is NULL if the key is missing.
-static bool read_value(const struct option_rule *rule, json_object *value, void *field, struct error *ret_error) {
+[[nodiscard]] static bool read_value(const struct option_rule *rule, json_object *value, void *field,
+                                     struct error *ret_error) {
     switch (rule->type) {
     case VALUE_BOOLEAN:
         *(bool *)field = json_object_get_boolean(value);
@@ -100,7 +103,7 @@ static bool read_value(const struct option_rule *rule, json_object *value, void 
            error_set(ret_error, ERROR_USAGE, "must be an object");
 }
 
-static bool check_keys(json_object *json, struct error *ret_error) {
+[[nodiscard]] static bool check_keys(json_object *json, struct error *ret_error) {
     json_object_object_foreach(json, key, value) {
         const struct option_rule *rule = option_rules;
         while (rule->key && strcmp(rule->key, key) != 0) {

@@ -49,7 +49,7 @@ struct settings {
 // Checks types, ranges and choices. The code that uses a certificate, a header or a status checks its content. The
 // error names the key: ERROR_OUTDATED if this release does not know it or its choice, else ERROR_USAGE. Close the
 // settings also after a failure.
-bool settings_init(struct settings *settings, const char *json, struct error *ret_error);
+[[nodiscard]] bool settings_init(struct settings *settings, const char *json, struct error *ret_error);
 void settings_close(struct settings *settings);
 
 bool setting_property_is_allowed(const char *name);

@@ -34,16 +34,16 @@ static void set_text(json_object *object, const char *key, const char *text) {
 
 // ---- opening
 
-static bool open_value(const struct seal_keys *keys, struct hidden_place place, const char *header, const char *form,
-                       struct buffer *ret_text, struct error *ret_error) {
+[[nodiscard]] static bool open_value(const struct seal_keys *keys, struct hidden_place place, const char *header,
+                                     const char *form, struct buffer *ret_text, struct error *ret_error) {
     struct buffer purpose = purpose_of(place.url, header);
     bool ok = seal_open(keys, (struct seal_place){place.seal_id, purpose.bytes}, form, ret_text, ret_error);
     buffer_free(&purpose);
     return ok;
 }
 
-static bool open_headers(const struct seal_keys *keys, struct hidden_place place, json_object *headers,
-                         struct buffer *ret_words, struct error *ret_error) {
+[[nodiscard]] static bool open_headers(const struct seal_keys *keys, struct hidden_place place, json_object *headers,
+                                       struct buffer *ret_words, struct error *ret_error) {
     json_object_object_foreach(headers, name, value) {
         const char *form = text_at(value, "sealed");
         if (!form) {
@@ -63,8 +63,8 @@ static bool open_headers(const struct seal_keys *keys, struct hidden_place place
     return true;
 }
 
-static bool open_url(const struct seal_keys *keys, struct hidden_place place, struct settings *settings,
-                     struct error *ret_error) {
+[[nodiscard]] static bool open_url(const struct seal_keys *keys, struct hidden_place place, struct settings *settings,
+                                   struct error *ret_error) {
     const char *resource = resource_of(place.url), *colon = strstr(resource, ":sealed:");
     if (strncmp(resource, "/#", 2) != 0 || !colon) {
         return true;

@@ -13,8 +13,8 @@
 
 // Replaces the sealed values of the settings with their texts. Appends the last word of each such header and a space to
 // ret_words, which may be NULL. The errors are those of seal_open.
-bool hidden_open(struct settings *settings, const char *seal_id, const struct seal_keys *keys, struct buffer *ret_words,
-                 struct error *ret_error);
+[[nodiscard]] bool hidden_open(struct settings *settings, const char *seal_id, const struct seal_keys *keys,
+                               struct buffer *ret_words, struct error *ret_error);
 
 // The subscription that values are sealed for. All are views.
 struct hidden_place {

@@ -9,8 +9,8 @@ struct resealing {
 };
 
 // Replaces the text of a JSON string, unless it is to be kept.
-static bool reseal_one(struct resealing *resealing, struct seal_place place, json_object *secret,
-                       struct error *ret_error) {
+[[nodiscard]] static bool reseal_one(struct resealing *resealing, struct seal_place place, json_object *secret,
+                                     struct error *ret_error) {
     int64_t end_s;
     const char *stored = json_object_get_string(secret), *form = seal_split(stored, &end_s);
     if (resealing->keeps_sealed ? !seal_is_plain(form)
@@ -40,8 +40,8 @@ static bool reseal_one(struct resealing *resealing, struct seal_place place, jso
     return ok;
 }
 
-static bool reseal_each(struct resealing *resealing, const char *seal_id, const char *before, struct buffer *ret_after,
-                        struct error *ret_error) {
+[[nodiscard]] static bool reseal_each(struct resealing *resealing, const char *seal_id, const char *before,
+                                      struct buffer *ret_after, struct error *ret_error) {
     json_object *purposes = json_tokener_parse(before);
     if (!purposes) {
         return error_set(ret_error, ERROR_USAGE, "secret: the stored secrets cannot be read");

@@ -34,7 +34,7 @@ static void key_name(struct seal_key *key) {
     hex_write(key->id, digest, (SEAL_KEY_ID_BYTES - 1) / 2);
 }
 
-static bool key_read(struct seal_key *key, const char *text, size_t length) {
+[[nodiscard]] static bool key_read(struct seal_key *key, const char *text, size_t length) {
     size_t decoded;
     bool good = base64_decode(text, length, key->bytes, KEY_BYTES, &decoded) && decoded == KEY_BYTES;
     if (good) {
@@ -105,8 +105,8 @@ static void gcm_seal(const struct seal_key *key, const struct buffer *head, cons
     EVP_CIPHER_CTX_free(context);
 }
 
-static bool gcm_open(const struct seal_key *key, const struct buffer *head, unsigned char *bytes, size_t text_length,
-                     unsigned char *ret_text) {
+[[nodiscard]] static bool gcm_open(const struct seal_key *key, const struct buffer *head, unsigned char *bytes,
+                                   size_t text_length, unsigned char *ret_text) {
     EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
     const unsigned char *cipher = bytes + NONCE_BYTES;
     int written = 0;

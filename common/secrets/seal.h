@@ -30,7 +30,7 @@ struct seal_keys {
 
 // Parses ROWBELL_SECRET_KEY: one or more base64 keys of 32 bytes, separated by commas. The first key seals; all keys
 // open. NULL or "" means no key. ERROR_USAGE never contains a key.
-bool seal_keys_init(struct seal_keys *keys, const char *text, struct error *ret_error);
+[[nodiscard]] bool seal_keys_init(struct seal_keys *keys, const char *text, struct error *ret_error);
 void seal_keys_close(struct seal_keys *keys); // wipes them
 // Writes the ids as an array of PostgreSQL, the sealing key first, and returns ret_ids.
 const char *seal_key_ids(const struct seal_keys *keys, char ret_ids[SEAL_KEY_IDS_BYTES]);
@@ -56,8 +56,8 @@ struct seal_place {
 void seal_text(const struct seal_keys *keys, struct seal_place place, const char *text, struct buffer *ret_form);
 // Appends the plain text of a form. ERROR_KEY names a missing key. ERROR_USAGE: the form is malformed, was changed, or
 // was sealed for another place. Errors never contain the secret.
-bool seal_open(const struct seal_keys *keys, struct seal_place place, const char *form, struct buffer *ret_text,
-               struct error *ret_error);
+[[nodiscard]] bool seal_open(const struct seal_keys *keys, struct seal_place place, const char *form,
+                             struct buffer *ret_text, struct error *ret_error);
 bool seal_is_plain(const char *form);
 // True if the form is sealed:2 with the first key.
 bool seal_is_current(const struct seal_keys *keys, const char *form);

@@ -169,7 +169,7 @@ static uint64_t lifetime_ms_of(const char *expires_in) {
     return (uint64_t)(1000 * (seconds > 0 ? MIN(seconds, OAUTH_LIFETIME_MOST_S) : OAUTH_LIFETIME_DEFAULT_S));
 }
 
-static struct oauth_token *read_token(const struct json_value *answer, struct oauth_failure *failure) {
+[[nodiscard]] static struct oauth_token *read_token(const struct json_value *answer, struct oauth_failure *failure) {
     const char *given = member(answer, "access_token", "accessToken");
     size_t length;
     const char *text = bare_token(given ? given : "", &length);

@@ -34,7 +34,8 @@ struct oauth_failure {
 #undef ROW
 
 // Takes the outcome of a token request. Returns an owned token, or NULL and the failure.
-struct oauth_token *oauth_token_read(const struct http_outcome *outcome, struct oauth_failure *ret_failure);
+[[nodiscard]] struct oauth_token *oauth_token_read(const struct http_outcome *outcome,
+                                                   struct oauth_failure *ret_failure);
 struct oauth_token *oauth_token_ref(struct oauth_token *token);
 void oauth_token_unref(struct oauth_token *token); // NULL is allowed
 

@@ -22,7 +22,7 @@ static enum status_fate fate_of(struct json_object *value) {
 }
 
 // "404" or "4xx".
-static bool read_range(const char *text, short *ret_from, short *ret_to) {
+[[nodiscard]] static bool read_range(const char *text, short *ret_from, short *ret_to) {
     if (strlen(text) != 3 || text[0] < '2' || text[0] > '5') {
         return false;
     }

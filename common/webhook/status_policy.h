@@ -17,5 +17,6 @@ struct status_policy {
 };
 
 // `object` is a JSON object (view). ERROR_USAGE names the invalid entry.
-bool status_policy_read(struct status_policy *policy, struct json_object *object, struct error *ret_error);
+[[nodiscard]] bool status_policy_read(struct status_policy *policy, struct json_object *object,
+                                      struct error *ret_error);
 enum status_fate status_policy_find(const struct status_policy *policy, int status); // policy may be NULL

@@ -31,7 +31,7 @@ static bool pause_take(struct token_pause *pause, uint64_t now_ms) {
     return is_over;
 }
 
-static bool request_take(struct token_rule *rule, const struct token_use *use, uint64_t now_ms) {
+[[nodiscard]] static bool request_take(struct token_rule *rule, const struct token_use *use, uint64_t now_ms) {
     if (now_ms >= rule->requested.until_ms + REQUESTS_KEPT_MS) {
         rule->requested.doublings = 0;
     }

@@ -17,7 +17,8 @@ static_assert(2 * WEBHOOK_HEADERS_MAX + OWN_HEADERS < HTTP_CALL_MAX_HEADERS, "a 
 
 // ---- settings
 
-static bool read_headers(struct webhook_settings *settings, struct json_object *object, struct error *ret_error) {
+[[nodiscard]] static bool read_headers(struct webhook_settings *settings, struct json_object *object,
+                                       struct error *ret_error) {
     if (!webhook_headers_check(object, ret_error)) {
         return false;
     }
@@ -31,7 +32,7 @@ static bool read_headers(struct webhook_settings *settings, struct json_object *
 }
 
 // SQL has checked the chosen names and the prefix, but the schema's owner can store anything.
-static bool check_own_headers(const struct settings *values, struct error *ret_error) {
+[[nodiscard]] static bool check_own_headers(const struct settings *values, struct error *ret_error) {
     const char *names[] = {values->signature_header, values->id_header, values->timestamp_header, values->type_header};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         if (names[i] && !webhook_header_check_own(names[i], ret_error)) {
@@ -43,8 +44,8 @@ static bool check_own_headers(const struct settings *values, struct error *ret_e
 }
 
 // An unusable TLS setting is an error. Sending without it would be less secure than the user asked for.
-static bool read_tls(struct webhook_settings *settings, const char *seal_id, const struct seal_keys *keys,
-                     struct error *ret_error) {
+[[nodiscard]] static bool read_tls(struct webhook_settings *settings, const char *seal_id, const struct seal_keys *keys,
+                                   struct error *ret_error) {
     const struct settings *values = &settings->values;
     if (values->ca && !pem_certificates_check(values->ca, "ca", ret_error)) {
         return false;
@@ -63,8 +64,8 @@ static bool read_tls(struct webhook_settings *settings, const char *seal_id, con
     return !has_certificate || pem_pair_check(values->client_certificate, settings->client_key.bytes, ret_error);
 }
 
-static bool read_oauth(struct webhook_settings *settings, const char *seal_id, const struct seal_keys *keys,
-                       struct error *ret_error) {
+[[nodiscard]] static bool read_oauth(struct webhook_settings *settings, const char *seal_id,
+                                     const struct seal_keys *keys, struct error *ret_error) {
     const struct settings *values = &settings->values;
     if (!values->oauth_client_id || !values->oauth_client_secret) {
         return error_set(ret_error, ERROR_USAGE, "oauth_token_url needs oauth_client_id and oauth_client_secret");
@@ -80,8 +81,8 @@ static bool read_oauth(struct webhook_settings *settings, const char *seal_id, c
 
 // Opens the secrets, newest first, and makes the signer. An old secret signs until its grace period ends. One that
 // cannot be opened is left out: it stays stored until the next rotation, and would stop the webhook for as long.
-static bool read_secrets(struct webhook_settings *settings, char *const *stored, int stored_count, const char *seal_id,
-                         const struct seal_keys *keys, struct error *ret_error) {
+[[nodiscard]] static bool read_secrets(struct webhook_settings *settings, char *const *stored, int stored_count,
+                                       const char *seal_id, const struct seal_keys *keys, struct error *ret_error) {
     const struct settings *values = &settings->values;
     if (stored_count < 1) {
         return error_set(ret_error, ERROR_USAGE, "secret: the subscription has no signing secret");

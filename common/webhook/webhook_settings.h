@@ -28,8 +28,9 @@ struct webhook_settings {
 
 // `secrets` are in their stored form, newest first. allow_http allows http: even if the settings do not. ERROR_USAGE
 // names the bad setting and never contains a secret. Close the settings also after a failure.
-bool webhook_settings_init(struct webhook_settings *settings, const char *json, char *const *secrets, int secret_count,
-                           const char *seal_id, const struct seal_keys *keys, bool allow_http, struct error *ret_error);
+[[nodiscard]] bool webhook_settings_init(struct webhook_settings *settings, const char *json, char *const *secrets,
+                                         int secret_count, const char *seal_id, const struct seal_keys *keys,
+                                         bool allow_http, struct error *ret_error);
 void webhook_settings_close(struct webhook_settings *settings);
 
 // Makes the request and signs it with the time now_s. The call's strings are views of settings, body, headers and list.

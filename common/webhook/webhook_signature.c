@@ -78,7 +78,7 @@ static void hmac_key(struct key *key, const char *digest, const unsigned char *b
     assert(done == 1);
 }
 
-static bool read_text(struct key *key, const char *secret, const char *digest, struct error *ret_error) {
+[[nodiscard]] static bool read_text(struct key *key, const char *secret, const char *digest, struct error *ret_error) {
     if (*secret == '\0') {
         return error_set(ret_error, ERROR_USAGE, "secret: empty");
     }
@@ -87,7 +87,7 @@ static bool read_text(struct key *key, const char *secret, const char *digest, s
 }
 
 // A receiver drops the spaces around a header's value, so the secret can have none there.
-static bool read_sent(struct key *key, const char *secret, const char *digest, struct error *ret_error) {
+[[nodiscard]] static bool read_sent(struct key *key, const char *secret, const char *digest, struct error *ret_error) {
     (void)digest;
     size_t length = strlen(secret);
     bool fits = length > 0 && secret[0] != ' ' && secret[length - 1] != ' ' && strncmp(secret, "whsk_", 5) != 0;
@@ -101,7 +101,8 @@ static bool read_sent(struct key *key, const char *secret, const char *digest, s
 }
 
 // False unless the secret is whsec_ and the base64 of `least` to `most` bytes.
-static bool read_whsec(struct key *key, const char *secret, const char *digest, size_t least, size_t most) {
+[[nodiscard]] static bool read_whsec(struct key *key, const char *secret, const char *digest, size_t least,
+                                     size_t most) {
     unsigned char bytes[MAX_SECRET_BYTES];
     size_t length = 0;
     if (skip(&secret, "whsec_") && base64_decode(secret, strlen(secret), bytes, most, &length) && length >= least) {
@@ -111,11 +112,11 @@ static bool read_whsec(struct key *key, const char *secret, const char *digest, 
     return length >= least;
 }
 
-static bool read_any(struct key *key, const char *secret, const char *digest, struct error *ret_error) {
+[[nodiscard]] static bool read_any(struct key *key, const char *secret, const char *digest, struct error *ret_error) {
     return read_whsec(key, secret, digest, 1, MAX_SECRET_BYTES) || read_text(key, secret, digest, ret_error);
 }
 
-static bool read_ed25519(struct key *key, const char *secret, struct error *ret_error) {
+[[nodiscard]] static bool read_ed25519(struct key *key, const char *secret, struct error *ret_error) {
     unsigned char bytes[ED25519_PAIR_BYTES];
     size_t length;
     if (!base64_decode(secret, strlen(secret), bytes, sizeof bytes, &length) ||
@@ -135,7 +136,8 @@ static bool read_ed25519(struct key *key, const char *secret, struct error *ret_
     return matches || error_set(ret_error, ERROR_USAGE, "secret: the public part of whsk_ does not belong to its seed");
 }
 
-static bool read_standard(struct key *key, const char *secret, const char *digest, struct error *ret_error) {
+[[nodiscard]] static bool read_standard(struct key *key, const char *secret, const char *digest,
+                                        struct error *ret_error) {
     if (skip(&secret, "whsk_")) {
         return read_ed25519(key, secret, ret_error);
     }
@@ -173,8 +175,8 @@ static size_t sign_ed25519(const struct key *key, const struct buffer *content, 
 
 // ---- the signer
 
-static struct webhook_signer *signer_new(struct style style, const char *const *secrets, int secret_count,
-                                         struct error *ret_error) {
+[[nodiscard]] static struct webhook_signer *signer_new(struct style style, const char *const *secrets, int secret_count,
+                                                       struct error *ret_error) {
     if (secret_count < 1 || secret_count > MAX_SECRETS) {
         error_set(ret_error, ERROR_USAGE, "secret: there are %d, but only 1 to %d can sign", secret_count, MAX_SECRETS);
         return nullptr;

@@ -19,14 +19,15 @@ struct webhook_signer;
 
 // secrets as the receiver knows them ("whsec_..."), newest first. NULL with ERROR_USAGE, whose text never holds the
 // secret.
-struct webhook_signer *webhook_signer_new(const char *style, const char *const *secrets, int secret_count,
-                                          struct error *ret_error);
+[[nodiscard]] struct webhook_signer *webhook_signer_new(const char *style, const char *const *secrets, int secret_count,
+                                                        struct error *ret_error);
 // The same, with all settings of the signature. Keeps them.
-struct webhook_signer *webhook_signer_new_for(const struct settings *settings, const char *const *secrets,
-                                              int secret_count, struct error *ret_error);
+[[nodiscard]] struct webhook_signer *webhook_signer_new_for(const struct settings *settings, const char *const *secrets,
+                                                            int secret_count, struct error *ret_error);
 // Makes the standard signature beside one of the other styles, whose secrets may be any text. The key is the decoded
 // secret if that is whsec_ and base64, and else the text itself.
-struct webhook_signer *webhook_signer_new_beside(const char *const *secrets, int secret_count, struct error *ret_error);
+[[nodiscard]] struct webhook_signer *webhook_signer_new_beside(const char *const *secrets, int secret_count,
+                                                               struct error *ret_error);
 // The secret at this index stops signing at end_s (Unix time). The newest secret cannot expire.
 void webhook_signer_end(struct webhook_signer *signer, int index, int64_t end_s);
 void webhook_signer_free(struct webhook_signer *signer);                // NULL is allowed

@@ -8,7 +8,7 @@ typedef void errand_step(void *arg);
 
 struct errands *errands_new(uv_loop_t *loop);
 // Calls work(arg) on a thread, then after(arg) on the loop. False if there are too many threads.
-bool errand_start(struct errands *errands, errand_step *work, errand_step *after, void *arg);
+[[nodiscard]] bool errand_start(struct errands *errands, errand_step *work, errand_step *after, void *arg);
 // Waits for all errands, also for those that an `after` starts. After wait_ms, the rest are left to the end of the
 // process, and their `after` is never called.
 void errands_close(struct errands *errands, unsigned wait_ms, void (*on_closed)(void *arg), void *arg);

@@ -270,7 +270,7 @@ static void on_soon(uv_idle_t *soon) {
 
 // ---- the port
 
-static bool brokers_prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
+[[nodiscard]] static bool brokers_prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
     struct brokers *brokers = arg;
     struct outlet *outlet = memory_alloc(sizeof *outlet);
     *outlet = (struct outlet){.brokers = brokers, .references = 1};

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *name_fault(const char *index) {
+[[nodiscard]] static const char *name_fault(const char *index) {
     size_t length = strlen(index);
     if (length == 0 || length > 255) {
         return "1 to 255 bytes";

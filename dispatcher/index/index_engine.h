@@ -96,7 +96,7 @@ struct index_target {
 };
 void index_target_name(const struct index_target *target, const char *table, struct buffer *name); // appends
 // Returns why the engine forbids the name of the table's index (owned), or NULL if it is valid.
-char *index_target_name_fault(const struct index_target *target, const char *table);
+[[nodiscard]] char *index_target_name_fault(const struct index_target *target, const char *table);
 
 // Appends the document as JSON: the columns of the row, rowbell_key, rowbell_scope, then more (such as `,"x":1`).
 void index_document_write(const struct index_document *document, const char *more, struct buffer *json);

@@ -15,4 +15,4 @@ struct index_fields {
 void index_fields_write(unsigned set, struct buffer *json);
 // Judges the answer to GET INDEX/_mapping or INDEX/_mapping/field. For an alias, it judges all its indexes.
 // False: not such an answer.
-bool index_fields_judge(const char *answer, struct index_fields *ret_fields);
+[[nodiscard]] bool index_fields_judge(const char *answer, struct index_fields *ret_fields);

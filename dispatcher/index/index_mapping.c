@@ -54,7 +54,7 @@ static bool lacks_api(int status) {
 }
 
 // Returns true for a success. Otherwise it ends the check.
-static bool accept_answer(struct check *check, const struct http_outcome *http) {
+[[nodiscard]] static bool accept_answer(struct check *check, const struct http_outcome *http) {
     struct index_answer_texts texts;
     struct attempt_outcome outcome = index_outcome_of_answer(http, check->io->clock, &texts);
     int status = http->failure == HTTP_OK ? http->status : 0;

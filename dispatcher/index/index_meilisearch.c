@@ -15,7 +15,7 @@ constexpr int NAME_MAX_BYTES = 400;
 
 static const char word_characters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
 
-static const char *name_fault(const char *index) {
+[[nodiscard]] static const char *name_fault(const char *index) {
     size_t length = strlen(index);
     return length > 0 && length <= NAME_MAX_BYTES && strspn(index, word_characters) == length
                ? nullptr

@@ -75,7 +75,7 @@ static const char *text_setting(struct json_object *settings, const char *key) {
                : nullptr;
 }
 
-static bool read_engine(struct index_target *target, const char *name, struct error *ret_error) {
+[[nodiscard]] static bool read_engine(struct index_target *target, const char *name, struct error *ret_error) {
     for (size_t i = 0; name && i < sizeof engines / sizeof *engines; i++) {
         if (strcmp(engines[i].target, name) == 0) {
             target->engine = engines[i].engine;
@@ -87,8 +87,8 @@ static bool read_engine(struct index_target *target, const char *name, struct er
                      name ? name : "null");
 }
 
-static bool read_secret(struct index_target *target, const struct subscription *subscription,
-                        const struct seal_keys *keys, struct error *ret_error) {
+[[nodiscard]] static bool read_secret(struct index_target *target, const struct subscription *subscription,
+                                      const struct seal_keys *keys, struct error *ret_error) {
     if (subscription->secret_count == 0) {
         return true;
     }
@@ -101,9 +101,9 @@ static bool read_secret(struct index_target *target, const struct subscription *
     return good || error_wrap(ret_error, "authorization");
 }
 
-static bool read_settings(struct index_target *target, struct json_object *settings,
-                          const struct subscription *subscription, const struct seal_keys *keys,
-                          struct error *ret_error) {
+[[nodiscard]] static bool read_settings(struct index_target *target, struct json_object *settings,
+                                        const struct subscription *subscription, const struct seal_keys *keys,
+                                        struct error *ret_error) {
     if (!json_object_is_type(settings, json_type_object)) {
         return error_set(ret_error, ERROR_USAGE, "settings: not a JSON object");
     }

@@ -58,7 +58,7 @@ static uint64_t send_by_ms(const struct lane *lane, const struct queue *queue) {
     return lease_end_ms > needed_ms ? lease_end_ms - needed_ms : 0;
 }
 
-static bool may_send(const struct lane *lane, const struct job *job) {
+[[nodiscard]] static bool may_send(const struct lane *lane, const struct job *job) {
     bool lease_suffices = lane->now_ms <= job->send_by_ms;
     bool session_is_fresh = lane->now_ms <= lane->operations[STORE_ROUND].succeeded_ms + ANSWER_AGE_MS;
     return lane_takes_work(lane) && lease_suffices && session_is_fresh;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool read_limits(struct subscription_version *version, const char *json, struct error *ret_error) {
+[[nodiscard]] static bool read_limits(struct subscription_version *version, const char *json, struct error *ret_error) {
     struct settings settings;
     bool ok = settings_init(&settings, json, ret_error);
     if (ok) {

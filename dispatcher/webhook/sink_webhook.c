@@ -65,7 +65,7 @@ static void share_oauth(struct webhook *webhook, struct prepared *prepared) {
     DL_APPEND(*list, prepared);
 }
 
-static bool webhook_prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
+[[nodiscard]] static bool webhook_prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
     struct webhook *webhook = arg;
     struct prepared *prepared = memory_alloc(sizeof *prepared);
     struct webhook_settings *settings = &prepared->settings;

@@ -9,7 +9,7 @@
 struct auth;
 
 // Reads keys and certificates. ERROR_USAGE names the flag.
-struct auth *auth_new(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error);
+[[nodiscard]] struct auth *auth_new(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error);
 void auth_check(struct auth *auth, struct auth_request *request); // keeps the request until its `done`
 bool auth_is_open(const struct auth *auth);                       // --auth none: every grant is `open`
 void auth_close(struct auth *auth); // waiting requests get AUTH_UNAVAILABLE; NULL is allowed

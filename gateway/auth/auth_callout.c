@@ -37,11 +37,11 @@ struct call {
     char *credential; // owned; "": none
 };
 
-static bool take_url(void *arg, const char *url, struct error *ret_error) {
+[[nodiscard]] static bool take_url(void *arg, const char *url, struct error *ret_error) {
     return http_url_check(url, true, ret_error);
 }
 
-static void *start(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error) {
+[[nodiscard]] static void *start(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error) {
     if (!http_url_check(config->callout_url, true, ret_error)) {
         error_wrap(ret_error, "--callout-url");
         return nullptr;
@@ -75,7 +75,7 @@ static void stop(void *state) {
 
 // ---- the answer ----
 
-static bool read_tables(const struct json_value *tables, struct grant *grant) {
+[[nodiscard]] static bool read_tables(const struct json_value *tables, struct grant *grant) {
     if (!tables || json_is(tables, JSON_NULL)) {
         return true;
     }
@@ -93,7 +93,7 @@ static bool read_tables(const struct json_value *tables, struct grant *grant) {
 }
 
 // Seconds. *ret_ms is 0 when it is absent.
-static bool read_lasts_ms(const struct json_value *expires_in, int64_t *ret_ms) {
+[[nodiscard]] static bool read_lasts_ms(const struct json_value *expires_in, int64_t *ret_ms) {
     *ret_ms = 0;
     if (!expires_in || json_is(expires_in, JSON_NULL)) {
         return true;
@@ -107,7 +107,7 @@ static bool read_lasts_ms(const struct json_value *expires_in, int64_t *ret_ms) 
 }
 
 // Without a subject, the credential identifies the user.
-static bool read_subject(const struct json_value *subject, const char *credential, struct grant *grant) {
+[[nodiscard]] static bool read_subject(const struct json_value *subject, const char *credential, struct grant *grant) {
     bool absent = !subject || json_is(subject, JSON_NULL);
     if (!absent && !json_is(subject, JSON_STRING) && !json_is(subject, JSON_NUMBER)) {
         return false;
@@ -124,8 +124,9 @@ static bool is_refusal(const struct http_outcome *outcome) {
     return outcome->failure == HTTP_OK && (outcome->status == 401 || outcome->status == 403);
 }
 
-static bool read_answer(const struct callout_method *method, const struct http_outcome *outcome, const char *credential,
-                        struct grant *grant, int64_t *ret_lasts_ms, struct error *ret_error) {
+[[nodiscard]] static bool read_answer(const struct callout_method *method, const struct http_outcome *outcome,
+                                      const char *credential, struct grant *grant, int64_t *ret_lasts_ms,
+                                      struct error *ret_error) {
     if (outcome->failure != HTTP_OK) {
         return error_set(ret_error, ERROR_IO, "%s", outcome->error);
     }

@@ -14,7 +14,7 @@ struct header_method {
     struct egress_policy peers;
 };
 
-static void *start(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error) {
+[[nodiscard]] static void *start(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error) {
     struct header_method *method = memory_alloc(sizeof *method);
     if (!egress_policy_init(&method->peers, &config->trusted_peers, ret_error)) {
         error_wrap(ret_error, "--trusted-peer");
@@ -32,13 +32,13 @@ static void stop(void *state) {
 }
 
 // One scope, decoded into an empty buffer. False for a bad escape, a NUL, or what is not UTF-8.
-static bool decode(const char *text, size_t length, struct buffer *ret_scope) {
+[[nodiscard]] static bool decode(const char *text, size_t length, struct buffer *ret_scope) {
     buffer_append(ret_scope, text, length);
     return percent_decode(ret_scope->bytes, &ret_scope->length) && strlen(ret_scope->bytes) == ret_scope->length &&
            u8_check((const uint8_t *)ret_scope->bytes, ret_scope->length) == nullptr;
 }
 
-static bool read_scopes(const char *text, bool every_scope, struct grant *grant) {
+[[nodiscard]] static bool read_scopes(const char *text, bool every_scope, struct grant *grant) {
     bool read = true;
     while (read && *text != '\0') {
         struct buffer scope = {0};
@@ -60,7 +60,7 @@ static bool read_scopes(const char *text, bool every_scope, struct grant *grant)
 
 // --grants-header has the JSON form. It is a separate header, so that no tenant's name can be read as a rule.
 // It replaces the scopes header, which a proxy that sets only this one would pass on from the client.
-static bool read_grants(const char *text, bool every_scope, struct grant *grant) {
+[[nodiscard]] static bool read_grants(const char *text, bool every_scope, struct grant *grant) {
     struct error error;
     struct json_document *document = json_read(text, strlen(text), &error);
     bool read = document && json_is(json_root(document), JSON_ARRAY) &&

@@ -62,7 +62,7 @@ static uint64_t cooldown_left_ms(const struct auth_jwks *jwks) {
     return jwks->started_ms == 0 || over_ms <= now ? 0 : over_ms - now;
 }
 
-static bool take_set(struct auth_jwks *jwks, const char *bytes, size_t length, struct error *ret_error) {
+[[nodiscard]] static bool take_set(struct auth_jwks *jwks, const char *bytes, size_t length, struct error *ret_error) {
     struct jwt_keys keys = {0};
     // Secret keys are accepted only from a file.
     if (!jwt_keys_from_jwks(&keys, bytes, length, !jwks->is_url, ret_error)) {
@@ -148,11 +148,11 @@ static void fetch(struct auth_jwks *jwks) {
                      on_fetched, jwks);
 }
 
-static bool take_file(void *arg, const char *text, struct error *ret_error) {
+[[nodiscard]] static bool take_file(void *arg, const char *text, struct error *ret_error) {
     return take_set(arg, text, strlen(text), ret_error);
 }
 
-static bool take_url(void *arg, const char *url, struct error *ret_error) {
+[[nodiscard]] static bool take_url(void *arg, const char *url, struct error *ret_error) {
     return http_url_check(url, true, ret_error);
 }
 

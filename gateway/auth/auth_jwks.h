@@ -16,10 +16,11 @@ struct auth_jwks_waiter {
 };
 
 // A file that cannot be read is an error; a URL is read in the background.
-struct auth_jwks *auth_jwks_new(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error);
+[[nodiscard]] struct auth_jwks *auth_jwks_new(uv_loop_t *loop, const struct gateway_config *config,
+                                              struct error *ret_error);
 const struct jwt_keys *auth_jwks_keys(const struct auth_jwks *jwks); // view, until the loop's next turn; may have none
 // Waits for a reading that starts from now on. False when too many wait already. The waiter is the caller's.
-bool auth_jwks_wait(struct auth_jwks *jwks, struct auth_jwks_waiter *waiter);
+[[nodiscard]] bool auth_jwks_wait(struct auth_jwks *jwks, struct auth_jwks_waiter *waiter);
 // Reports the first reading of a URL. For a file, or for NULL, the trial is done at once.
 void auth_jwks_try(struct auth_jwks *jwks, struct auth_trial trial);
 // Calls the waiters with fresh = false, and frees itself later. NULL is allowed.

@@ -29,7 +29,8 @@ struct pending {
     struct auth_request *request;
 };
 
-static bool read_algorithms(const struct config_list *names, unsigned *ret_algorithms, struct error *ret_error) {
+[[nodiscard]] static bool read_algorithms(const struct config_list *names, unsigned *ret_algorithms,
+                                          struct error *ret_error) {
     for (size_t i = 0; i < names->count; i++) {
         const struct jwt_algorithm *algorithm = jwt_algorithm_find(names->items[i]);
         if (!algorithm) {
@@ -44,7 +45,8 @@ static bool read_algorithms(const struct config_list *names, unsigned *ret_algor
 // ---- keys ----
 
 // Takes the keys, and replaces the method's if `read` is true and they fit --jwt-algorithm.
-static bool use_keys(struct jwt_method *method, struct jwt_keys *keys, bool read, struct error *ret_error) {
+[[nodiscard]] static bool use_keys(struct jwt_method *method, struct jwt_keys *keys, bool read,
+                                   struct error *ret_error) {
     unsigned possible = 0;
     for (size_t i = 0; i < keys->count; i++) {
         possible |= keys->keys[i].possible;
@@ -63,7 +65,8 @@ static bool use_keys(struct jwt_method *method, struct jwt_keys *keys, bool read
 }
 
 // A file has a secret on each line. In a flag or a variable, a line end is part of the one secret.
-static bool use_secrets(struct jwt_method *method, const char *first, const char *second, struct error *ret_error) {
+[[nodiscard]] static bool use_secrets(struct jwt_method *method, const char *first, const char *second,
+                                      struct error *ret_error) {
     struct jwt_keys keys = {0};
     char *lines = memory_copy_text(first);
     char *line_end = rotation_is_followed(method->config->jwt_secret) ? strchr(lines, '\n') : nullptr;
@@ -80,17 +83,17 @@ static bool use_secrets(struct jwt_method *method, const char *first, const char
     return use_keys(method, &keys, read, ret_error);
 }
 
-static bool take_secret(void *arg, const char *text, struct error *ret_error) {
+[[nodiscard]] static bool take_secret(void *arg, const char *text, struct error *ret_error) {
     struct jwt_method *method = arg;
     return use_secrets(method, text, method->config->jwt_second_secret, ret_error);
 }
 
-static bool take_second_secret(void *arg, const char *text, struct error *ret_error) {
+[[nodiscard]] static bool take_second_secret(void *arg, const char *text, struct error *ret_error) {
     struct jwt_method *method = arg;
     return use_secrets(method, method->config->jwt_secret, text, ret_error);
 }
 
-static bool take_pem(void *arg, const char *text, struct error *ret_error) {
+[[nodiscard]] static bool take_pem(void *arg, const char *text, struct error *ret_error) {
     struct jwt_keys keys = {0};
     return use_keys(arg, &keys, jwt_keys_from_pem(&keys, text, strlen(text), ret_error), ret_error);
 }
@@ -103,7 +106,7 @@ static void stop(void *state) {
     free(method);
 }
 
-static void *start(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error) {
+[[nodiscard]] static void *start(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error) {
     struct jwt_method *method = memory_alloc(sizeof *method);
     bool started;
     method->config = config;
@@ -170,8 +173,8 @@ static bool find_cookie(const char *cookies, const char *name, struct buffer *re
 }
 
 // Copies the token, if there is one, into an empty buffer. Returns a problem, or NULL.
-static const char *find_token(const struct jwt_method *method, const struct http_request *request, const char *ticket,
-                              struct buffer *ret_token) {
+[[nodiscard]] static const char *find_token(const struct jwt_method *method, const struct http_request *request,
+                                            const char *ticket, struct buffer *ret_token) {
     const char *authorization;
     if (!auth_header_once(request, "authorization", &authorization)) {
         return "there are two Authorization headers";

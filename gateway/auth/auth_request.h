@@ -34,6 +34,6 @@ void auth_refuse(struct auth_request *request, int status, const char *problem);
 void auth_unavailable(struct auth_request *request);
 
 // *ret_value is NULL if the header is absent. Returns false if it occurs twice: a proxy may have checked the other one.
-bool auth_header_once(const struct http_request *request, const char *name, const char **ret_value);
+[[nodiscard]] bool auth_header_once(const struct http_request *request, const char *name, const char **ret_value);
 // Joins all Cookie headers (RFC 6265, 5.4) into an empty buffer.
 void auth_cookies(const struct http_request *request, struct buffer *ret_cookies);

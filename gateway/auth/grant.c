@@ -72,7 +72,7 @@ static bool is_column_value(const struct json_value *value) {
     return json_is(value, JSON_STRING) || json_integer(value, &number);
 }
 
-static bool read_part(const struct json_value *part, struct buffer *scope) {
+[[nodiscard]] static bool read_part(const struct json_value *part, struct buffer *scope) {
     if (!is_column_value(part) || part->text[0] == '\0' || strcmp(part->text, "*") == 0) {
         return false;
     }
@@ -84,7 +84,7 @@ static bool read_part(const struct json_value *part, struct buffer *scope) {
 }
 
 // Reads one part or a list of parts into an empty buffer.
-static bool read_scope(const struct json_value *value, struct buffer *scope) {
+[[nodiscard]] static bool read_scope(const struct json_value *value, struct buffer *scope) {
     if (!json_is(value, JSON_ARRAY)) {
         return read_part(value, scope);
     }
@@ -96,7 +96,7 @@ static bool read_scope(const struct json_value *value, struct buffer *scope) {
 }
 
 // Each kind has exactly its members. So a member that an issuer misspells or omits cannot widen the rule.
-static bool read_rule(const struct json_value *entry, struct grant_rule *rule, struct buffer *scope) {
+[[nodiscard]] static bool read_rule(const struct json_value *entry, struct grant_rule *rule, struct buffer *scope) {
     if (entry->count == 1) {
         rule->kind = RULE_SCOPE_PREFIX;
         return read_scope(json_member(entry, grant_rule_names[RULE_SCOPE_PREFIX]), scope);
@@ -108,7 +108,7 @@ static bool read_rule(const struct json_value *entry, struct grant_rule *rule, s
            subject_parse(subject, rule->kind == RULE_SUBJECT_PREFIX, &rule->subject);
 }
 
-static bool add_json_scope(struct grant *grant, const struct json_value *value, bool allow_every) {
+[[nodiscard]] static bool add_json_scope(struct grant *grant, const struct json_value *value, bool allow_every) {
     if (!is_column_value(value)) {
         return false;
     }
@@ -116,7 +116,7 @@ static bool add_json_scope(struct grant *grant, const struct json_value *value, 
     return true;
 }
 
-static bool add_entry(struct grant *grant, const struct json_value *entry, bool allow_every) {
+[[nodiscard]] static bool add_entry(struct grant *grant, const struct json_value *entry, bool allow_every) {
     struct buffer scope = {0};
     struct grant_rule rule = {0};
     bool valid = true;

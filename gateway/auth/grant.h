@@ -44,7 +44,7 @@ struct grant {
 void grant_add_scope(struct grant *grant, const char *scope, bool allow_every);
 // Adds one scope (a string or an integer), or a list of the entries that docs/browsers/rows.md describes. NULL and null
 // add nothing. Returns false if any entry is invalid; the caller must then refuse the credential.
-bool grant_add_scopes(struct grant *grant, const struct json_value *value, bool allow_every);
+[[nodiscard]] bool grant_add_scopes(struct grant *grant, const struct json_value *value, bool allow_every);
 bool grant_has_scope(const struct grant *grant, const char *scope); // a plain scope, in its stored form
 // Narrows a request's filter to the grant's tables. If there is no filter and the grant names only single rows, they
 // become the filter, so that the stream is indexed by row.

@@ -46,7 +46,7 @@ static struct json_document *decode_object(const char *text, size_t length) {
     return document;
 }
 
-static const char *token_split(const char *text, struct token *token) {
+[[nodiscard]] static const char *token_split(const char *text, struct token *token) {
     size_t length = strnlen(text, JWT_MAX_BYTES + 1);
     if (length > JWT_MAX_BYTES) {
         return "the token is longer than 8 KiB";
@@ -73,7 +73,8 @@ static const char *token_split(const char *text, struct token *token) {
 
 // ---- signatures ----
 
-static bool verify_hmac(const struct token *token, const struct jwt_key *key, const struct jwt_algorithm *algorithm) {
+[[nodiscard]] static bool verify_hmac(const struct token *token, const struct jwt_key *key,
+                                      const struct jwt_algorithm *algorithm) {
     unsigned char digest[EVP_MAX_MD_SIZE];
     unsigned digest_length = 0;
     return HMAC(algorithm->digest(), key->secret, (int)key->secret_length, (const unsigned char *)token->signed_part,
@@ -82,13 +83,14 @@ static bool verify_hmac(const struct token *token, const struct jwt_key *key, co
 }
 
 // RFC 7518, 3.5: the salt is as long as the hash.
-static bool choose_pss(EVP_PKEY_CTX *context) {
+[[nodiscard]] static bool choose_pss(EVP_PKEY_CTX *context) {
     return EVP_PKEY_CTX_set_rsa_padding(context, RSA_PKCS1_PSS_PADDING) > 0 &&
            EVP_PKEY_CTX_set_rsa_pss_saltlen(context, RSA_PSS_SALTLEN_DIGEST) > 0;
 }
 
-static bool verify_public(const struct token *token, const struct jwt_key *key, const struct jwt_algorithm *algorithm,
-                          const unsigned char *signature, size_t length) {
+[[nodiscard]] static bool verify_public(const struct token *token, const struct jwt_key *key,
+                                        const struct jwt_algorithm *algorithm, const unsigned char *signature,
+                                        size_t length) {
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     EVP_PKEY_CTX *key_context = nullptr;
     const EVP_MD *digest = algorithm->digest ? algorithm->digest() : nullptr;
@@ -102,7 +104,8 @@ static bool verify_public(const struct token *token, const struct jwt_key *key, 
 }
 
 // RFC 7518, 3.4: r and s, each as long as the curve's order. OpenSSL wants them in DER.
-static bool verify_curve(const struct token *token, const struct jwt_key *key, const struct jwt_algorithm *algorithm) {
+[[nodiscard]] static bool verify_curve(const struct token *token, const struct jwt_key *key,
+                                       const struct jwt_algorithm *algorithm) {
     int half = (EVP_PKEY_get_bits(key->public_key) + 7) / 8;
     if (token->signature_length != 2 * (size_t)half) {
         return false;
@@ -117,7 +120,8 @@ static bool verify_curve(const struct token *token, const struct jwt_key *key, c
     return valid;
 }
 
-static bool verify(const struct token *token, const struct jwt_key *key, const struct jwt_algorithm *algorithm) {
+[[nodiscard]] static bool verify(const struct token *token, const struct jwt_key *key,
+                                 const struct jwt_algorithm *algorithm) {
     if (key->type == JWT_KEY_SECRET) {
         return verify_hmac(token, key, algorithm);
     }
@@ -188,7 +192,7 @@ static enum jwt_verdict check_signature(const struct token *token, const struct 
 // ---- claims ----
 
 // Seconds since 1970, possibly with a fraction (RFC 7519, 2: NumericDate).
-static bool read_date_ms(const struct json_value *value, int64_t *ret_ms) {
+[[nodiscard]] static bool read_date_ms(const struct json_value *value, int64_t *ret_ms) {
     if (!json_is(value, JSON_NUMBER)) {
         return false;
     }
@@ -218,8 +222,8 @@ static bool names_audience(const struct json_value *aud, const struct jwt_names 
     return is_listed(aud, audiences);
 }
 
-static const char *check_dates(const struct json_value *claims, const struct jwt_rules *rules, int64_t now_ms,
-                               int64_t *ret_end_ms) {
+[[nodiscard]] static const char *check_dates(const struct json_value *claims, const struct jwt_rules *rules,
+                                             int64_t now_ms, int64_t *ret_end_ms) {
     const struct json_value *nbf = json_member(claims, "nbf");
     int64_t exp_ms;
     int64_t nbf_ms;
@@ -236,7 +240,7 @@ static const char *check_dates(const struct json_value *claims, const struct jwt
     return nbf && now_ms < nbf_ms - rules->leeway_ms ? "the token is not valid yet" : nullptr;
 }
 
-static const char *check_parties(const struct json_value *claims, const struct jwt_rules *rules) {
+[[nodiscard]] static const char *check_parties(const struct json_value *claims, const struct jwt_rules *rules) {
     const struct json_value *aud = json_member(claims, rules->audience_claim ? rules->audience_claim : "aud");
     if (rules->audiences.count == 0 && aud) {
         return "the token has an aud, but --jwt-audience is not set";
@@ -304,7 +308,8 @@ static const struct json_value *find_claim(const struct json_value *claims, cons
     return value;
 }
 
-static const char *read_scopes(const struct json_value *claims, const struct jwt_rules *rules, struct grant *grant) {
+[[nodiscard]] static const char *read_scopes(const struct json_value *claims, const struct jwt_rules *rules,
+                                             struct grant *grant) {
     if (!grant_add_scopes(grant, find_claim(claims, rules->claim), rules->every_scope)) {
         return "the token's scopes claim has an entry that is not a valid scope, scope_prefix, subject or subject_prefix";
     }

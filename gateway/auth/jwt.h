@@ -33,5 +33,6 @@ enum jwt_verdict {
 
 // now_ms: milliseconds since 1970. With JWT_VALID: adds the claim's scopes to *grant (no claim: none), and *ret_end_ms
 // is when the token ends, with the leeway. Else *ret_problem is a few words; static, so never a part of the token.
-enum jwt_verdict jwt_check(const char *token, const struct jwt_keys *keys, const struct jwt_rules *rules,
-                           int64_t now_ms, struct grant *grant, int64_t *ret_end_ms, const char **ret_problem);
+[[nodiscard]] enum jwt_verdict jwt_check(const char *token, const struct jwt_keys *keys, const struct jwt_rules *rules,
+                                         int64_t now_ms, struct grant *grant, int64_t *ret_end_ms,
+                                         const char **ret_problem);

@@ -138,8 +138,8 @@ static bool is_for_signatures(const struct json_value *jwk) {
 }
 
 // False when it is damaged or weak. algorithm: what `alg` says, or NULL.
-static bool read_jwk(const struct jwk_kind *kind, const struct json_value *jwk, const struct jwt_algorithm *algorithm,
-                     struct jwt_key *key) {
+[[nodiscard]] static bool read_jwk(const struct jwk_kind *kind, const struct json_value *jwk,
+                                   const struct jwt_algorithm *algorithm, struct jwt_key *key) {
     struct error error;
     const struct json_value *chain = member(jwk, "x5c");
     bool has_numbers = member(jwk, "n") || member(jwk, "x") || member(jwk, "k");
@@ -201,7 +201,8 @@ static bool is_pem(const struct json_value *value) {
     return json_is(value, JSON_STRING) && strncmp(value->text, "-----BEGIN ", 11) == 0;
 }
 
-static bool add_document(struct jwt_keys *keys, const struct json_value *root, bool secrets, struct error *ret_error) {
+[[nodiscard]] static bool add_document(struct jwt_keys *keys, const struct json_value *root, bool secrets,
+                                       struct error *ret_error) {
     const struct json_value *array = json_is(root, JSON_ARRAY) ? root : json_member(root, "keys");
     if (json_is(array, JSON_ARRAY)) {
         for (const struct json_value *jwk = array->first; jwk; jwk = jwk->next) {

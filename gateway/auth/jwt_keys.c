@@ -69,7 +69,7 @@ static bool classify(struct jwt_key *key, enum jwt_key_type type, unsigned usual
 }
 
 // RFC 7518, 3.2: a secret is at least as long as the hash.
-static bool classify_secret(struct jwt_key *key, struct error *ret_error) {
+[[nodiscard]] static bool classify_secret(struct jwt_key *key, struct error *ret_error) {
     size_t length = key->secret_length;
     if (length < JWT_SECRET_MIN_BYTES) {
         return error_set(ret_error, ERROR_USAGE, "a secret for HS256 needs at least %d bytes, this one has %zu",
@@ -78,7 +78,7 @@ static bool classify_secret(struct jwt_key *key, struct error *ret_error) {
     return classify(key, JWT_KEY_SECRET, JWT_HS256, (length >= 48 ? JWT_HS384 : 0) | (length >= 64 ? JWT_HS512 : 0));
 }
 
-static bool classify_rsa(struct jwt_key *key, struct error *ret_error) {
+[[nodiscard]] static bool classify_rsa(struct jwt_key *key, struct error *ret_error) {
     int bits = EVP_PKEY_get_bits(key->public_key);
     if (bits < JWT_RSA_MIN_BITS || bits > JWT_RSA_MAX_BITS) {
         return error_set(ret_error, ERROR_USAGE, "an RSA key needs %d to %d bits, this one has %d", JWT_RSA_MIN_BITS,
@@ -152,7 +152,7 @@ EVP_PKEY *jwt_public_key_read(const char *base64, size_t length) {
 }
 
 // Takes the key.
-static bool add_public_key(struct jwt_keys *keys, EVP_PKEY *public_key, struct error *ret_error) {
+[[nodiscard]] static bool add_public_key(struct jwt_keys *keys, EVP_PKEY *public_key, struct error *ret_error) {
     struct jwt_key key = {.public_key = public_key};
     bool usable = keys->count < JWT_KEYS_MAX ? jwt_key_classify(&key, ret_error)
                                              : error_set(ret_error, ERROR_USAGE, "more than %d keys", JWT_KEYS_MAX);
@@ -164,7 +164,8 @@ static bool add_public_key(struct jwt_keys *keys, EVP_PKEY *public_key, struct e
     return usable;
 }
 
-static bool add_block(struct jwt_keys *keys, const char *label, const char *body, struct error *ret_error) {
+[[nodiscard]] static bool add_block(struct jwt_keys *keys, const char *label, const char *body,
+                                    struct error *ret_error) {
     if (strstr(label, "PRIVATE KEY")) {
         return error_set(ret_error, ERROR_USAGE, "PRIVATE KEY: give the public key, not the private key");
     }
@@ -187,7 +188,7 @@ static bool is_commented(const char *text, const char *at) {
 }
 
 // Unlike OpenSSL's reader, this takes blocks that are indented or on one line, as YAML and variables leave them.
-static bool add_blocks(struct jwt_keys *keys, char *text, struct error *ret_error) {
+[[nodiscard]] static bool add_blocks(struct jwt_keys *keys, char *text, struct error *ret_error) {
     static const char begin[] = "-----BEGIN ", dashes[] = "-----", end[] = "-----END ";
     for (char *at = text; (at = strstr(at, begin));) {
         char *label = at + strlen(begin);

@@ -32,17 +32,18 @@ struct jwt_keys {
 
 // Each fills empty keys. ERROR_USAGE says what is wrong and names no secret; nothing is left in keys then.
 // Only this one adds to keys, and leaves them as they were after an error. The secret is its bytes.
-bool jwt_keys_from_secret(struct jwt_keys *keys, const char *secret, struct error *ret_error);
+[[nodiscard]] bool jwt_keys_from_secret(struct jwt_keys *keys, const char *secret, struct error *ret_error);
 // PUBLIC KEY, RSA PUBLIC KEY and CERTIFICATE blocks, or the base64 of one without its frame. A private key is refused.
-bool jwt_keys_from_pem(struct jwt_keys *keys, const char *pem, size_t length, struct error *ret_error);
+[[nodiscard]] bool jwt_keys_from_pem(struct jwt_keys *keys, const char *pem, size_t length, struct error *ret_error);
 // A JWK Set, an array of JWKs, one JWK, or an object of PEM texts by their kid (jwt_key_set.c). Keys that are not for
 // checking signatures, unsupported, damaged or weak are left out; a set without any usable key is an error.
 // secrets: `oct` keys count (they do not belong into what is fetched from a URL).
-bool jwt_keys_from_jwks(struct jwt_keys *keys, const char *json, size_t length, bool secrets, struct error *ret_error);
+[[nodiscard]] bool jwt_keys_from_jwks(struct jwt_keys *keys, const char *json, size_t length, bool secrets,
+                                      struct error *ret_error);
 void jwt_keys_free(struct jwt_keys *keys); // wipes secrets; the keys are empty afterwards
 
 // Sets the type and the algorithms from the public key or the secret. False if it is unsupported or weak.
-bool jwt_key_classify(struct jwt_key *key, struct error *ret_error);
+[[nodiscard]] bool jwt_key_classify(struct jwt_key *key, struct error *ret_error);
 void jwt_key_free(struct jwt_key *key);
 void jwt_keys_add(struct jwt_keys *keys, const struct jwt_key *key); // takes the key
 // The key in a certificate or a public key, given as base64. NULL if it is neither.

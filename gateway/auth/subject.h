@@ -20,7 +20,7 @@ struct subject {
 // Splits untrusted text at its first slash. The key must be percent-encoded exactly as capture writes it, because any
 // other spelling would never match. A prefix may be a table alone, and may not end with a slash. Returns false, and
 // writes nothing, if the text is invalid.
-bool subject_parse(const char *text, bool is_prefix, struct subject *ret_subject);
+[[nodiscard]] bool subject_parse(const char *text, bool is_prefix, struct subject *ret_subject);
 struct subject subject_copy(const struct subject *subject);
 void subject_free(struct subject *subject); // what it holds
 // Orders two `struct subject` by table, then by key. A whole table comes before its rows.

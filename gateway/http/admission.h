@@ -18,12 +18,14 @@ struct admission_ticket {
 struct admission *admission_new(const struct gateway_config *config); // keeps config
 void admission_free(struct admission *admission);                     // give back every ticket first
 // False: a bound is reached, and nothing is held; *ret_reason is "subject", "scopes" or "address", static.
-bool admission_take(struct admission *admission, const struct grant *grant, const struct client_address *address,
-                    struct admission_ticket *ret_ticket, const char **ret_reason);
+[[nodiscard]] bool admission_take(struct admission *admission, const struct grant *grant,
+                                  const struct client_address *address, struct admission_ticket *ret_ticket,
+                                  const char **ret_reason);
 // The same for a request that waits for auth. Returns false if its address already has `most`.
-bool admission_ask(struct admission *admission, const struct client_address *address, size_t most,
-                   struct admission_ticket *ret_ticket);
+[[nodiscard]] bool admission_ask(struct admission *admission, const struct client_address *address, size_t most,
+                                 struct admission_ticket *ret_ticket);
 // The same for a request that waits for a receipt. It counts for its subject, or else for its address.
-bool admission_wait(struct admission *admission, const struct grant *grant, const struct client_address *address,
-                    size_t most, struct admission_ticket *ret_ticket);
+[[nodiscard]] bool admission_wait(struct admission *admission, const struct grant *grant,
+                                  const struct client_address *address, size_t most,
+                                  struct admission_ticket *ret_ticket);
 void admission_give_back(struct admission *admission, struct admission_ticket *ticket); // zeroes it

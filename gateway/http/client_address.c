@@ -6,7 +6,7 @@
 constexpr int ADDRESS_SIZE = INET6_ADDRSTRLEN;
 
 // "1.2.3.4", "1.2.3.4:567", "2001:db8::1", "[2001:db8::1]", "[2001:db8::1]:567".
-static bool read_address(const char *text, size_t length, char ret_address[ADDRESS_SIZE]) {
+[[nodiscard]] static bool read_address(const char *text, size_t length, char ret_address[ADDRESS_SIZE]) {
     unsigned char bytes[16];
     if (length > 0 && text[0] == '[') {
         const char *end = memchr(text, ']', length);
@@ -37,7 +37,7 @@ static void trim(const char **text, size_t *length) {
 }
 
 // Reads one element: the whole text for X-Forwarded-For, the value of for= for Forwarded.
-static bool read_element(const char *text, size_t length, bool rfc_7239, char ret_address[ADDRESS_SIZE]) {
+[[nodiscard]] static bool read_element(const char *text, size_t length, bool rfc_7239, char ret_address[ADDRESS_SIZE]) {
     while (rfc_7239 && length > 0) {
         size_t pair = 0;
         while (pair < length && text[pair] != ';') {

@@ -41,7 +41,8 @@ bool accept_allows_stream(const char *accept) {
     return false;
 }
 
-static bool take_filter(struct event_filter **filter, bool is_row, const char *value, struct error *ret_error) {
+[[nodiscard]] static bool take_filter(struct event_filter **filter, bool is_row, const char *value,
+                                      struct error *ret_error) {
     struct subject row;
     if (!is_row && value[0] == '\0') {
         return error_set(ret_error, ERROR_USAGE, "query parameter table is empty");
@@ -61,7 +62,7 @@ static bool take_filter(struct event_filter **filter, bool is_row, const char *v
 }
 
 // Parameters of other tools are ignored. A misspelled filter is refused, because ignoring it would widen the stream.
-static bool may_ignore(const char *name, struct error *ret_error) {
+[[nodiscard]] static bool may_ignore(const char *name, struct error *ret_error) {
     static const struct {
         const char *name, *advice;
     } filters[] = {
@@ -81,7 +82,8 @@ static bool may_ignore(const char *name, struct error *ret_error) {
     return true;
 }
 
-static bool take_parameter(struct route_request *route, const char *name, const char *value, struct error *ret_error) {
+[[nodiscard]] static bool take_parameter(struct route_request *route, const char *name, const char *value,
+                                         struct error *ret_error) {
     struct subscriber_request *stream = &((struct events_request *)route)->stream;
     bool is_row = strcmp(name, "subject") == 0;
     if (is_row || strcmp(name, "table") == 0) {
@@ -207,7 +209,7 @@ static bool may_ask_auth(struct route_request *route) {
     return true;
 }
 
-static bool read_request(struct events_request *request) {
+[[nodiscard]] static bool read_request(struct events_request *request) {
     if (!route_read_query(&request->route, take_parameter)) {
         return false;
     }

@@ -7,7 +7,7 @@
 #include "gateway/http/route.h"
 
 // address: ADDRESS:PORT. Free the result with free(), when the loop has ended.
-struct portal_route *portal_route_new(uv_loop_t *loop, const char *address, struct error *ret_error);
+[[nodiscard]] struct portal_route *portal_route_new(uv_loop_t *loop, const char *address, struct error *ret_error);
 bool portal_route_has(const char *path);
 void portal_route_forward(const struct route_request *request);
 // An http_refuser. Only the portal takes bodies, so one that is too large is refused in the portal's format.

@@ -194,7 +194,8 @@ static void on_conn_up(void *arg) {
 
 // ---- the request ----
 
-static bool take_parameter(struct route_request *route, const char *name, const char *value, struct error *ret_error) {
+[[nodiscard]] static bool take_parameter(struct route_request *route, const char *name, const char *value,
+                                         struct error *ret_error) {
     struct waiter *waiter = (struct waiter *)route;
     if (strcmp(name, "wait") == 0) {
         return (config_parse_duration_ms(value, &waiter->wait_ms, nullptr) && waiter->wait_ms >= 0) ||
@@ -211,7 +212,7 @@ static bool take_parameter(struct route_request *route, const char *name, const 
 }
 
 // An event's id, or r2.<installation>.<transaction>.<began>.<last>.<hash>. The database checks whether it is genuine.
-static bool read_token(struct waiter *waiter, const char *token) {
+[[nodiscard]] static bool read_token(struct waiter *waiter, const char *token) {
     size_t length = strlen(token);
     waiter->token = token;
     if (length == EVENT_ID_BYTES && strspn(token, "0123456789abcdefABCDEF-") == length) {

@@ -31,7 +31,7 @@ void route_request_free(struct route_request *request);
 // Takes `ticket` and gives the other parameters to `take`. If the query is invalid, answers 400 and returns false.
 typedef bool route_parameter(struct route_request *request, const char *name, const char *value,
                              struct error *ret_error);
-bool route_read_query(struct route_request *request, route_parameter *take);
+[[nodiscard]] bool route_read_query(struct route_request *request, route_parameter *take);
 struct client_address route_client(const struct route_request *request);
 
 // headers: whole lines, each with CRLF. Status 204 answers a preflight.

@@ -247,7 +247,7 @@ static void array_add_subject(struct buffer *array, const struct subject *subjec
 }
 
 // Begins all arrays, and fills those of the filter and the rules. Returns true if there are rows or rules.
-static bool arrays_fill(const struct stream_read *read, struct buffer arrays[ARRAY_COUNT]) {
+[[nodiscard]] static bool arrays_fill(const struct stream_read *read, struct buffer arrays[ARRAY_COUNT]) {
     size_t rule_count;
     const struct grant_rule *rules = scope_rights_rules(read->rights, &rule_count);
     for (size_t i = 0; i < ARRAY_COUNT; i++) {

@@ -26,7 +26,7 @@ struct sim_world {
 };
 
 // Runs the seeds that dev/test asks for (--seeds, --seed). Returns false, after a report on stderr, if one fails.
-bool sim_run(const struct sim_world *world);
+[[nodiscard]] bool sim_run(const struct sim_world *world);
 
 uint64_t sim_now(void); // milliseconds since the start of the run
 // Schedules a step. Steps that are due at the same time run in the order of these calls.

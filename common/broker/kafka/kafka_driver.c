@@ -108,7 +108,8 @@ static bool may_resend(const struct kafka_producer *producer, struct broker_batc
 }
 
 // Afterwards no report is due, because the messages that they name are about to be freed.
-static bool await_reports(struct kafka_producer *producer, struct broker_batch *batch, struct messages messages) {
+[[nodiscard]] static bool await_reports(struct kafka_producer *producer, struct broker_batch *batch,
+                                        struct messages messages) {
     while (rd_kafka_flush(producer->handle, MIN(broker_left_ms(batch), KAFKA_WAIT_STEP_MS)) ==
            RD_KAFKA_RESP_ERR__TIMED_OUT) {
         if (!kafka_producer_may_wait(producer, batch) || !may_resend(producer, batch, messages)) {
@@ -154,8 +155,8 @@ static bool judge_transaction(struct kafka_producer *producer, struct broker_bat
 }
 
 // A message of a transaction counts only with the commit.
-static bool transaction_end(struct kafka_producer *producer, struct broker_batch *batch, struct messages messages,
-                            bool ok) {
+[[nodiscard]] static bool transaction_end(struct kafka_producer *producer, struct broker_batch *batch,
+                                          struct messages messages, bool ok) {
     size_t stored = gather(messages, BROKER_STORED);
     bool commits = stored == messages.count;
     producer->mishaps = commits ? 0 : producer->mishaps;
@@ -167,7 +168,8 @@ static bool transaction_end(struct kafka_producer *producer, struct broker_batch
     return ok;
 }
 
-static bool attempt(struct kafka_producer *producer, struct broker_batch *batch, struct messages messages) {
+[[nodiscard]] static bool attempt(struct kafka_producer *producer, struct broker_batch *batch,
+                                  struct messages messages) {
     bool fence = batch->target->values.fence;
     if (fence && !kafka_fence_begin(producer, batch)) {
         return false;
@@ -204,7 +206,7 @@ static bool settle(struct kafka_producer *producer, struct broker_batch *batch, 
 }
 
 // A tombstone follows its delete only after that is stored, and the job needs both.
-static bool kafka_publish(void *client, struct broker_batch *batch) {
+[[nodiscard]] static bool kafka_publish(void *client, struct broker_batch *batch) {
     struct messages all = {.list = batch->messages, .count = batch->count};
     kafka_producer_begin(client);
     bool ok = settle(client, batch, all);

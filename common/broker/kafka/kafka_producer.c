@@ -99,13 +99,15 @@ static rd_kafka_resp_err_t on_new(rd_kafka_t *handle, const rd_kafka_conf_t *con
 }
 
 // A NULL value leaves the default.
-static bool set(rd_kafka_conf_t *conf, const char *name, const char *value, struct broker_fault *ret_fault) {
+[[nodiscard]] static bool set(rd_kafka_conf_t *conf, const char *name, const char *value,
+                              struct broker_fault *ret_fault) {
     char problem[300];
     return !value || rd_kafka_conf_set(conf, name, value, problem, sizeof problem) == RD_KAFKA_CONF_OK ||
            broker_fault_set(ret_fault, CLASS_REJECTED, "the Kafka property %s: %s", name, problem);
 }
 
-static bool set_servers(rd_kafka_conf_t *conf, const struct broker_url *url, struct broker_fault *ret_fault) {
+[[nodiscard]] static bool set_servers(rd_kafka_conf_t *conf, const struct broker_url *url,
+                                      struct broker_fault *ret_fault) {
     struct buffer list = {0};
     for (const struct broker_host *host = url->hosts; host < url->hosts + url->host_count; host++) {
         bool v6 = strchr(host->name, ':');
@@ -117,7 +119,8 @@ static bool set_servers(rd_kafka_conf_t *conf, const struct broker_url *url, str
     return ok;
 }
 
-static bool set_security(rd_kafka_conf_t *conf, const struct broker_target *target, struct broker_fault *ret_fault) {
+[[nodiscard]] static bool set_security(rd_kafka_conf_t *conf, const struct broker_target *target,
+                                       struct broker_fault *ret_fault) {
     static const char *const protocols[2][2] = {{"plaintext", "ssl"}, {"sasl_plaintext", "sasl_ssl"}};
     const struct settings *values = &target->values;
     char mechanism[32] = "PLAIN";
@@ -132,7 +135,8 @@ static bool set_security(rd_kafka_conf_t *conf, const struct broker_target *targ
            set(conf, "ssl.key.pem", target->client_key.bytes, ret_fault);
 }
 
-static bool set_properties(rd_kafka_conf_t *conf, json_object *properties, struct broker_fault *ret_fault) {
+[[nodiscard]] static bool set_properties(rd_kafka_conf_t *conf, json_object *properties,
+                                         struct broker_fault *ret_fault) {
     json_object_object_foreach(properties, name, value) {
         if (!setting_property_is_allowed(name) || !json_object_is_type(value, json_type_string)) {
             return broker_fault_set(ret_fault, CLASS_REJECTED, "the Kafka property %.60s is not allowed", name);
@@ -144,7 +148,8 @@ static bool set_properties(rd_kafka_conf_t *conf, json_object *properties, struc
     return true;
 }
 
-static bool configure(rd_kafka_conf_t *conf, const struct broker_target *target, struct broker_fault *ret_fault) {
+[[nodiscard]] static bool configure(rd_kafka_conf_t *conf, const struct broker_target *target,
+                                    struct broker_fault *ret_fault) {
     char fence[BROKER_FENCE_BYTES];
     broker_fence_name(target, fence);
     bool ok = set_servers(conf, &target->url, ret_fault) && set_security(conf, target, ret_fault);

@@ -29,12 +29,13 @@ struct kafka_producer {
 };
 
 struct kafka_producer *kafka_producer_new(struct broker_batch *batch, kafka_report *on_report); // NULL: it failed
-bool kafka_producer_start(struct kafka_producer *producer, struct broker_batch *batch);         // replaces its handle
+[[nodiscard]] bool kafka_producer_start(struct kafka_producer *producer,
+                                        struct broker_batch *batch); // replaces its handle
 void kafka_producer_free(void *producer);
 void kafka_producer_begin(struct kafka_producer *producer); // forgets the errors of earlier batches
 // True if Kafka is known to have refused this topic for a transaction of this batch, for lack of a right.
 bool kafka_producer_is_forbidden(struct kafka_producer *producer, const char *topic);
 // False, with the reason, after an error from which librdkafka does not recover.
-bool kafka_producer_lives(const struct kafka_producer *producer, struct broker_fault *ret_fault);
+[[nodiscard]] bool kafka_producer_lives(const struct kafka_producer *producer, struct broker_fault *ret_fault);
 // False, with the batch's fault, when the time is up or waiting cannot help.
 bool kafka_producer_may_wait(struct kafka_producer *producer, struct broker_batch *batch);

@@ -256,7 +256,7 @@ static bool not_permitted(struct broker_batch *batch, const char *text) {
     return false;
 }
 
-static bool await_answers(struct nats *nats, struct broker_batch *batch, int due) {
+[[nodiscard]] static bool await_answers(struct nats *nats, struct broker_batch *batch, int due) {
     while (due > 0 && broker_left_ms(batch) > 0) {
         natsMsg *answer = nullptr;
         const char *text = nullptr;
@@ -284,7 +284,7 @@ static bool await_answers(struct nats *nats, struct broker_batch *batch, int due
     return broker_fault_set(&batch->fault, CLASS_TIMEOUT, "NATS did not answer in time");
 }
 
-static bool nats_publish(void *client, struct broker_batch *batch) {
+[[nodiscard]] static bool nats_publish(void *client, struct broker_batch *batch) {
     struct nats *nats = client;
     int due = 0;
     for (size_t i = 0; i < batch->count && broker_left_ms(batch) > 0; i++) {

@@ -192,7 +192,8 @@ static void blame_silent_queues(struct rabbitmq_link *link, const struct flight 
 
 // Publishes the batch's first *count messages, and sets *count for the next flight. After a forbidden topic, that has
 // only the messages before it, so that a second such topic does not copy them again. Then flights grow.
-static bool publish_some(struct rabbitmq_link *link, struct broker_batch *batch, size_t *count, struct flight *flight) {
+[[nodiscard]] static bool publish_some(struct rabbitmq_link *link, struct broker_batch *batch, size_t *count,
+                                       struct flight *flight) {
     if (fly(link, batch, *count, flight)) {
         *count *= 2;
         return true;
@@ -217,7 +218,7 @@ static bool publish_some(struct rabbitmq_link *link, struct broker_batch *batch,
     return false;
 }
 
-static bool rabbitmq_publish(void *client, struct broker_batch *batch) {
+[[nodiscard]] static bool rabbitmq_publish(void *client, struct broker_batch *batch) {
     struct rabbitmq_link *link = client;
     struct broker_message **sent = (struct broker_message **)memory_resize(nullptr, batch->count, sizeof *sent);
     bool ok = true;

@@ -32,8 +32,8 @@ static size_t payload_most_bytes(const struct rabbitmq_link *link) {
 }
 
 // False if a name is too long.
-static bool queue_method(struct rabbitmq_link *link, amqp_channel_t channel, amqp_method_number_t method,
-                         void *fields) {
+[[nodiscard]] static bool queue_method(struct rabbitmq_link *link, amqp_channel_t channel, amqp_method_number_t method,
+                                       void *fields) {
     char payload[FRAME_MOST_BYTES];
     memcpy(payload, &(uint32_t){htobe32(method)}, 4);
     int size = amqp_encode_method(method, fields, (amqp_bytes_t){payload_most_bytes(link) - 4, payload + 4});
@@ -199,7 +199,7 @@ static void queue_login(struct rabbitmq_link *link, const struct broker_target *
 }
 
 // The URL's path has only whole escapes (brokers.def). False if the name is too long.
-static bool queue_virtual_host(struct rabbitmq_link *link, const char *path) {
+[[nodiscard]] static bool queue_virtual_host(struct rabbitmq_link *link, const char *path) {
     struct buffer name = {0};
     buffer_text(&name, *path ? path : "/");
     percent_decode(name.bytes, &name.length);
@@ -210,7 +210,8 @@ static bool queue_virtual_host(struct rabbitmq_link *link, const char *path) {
 }
 
 // Heartbeats are off, because no thread would send them between batches. The socket has keep-alives.
-static bool log_in(struct rabbitmq_link *link, struct broker_batch *batch, const amqp_connection_start_t *start) {
+[[nodiscard]] static bool log_in(struct rabbitmq_link *link, struct broker_batch *batch,
+                                 const amqp_connection_start_t *start) {
     queue_login(link, batch->target, start);
     const amqp_connection_tune_t *offer = await(link, batch, AMQP_CONNECTION_TUNE_METHOD);
     if (!offer) {
@@ -228,7 +229,7 @@ static bool log_in(struct rabbitmq_link *link, struct broker_batch *batch, const
     return link->in_step = await(link, batch, AMQP_CONNECTION_OPEN_OK_METHOD) != nullptr;
 }
 
-static bool open_channel(struct rabbitmq_link *link, struct broker_batch *batch) {
+[[nodiscard]] static bool open_channel(struct rabbitmq_link *link, struct broker_batch *batch) {
     link->published = 0;
     queue_method(link, RABBITMQ_CHANNEL, AMQP_CHANNEL_OPEN_METHOD, &(amqp_channel_open_t){0});
     queue_method(link, RABBITMQ_CHANNEL, AMQP_CONFIRM_SELECT_METHOD, &(amqp_confirm_select_t){0});
@@ -267,8 +268,8 @@ void *rabbitmq_link_connect(struct broker_batch *batch, const struct broker_host
 }
 
 // Sends a method that is no part of a batch, and waits briefly for its answer.
-static bool ask(struct rabbitmq_link *link, amqp_channel_t channel, amqp_method_number_t method, void *fields,
-                amqp_method_number_t answer) {
+[[nodiscard]] static bool ask(struct rabbitmq_link *link, amqp_channel_t channel, amqp_method_number_t method,
+                              void *fields, amqp_method_number_t answer) {
     struct broker_batch brief = {.deadline_ms = clock_ms() + BROKER_PING_MS};
     return link->in_step && !*link->alarm && queue_method(link, channel, method, fields) && await(link, &brief, answer);
 }

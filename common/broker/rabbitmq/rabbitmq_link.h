@@ -28,12 +28,13 @@ void rabbitmq_link_close(void *link);
 bool rabbitmq_link_is_quiet(void *link); // an idle link that has something to read was closed or unblocked
 
 // Queues a persistent and mandatory message. False if its headers do not fit into a frame.
-bool rabbitmq_link_publish(struct rabbitmq_link *link, const char *exchange, const struct broker_message *message);
+[[nodiscard]] bool rabbitmq_link_publish(struct rabbitmq_link *link, const char *exchange,
+                                         const struct broker_message *message);
 // Writes what is queued, and reads the next frame, which is valid until the next call. It notes an alarm, and fails if
 // RabbitMQ closes the connection.
-bool rabbitmq_link_read(struct rabbitmq_link *link, struct broker_batch *batch, amqp_frame_t *ret_frame);
+[[nodiscard]] bool rabbitmq_link_read(struct rabbitmq_link *link, struct broker_batch *batch, amqp_frame_t *ret_frame);
 // Opens the channel again after RabbitMQ has closed it.
-bool rabbitmq_link_reopen(struct rabbitmq_link *link, struct broker_batch *batch);
+[[nodiscard]] bool rabbitmq_link_reopen(struct rabbitmq_link *link, struct broker_batch *batch);
 // True if RabbitMQ answers a question within BROKER_PING_MS. The link can only be closed afterwards.
 bool rabbitmq_link_answers(struct rabbitmq_link *link);
 

@@ -28,7 +28,7 @@ static void fence_key(const struct broker_target *target, const char *stream, ch
 }
 
 // A proxy can hide a cluster, but it still refuses keys of two slots.
-static bool detect_slots(struct redis *redis, struct broker_batch *batch) {
+[[nodiscard]] static bool detect_slots(struct redis *redis, struct broker_batch *batch) {
     struct redis_link *link = redis->nodes.list[0].link;
     char first[FENCE_KEY_BYTES], second[FENCE_KEY_BYTES];
     fence_key(batch->target, "a", first);
@@ -111,7 +111,7 @@ static bool judge(struct broker_batch *batch, struct broker_message *message, co
     return false;
 }
 
-static bool publish_plainly(struct redis_link *link, struct broker_batch *batch) {
+[[nodiscard]] static bool publish_plainly(struct redis_link *link, struct broker_batch *batch) {
     bool ok = true;
     for (size_t i = 0; i < batch->count; i++) {
         queue_entry(link, &batch->target->values, batch->messages[i]);
@@ -128,7 +128,7 @@ static bool publish_plainly(struct redis_link *link, struct broker_batch *batch)
 }
 
 // Each command of a transaction is answered with QUEUED first, or with an error that dooms it.
-static bool await_queued(struct redis_link *link, struct broker_batch *batch) {
+[[nodiscard]] static bool await_queued(struct redis_link *link, struct broker_batch *batch) {
     bool ok = true;
     for (size_t i = 0; ok && i < batch->count; i++) {
         redisReply *reply = redis_link_reply(link, batch);
@@ -140,7 +140,7 @@ static bool await_queued(struct redis_link *link, struct broker_batch *batch) {
 
 // Raises the counter, watches it and begins a transaction. No entry is sent before the answer to MULTI: if that were
 // refused, each retry would add them again. If the fault is of_destination, the link can still be used.
-static bool begin_fenced(struct redis_link *link, struct broker_batch *batch, const char *stream) {
+[[nodiscard]] static bool begin_fenced(struct redis_link *link, struct broker_batch *batch, const char *stream) {
     char fence[FENCE_KEY_BYTES], what[FENCE_KEY_BYTES + 16];
     fence_key(batch->target, stream, fence);
     snprintf(what, sizeof what, "the fence %s", fence);
@@ -166,7 +166,7 @@ static bool begin_fenced(struct redis_link *link, struct broker_batch *batch, co
 }
 
 // If Redis refuses to queue some messages for their keys, it drops the transaction, and the others stay open.
-static bool commit_fenced(struct redis_link *link, struct broker_batch *batch) {
+[[nodiscard]] static bool commit_fenced(struct redis_link *link, struct broker_batch *batch) {
     if (broker_left_ms(batch) == 0) {
         return broker_fault_set(&batch->fault, CLASS_TIMEOUT, "Redis did not answer in time");
     }
@@ -190,7 +190,7 @@ static bool commit_fenced(struct redis_link *link, struct broker_batch *batch) {
 }
 
 // Repeats the transaction until no message is open. `stream` is that of all messages in a cluster, and else NULL.
-static bool publish_fenced(struct redis_link *link, struct broker_batch *batch, const char *stream) {
+[[nodiscard]] static bool publish_fenced(struct redis_link *link, struct broker_batch *batch, const char *stream) {
     bool ok = true;
     while (ok && batch->count > 0 && broker_left_ms(batch) > 0) {
         ok = begin_fenced(link, batch, stream) && commit_fenced(link, batch);
@@ -205,7 +205,7 @@ static int compare_streams(const void *a, const void *b) {
 }
 
 // A stream that is refused holds up no other.
-static bool publish_by_stream(struct redis_link *link, struct broker_batch *batch) {
+[[nodiscard]] static bool publish_by_stream(struct redis_link *link, struct broker_batch *batch) {
     struct broker_message **next = batch->messages, **end = next + batch->count;
     qsort((void *)next, batch->count, sizeof *next, compare_streams);
     while (next < end) {
@@ -227,7 +227,7 @@ static bool publish_by_stream(struct redis_link *link, struct broker_batch *batc
     return true;
 }
 
-static bool add_entries(const struct redis *redis, struct redis_link *link, struct broker_batch *batch) {
+[[nodiscard]] static bool add_entries(const struct redis *redis, struct redis_link *link, struct broker_batch *batch) {
     if (!batch->target->values.fence) {
         return publish_plainly(link, batch);
     }
@@ -247,8 +247,8 @@ static size_t gather(const struct redis *redis, const struct redis_node *node, c
 }
 
 // Publishes the node's share of the batch. In a cluster, a node that fails holds up no other.
-static bool publish_at(struct redis *redis, struct redis_node *node, struct broker_batch *batch,
-                       struct broker_message **list) {
+[[nodiscard]] static bool publish_at(struct redis *redis, struct redis_node *node, struct broker_batch *batch,
+                                     struct broker_message **list) {
     struct broker_batch part = {.target = batch->target, .messages = list, .deadline_ms = batch->deadline_ms};
     part.count = gather(redis, node, batch, list);
     if (part.count == 0) {
@@ -284,7 +284,7 @@ static bool publish_at(struct redis *redis, struct redis_node *node, struct brok
     return ok || blames_node;
 }
 
-static bool redis_publish(void *client, struct broker_batch *batch) {
+[[nodiscard]] static bool redis_publish(void *client, struct broker_batch *batch) {
     struct redis *redis = client;
     struct broker_message **list = (struct broker_message **)memory_resize(nullptr, batch->count, sizeof *list);
     bool ok = true;
@@ -295,7 +295,7 @@ static bool redis_publish(void *client, struct broker_batch *batch) {
     return ok;
 }
 
-static bool redis_inspect(void *client, struct broker_batch *batch, struct buffer *ret_text) {
+[[nodiscard]] static bool redis_inspect(void *client, struct broker_batch *batch, struct buffer *ret_text) {
     struct redis *redis = client;
     return redis_nodes_inspect(&redis->nodes, batch, ret_text);
 }

@@ -15,9 +15,9 @@ void redis_link_queue(struct redis_link *link, int count, const char **words);
                      (const char *[]){__VA_ARGS__})
 // Writes what is queued, and returns the next reply, which the caller frees. NULL: the link is broken.
 redisReply *redis_link_reply(struct redis_link *link, struct broker_batch *batch);
-bool redis_link_skip(struct redis_link *link, struct broker_batch *batch); // a reply that does not matter
+[[nodiscard]] bool redis_link_skip(struct redis_link *link, struct broker_batch *batch); // a reply that does not matter
 // Reads a reply, which must not be an error. `what` completes "Redis refuses".
-bool redis_link_expect(struct redis_link *link, struct broker_batch *batch, const char *what);
+[[nodiscard]] bool redis_link_expect(struct redis_link *link, struct broker_batch *batch, const char *what);
 
 // True for an error that contains these words. The reply may be NULL.
 bool redis_says(const redisReply *reply, const char *words);

@@ -15,7 +15,7 @@ constexpr int COUNTING_MS = 500;
 // ---- one node
 
 // Logs in, or else pings: a proxy also accepts connections while Redis is down, and its hang-up is about no message.
-static bool greet(struct redis_link *link, struct broker_batch *batch) {
+[[nodiscard]] static bool greet(struct redis_link *link, struct broker_batch *batch) {
     const char *user = batch->target->values.user, *password = batch->target->password.bytes;
     if (!password) {
         QUEUE(link, "PING");
@@ -32,7 +32,7 @@ static bool greet(struct redis_link *link, struct broker_batch *batch) {
     return ok;
 }
 
-static bool log_in(struct redis_node *node, struct broker_batch *batch) {
+[[nodiscard]] static bool log_in(struct redis_node *node, struct broker_batch *batch) {
     const char *database = batch->target->url.path;
     node->link = broker_dial_hosts(batch, &node->host, 1, redis_link_connect);
     bool ok = node->link && greet(node->link, batch);
@@ -58,7 +58,7 @@ static bool is_not_offered(const redisReply *reply) {
            (redis_says(reply, "ERR ") && !redis_says(reply, "replica"));
 }
 
-static bool set_awaited(struct redis_node *node, struct broker_batch *batch) {
+[[nodiscard]] static bool set_awaited(struct redis_node *node, struct broker_batch *batch) {
     node->awaited = batch->target->values.wait_replicas;
     if (!batch->target->counts_replicas) {
         return true;
@@ -73,7 +73,7 @@ static bool set_awaited(struct redis_node *node, struct broker_batch *batch) {
     return ok;
 }
 
-static bool await_acknowledgements(struct redis_node *node, struct broker_batch *batch) {
+[[nodiscard]] static bool await_acknowledgements(struct redis_node *node, struct broker_batch *batch) {
     if (node->awaited == 0) {
         return true;
     }
@@ -128,7 +128,7 @@ static bool element_is(const redisReply *reply, size_t index, const char *text) 
 }
 
 // Every login may send HELLO. It answers with names and values.
-static bool detect_cluster(struct redis_nodes *nodes, struct broker_batch *batch) {
+[[nodiscard]] static bool detect_cluster(struct redis_nodes *nodes, struct broker_batch *batch) {
     QUEUE(nodes->list[0].link, "HELLO", "2");
     redisReply *reply = redis_link_reply(nodes->list[0].link, batch);
     bool ok = reply;
@@ -172,7 +172,7 @@ static void add_range(struct redis_nodes *nodes, const redisReply *range, const 
 }
 
 // If the login may not ask, all streams go to the URL's node, which refuses those of the others.
-static bool read_slots(struct redis_nodes *nodes, struct broker_batch *batch) {
+[[nodiscard]] static bool read_slots(struct redis_nodes *nodes, struct broker_batch *batch) {
     struct redis_link *link = nodes->list[0].link;
     QUEUE(link, "CLUSTER", "MYID");
     QUEUE(link, "CLUSTER", "SLOTS");

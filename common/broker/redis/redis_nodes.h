@@ -18,14 +18,14 @@ struct redis_nodes {
 };
 
 // Logs in at the URL, and asks a cluster for its slots. Close the nodes also after a failure.
-bool redis_nodes_init(struct redis_nodes *nodes, struct broker_batch *batch);
+[[nodiscard]] bool redis_nodes_init(struct redis_nodes *nodes, struct broker_batch *batch);
 void redis_nodes_close(struct redis_nodes *nodes);
 bool redis_nodes_are_quiet(const struct redis_nodes *nodes); // as redis_link_is_quiet
 struct redis_node *redis_nodes_find(const struct redis_nodes *nodes, const char *stream);
 // As broker_inspect: tries each primary, and says if a failover can lose entries.
-bool redis_nodes_inspect(struct redis_nodes *nodes, struct broker_batch *batch, struct buffer *ret_text);
+[[nodiscard]] bool redis_nodes_inspect(struct redis_nodes *nodes, struct broker_batch *batch, struct buffer *ret_text);
 
 // Call it before each write. It logs in, and the first time checks that the node's replicas answer.
-bool redis_node_prepare(struct redis_node *node, struct broker_batch *batch);
+[[nodiscard]] bool redis_node_prepare(struct redis_node *node, struct broker_batch *batch);
 // False unless the node's replicas acknowledge all writes of its link in time. Then give the link up.
-bool redis_node_await_replicas(struct redis_node *node, struct broker_batch *batch);
+[[nodiscard]] bool redis_node_await_replicas(struct redis_node *node, struct broker_batch *batch);

@@ -53,7 +53,7 @@ static bool keep(char *id, char *secret, char *token) {
 
 // ---- the sources. The platform replaces a token's file, so it is read for each request.
 
-static bool read_variables(struct error *ret_error) {
+[[nodiscard]] static bool read_variables(struct error *ret_error) {
     if (!keep(memory_copy_text(aws_variable("AWS_ACCESS_KEY_ID")),
               memory_copy_text(aws_variable("AWS_SECRET_ACCESS_KEY")),
               memory_copy_text(aws_variable("AWS_SESSION_TOKEN")))) {
@@ -70,8 +70,8 @@ static void write_parameter(struct buffer *form, const char *name, const char *v
     }
 }
 
-static bool prepare_web_identity(struct question *question, const char *file, const char *region,
-                                 struct error *ret_error) {
+[[nodiscard]] static bool prepare_web_identity(struct question *question, const char *file, const char *region,
+                                               struct error *ret_error) {
     const char *role = aws_variable("AWS_ROLE_ARN"), *session = aws_variable("AWS_ROLE_SESSION_NAME");
     if (!role) {
         return error_set(ret_error, ERROR_USAGE, "AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
@@ -87,7 +87,7 @@ static bool prepare_web_identity(struct question *question, const char *file, co
     return aws_hosts_sts(region, &question->endpoint, ret_error);
 }
 
-static bool prepare_container(struct question *question, struct error *ret_error) {
+[[nodiscard]] static bool prepare_container(struct question *question, struct error *ret_error) {
     const char *file = aws_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
     if (file && !text_file_read_line(file, TOKEN_MOST_BYTES, &question->token, ret_error)) {
         return error_wrap(ret_error, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
@@ -103,8 +103,8 @@ static bool prepare_container(struct question *question, struct error *ret_error
 
 // The address comes from the environment, so it has a policy of its own: --allow-egress would open it to webhooks.
 // A subscription's certificates do not apply.
-static bool ask(const struct question *question, const struct broker_target *asker, struct aws_link *link,
-                struct error *ret_error) {
+[[nodiscard]] static bool ask(const struct question *question, const struct broker_target *asker, struct aws_link *link,
+                              struct error *ret_error) {
     const char *ranges[] = {AWS_CONTAINER_ADDRESSES, "10.0.0.0/8", "100.64.0.0/10", "172.16.0.0/12", "192.168.0.0/16"};
     const struct http_target *endpoint = &question->endpoint;
     struct egress_policy egress;
@@ -139,7 +139,8 @@ static int64_t read_expiry_s(const struct aws_link *link) {
 }
 
 // The error quotes only the answer's code, because its message could repeat the token.
-static bool read_answer(const struct aws_link *link, const char *source, int64_t now_s, struct error *ret_error) {
+[[nodiscard]] static bool read_answer(const struct aws_link *link, const char *source, int64_t now_s,
+                                      struct error *ret_error) {
     int64_t expires_s = read_expiry_s(link);
     if (link->answer.status == 200 && expires_s > now_s &&
         keep(aws_link_field(link, "AccessKeyId", "AccessKeyId"),
@@ -156,7 +157,8 @@ static bool read_answer(const struct aws_link *link, const char *source, int64_t
     return false;
 }
 
-static bool renew(const struct broker_target *asker, const char *region, int64_t now_s, struct error *ret_error) {
+[[nodiscard]] static bool renew(const struct broker_target *asker, const char *region, int64_t now_s,
+                                struct error *ret_error) {
     if (aws_variable("AWS_ACCESS_KEY_ID")) {
         return read_variables(ret_error);
     }

@@ -6,6 +6,7 @@
 
 // Copies the keys, and first renews them if that is due. While their source fails, the old ones serve until they
 // expire. The caller decides whether the batch may use them. False: the batch has the fault.
-bool aws_credentials_get(struct broker_batch *batch, const char *region, int64_t now_s, struct aws_keys *ret_keys);
+[[nodiscard]] bool aws_credentials_get(struct broker_batch *batch, const char *region, int64_t now_s,
+                                       struct aws_keys *ret_keys);
 // Makes the renewal due, because SQS has refused the keys.
 void aws_credentials_doubt(void);

@@ -12,6 +12,6 @@ bool aws_hosts_region(const char *host, char ret_region[AWS_REGION_BYTES]);
 // True for SQS itself over TLS, and for the endpoint that the environment names.
 bool aws_hosts_is_trusted(const struct http_target *endpoint);
 // `region` counts if the environment names none.
-bool aws_hosts_sts(const char *region, struct http_target *ret_endpoint, struct error *ret_error);
+[[nodiscard]] bool aws_hosts_sts(const char *region, struct http_target *ret_endpoint, struct error *ret_error);
 // Also false if the environment names no such endpoint.
-bool aws_hosts_container(struct http_target *ret_endpoint, struct error *ret_error);
+[[nodiscard]] bool aws_hosts_container(struct http_target *ret_endpoint, struct error *ret_error);

@@ -12,9 +12,9 @@ struct aws_link {
 };
 
 // Connects if needed, and writes a POST, or a GET if `body` is NULL. Each line of `headers` ends with CRLF.
-bool aws_link_send(struct aws_link *link, struct broker_batch *batch, const struct http_target *endpoint,
-                   const char *headers, const struct buffer *body);
-bool aws_link_receive(struct aws_link *link, struct broker_batch *batch);
+[[nodiscard]] bool aws_link_send(struct aws_link *link, struct broker_batch *batch, const struct http_target *endpoint,
+                                 const char *headers, const struct buffer *body);
+[[nodiscard]] bool aws_link_receive(struct aws_link *link, struct broker_batch *batch);
 // Returns an owned text of the answer, or NULL: a member of its JSON, or else an element of its XML, with entities
 // as they are.
 char *aws_link_field(const struct aws_link *link, const char *member, const char *element);

@@ -25,8 +25,8 @@ static const struct {
 };
 
 // `code` and `message` may be NULL.
-static enum sqs_blame judge(int status, const char *code, const char *message, const char *queue,
-                            struct broker_fault *ret_fault) {
+[[nodiscard]] static enum sqs_blame judge(int status, const char *code, const char *message, const char *queue,
+                                          struct broker_fault *ret_fault) {
     const char *prefix_end = code ? strchr(code, '#') : nullptr;
     code = prefix_end ? prefix_end + 1 : code ? code : "no error code";
     message = message ? message : "";

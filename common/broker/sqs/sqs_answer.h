@@ -10,5 +10,5 @@ enum sqs_blame { SQS_BLAME_NOTHING, SQS_BLAME_MESSAGE, SQS_BLAME_QUEUE, SQS_BLAM
 
 // Ends the request's messages. If it has several and SQS refuses it whole for one of them, they stay open.
 // Returns what is wrong beyond this request, and then *ret_fault describes it.
-enum sqs_blame sqs_answer_apply(const struct aws_link *link, const struct sqs_request *request,
-                                struct broker_fault *ret_fault);
+[[nodiscard]] enum sqs_blame sqs_answer_apply(const struct aws_link *link, const struct sqs_request *request,
+                                              struct broker_fault *ret_fault);

@@ -53,7 +53,7 @@ static bool may_use_own_keys(const struct sqs *sqs, struct broker_batch *batch) 
                             sqs->endpoint.origin);
 }
 
-static bool read_url(struct sqs *sqs, struct broker_batch *batch) {
+[[nodiscard]] static bool read_url(struct sqs *sqs, struct broker_batch *batch) {
     const struct broker_target *target = batch->target;
     struct http_target *endpoint = &sqs->endpoint;
     struct error error = {0};
@@ -194,7 +194,7 @@ static int compare_queues(const void *a, const void *b) {
     return strcmp((*(struct broker_message *const *)a)->topic, (*(struct broker_message *const *)b)->topic);
 }
 
-static bool sqs_publish(void *client, struct broker_batch *batch) {
+[[nodiscard]] static bool sqs_publish(void *client, struct broker_batch *batch) {
     struct sqs *sqs = client;
     int64_t now_s = batch->messages[0]->made_s;
     struct pass pass = {.sqs = sqs, .batch = batch, .now_s = now_s ? now_s : clock_wall_us() / 1000000};

@@ -96,7 +96,8 @@ static void write_entry(struct entry *entry, const struct broker_message *messag
     }
 }
 
-static bool is_within_limits(const struct entry *entry, const char *queue, struct broker_fault *ret_fault) {
+[[nodiscard]] static bool is_within_limits(const struct entry *entry, const char *queue,
+                                           struct broker_fault *ret_fault) {
     if (strlen(queue) > SQS_QUEUE_MOST_BYTES) {
         return broker_fault_set(ret_fault, CLASS_REJECTED, "its queue's name has more than %d characters: %s",
                                 SQS_QUEUE_MOST_BYTES, queue);

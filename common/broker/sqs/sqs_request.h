@@ -16,6 +16,7 @@ struct sqs_request {
 };
 
 // Adds the message, or refuses it if SQS can never take it. False: it needs another request.
-bool sqs_request_add(struct sqs_request *request, struct broker_message *message, const struct broker_target *target);
+[[nodiscard]] bool sqs_request_add(struct sqs_request *request, struct broker_message *message,
+                                   const struct broker_target *target);
 // Moves the entries into a body. `account_url` is the queue's URL without its last slash and its name.
 void sqs_request_finish(struct sqs_request *request, const char *account_url, struct buffer *ret_body);

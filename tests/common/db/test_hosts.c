@@ -45,7 +45,7 @@ static const char *url_with(const char *format, ...) {
 }
 
 // Returns the port of the server that was reached, or 0 and the error.
-static int reach(int who, const char *url, struct error *ret_error) {
+[[nodiscard]] static int reach(int who, const char *url, struct error *ret_error) {
     static const struct db_statement port_of_server = {"test_port", "select current_setting('port')"};
     int port = 0;
     *ret_error = (struct error){0};

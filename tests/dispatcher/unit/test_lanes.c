@@ -3,7 +3,7 @@
 #include "tests/dispatcher/unit/dispatcher_tests.h"
 #include <string.h>
 
-static bool read(const char *names, const char *concurrency, struct lanes *lanes, struct error *error) {
+[[nodiscard]] static bool read(const char *names, const char *concurrency, struct lanes *lanes, struct error *error) {
     struct config_list name_list = {.items = &names, .count = names != nullptr};
     struct config_list concurrency_list = {.items = &concurrency, .count = concurrency != nullptr};
     return lanes_read(&name_list, &concurrency_list, lanes, error);

@@ -69,7 +69,7 @@ static int port_of(const struct receiver *of) {
     return atoi(strrchr(receiver_url(of), ':') + 1);
 }
 
-static bool prepare(const char *authority, int port, struct error *ret_error) {
+[[nodiscard]] static bool prepare(const char *authority, int port, struct error *ret_error) {
     snprintf(settings, sizeof settings, "{\"url\":\"http://%s:%d/hook\",\"allow_http\":true}", authority, port);
     return sink.prepare(sink.arg, &subscription, ret_error);
 }

@@ -36,7 +36,8 @@ static const char *runs(const struct migration_record *records, size_t count) {
     return buffer_cstr(&names);
 }
 
-static enum error_code check_plan(const struct migration_record *records, size_t count, struct error *error) {
+[[nodiscard]] static enum error_code check_plan(const struct migration_record *records, size_t count,
+                                                struct error *error) {
     struct migration_plan plan;
     *error = (struct error){0};
     migration_plan_init(&plan, files, FILE_COUNT, records, count);

@@ -86,7 +86,7 @@ static PGresult *version_row(const char *version, const char *compatible_from) {
     return result;
 }
 
-static bool check(const char *version, const char *compatible_from, struct error *ret_error) {
+[[nodiscard]] static bool check(const char *version, const char *compatible_from, struct error *ret_error) {
     PGresult *result = version_row(version, compatible_from);
     bool good = schema_version_check(result, nullptr, ret_error);
     PQclear(result);

@@ -5,7 +5,7 @@
 #include "tests/support/fixture.h"
 #include <string.h>
 
-static struct oauth_token *read_answer(int status, const char *body, struct oauth_failure *ret_failure) {
+[[nodiscard]] static struct oauth_token *read_answer(int status, const char *body, struct oauth_failure *ret_failure) {
     struct http_outcome outcome = {.status = status, .answer = body, .answer_length = strlen(body)};
     return oauth_token_read(&outcome, ret_failure);
 }

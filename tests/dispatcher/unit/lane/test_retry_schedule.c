@@ -45,7 +45,8 @@ START_TEST(retry_after_is_a_floor_and_not_varied) {
 }
 END_TEST
 
-static bool read_schedule(const char *json, struct retry_schedule *ret_schedule, struct error *ret_error) {
+[[nodiscard]] static bool read_schedule(const char *json, struct retry_schedule *ret_schedule,
+                                        struct error *ret_error) {
     struct settings settings;
     bool ok = settings_init(&settings, json, ret_error);
     if (ok) {

@@ -17,7 +17,8 @@ static char *read_file(const char *path) {
 }
 
 // Settings with these texts in them; NULL leaves one out. Returns what prepare says.
-static bool prepare_tls(int port, const char *ca, const char *certificate, const char *key, struct error *ret_error) {
+[[nodiscard]] static bool prepare_tls(int port, const char *ca, const char *certificate, const char *key,
+                                      struct error *ret_error) {
     static char *text;
     free(text);
     struct json_object *object = json_object_new_object();

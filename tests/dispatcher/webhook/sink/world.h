@@ -33,7 +33,7 @@ void stop(void);
 void on_sink_closed(void *arg); // arg is a bool
 
 // Gives the subscription these settings. Returns false if the sink refuses them.
-[[gnu::format(printf, 2, 3)]]
+[[nodiscard, gnu::format(printf, 2, 3)]]
 bool prepare(struct error *ret_error, const char *format, ...);
 void prepare_usual(void);
 char *sealed_for(const char *key, const char *purpose, const char *text); // returns owned

@@ -156,7 +156,7 @@ START_TEST(a_set_leaves_out_what_it_cannot_use) {
 }
 END_TEST
 
-static bool read_set(struct jwt_keys *keys, const char *text, size_t length, struct error *ret_error) {
+[[nodiscard]] static bool read_set(struct jwt_keys *keys, const char *text, size_t length, struct error *ret_error) {
     return jwt_keys_from_jwks(keys, text, length, true, ret_error);
 }
 
