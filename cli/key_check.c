@@ -75,6 +75,7 @@ bool key_check_knows_keys(const struct cli *cli, const struct seal_keys *keys) {
 // The change is committed, so a login that may not ask only misses the warning.
 void key_check_rest(struct cli *cli, const struct seal_keys *keys, const char *subscription) {
     if (key_check_knows_keys(cli, keys)) {
-        cli_query(cli, &sql_key_warn_of_rest, DB_VALUES(SEAL_KEY_IDS(keys), subscription), nullptr, &(struct error){0});
+        (void)cli_query(cli, &sql_key_warn_of_rest, DB_VALUES(SEAL_KEY_IDS(keys), subscription), nullptr,
+                        &(struct error){0});
     }
 }

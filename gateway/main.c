@@ -291,7 +291,8 @@ static void start_core(struct gateway *gateway) {
     stream_sockets_tune(http_server_listener(gateway->server), (uint64_t)config->heartbeat_ms);
     routes->config = config;
     routes->admission = admission_new(config);
-    egress_policy_init(&routes->proxies, &config->trusted_proxies, nullptr); // gateway_config_check has validated it
+    (void)egress_policy_init(&routes->proxies, &config->trusted_proxies,
+                             nullptr); // gateway_config_check has validated it
     readers_init(&gateway->readers, loop, &config->common);
     routes->receipts = receipts_route_new(loop, &gateway->readers);
     admin_endpoint_set_ready(gateway->process.admin, "stream: the log is not loaded yet");

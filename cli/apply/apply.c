@@ -478,8 +478,8 @@ static bool tell_more_faults(struct cli *cli, void *arg, struct error *ret_error
     }
     if (file->is_read) {
         json_object_object_del(file->document, "subscriptions"); // their secrets are not sealed
-        databases_run(applying->cli, &(struct database_work){.run = tell_more_faults, .arg = applying},
-                      &(struct error){0});
+        (void)databases_run(applying->cli, &(struct database_work){.run = tell_more_faults, .arg = applying},
+                            &(struct error){0});
     }
     return false;
 }

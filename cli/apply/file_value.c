@@ -297,7 +297,7 @@ json_object *file_value_template_written(json_object *node) {
         return json_object_get(node);
     }
     json_object *data = nullptr;
-    read_data(&(struct reading){0}, node, &data);
+    (void)read_data(&(struct reading){0}, node, &data); // file_value_read has accepted it
     json_object *text = json_text_of(data);
     json_object_put(data);
     return text;

@@ -40,7 +40,7 @@ static inline bool allows_nothing(json_object *schema) {
 static inline json_object *resolve(json_object *schema, const char *reference) {
     struct buffer pointer = {0};
     buffer_text(&pointer, reference + (*reference == '#'));
-    percent_decode(pointer.bytes, &pointer.length);
+    (void)percent_decode(pointer.bytes, &pointer.length);
     json_object *part = nullptr;
     json_pointer_get(schema, buffer_cstr(&pointer), &part);
     buffer_free(&pointer);

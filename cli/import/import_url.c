@@ -10,7 +10,7 @@ static void add_login(json_object *line, const char *login, size_t length) {
     struct buffer pair = {0}, value = {0};
     buffer_append(&pair, login, length);
     // A % that begins no escape stands for itself, as in the WHATWG URL Standard.
-    percent_decode(pair.bytes, &pair.length);
+    (void)percent_decode(pair.bytes, &pair.length);
     buffer_text(&pair, memchr(login, ':', length) ? "" : ":");
     buffer_text(&value, "Basic ");
     base64_encode(&value, pair.bytes, pair.length);

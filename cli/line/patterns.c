@@ -57,7 +57,7 @@ static bool is_not_an_item(void *arg, const char *item) {
     }
     if (!splitting->asked) {
         splitting->asked = true;
-        cli_query(splitting->cli, &sql_types_with_commas, 0, nullptr, &splitting->types, &(struct error){0});
+        (void)cli_query(splitting->cli, &sql_types_with_commas, 0, nullptr, &splitting->types, &(struct error){0});
     }
     // Without the types, only the look of the parts tells a list from a name.
     if (!splitting->types && !strchr(value, ' ') && !typed_each(value, is_like_a_pattern, nullptr)) {

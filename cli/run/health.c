@@ -110,7 +110,7 @@ bool health_run(const char *listen, const char *const admins[PROGRAMS], struct e
     }
     // The processes listen on an address of this machine, which may be private.
     struct config_list anywhere = {.items = (const char *[]){"0.0.0.0/0", "::/0"}, .count = 2};
-    egress_policy_init(&health.egress, &anywhere, nullptr);
+    (void)egress_policy_init(&health.egress, &anywhere, nullptr);
     health.client = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell-serve",
                                                                         .egress = &health.egress,
                                                                         .max_connections = PROGRAMS});

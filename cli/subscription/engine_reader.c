@@ -373,7 +373,7 @@ void engine_listing_close(struct engine_reader *reader, struct engine_listing *l
     if (listing->scroll_id) { // an engine allows few open scrolls. If this fails, the scroll expires
         struct exchange exchange = {0};
         struct error ignored;
-        scroll(reader, listing, true, &exchange, &ignored);
+        (void)scroll(reader, listing, true, &exchange, &ignored);
         exchange_close(&exchange);
     }
     free(listing->scroll_id);

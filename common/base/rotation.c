@@ -58,7 +58,7 @@ static struct reading read_file(const struct rotation_file *file) {
     if (is_special(file->path)) { // a pipe would block
         error_set(&reading.error, ERROR_IO, "%s: not a regular file", file->path);
     } else if (!file->reader) {
-        variables_read_file(file->path, file->traits, &reading.text, &reading.error);
+        (void)variables_read_file(file->path, file->traits, &reading.text, &reading.error); // a failure leaves no text
     } else if (file->reader(file->path, file->most, &text, &reading.error)) {
         reading.text = text.bytes ? text.bytes : memory_copy_text("");
     }

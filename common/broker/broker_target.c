@@ -108,7 +108,7 @@ bool broker_url_parse(const char *text, struct broker_url *ret_url, struct error
         const char *const system_files[] = {authorities_file(), authorities_replaced_file()};
         for (size_t i = 0; i < 2 && !rules->ca_only; i++) {
             if (system_files[i]) {
-                append_file(&target->authorities, system_files[i], &(struct error){0}); // ca_file may be enough
+                (void)append_file(&target->authorities, system_files[i], &(struct error){0}); // ca_file may be enough
             }
         }
         return append_file(&target->authorities, rules->ca_file, ret_error);

@@ -157,7 +157,7 @@ bool db_setup_guard_failed(const PGresult *result, struct error *ret_error) {
                       "`rowbell migrate` restores the right to the functions",
                       error->text, PQuser(setup->pg));
         } else {
-            schema_version_check(nullptr, error, ret_error); // names the cause, such as a missing schema
+            (void)schema_version_check(nullptr, error, ret_error); // names the cause, such as a missing schema
         }
         return DB_SETUP_FAILED;
     }

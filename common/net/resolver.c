@@ -557,7 +557,7 @@ static bool is_known(const char *host, struct resolver_answer *ret_answer) {
         return parse_literal(host, ret_answer);
     }
     uv_ip6_addr("::1", 0, &ret_answer->addresses[1].v6);
-    parse_literal("127.0.0.1", ret_answer);
+    (void)parse_literal("127.0.0.1", ret_answer);
     ret_answer->count = 2;
     return true;
 }

@@ -316,7 +316,7 @@ static void silence_check(struct redis_conn *conn) {
         if (conn->options.channel) {
             ping_send(conn);
         } else {
-            publisher_ask(conn);
+            (void)publisher_ask(conn); // without an answer, the timer drops the link
         }
     }
     timer_start(conn, conn->pinged_ms ? DEAD_MS - ping_ms - (now - conn->pinged_ms) : ping_ms - silent_ms);
@@ -439,7 +439,7 @@ static void on_info(redisAsyncContext *context, void *argument, void *arg) {
     }
     if (reply->type == REDIS_REPLY_ERROR) {
         conn->info_refused = true;
-        publisher_ask(conn);
+        (void)publisher_ask(conn); // without an answer, the timer drops the link
     } else if (reply->str && strstr(reply->str, "\nrole:slave") && !strstr(reply->str, "\ncluster_enabled:1")) {
         struct error error;
         error_set(&error, ERROR_CONNECT, "the server is a replica: give the Redis URL a name that follows the primary");

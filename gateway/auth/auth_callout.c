@@ -50,7 +50,7 @@ struct call {
     struct callout_method *method = memory_alloc(sizeof *method);
     // The operator chose the URL, so private addresses are allowed.
     struct config_list anywhere = {.items = (const char *[]){"0.0.0.0/0", "::/0"}, .count = 2};
-    egress_policy_init(&method->egress, &anywhere, nullptr);
+    (void)egress_policy_init(&method->egress, &anywhere, nullptr);
     method->config = config;
     method->client = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell-gateway",
                                                                          .egress = &method->egress,

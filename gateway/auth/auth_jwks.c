@@ -201,7 +201,7 @@ struct auth_jwks *auth_jwks_new(uv_loop_t *loop, const struct gateway_config *co
         rotation_allow(jwks->source, take_url, jwks);
         // The operator chose the URL, so private addresses are allowed.
         struct config_list anywhere = {.items = (const char *[]){"0.0.0.0/0", "::/0"}, .count = 2};
-        egress_policy_init(&jwks->egress, &anywhere, nullptr);
+        (void)egress_policy_init(&jwks->egress, &anywhere, nullptr);
         jwks->client = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell-gateway",
                                                                            .egress = &jwks->egress,
                                                                            .max_connections = 2,

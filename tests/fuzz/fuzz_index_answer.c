@@ -37,7 +37,7 @@ FUZZ_TARGET(index_answer) {
     int64_t highest = 0;
     require(index_bulk.judge_highest(answer, &highest) ? highest >= 0 : highest == 0);
     struct index_fields fields = {0};
-    index_fields_judge(answer, &fields);
+    (void)index_fields_judge(answer, &fields);
     require((fields.missing & fields.wrong) == 0);
     index_meilisearch.blames_document(answer);
     require(index_meilisearch.judge_list(answer, &keys, &count) || count == 0);

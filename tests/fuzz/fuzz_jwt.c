@@ -28,7 +28,7 @@ static void read_grant(const struct json_value *value) {
     static const char *const scopes[] = {"\377", "\377\037red", "\037red", "acme", "acme\037red", "*", nullptr};
     constexpr int FOREIGN = 3;
     struct grant grant = {0};
-    grant_add_scopes(&grant, value, false);
+    (void)grant_add_scopes(&grant, value, false);
     int visits = 0;
     struct scope_index *index = scope_index_new(false);
     struct scope_rights *rights = scope_rights_new(index, &grant, &visits);

@@ -205,12 +205,12 @@ static int read_answer(struct nats *nats, struct broker_batch *batch, natsMsg *a
     const struct json_value *root = json ? json_root(json) : nullptr, *error = json_member(root, "error");
     bool duplicate = json_is(json_member(root, "duplicate"), JSON_TRUE), had_id = number % 2 == 0;
     int64_t seq = 0;
-    json_integer(json_member(root, "seq"), &seq);
+    (void)json_integer(json_member(root, "seq"), &seq);
     int change = -1;
     if (error) {
         struct broker_fault fault;
         int64_t code = 0;
-        json_integer(json_member(error, "err_code"), &code);
+        (void)json_integer(json_member(error, "err_code"), &code);
         const char *why = json_member_text(error, "description");
         broker_fault_set(&fault, CLASS_REJECTED, "the NATS stream of %s refuses a message of %zu bytes: %s",
                          message->topic, message->value_length, why ? why : "no reason");

@@ -43,6 +43,13 @@ static size_t payload_most_bytes(const struct rabbitmq_link *link) {
     return size >= 0;
 }
 
+// For a method without a name or a text, which always fits.
+static void queue_short_method(struct rabbitmq_link *link, amqp_channel_t channel, amqp_method_number_t method,
+                               void *fields) {
+    bool fits = queue_method(link, channel, method, fields);
+    assert(fits);
+}
+
 static amqp_table_entry_t text_entry(const char *name, const char *value) {
     return (amqp_table_entry_t){amqp_cstring_bytes(name),
                                 {.kind = AMQP_FIELD_KIND_UTF8, .value.bytes = amqp_cstring_bytes(value)}};
@@ -118,8 +125,8 @@ static bool fail_closed(struct rabbitmq_link *link, struct broker_batch *batch, 
     bool refuses = close->reply_code == AMQP_ACCESS_REFUSED || close->reply_code == AMQP_NOT_ALLOWED;
     snprintf(why, sizeof why, "%s: %.*s", refuses ? "it refuses the login" : "it closed the connection",
              (int)close->reply_text.len, (const char *)close->reply_text.bytes);
-    queue_method(link, 0, AMQP_CONNECTION_CLOSE_OK_METHOD, &(amqp_connection_close_ok_t){0});
-    broker_socket_flush(&link->socket, batch);
+    queue_short_method(link, 0, AMQP_CONNECTION_CLOSE_OK_METHOD, &(amqp_connection_close_ok_t){0});
+    (void)broker_socket_flush(&link->socket, batch);
     return fail(link, batch, refuses ? CLASS_REJECTED : CLASS_CONNECT, why);
 }
 
@@ -176,8 +183,8 @@ static const void *await(struct rabbitmq_link *link, struct broker_batch *batch,
 
 // A client certificate without a user is the login, if RabbitMQ offers that. Otherwise the default is guest, as with
 // other clients. The capabilities make RabbitMQ say why it refuses a login or stops reading.
-static void queue_login(struct rabbitmq_link *link, const struct broker_target *target,
-                        const amqp_connection_start_t *start) {
+[[nodiscard]] static bool queue_login(struct rabbitmq_link *link, const struct broker_target *target,
+                                      const amqp_connection_start_t *start) {
     const char *user = target->values.user;
     bool external =
         !user && target->client_key.bytes && memmem(start->mechanisms.bytes, start->mechanisms.len, "EXTERNAL", 8);
@@ -189,20 +196,22 @@ static void queue_login(struct rabbitmq_link *link, const struct broker_target *
         text_entry("product", "Rowbell"),
         text_entry("connection_name", "rowbell"),
         {amqp_cstring_bytes("capabilities"), {.kind = AMQP_FIELD_KIND_TABLE, .value.table = {2, capabilities}}}};
-    queue_method(link, 0, AMQP_CONNECTION_START_OK_METHOD,
-                 &(amqp_connection_start_ok_t){.client_properties = {3, properties},
-                                               .mechanism = amqp_cstring_bytes(external ? "EXTERNAL" : "PLAIN"),
-                                               .response = {external ? 0 : login.length, login.bytes},
-                                               .locale = amqp_cstring_bytes("en_US")});
+    bool fits =
+        queue_method(link, 0, AMQP_CONNECTION_START_OK_METHOD,
+                     &(amqp_connection_start_ok_t){.client_properties = {3, properties},
+                                                   .mechanism = amqp_cstring_bytes(external ? "EXTERNAL" : "PLAIN"),
+                                                   .response = {external ? 0 : login.length, login.bytes},
+                                                   .locale = amqp_cstring_bytes("en_US")});
     OPENSSL_cleanse(login.bytes, login.length);
     buffer_free(&login);
+    return fits;
 }
 
 // The URL's path has only whole escapes (brokers.def). False if the name is too long.
 [[nodiscard]] static bool queue_virtual_host(struct rabbitmq_link *link, const char *path) {
     struct buffer name = {0};
     buffer_text(&name, *path ? path : "/");
-    percent_decode(name.bytes, &name.length);
+    (void)percent_decode(name.bytes, &name.length);
     bool ok = queue_method(link, 0, AMQP_CONNECTION_OPEN_METHOD,
                            &(amqp_connection_open_t){.virtual_host = {name.length, name.bytes}});
     buffer_free(&name);
@@ -212,7 +221,9 @@ static void queue_login(struct rabbitmq_link *link, const struct broker_target *
 // Heartbeats are off, because no thread would send them between batches. The socket has keep-alives.
 [[nodiscard]] static bool log_in(struct rabbitmq_link *link, struct broker_batch *batch,
                                  const amqp_connection_start_t *start) {
-    queue_login(link, batch->target, start);
+    if (!queue_login(link, batch->target, start)) {
+        return fail(link, batch, CLASS_REJECTED, "the user and the password are too long for a login");
+    }
     const amqp_connection_tune_t *offer = await(link, batch, AMQP_CONNECTION_TUNE_METHOD);
     if (!offer) {
         return false;
@@ -221,8 +232,8 @@ static void queue_login(struct rabbitmq_link *link, const struct broker_target *
         offer->frame_max ? MIN(MAX(offer->frame_max, AMQP_FRAME_MIN_SIZE), FRAME_MOST_BYTES) : FRAME_MOST_BYTES;
     int status = amqp_tune_connection(link->decoder, 0, (int)most, 0);
     assert(status == AMQP_STATUS_OK);
-    queue_method(link, 0, AMQP_CONNECTION_TUNE_OK_METHOD,
-                 &(amqp_connection_tune_ok_t){.channel_max = offer->channel_max, .frame_max = most});
+    queue_short_method(link, 0, AMQP_CONNECTION_TUNE_OK_METHOD,
+                       &(amqp_connection_tune_ok_t){.channel_max = offer->channel_max, .frame_max = most});
     if (!queue_virtual_host(link, batch->target->url.path)) {
         return fail(link, batch, CLASS_REJECTED, "the URL's virtual host has more than 255 bytes");
     }
@@ -231,13 +242,13 @@ static void queue_login(struct rabbitmq_link *link, const struct broker_target *
 
 [[nodiscard]] static bool open_channel(struct rabbitmq_link *link, struct broker_batch *batch) {
     link->published = 0;
-    queue_method(link, RABBITMQ_CHANNEL, AMQP_CHANNEL_OPEN_METHOD, &(amqp_channel_open_t){0});
-    queue_method(link, RABBITMQ_CHANNEL, AMQP_CONFIRM_SELECT_METHOD, &(amqp_confirm_select_t){0});
+    queue_short_method(link, RABBITMQ_CHANNEL, AMQP_CHANNEL_OPEN_METHOD, &(amqp_channel_open_t){0});
+    queue_short_method(link, RABBITMQ_CHANNEL, AMQP_CONFIRM_SELECT_METHOD, &(amqp_confirm_select_t){0});
     return await(link, batch, AMQP_CONFIRM_SELECT_OK_METHOD);
 }
 
 bool rabbitmq_link_reopen(struct rabbitmq_link *link, struct broker_batch *batch) {
-    queue_method(link, RABBITMQ_CHANNEL, AMQP_CHANNEL_CLOSE_OK_METHOD, &(amqp_channel_close_ok_t){0});
+    queue_short_method(link, RABBITMQ_CHANNEL, AMQP_CHANNEL_CLOSE_OK_METHOD, &(amqp_channel_close_ok_t){0});
     return open_channel(link, batch);
 }
 
@@ -282,8 +293,8 @@ bool rabbitmq_link_answers(struct rabbitmq_link *link) {
 // RabbitMQ logs a warning for each connection that ends without this exchange.
 void rabbitmq_link_close(void *link) {
     struct rabbitmq_link *own = link;
-    ask(own, 0, AMQP_CONNECTION_CLOSE_METHOD, &(amqp_connection_close_t){.reply_code = AMQP_REPLY_SUCCESS},
-        AMQP_CONNECTION_CLOSE_OK_METHOD);
+    (void)ask(own, 0, AMQP_CONNECTION_CLOSE_METHOD, &(amqp_connection_close_t){.reply_code = AMQP_REPLY_SUCCESS},
+              AMQP_CONNECTION_CLOSE_OK_METHOD);
     broker_socket_close(&own->socket);
     amqp_destroy_connection(own->decoder);
     free(own);

@@ -108,7 +108,7 @@ static void write_parameter(struct buffer *form, const char *name, const char *v
     const char *ranges[] = {AWS_CONTAINER_ADDRESSES, "10.0.0.0/8", "100.64.0.0/10", "172.16.0.0/12", "192.168.0.0/16"};
     const struct http_target *endpoint = &question->endpoint;
     struct egress_policy egress;
-    egress_policy_init(&egress, &(struct config_list){ranges, sizeof ranges / sizeof *ranges}, nullptr);
+    (void)egress_policy_init(&egress, &(struct config_list){ranges, sizeof ranges / sizeof *ranges}, nullptr);
     struct broker_target source = {.url = {.kind = BROKER_SQS, .tls = endpoint->secure, .host_count = 1},
                                    .egress = &egress,
                                    .authorities = asker->values.ca ? (struct buffer){0} : asker->authorities};

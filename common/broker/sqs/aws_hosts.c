@@ -66,7 +66,7 @@ bool aws_hosts_sts(const char *region, struct http_target *ret_endpoint, struct 
 static bool is_on_this_machine(const char *host) {
     const char *addresses[] = {AWS_CONTAINER_ADDRESSES};
     struct egress_policy policy;
-    egress_policy_init(&policy, &(struct config_list){addresses, sizeof addresses / sizeof *addresses}, nullptr);
+    (void)egress_policy_init(&policy, &(struct config_list){addresses, sizeof addresses / sizeof *addresses}, nullptr);
     bool is_listed = egress_policy_lists(&policy, host);
     egress_policy_close(&policy);
     return is_listed || strcmp(host, "localhost") == 0;

@@ -32,7 +32,7 @@ static void teardown(void) {
     uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     dns_server_stop(server);
-    resolver_set_servers(nullptr, nullptr);
+    ck_assert(resolver_set_servers(nullptr, nullptr));
 }
 
 static void on_looked_up(void *arg, const struct resolver_answer *answer, const struct error *error) {

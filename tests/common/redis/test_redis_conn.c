@@ -138,7 +138,7 @@ START_TEST(messages_arrive_as_they_are) {
 END_TEST
 
 static void publish_always(uv_timer_t *timer) {
-    redis_conn_publish(((struct probe *)timer->data)->conn, "busy", "x", 1);
+    (void)redis_conn_publish(((struct probe *)timer->data)->conn, "busy", "x", 1);
 }
 
 // Sentinel demotes a server with REPLICAOF. The publisher is never silent, so no PING would ask.
@@ -371,16 +371,17 @@ START_TEST(reset_and_close_from_callbacks) {
 
     probe = (struct probe){.on_message = reset_once};
     probe_up(&probe, fixture_redis(), channel());
-    redis_conn_publish(publisher.conn, channel(), "1", 1);
-    redis_conn_publish(publisher.conn, channel(), "2", 1); // may come with the first: it belongs to a link that is gone
+    ck_assert(redis_conn_publish(publisher.conn, channel(), "1", 1));
+    ck_assert(redis_conn_publish(publisher.conn, channel(), "2",
+                                 1)); // may come with the first: it belongs to a link that is gone
     turn_until(&probe.ups, 2, HANG_MS, "on_up");
     ck_assert_int_eq(probe.messages, 1);
     probe_close(&probe);
 
     probe = (struct probe){.on_message = close_now};
     probe_up(&probe, fixture_redis(), channel());
-    redis_conn_publish(publisher.conn, channel(), "1", 1);
-    redis_conn_publish(publisher.conn, channel(), "2", 1);
+    ck_assert(redis_conn_publish(publisher.conn, channel(), "1", 1));
+    ck_assert(redis_conn_publish(publisher.conn, channel(), "2", 1));
     turn_until(&probe.closed, 1, HANG_MS, "on_closed");
     ck_assert_int_eq(probe.messages, 1);
 

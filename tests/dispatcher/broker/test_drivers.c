@@ -113,8 +113,8 @@ START_TEST(only_repeated_hangups_on_one_large_message_refuse_it) {
         add("a", *size);
     }
     void *client = nullptr;
-    broker_send(&fake, &client,
-                &(struct broker_batch){.messages = list, .count = count, .deadline_ms = clock_ms() + HANG_MS});
+    (void)broker_send(&fake, &client,
+                      &(struct broker_batch){.messages = list, .count = count, .deadline_ms = clock_ms() + HANG_MS});
     ck_assert_str_eq(results(), stories[_i].results);
 }
 

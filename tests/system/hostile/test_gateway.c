@@ -71,12 +71,12 @@ START_TEST(who_reaches_redis_forges_no_address) {
     write_message(&message, head, "forged");
     publish(&redis, &message); // key 0, no signature
     guessed.bytes[0] = 1;
-    stream_message_sign(&message, &guessed, channel);
+    ck_assert(stream_message_sign(&message, &guessed, channel));
     publish(&redis, &message);
     wait_rejected(&gateway, "signature", 1);
     write_message(&message, head, "forged");
     const char *other = "rowbell:another:stream:1"; // of another installation that has, say, our dump
-    stream_message_sign(&message, &keys.keys[0], other);
+    ck_assert(stream_message_sign(&message, &keys.keys[0], other));
     publish(&redis, &message);
     wait_rejected(&gateway, "signature", 2);
     wait_rejected(&gateway, "key", 1);
@@ -85,7 +85,7 @@ START_TEST(who_reaches_redis_forges_no_address) {
     int64_t newest = log_append_quietly("posts", "real", 1, 6);
     stream_message_begin(&message, head, newest, 1);
     stream_message_entry(&message, &(struct stream_entry){.name = "posts", .key = "real00", .op = "update"});
-    stream_message_sign(&message, &keys.keys[0], channel);
+    ck_assert(stream_message_sign(&message, &keys.keys[0], channel));
     publish(&redis, &message);
     wait_position(client, newest);
     ck_assert_ptr_null(strstr(body_of(client), "forged"));
@@ -122,11 +122,11 @@ START_TEST(a_key_that_was_given_away_is_forgotten) {
     while (gateway_metric(&gateway, "rowbell_stream_messages_rejected_total{reason=\"key\"}") == 0) {
         ck_assert_msg(clock_ms() < end, "the stolen key counts for ever");
         write_message(&message, 1, "old"); // not at the head: it changes nothing while the key counts
-        stream_message_sign(&message, &stolen.keys[0], channel);
+        ck_assert(stream_message_sign(&message, &stolen.keys[0], channel));
         publish(&redis, &message);
     }
     write_message(&message, head, "forged");
-    stream_message_sign(&message, &stolen.keys[0], channel);
+    ck_assert(stream_message_sign(&message, &stolen.keys[0], channel));
     publish(&redis, &message);
     wait_position(client, log_append("posts", "p", 1));
     ck_assert_ptr_null(strstr(body_of(client), "forged"));
