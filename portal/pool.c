@@ -165,7 +165,7 @@ static void on_down(void *arg, struct db_conn *conn, const struct error *error, 
 
 struct pool *pool_new(uv_loop_t *loop, const struct portal_config *config, struct pool_listener listener) {
     size_t count = (size_t)config->database_connections;
-    struct pool *pool = memory_alloc(sizeof *pool + count * sizeof *pool->slots);
+    struct pool *pool = memory_with_array(sizeof *pool, count, sizeof *pool->slots);
     *pool = (struct pool){.config = config, .listener = listener, .slot_count = count};
     uv_idle_init(loop, &pool->soon);
     pool->soon.data = pool;

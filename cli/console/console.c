@@ -382,7 +382,7 @@ bool run_console(struct cli *cli, struct error *ret_error) {
         setenv("ROWBELL_DATABASE_URL", option_value(cli, "database-url"), 1);
     }
 
-    console.cache = memory_alloc(runnables_count * sizeof *console.cache);
+    console.cache = memory_array(runnables_count, sizeof *console.cache);
     uv_loop_init(&console.loop);
     const struct http_server_options options = {.listen = option_given(cli, "listen") ? option_value(cli, "listen")
                                                                                       : "127.0.0.1:8070",

@@ -201,8 +201,8 @@ static void print_table(const PGresult *result, int columns, json_object *notes)
         return;
     }
     // Row 0 of the cells is the header.
-    struct buffer *cells = memory_alloc((size_t)(rows + 1) * (size_t)columns * sizeof *cells);
-    size_t *widths = memory_alloc((size_t)columns * sizeof *widths);
+    struct buffer *cells = memory_array((size_t)(rows + 1) * (size_t)columns, sizeof *cells);
+    size_t *widths = memory_array((size_t)columns, sizeof *widths);
     for (int row = 0; row <= rows; row++) {
         for (int column = 0; column < columns; column++) {
             struct buffer *cell = &cells[row * columns + column];

@@ -108,7 +108,7 @@ static void database_close(struct database *database) {
     }
     const PGresult *rows = database->records_result;
     database->record_count = (size_t)PQntuples(rows);
-    database->records = memory_alloc((database->record_count + 1) * sizeof *database->records);
+    database->records = memory_array(database->record_count + 1, sizeof *database->records);
     if (database->record_count == 0 && database->has_tables) {
         return error_set(ret_error, ERROR_SCHEMA,
                          "migrate: rowbell.migrations is empty, but other tables of its schema are there: the database "

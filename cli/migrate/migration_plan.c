@@ -43,7 +43,7 @@ bool migration_step_is_recorded(const struct migration_step *step) {
 void migration_plan_init(struct migration_plan *plan, const struct migration_file *files, size_t file_count,
                          const struct migration_record *records, size_t record_count) {
     *plan = (struct migration_plan){0};
-    plan->steps = memory_alloc((file_count + record_count) * sizeof *plan->steps);
+    plan->steps = memory_array(file_count + record_count, sizeof *plan->steps);
     for (size_t i = 0; i < file_count; i++) {
         struct migration_step step = step_of(&files[i], records, record_count);
         if (step.version > plan->version) {

@@ -140,7 +140,7 @@ static void note(struct verify *verify, const char *key, const char *difference,
         return examine(verify, keys, count / 2, round, ret_error) &&
                examine(verify, keys + count / 2, count - count / 2, round, ret_error);
     }
-    const char **suspects = memory_alloc(((size_t)PQntuples(rows) + 1) * sizeof *suspects);
+    const char **suspects = memory_array((size_t)PQntuples(rows) + 1, sizeof *suspects);
     size_t suspect_count = 0;
     for (int row = 0; row < PQntuples(rows); row++) {
         if (db_bool(rows, row, IS_PENDING)) {
@@ -172,7 +172,7 @@ static void note(struct verify *verify, const char *key, const char *difference,
         return false;
     }
     int row_count = PQntuples(rows);
-    const char **keys = memory_alloc(((size_t)row_count + 1) * sizeof *keys);
+    const char **keys = memory_array((size_t)row_count + 1, sizeof *keys);
     size_t count = 0;
     for (int row = 0; row < row_count; row++) {
         if (db_bool(rows, row, COMPARE) && db_text(rows, row, KEY)) {

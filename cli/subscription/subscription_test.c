@@ -109,7 +109,7 @@ static bool step(struct test *test, bool passed, const char *name, const char *f
     }
     json_object *secrets = json_tokener_parse(PQgetvalue(row, 0, 2));
     int count = json_object_is_type(secrets, json_type_array) ? (int)json_object_array_length(secrets) : 0;
-    char **stored = memory_alloc((size_t)(count + 1) * sizeof *stored);
+    char **stored = memory_array((size_t)(count + 1), sizeof *stored);
     bool readable = true;
     for (int i = 0; i < count; i++) {
         stored[i] = (char *)json_object_get_string(json_object_array_get_idx(secrets, (size_t)i));

@@ -415,7 +415,7 @@ bool runner_run(const struct runner_options *options, struct error *ret_error) {
     if (rv != 0) {
         return error_set(ret_error, ERROR_IO, "event loop: %s", uv_strerror(rv));
     }
-    runner.tasks = memory_alloc((size_t)options->concurrency * sizeof *runner.tasks);
+    runner.tasks = memory_array((size_t)options->concurrency, sizeof *runner.tasks);
     runner.tasks_end = runner.tasks + options->concurrency;
     uv_timer_init(&runner.loop, &runner.timer);
     runner.timer.data = &runner;

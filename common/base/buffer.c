@@ -3,6 +3,7 @@
 #include "common/base/memory.h"
 #include <assert.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,13 +11,14 @@
 
 // Room for `length` more bytes and the NUL.
 static void reserve(struct buffer *buffer, size_t length) {
-    assert(length < SIZE_MAX / 4 && buffer->length < SIZE_MAX / 4);
-    size_t needed = buffer->length + length + 1;
+    size_t needed;
+    bool overflows = ckd_add(&needed, buffer->length + 1, length);
+    assert(!overflows);
     if (needed <= buffer->capacity) {
         return;
     }
-    size_t capacity = buffer->capacity < 64 ? 64 : buffer->capacity * 2;
-    if (capacity < needed) {
+    size_t capacity;
+    if (ckd_mul(&capacity, buffer->capacity < 32 ? 32 : buffer->capacity, 2) || capacity < needed) {
         capacity = needed;
     }
     buffer->bytes = memory_resize(buffer->bytes, capacity, 1);

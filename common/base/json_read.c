@@ -322,7 +322,7 @@ struct json_document *json_read(const char *bytes, size_t length, struct error *
     }
     // A string's quotes and a number's delimiter make room for its NUL; a number that is the whole text has none.
     struct json_document *document =
-        memory_alloc(sizeof *document + most_values * sizeof *document->values + length + 1);
+        memory_with_array(sizeof *document + length + 1, most_values, sizeof *document->values);
     struct json_value *root = (struct json_value *)(document + 1);
     document->values = root + 1;
     document->text = (char *)(root + most_values);

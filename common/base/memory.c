@@ -1,4 +1,5 @@
 #include "common/base/memory.h"
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +16,16 @@ static void *require(void *block, size_t count, size_t size) {
 
 void *memory_alloc(size_t bytes) {
     return require(calloc(1, bytes > 0 ? bytes : 1), 1, bytes);
+}
+
+void *memory_array(size_t count, size_t size) {
+    return memory_with_array(0, count, size);
+}
+
+void *memory_with_array(size_t head, size_t count, size_t size) {
+    size_t bytes;
+    bool overflows = ckd_mul(&bytes, count, size) || ckd_add(&bytes, bytes, head);
+    return require(overflows ? nullptr : memory_alloc(bytes), count, size);
 }
 
 void *memory_resize(void *block, size_t count, size_t size) {

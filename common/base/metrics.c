@@ -30,7 +30,7 @@ void metrics_init(const struct metric *table, int count) {
     metrics_free();
     registry.table = table;
     registry.count = count;
-    registry.series = memory_alloc((size_t)count * sizeof registry.series[0]);
+    registry.series = memory_array((size_t)count, sizeof registry.series[0]);
     // A metric without labels starts at 0, so rate() and alerts see its first change.
     for (int id = 0; id < count; id++) {
         if (table[id].labels[0] != '\0') {
@@ -94,7 +94,7 @@ static struct series *series_find(int id, enum metric_kind kind, const char *lab
         series = memory_alloc(sizeof *series + key.length + 1);
         memcpy(series->key, buffer_cstr(&key), key.length + 1);
         if (kind == METRIC_HISTOGRAM) {
-            series->buckets = memory_alloc(BUCKETS * sizeof series->buckets[0]);
+            series->buckets = memory_array(BUCKETS, sizeof series->buckets[0]);
         }
         HASH_ADD_KEYPTR(hh, registry.series[id], series->key, key.length, series);
     }

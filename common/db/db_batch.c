@@ -87,8 +87,8 @@ static bool prepares_write(struct db_batch *batch, PGconn *pg, struct db_prepare
 
 static bool step_write(const struct db_batch *batch, const struct db_batch_step *step, PGconn *pg, bool prepared) {
     int count = step->value_count;
-    const char **values = memory_alloc((size_t)(count + 1) * sizeof *values);
-    int *lengths = memory_alloc((size_t)(2 * count + 1) * sizeof *lengths), *formats = lengths + count;
+    const char **values = memory_array((size_t)(count + 1), sizeof *values);
+    int *lengths = memory_array((size_t)(2 * count + 1), sizeof *lengths), *formats = lengths + count;
     for (int i = 0; i < count; i++) {
         const struct db_batch_place *place = &batch->places[step->first_value + (size_t)i];
         values[i] = place->offset == NO_VALUE ? nullptr : batch->values.bytes + place->offset;
@@ -105,7 +105,7 @@ static bool step_write(const struct db_batch *batch, const struct db_batch_step 
 }
 
 bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *prepared, const char *const *prelude) {
-    batch->results = memory_alloc((size_t)(batch->step_count ? batch->step_count : 1) * sizeof *batch->results);
+    batch->results = memory_array((size_t)(batch->step_count ? batch->step_count : 1), sizeof *batch->results);
     batch->prepared_epoch = prepared->epoch;
     bool pooled = *prelude, written = pooled || prepares_write(batch, pg, prepared);
     for (; written && *prelude; prelude++) {

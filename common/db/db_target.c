@@ -178,7 +178,7 @@ static void shuffle(void *items, size_t count, size_t size) {
                          "the database URL has %zu in host and %zu in port: give one port, or one for each host", count,
                          list_count(ports));
     }
-    target->hosts = memory_alloc(count * sizeof *target->hosts);
+    target->hosts = memory_array(count, sizeof *target->hosts);
     target->host_count = count;
     for (size_t i = 0; i < count; i++) {
         target->hosts[i] = (struct host){.name = list_item(names, i),

@@ -25,7 +25,7 @@ struct http_peers {
 };
 
 struct http_peers *http_peers_new(size_t most_connections) {
-    struct http_peers *peers = memory_alloc(sizeof *peers + (most_connections + 1) * sizeof(struct http_peer *));
+    struct http_peers *peers = memory_with_array(sizeof *peers, most_connections + 1, sizeof(struct http_peer *));
     peers->most = most_connections;
     return peers;
 }

@@ -202,7 +202,7 @@ bool egress_policy_init(struct egress_policy *policy, const struct config_list *
     if (allowed->count == 0) {
         return true;
     }
-    policy->allowed = memory_alloc(allowed->count * sizeof *policy->allowed);
+    policy->allowed = memory_array(allowed->count, sizeof *policy->allowed);
     for (; policy->count < allowed->count; policy->count++) {
         if (!parse_range(allowed->items[policy->count], &policy->allowed[policy->count], ret_error)) {
             egress_policy_close(policy);

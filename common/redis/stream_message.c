@@ -5,6 +5,7 @@
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <stdckdint.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -168,7 +169,7 @@ struct reader {
     int64_t number = 0;
     const char *start = reader->at;
     while (reader->at < reader->end && *reader->at >= '0' && *reader->at <= '9') {
-        if (__builtin_mul_overflow(number, 10, &number) || __builtin_add_overflow(number, *reader->at - '0', &number)) {
+        if (ckd_mul(&number, number, 10) || ckd_add(&number, number, *reader->at - '0')) {
             return false;
         }
         reader->at++;
@@ -227,11 +228,12 @@ static bool is_op(const char *text) {
     int64_t prev;
     int64_t first;
     int64_t count;
+    int64_t end;
     if (!read_number(&reader, ' ', &prev) || !read_number(&reader, ' ', &first) ||
         !read_number(&reader, '\n', &count)) {
         return false;
     }
-    if (prev >= first || count == 0 || count > STREAM_MESSAGE_MAX_ENTRIES || first > INT64_MAX - count) {
+    if (prev >= first || count == 0 || count > STREAM_MESSAGE_MAX_ENTRIES || ckd_add(&end, first, count)) {
         return false;
     }
     for (int64_t i = 0; i < count; i++) {

@@ -25,7 +25,7 @@ static int piece_compare(const void *a, const void *b) {
 }
 
 static struct oauth_token *token_new(const char *text, size_t length, uint64_t lifetime_ms) {
-    struct oauth_token *token = memory_alloc(sizeof *token + length * sizeof *token->pieces);
+    struct oauth_token *token = memory_with_array(sizeof *token, length, sizeof *token->pieces);
     buffer_format(&token->header, "authorization: Bearer %.*s", (int)length, text);
     token->lifetime_ms = lifetime_ms;
     token->piece_bytes = MIN(length, sizeof *token->pieces);

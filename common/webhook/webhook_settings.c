@@ -87,9 +87,9 @@ static_assert(2 * WEBHOOK_HEADERS_MAX + OWN_HEADERS < HTTP_CALL_MAX_HEADERS, "a 
     if (stored_count < 1) {
         return error_set(ret_error, ERROR_USAGE, "secret: the subscription has no signing secret");
     }
-    struct buffer *opened = memory_alloc((size_t)stored_count * sizeof *opened);
-    const char **secrets = memory_alloc((size_t)stored_count * sizeof *secrets);
-    int64_t *ends_s = memory_alloc((size_t)stored_count * sizeof *ends_s);
+    struct buffer *opened = memory_array((size_t)stored_count, sizeof *opened);
+    const char **secrets = memory_array((size_t)stored_count, sizeof *secrets);
+    int64_t *ends_s = memory_array((size_t)stored_count, sizeof *ends_s);
     bool good = true;
     struct seal_place place = {.id = seal_id, .purpose = SEAL_SIGNING};
     int count = 0;

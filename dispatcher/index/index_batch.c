@@ -156,7 +156,7 @@ static void on_read(void *arg, const struct db_reply *reply, const struct error 
         return;
     }
     const PGresult *rows = reply->results[0];
-    batch->documents = memory_alloc(sizeof *batch->documents * ((size_t)PQntuples(rows) + 1));
+    batch->documents = memory_array((size_t)PQntuples(rows) + 1, sizeof *batch->documents);
     for (int row = 0; row < PQntuples(rows); row++) {
         take_row(batch, rows, row);
     }

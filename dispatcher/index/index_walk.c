@@ -228,7 +228,7 @@ static void on_written(void *arg, struct attempt_outcome overall) {
 static void on_rows(struct index_walk *walk, const PGresult *rows) {
     enum : int { KEY, SCOPE, BODY, PROBLEM, POSTPONED };
     int row = 0, count = PQntuples(rows);
-    walk->documents = memory_alloc(sizeof *walk->documents * ((size_t)count + 1));
+    walk->documents = memory_array((size_t)count + 1, sizeof *walk->documents);
     for (; row < count && !db_bool(rows, row, POSTPONED); row++) {
         add_document(walk, db_text(rows, row, KEY), db_text(rows, row, SCOPE), db_text(rows, row, BODY));
         // A row with a problem has no body, so its old document is deleted.
@@ -261,7 +261,7 @@ static void on_refreshed(struct index_walk *walk, const char *answer) {
 static void on_keys_read(struct index_walk *walk, const PGresult *rows) {
     enum : int { KEY, EXISTS };
     walk->list_offset += (int64_t)walk->listed;
-    walk->documents = memory_alloc(sizeof *walk->documents * ((size_t)PQntuples(rows) + 1));
+    walk->documents = memory_array((size_t)PQntuples(rows) + 1, sizeof *walk->documents);
     for (int row = 0; row < PQntuples(rows); row++) {
         if (!db_bool(rows, row, EXISTS)) {
             add_document(walk, db_text(rows, row, KEY), nullptr, nullptr);

@@ -31,7 +31,7 @@
 static void read_secrets(struct subscription *subscription, const char *json) {
     struct json_object *array = json_tokener_parse(json);
     size_t count = json_object_is_type(array, json_type_array) ? json_object_array_length(array) : 0;
-    subscription->secrets = memory_alloc(sizeof(char *) * (count + 1));
+    subscription->secrets = memory_array(count + 1, sizeof(char *));
     for (size_t i = 0; i < count; i++) {
         subscription->secrets[i] = memory_copy_text(json_object_get_string(json_object_array_get_idx(array, i)));
     }

@@ -161,7 +161,7 @@ struct scope_rights *scope_rights_new(struct scope_index *index, const struct gr
     }
     size_t scope_count = grant->overflow ? 0 : grant->every_scope ? 1 : grant->count;
     size_t rule_count = grant->overflow ? 0 : grant->rule_count;
-    struct scope_rights *rights = memory_alloc(sizeof *rights + (scope_count + rule_count) * sizeof rights->seats[0]);
+    struct scope_rights *rights = memory_with_array(sizeof *rights, scope_count + rule_count, sizeof rights->seats[0]);
     rights->index = index;
     rights->member = member;
     rights->end_ms = grant->end_ms;
@@ -173,7 +173,7 @@ struct scope_rights *scope_rights_new(struct scope_index *index, const struct gr
     for (const char *name = grant->scopes; rights->count < scope_count; name += strlen(name) + 1) {
         seat_take(rights, name);
     }
-    rights->rules = rule_count > 0 ? memory_alloc(rule_count * sizeof *rights->rules) : nullptr;
+    rights->rules = rule_count > 0 ? memory_array(rule_count, sizeof *rights->rules) : nullptr;
     for (size_t i = 0; i < rule_count; i++) {
         const struct grant_rule *rule = &grant->rules[i];
         rights->rules[i] = (struct grant_rule){rule->kind, memory_copy_text(rule->scope), subject_copy(&rule->subject)};

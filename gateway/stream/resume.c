@@ -1,5 +1,6 @@
 #include "gateway/stream/resume.h"
 #include <assert.h>
+#include <stdckdint.h>
 
 static const char *const reason_names[RESET_REASON_COUNT] = {
 #define REASON(id, name, meaning) name,
@@ -22,8 +23,7 @@ struct resume_ask resume_ask_parse(const char *text) {
     }
     int64_t position = 0;
     for (const char *c = text; *c != '\0'; c++) {
-        if (*c < '0' || *c > '9' || __builtin_mul_overflow(position, 10, &position) ||
-            __builtin_add_overflow(position, *c - '0', &position)) {
+        if (*c < '0' || *c > '9' || ckd_mul(&position, position, 10) || ckd_add(&position, position, *c - '0')) {
             return unreadable;
         }
     }

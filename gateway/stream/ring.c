@@ -18,7 +18,7 @@ struct ring *ring_new(size_t capacity) {
     assert(capacity > 0);
     struct ring *ring = memory_alloc(sizeof *ring);
     ring->capacity = capacity;
-    ring->frames = memory_alloc(capacity * sizeof ring->frames[0]);
+    ring->frames = memory_array(capacity, sizeof ring->frames[0]);
     return ring;
 }
 

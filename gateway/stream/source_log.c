@@ -176,7 +176,7 @@ static void on_read(void *arg, const struct db_reply *reply, const struct error 
     if (error) {
         pending->done(pending->arg, nullptr, error);
     } else {
-        struct stream_entry *entries = memory_alloc((size_t)PQntuples(reply->results[0]) * sizeof *entries);
+        struct stream_entry *entries = memory_array((size_t)PQntuples(reply->results[0]), sizeof *entries);
         struct stream_page page = page_of(reply->results[0], entries);
         pending->done(pending->arg, &page, nullptr);
         free(entries);

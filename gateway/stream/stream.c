@@ -353,7 +353,7 @@ void stream_tick(struct stream *stream) {
     if (stream->state == BEGINNING) {
         read = (struct stream_read){READ_BEGIN, .limit = ring_capacity(ring)};
     } else if (stream->state == REWINDING) {
-        positions = memory_alloc((ring_capacity(ring) + 1) * sizeof *positions);
+        positions = memory_array(ring_capacity(ring) + 1, sizeof *positions);
         read = (struct stream_read){READ_NEWEST_HELD, .positions = positions};
         positions[read.limit++] = ring_base(ring);
         for (uint64_t sequence = ring_begin(ring); sequence < ring_end(ring); sequence++) {

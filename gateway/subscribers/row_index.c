@@ -44,7 +44,7 @@ static struct row *row_intern(struct row_index *index, const struct subject *sub
 }
 
 void row_index_add(struct row_index *index, const struct event_filter *rows, void *member) {
-    struct row_member *added = memory_alloc(sizeof *added + rows->count * sizeof added->seats[0]);
+    struct row_member *added = memory_with_array(sizeof *added, rows->count, sizeof added->seats[0]);
     added->member = member;
     added->count = rows->count;
     for (size_t i = 0; i < rows->count; i++) {

@@ -179,7 +179,7 @@ static void add_range(struct redis_nodes *nodes, const redisReply *range, const 
     redisReply *own_id = redis_link_reply(link, batch), *ranges = own_id ? redis_link_reply(link, batch) : nullptr;
     bool ok = ranges;
     if (ok && ranges->type == REDIS_REPLY_ARRAY) {
-        nodes->by_slot = memory_alloc(SLOTS * sizeof *nodes->by_slot);
+        nodes->by_slot = memory_array(SLOTS, sizeof *nodes->by_slot);
         for (size_t i = 0; i < (size_t)ranges->elements; i++) {
             add_range(nodes, ranges->element[i], own_id);
         }
