@@ -25,7 +25,7 @@ jobs:
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - id: list
         shell: bash
         run: |
@@ -49,7 +49,7 @@ jobs:
       options: --init --privileged --shm-size 4g
     steps:
       - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the upgrade tests build earlier releases, and clang-tidy compares with the last one
           persist-credentials: false
@@ -64,7 +64,7 @@ jobs:
         env:
           STAGE: ${{ matrix.stage }}
       - if: failure()
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: logs-${{ strategy.job-index }}
           path: .rowbell/ci/*/*.log
