@@ -35,7 +35,8 @@ async function assertWorks(t, prefix) {
 test('release: meson install from a clone gives programs that deliver a webhook', { ...HANG, skip: withoutGit }, async t => {
   const [clone, prefix] = [`${scratch(t)}/rowbell`, scratch(t)];
   output('git', 'clone', gitUrl(t), clone);
-  output('meson', 'setup', `${clone}/build`, clone, '-Dtests=false', `--prefix=${prefix}`);
+  const compiler = output('bash', '-c', '. "$0/dev/lib.sh" && compiler_find', clone).trim();
+  output('env', `CC=${compiler}`, 'meson', 'setup', `${clone}/build`, clone, '-Dtests=false', `--prefix=${prefix}`);
   output('meson', 'install', '-C', `${clone}/build`);
   rmSync(clone, { recursive: true });
   await assertWorks(t, prefix);
