@@ -47,6 +47,18 @@ use_debians_newest_postgresql() {
     export ROWBELL_PG_BIN
 }
 
+# The stages build with this GCC. If the machine's is older, it comes from conda-forge, and uses Debian's headers and libraries.
+gcc_major=16
+use_newest_gcc() {
+    [ "$(cc -E -P -xc - <<<__GNUC__ 2>/dev/null || echo 0)" -lt $gcc_major ] || return 0
+    conda_need "gcc-$gcc_major" "gcc_impl_linux-$(uname -m | sed s/x86_//)=$gcc_major" ||
+        die "$0 needs GCC $gcc_major as cc, or micromamba on the PATH"
+    sed -i 's/%{!static:-rpath [^}]*}//' "$state/gcc-$gcc_major"/lib/gcc/*/*/specs # programs would look for libraries in its folder
+    printf '#!/bin/sh\nexec "%s" --sysroot=/ "$@"\n' "$state/gcc-$gcc_major/bin/$(uname -m)-conda-linux-gnu-gcc" >"$fetched_gcc.new"
+    chmod 755 "$fetched_gcc.new"
+    cmp -s "$fetched_gcc.new" "$fetched_gcc" || cp "$fetched_gcc.new" "$fetched_gcc" # ccache compares its time
+}
+
 # with_postgresql VERSION COMMAND...: with that server from conda-forge, which is installed once.
 with_postgresql() {
     conda_need "postgresql-$1" "postgresql=$1" || skip 'needs micromamba'
@@ -259,6 +271,7 @@ stages_run() {
     rm -f "$logs"/*
     packages_need stages "${needs[@]}"
     use_debians_newest_postgresql
+    use_newest_gcc
     tree=$(tree_now) || die 'git cannot read this checkout'
     at_exit groups_stop
     for ((phase = 0; phase <= last_phase; phase++)); do phase_run $phase "${chosen[@]}" 5>&-; done

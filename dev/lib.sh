@@ -213,7 +213,7 @@ python_need() {
     python_bin=$state/django/bin
 }
 
-# conda_need NAME PACKAGE: installs a server from conda-forge at .rowbell/NAME, once. Fails if micromamba is missing.
+# conda_need NAME PACKAGE: installs a program from conda-forge at .rowbell/NAME, once. Fails if micromamba is missing.
 conda_need() {
     [ ! -d "$state/$1/bin" ] || return 0
     command -v micromamba >/dev/null || return 1

@@ -53,7 +53,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests build earlier releases, and clang-tidy compares with the last one
           persist-credentials: false
-      # For other versions of PostgreSQL, and the search engines.
+      # For GCC, other versions of PostgreSQL, and the search engines.
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
