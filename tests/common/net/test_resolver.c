@@ -123,15 +123,18 @@ START_TEST(what_needs_no_name_server_asks_none) {
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         struct resolver_answer answer;
         ck_assert(resolver_peek(resolver, known[i], &answer));
-        ck_assert_str_eq(look_up(known[i]).error, "");
+        struct looked_up found = look_up(known[i]);
+        ck_assert_str_eq(found.error, "");
     }
     static const char *const bad[] = {"", "a b", "a/b", "a:b", "%31", "no-such.invalid"};
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
-        ck_assert_str_ne(look_up(bad[i]).error, "");
+        struct looked_up found = look_up(bad[i]);
+        ck_assert_str_ne(found.error, "");
     }
     char longest[300] = "";
     memset(longest, 'a', 255);
-    ck_assert_str_ne(look_up(longest).error, "");
+    struct looked_up found = look_up(longest);
+    ck_assert_str_ne(found.error, "");
     ck_assert_int_eq(dns_server_count(server, "*"), 0);
 }
 END_TEST
@@ -166,7 +169,8 @@ START_TEST(silent_names_hold_up_no_other) {
         snprintf(host, sizeof host, "n%d.silent.example", i);
         waits[i] = resolver_lookup(resolver, host, false, on_looked_up, &silent);
     }
-    ck_assert_str_eq(look_up("name.example").first, "192.0.2.1");
+    struct looked_up found = look_up("name.example");
+    ck_assert_str_eq(found.first, "192.0.2.1");
     ck_assert_int_eq(silent.calls, 0); // none of them is over
     for (int i = 0; i < 2000; i++) {
         resolver_cancel(waits[i]);
