@@ -387,7 +387,10 @@ static bool publish_rowbell(const struct event *events, int count) {
         buffer_format(&scopes, "%c%d", i == 0 ? '{' : ',', events[i].channel);
         buffer_format(&keys, "%c%s", i == 0 ? '{' : ',', key);
     }
-    stream_message_sign(&message, &signing.keys[0], channel_name);
+    if (!stream_message_sign(&message, &signing.keys[0], channel_name)) {
+        errno = EMSGSIZE;
+        die("sign a message");
+    }
     buffer_char(&scopes, '}');
     buffer_char(&keys, '}');
     snprintf(first_text, sizeof first_text, "%" PRId64, first);

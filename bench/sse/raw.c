@@ -31,7 +31,7 @@ struct channel {
     struct bytes turn; // published in this turn
 };
 
-enum kind { NOTHING, LISTENER, CONTROL_LISTENER, CONTROL, REQUEST, STREAM };
+enum kind : uint8_t { NOTHING, LISTENER, CONTROL_LISTENER, CONTROL, REQUEST, STREAM };
 
 static uint8_t kinds[DESCRIPTORS];
 static struct bytes rests[DESCRIPTORS]; // what a full socket did not take
@@ -42,10 +42,19 @@ static char control[CONTROL_BYTES];
 static size_t control_length;
 static int poll_fd;
 
+static void *resize(void *block, size_t count, size_t size) {
+    void *resized = reallocarray(block, count, size);
+    if (!resized) {
+        perror("raw: reallocarray");
+        exit(1);
+    }
+    return resized;
+}
+
 static void append(struct bytes *bytes, const char *text, size_t length) {
     if (bytes->length + length > bytes->capacity) {
         bytes->capacity = 2 * (bytes->length + length);
-        bytes->at = realloc(bytes->at, bytes->capacity);
+        bytes->at = resize(bytes->at, bytes->capacity, 1);
     }
     memcpy(bytes->at + bytes->length, text, length);
     bytes->length += length;
@@ -120,7 +129,7 @@ static void open_stream(int fd) {
     struct channel *channel = &channels[(parameter ? atoi(parameter + 8) : 0) % CHANNELS];
     if (channel->count == channel->capacity) {
         channel->capacity = channel->capacity ? 2 * channel->capacity : 16;
-        channel->members = realloc(channel->members, (size_t)channel->capacity * sizeof(int));
+        channel->members = resize(channel->members, (size_t)channel->capacity, sizeof(int));
     }
     channel->members[channel->count++] = fd;
     kinds[fd] = STREAM;
