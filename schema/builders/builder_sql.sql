@@ -162,7 +162,8 @@ begin
     if plan.fault is null and rowbell.object_rewinds(plan.declared) then
       -- The reads of `alone` have later snapshots than this statement.
       ways := rowbell.children_ways(plan);
-      changes := format('rowbell.builder_rewound(%L, %L, %s, %s)', plan, case when is_known then ways else '{}' end,
+      changes := format('rowbell.%s(%L, %L, %s, %s)',
+                        case when is_known then 'builder_rewound' else 'objects_rewound' end, plan, ways,
                         case when alone then 'true' else format('(select * from rowbell.children_may_differ(%L, $1))',
                           array(select unnest(w.type_ids) from unnest(ways) w)) end, changes);
     end if;

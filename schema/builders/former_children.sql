@@ -220,30 +220,38 @@ return array(select rowbell.child_way(plan, node::int)
 -- Returns the seqs of those changes of roots whose children may have changed since, or NULL if it needs another turn.
 -- Beside other writers, nearly each batch asks this. So the builder's statement has the ways as constants.
 create or replace function rowbell.builder_differ(
-  plan rowbell.object_plan, ways rowbell.child_way[], roots rowbell.object_change[])
+  plan rowbell.object_plan, ways rowbell.child_way[], changes rowbell.object_change[])
 returns bigint[]
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
 set plan_cache_mode = force_generic_plan as $$
 declare
   declared constant rowbell.object_types := plan.declared;
-  lowest   constant bigint := (roots[1]).seq;
   root_key constant text[] := (plan.root).key;
   child    jsonb;
   way      rowbell.child_way;
-  differ   bigint[];
+  change   rowbell.object_change;
+  roots    rowbell.object_change[];
+  differ   bigint[] := '{}';
 begin
+  foreach change in array coalesce(changes, '{}') loop
+    continue when change.plan <> plan.place or change.object is null or change.problem is not null or change.of_child
+               or change.op = 'delete';
+    change.object := null;
+    roots := array_append(roots, change);
+  end loop;
   for nth in 1 .. cardinality(ways) loop
+    exit when roots is null;
     way := ways[nth];
     child := declared.settings -> 'joined' -> ((declared.settings -> 'children' -> (nth - 1))::int - 1);
-    if not rowbell.child_notes_catch_up(declared.subscription_id, way, lowest, rowbell.most_unnoted()) then
+    if not rowbell.child_notes_catch_up(declared.subscription_id, way, roots[1].seq, rowbell.most_unnoted()) then
       return null;
     end if;
     differ := differ || array(
       with unwritten as materialized (
         select array_agg(n.link) as links, array_agg(n.event_seq) as seqs, array_agg(n.xact) as xacts,
                max(n.event_seq) filter (where n.link = way.id) as unknown_seq
-          from rowbell.unwritten_notes(way, lowest) n),
+          from rowbell.unwritten_notes(way, roots[1].seq) n),
       doubts as materialized (
         select greatest(u.unknown_seq, (select p.child_seq from rowbell.pruning p),
                         (select n.event_seq from rowbell.child_notes n where n.link between way.id and way.id
@@ -265,11 +273,9 @@ begin
                       where u.seqs[place] > r.seq and u.xacts[place] <> r.xact)
           or exists (select from rowbell.notes_of_link(r.link, r.seq) n where n.xact <> r.xact));
   end loop;
-  if differ = '{}' then
-    return differ;
-  end if;
   foreach way in array ways loop   -- otherwise each read of a join would search all these events
-    if not rowbell.child_notes_catch_up(declared.subscription_id, way, lowest, 0) then
+    exit when differ = '{}';
+    if not rowbell.child_notes_catch_up(declared.subscription_id, way, roots[1].seq, 0) then
       return null;
     end if;
   end loop;
@@ -279,17 +285,17 @@ end $$;
 -- INTERNAL for dispatcher, operator.
 -- The same for a caller that need not be a dispatcher.
 create or replace function rowbell.children_differ(
-  plan rowbell.object_plan, roots rowbell.object_change[], ticket text default rowbell.caller_ticket())
+  plan rowbell.object_plan, changes rowbell.object_change[], ticket text default rowbell.caller_ticket())
 returns bigint[]
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
   perform rowbell.plans_check(rowbell.caller_of(ticket), array[plan]);
-  return rowbell.builder_differ(plan, rowbell.children_ways(plan), roots);
+  return rowbell.builder_differ(plan, rowbell.children_ways(plan), changes);
 end $$;
 
 -- Reads the children of a root's change again, as they were at its commit. A join that is not known is left out.
 create or replace function rowbell.object_rewound(
-  plan rowbell.object_plan, ways rowbell.child_way[], change rowbell.object_change)
+  plan rowbell.object_plan, ways rowbell.child_way[], guard text, change rowbell.object_change)
 returns rowbell.object_change
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -308,7 +314,7 @@ begin
   reading.tree := reading.tree || jsonb_build_object('former', (
     select jsonb_object_agg(c.node, jsonb_build_object(
              'call', format('rowbell.former_children(%L, %s, "rowbell$d".scope, %s', plan, seq_sql, c.node),
-             'guard', case when ways <> '{}' then format('rowbell.child_has_changes(%L, %s', ways[c.nth], seq_sql) end))
+             'guard', format(guard, ways[c.nth], seq_sql)))
       from jsonb_array_elements_text(settings -> 'children') with ordinality as c (node, nth)));
   select * into former from rowbell.documents_read(
     reading, plan.root, array[change.key], null,
@@ -321,61 +327,54 @@ begin
   return change;
 end $$;
 
+-- INTERNAL for dispatcher, operator.
 -- Does that for each of a type's changes whose children have changed since. When the objects fill the batch or the turn
--- is over, the next job gets the problem `later`, and is the last. So does a job that has lost a join when the time
--- ran out, unless that is a repeat. `ways` is empty unless the caller is a dispatcher.
+-- is over, the next job gets the problem `later`, and is the last. Only builder_rewound gives `guard` and `differ`.
+create or replace function rowbell.objects_rewound(
+  plan rowbell.object_plan, ways rowbell.child_way[], may_differ boolean, changes rowbell.object_change[],
+  guard text default null, differ bigint[] default '{}')
+returns rowbell.object_change[]
+language plpgsql as $$
+declare
+  change   rowbell.object_change;
+  nth      int := 0;
+  last_seq bigint;   -- of the last read
+  bytes    bigint := 0;
+begin
+  differ := case when may_differ and guard is null then rowbell.children_differ(plan, changes) else differ end;
+  foreach change in array coalesce(changes, '{}') loop
+    nth := nth + 1;
+    continue when change.seq <> all (differ) or change.plan <> plan.place or change.object is null
+               or change.problem is not null or change.of_child or change.op = 'delete';
+    if differ is null or change.seq > last_seq and (bytes > rowbell.builder_room() or rowbell.index_turn_is_over()) then
+      return changes[:nth - 1] || rowbell.object_change_of(change.plan, change.seq, problem => 'later');
+    end if;
+    changes[nth] := rowbell.object_rewound(plan, ways, guard, change);
+    bytes := bytes + pg_column_size(changes[nth]);
+    last_seq := change.seq;
+  end loop;
+  return changes;
+end $$;
+
+-- INTERNAL for dispatcher.
+-- The same for a dispatcher. If the last read has lost a join when the time ran out, its job comes again once.
 create or replace function rowbell.builder_rewound(
   plan rowbell.object_plan, ways rowbell.child_way[], may_differ boolean, changes rowbell.object_change[])
 returns rowbell.object_change[]
 language plpgsql strict as $$
 declare
-  change   rowbell.object_change;
-  roots    rowbell.object_change[];
-  differ   bigint[];
-  nth      int := 0;
-  last_seq bigint;   -- of the last read
-  bytes    bigint := 0;
+  differ constant bigint[] := case when may_differ then rowbell.builder_differ(plan, ways, changes) else '{}' end;
+  nth    int;
 begin
-  if not may_differ then
+  if differ = '{}' then
     return changes;
   end if;
-  foreach change in array changes loop
-    if change.plan = plan.place and change.object is not null and change.problem is null and not change.of_child
-       and change.op <> 'delete' then
-      change.object := null;
-      roots := array_append(roots, change);
-    end if;
-  end loop;
-  if roots is null then
-    return changes;
+  changes := rowbell.objects_rewound(plan, ways, true, changes, 'rowbell.child_has_changes(%L, %s', differ);
+  if rowbell.timeout_is_used(0.5) then
+    nth := (select max(c.ordinality) from unnest(changes) with ordinality c where c.plan = plan.place and c.is_rewound);
   end if;
-  if ways = '{}' then
-    differ := rowbell.children_differ(plan, roots);
-  else
-    differ := rowbell.builder_differ(plan, ways, roots);
-  end if;
-  if differ is null then   -- it must be the last, or another type could cut it off with the jobs after it
-    return array(select c from unnest(changes) c where c.seq < (roots[1]).seq)
-           || rowbell.object_change_of(plan.place, (roots[1]).seq, problem => 'later');
-  elsif differ = '{}' then
-    return changes;
-  end if;
-  foreach change in array changes loop
-    nth := nth + 1;
-    continue when change.seq <> all (differ) or change.plan <> plan.place or change.object is null
-               or change.problem is not null or change.of_child or change.op = 'delete';
-    if change.seq > last_seq and (bytes > rowbell.builder_room() or rowbell.index_turn_is_over()) then
-      return changes[:nth - 1] || rowbell.object_change_of(change.plan, change.seq, problem => 'later');
-    end if;
-    changes[nth] := rowbell.object_rewound(plan, ways, change);
-    if ways <> '{}' and rowbell.timeout_is_used(0.5)
-       and rowbell.object_known(plan.declared, (changes[nth]).object) <> (changes[nth]).object then
-      if not rowbell.overrun_counts(format('children %s/%s', (plan.declared).subscription_id, change.seq)) then
-        return changes[:nth - 1] || rowbell.object_change_of(change.plan, change.seq, problem => 'later');
-      end if;
-    end if;
-    bytes := bytes + pg_column_size(changes[nth]);
-    last_seq := change.seq;
-  end loop;
-  return changes;
+  return case
+    when (rowbell.object_known(plan.declared, changes[nth].object) <> changes[nth].object) is not true then changes
+    when rowbell.overrun_counts('children ' || (plan.declared).subscription_id || '/' || changes[nth].seq) then changes
+    else changes[:nth - 1] || rowbell.object_change_of(plan.place, changes[nth].seq, problem => 'later') end;
 end $$;

@@ -265,9 +265,11 @@ test('lines of one transaction make one event, also if a dispatcher has died wit
 
 test('a stall of the database omits no join, unless the same order is slow again', HANG, async t => {
   const p = await shop(t);
-  // A timeout that is set within a statement counts, but does not fire.
-  const stalled = () => p.sql(`set rowbell.index_turn = '1 h'; select rowbell.build_next(id, 100, 0)
-    from rowbell.subscriptions, set_config('statement_timeout', '12 s', true), pg_sleep(6) where name = 'objects.orders'`);
+  // The test says how much of its timeout a statement has used, so that no real stall counts.
+  p.sql(`create or replace function rowbell.timeout_is_used(share float8) returns boolean language sql
+    return (share <= current_setting('test.timeout_used', true)::float8) is true`);
+  const stalled = () => p.sql(`set test.timeout_used = 0.5; set rowbell.index_turn = '1 h';
+    select rowbell.build_next(id, 100, 0) from rowbell.subscriptions where name = 'objects.orders'`);
   for (const [id, stalls, expected] of [[1, 1, 'anvil rope'], [2, 2, 'omitted']]) {
     p.sql(place(id));
     p.sql(`update lines set sku = 'x' where order_id = ${id}`);

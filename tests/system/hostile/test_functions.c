@@ -110,9 +110,6 @@ START_TEST(an_audience_may_execute_what_its_functions_call) {
         "join declared callee on callee.name = named[1] "
         // A public function is a right of its own, which the caller may lack.
         "where callee.kind <> 'public' and not callee.audience && array[who, 'everybody'] "
-        // These calls need the ways of children, which only a dispatcher gets. Two answers tell of a row's values.
-        "and (caller.name, callee.name, who) not in (('object_rewound', 'child_has_changes', 'operator'), "
-        "  ('builder_rewound', 'builder_differ', 'operator'), ('builder_rewound', 'overrun_counts', 'operator')) "
         // A relay rehearses no claim, and must not read values.
         "and (caller.name, who) <> ('job_try_claim', 'relay')",
         "add the group to the header of the function that is called");
