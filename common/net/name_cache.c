@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 constexpr int SECOND_CHANCES = 64;
@@ -175,9 +176,7 @@ void name_answered(struct name_cache *cache, struct name *name, const struct res
                    uint64_t now_ms) {
     lookup_ended(cache, name);
     name->answer = *answer;
-    name->ttl_ms = ttl_ms < NAME_TTL_LEAST_MS  ? NAME_TTL_LEAST_MS
-                   : ttl_ms < NAME_TTL_MOST_MS ? ttl_ms
-                                               : NAME_TTL_MOST_MS;
+    name->ttl_ms = name->ours ? NAME_TTL_LEAST_MS : MIN(MAX(ttl_ms, NAME_TTL_LEAST_MS), NAME_TTL_MOST_MS);
     name->fresh_until_ms = now_ms + name->ttl_ms;
     name->fault = NAME_FOUND;
     name->faults = 0;
@@ -190,6 +189,6 @@ void name_failed(struct name_cache *cache, struct name *name, enum name_fault fa
     }
     name->fault = fault;
     uint64_t lasts_ms = name->faults < 4 ? (uint64_t)NAME_FAULT_FIRST_MS << name->faults : NAME_FAULT_MOST_MS;
-    name->faults++;
+    name->faults += !name->ours;
     name->faulty_until_ms = now_ms + lasts_ms;
 }

@@ -5,6 +5,8 @@
 // An answer is fresh for its TTL (5 s to 5 min). After that it is stale and looked up again; while that fails or takes
 // longer than NAME_STALE_WAIT_MS the stale answer is served, for at most an hour, or indefinitely for names of our
 // own servers. A failure is cached for 2 s, then 4, up to 30. Only NXDOMAIN or NODATA discards a stale answer.
+// For our own servers, an answer is fresh for only 5 s and a failure is cached for only 2 s: while a container
+// restarts, its name is gone, and it may come back with another address.
 //
 // Unanswered look-ups must not delay others. A look-up counts as quick until it is
 // NAME_QUICK_MS old; at most NAME_QUICK_MOST are quick, so the next may start when older ones turn out to be slow.

@@ -124,6 +124,25 @@ START_TEST(a_silent_address_and_an_unknown_name_are_passed_over) {
 }
 END_TEST
 
+// As under Docker, whose answers have a TTL of ten minutes.
+START_TEST(a_server_that_comes_back_at_another_address_is_found) {
+    pg = open_database();
+    struct tcp_proxy *former = tcp_proxy_start_at("127.0.0.2", PQhost(pg), atoi(PQport(pg)));
+    struct dns_server *dns = dns_server_start();
+    dns_server_set(dns, "db.test", DNS_ANSWER, "127.0.0.2", 600);
+    ck_assert(resolver_set_servers(dns_server_address(dns), NULL));
+    struct probe probe = {0};
+    // The URL's ports stay, so each address is tried with both.
+    probe_up(&probe, url_with("host=db.test,db.test port=%d,%s", tcp_proxy_port(former), PQport(pg)));
+    tcp_proxy_refuse(former);
+    dns_server_set(dns, "db.test", DNS_ANSWER, PQhost(pg), 600);
+    turn_until(&probe.ups, 2, HANG_MS, "the session at the new address");
+    probe_close(&probe);
+    tcp_proxy_stop(former);
+    dns_server_stop(dns);
+}
+END_TEST
+
 // Accepts one login, and then only listens until the client leaves.
 static void *welcome_once(void *arg) {
     static const char welcome[] = "R\0\0\0\10\0\0\0\0Z\0\0\0\5I";
@@ -248,6 +267,7 @@ void hosts_tests(Suite *suite) {
     tcase_add_test(hosts, load_balance_hosts_shuffles_the_hosts);
     tcase_add_loop_test(hosts, a_parameter_is_obeyed_or_refused, PROCESS, COMMAND + 1);
     TCase *slow = with_loop(suite_long_case(suite, "hosts_long", 120));
+    tcase_add_test(slow, a_server_that_comes_back_at_another_address_is_found);
     tcase_add_test(slow, a_host_that_falls_silent_after_the_login_is_passed_over);
     tcase_add_test(slow, a_session_pooler_is_reached_behind_a_silent_host);
     tcase_add_test(slow, target_session_attrs_chooses_among_the_hosts);

@@ -90,6 +90,20 @@ START_TEST(a_fault_holds_longer_each_time) {
 }
 END_TEST
 
+START_TEST(a_server_of_ours_is_soon_looked_up_again) {
+    name_cache_add(&cache, "db")->ours = true;
+    struct name *name = known("db", 600000);
+    uint64_t now_ms = START_MS + 5000;
+    ck_assert_int_eq(name_judge(name, now_ms - 1), NAME_KNOWN);
+    for (int i = 0; i < 6; i++, now_ms += 2000) {
+        ck_assert_int_eq(name_judge(name, now_ms), NAME_WAIT);
+        ck_assert(name_is_due(name, now_ms));
+        name_failed(&cache, started("db", now_ms), NAME_NXDOMAIN, now_ms);
+        ck_assert_int_eq(name_judge(name, now_ms + 1999), NAME_FAULTY);
+    }
+}
+END_TEST
+
 static void add_all(const char *prefix, int count, uint64_t now_ms) {
     char host[32];
     for (int i = 0; i < count; i++) {
@@ -220,6 +234,7 @@ void name_cache_tests(Suite *suite) {
     tcase_add_test(tcase, a_stale_answer_serves_while_the_look_up_is_slow_or_fails);
     tcase_add_loop_test(tcase, that_a_name_does_not_exist_ends_its_stale_answer, 0, 2);
     tcase_add_test(tcase, a_fault_holds_longer_each_time);
+    tcase_add_test(tcase, a_server_of_ours_is_soon_looked_up_again);
     tcase_add_test(tcase, silent_names_take_no_turn_of_others);
     tcase_add_test(tcase, no_more_than_the_most_are_in_flight);
     tcase_add_test(tcase, names_that_failed_wait_for_each_other_only);
