@@ -150,6 +150,7 @@ test('commands: a repair does not warn of what it repairs', { ...HANG, ...LONG }
 test('G8 commands: no table stays locked while another is busy', { ...HANG, ...LONG }, async t => {
   for (const [busy, other] of [['lines', 'orders'], ['orders', 'lines']]) {
     const p = await shop(t), writer = new pg.Client(p.url);
+    p.sql("alter function rowbell.lock_gently set lock_timeout = '1h'");   // or a slow test would outlast the command's 10 s
     await writer.connect();
     await writer.query(`begin; lock table ${busy} in row exclusive mode`);
     const command = p.run(...PAID);

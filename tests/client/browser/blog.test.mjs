@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 import { chromiumStart } from '../../support/chromium.mjs';
-import { daemonStart, databaseMake, everythingStop, listenPort, logMatch, programStart, psql } from '../../support/harness.mjs';
+import { daemonStart, databaseMake, everythingStop, listenPort, logMatch, programStart, psql, psqlWait } from '../../support/harness.mjs';
 import { freePort } from './proxy.mjs';
 
 let browser;
@@ -36,6 +36,9 @@ before(async () => {
     const environment = { BLOG_CONSOLE: consoleUrl, BLOG_GATEWAYS: urls, BLOG_PARTNER_SECRET: partnerSecret, BLOG_TICKET_SECRET: secret };
     await listenPort(programStart(blog, [new URL(origin).port], environment));
     await listenPort(programStart(blog, [new URL(hasty).port], { ...environment, BLOG_TICKET_SECONDS: 3 }));
+    // Otherwise a page could hear the changes above.
+    await psqlWait(`select not exists (select from rowbell.events where fanned_out_at is null) and not exists (
+                      select from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id where s.kind = 'sse')`);
     browser = await chromiumStart();
 });
 
@@ -52,23 +55,25 @@ async function open(context, url, isLive = true) {
     await page.goto(url);
     await page.waitForFunction(() => [...document.querySelectorAll('section')].every((blog) => blog.querySelector('.posts li')));
     if (isLive) await page.waitForFunction(() => !document.querySelector('.state:not([data-state="open"])'));
-    // The page lists only the newest that it heard. Before it was ready, a first try that failed counts as one.
+    // The page lists only the newest that it heard. Before it was ready, a first try that failed counts as a reset.
     await page.evaluate(() => {
-        window.resets = [];
+        window.heard = [];
         const heard = new MutationObserver((all) => {
-            const texts = all.flatMap(({ addedNodes }) => [...addedNodes].map((node) => node.textContent));
-            window.resets.push(...texts.filter((text) => text.startsWith('reset:')));
+            for (const { target, addedNodes } of all) {
+                const { tenant } = target.closest('[data-tenant]').dataset;
+                window.heard.push(...[...addedNodes].map((node) => ({ tenant, text: node.textContent })));
+            }
         });
         for (const list of document.querySelectorAll('.heard')) heard.observe(list, { childList: true });
     });
     return page;
 }
-const resets = (page) => page.evaluate(() => window.resets);
+const resets = (page) => page.evaluate(() => window.heard.filter(({ text }) => text.startsWith('reset:')));
 
 const titles = (page, tenant) =>
     page.evaluate((wanted) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .edit input`)].map((input) => input.value), tenant);
 const heard = (page, tenant) =>
-    page.evaluate((wanted) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .heard li`)].map((item) => item.textContent), tenant);
+    page.evaluate((wanted) => window.heard.filter((it) => it.tenant === wanted).map(({ text }) => text), tenant);
 const shows = (page, tenant, title) =>
     page.waitForFunction(
         ([wanted, text]) => [...document.querySelectorAll(`[data-tenant="${wanted}"] .edit input`)].some((input) => input.value === text),
