@@ -26,7 +26,7 @@ RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-ins
     && rm -rf /var/lib/apt/lists/*
 # Mount points for docker-compose.yml. A new volume inherits its directory's owner. The postgres and redis images also use 999.
 RUN cd / && for name in setup postgres roles redis migrate apply relay dispatcher gateway portal demo operator console rekey app; do \
-      install -d -o 999 -g 999 -m 700 /secrets/$name; done
+      install -d -o 999 -g 999 -m 700 /secrets/$name; done && install -d -o 999 -g 999 -m 700 /postgres
 COPY --from=build /out/usr/bin/ /usr/bin/
 COPY --from=build /build/packaging/docker-env /usr/bin/
 COPY packaging/docker/docker-setup packaging/docker/docker-entrypoint /usr/bin/

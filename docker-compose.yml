@@ -41,6 +41,16 @@ x-proxy: &proxy
     timeout: 3s
     retries: 3
 
+x-postgres: &postgres
+  <<: *hardened
+  # The default is the version that made the volumes of earlier releases.
+  image: ${ROWBELL_POSTGRES_IMAGE:-postgres:15}
+
+x-psql: &psql
+  <<: *postgres
+  # The image would make a volume at one of the last two, depending on its version.
+  tmpfs: [/tmp, /var/lib/postgresql, /var/lib/postgresql/data]
+
 x-once: &once
   <<: *rowbell
   restart: "no"
@@ -76,11 +86,26 @@ services:
       - secrets-console:/secrets/console
       - secrets-rekey:/secrets/rekey
       - secrets-app:/secrets/app
+      # This gives a new volume to user 999. From 18 on, PostgreSQL's image lacks its mount point, so root would own it.
+      - postgres:/postgres:ro
 
   postgres:
-    <<: *hardened
-    image: postgres:15
+    <<: *postgres
+    entrypoint:
+      - sh
+      - -c
+      - |
+        made=$$(cat "$$PGDATA/PG_VERSION" 2>/dev/null)
+        if [ -n "$$made" ] && [ "$$made" != "$${PG_MAJOR:-$$made}" ]; then
+          echo "error: the volume has data of PostgreSQL $$made, but the image has PostgreSQL $$PG_MAJOR. The data is unchanged." >&2
+          echo "hint: set ROWBELL_POSTGRES_IMAGE=postgres:$$made in .env" >&2
+          exit 1
+        fi
+        exec docker-entrypoint.sh "$$@"
+      - postgres
+    command: ["postgres"]
     environment:
+      PGDATA: /var/lib/postgresql/data # from 18 on, the image has another default
       POSTGRES_DB: rowbell
       # The superuser can connect only through the socket, because the service `roles` removes its password.
       POSTGRES_PASSWORD_FILE: /secrets/password
@@ -88,7 +113,7 @@ services:
       POSTGRES_INITDB_ARGS: --auth-local=peer --auth-host=scram-sha-256
     mem_limit: 4g
     shm_size: 256m
-    tmpfs: [/tmp]
+    tmpfs: [/tmp, /var/lib/postgresql]
     volumes:
       - postgres:/var/lib/postgresql/data
       - postgres-socket:/var/run/postgresql
@@ -108,11 +133,9 @@ services:
 
   # Creates logins and groups through the socket. It runs at every start, because a release may add groups.
   roles:
-    <<: *hardened
-    image: postgres:15
+    <<: *psql
     command: ["psql", "-qX", "-h", "/var/run/postgresql", "-U", "postgres", "-d", "rowbell", "-f", "/secrets/roles.sql"]
     network_mode: none
-    tmpfs: [/var/lib/postgresql/data] # the image would make a volume
     volumes:
       - postgres-socket:/var/run/postgresql
       - secrets-roles:/secrets:ro,nocopy
@@ -123,7 +146,7 @@ services:
 
   redis:
     <<: *hardened
-    image: redis:7
+    image: redis:8
     # No persistence: losing Redis adds latency but loses no event (docs/start/guarantees.md, G9).
     command: ["redis-server", "--save", "", "--appendonly", "no", "--aclfile", "/secrets/users.acl"]
     tmpfs: [/data]
@@ -309,12 +332,10 @@ services:
 
   # A placeholder for your application: psql with its login. It also gets ROWBELL_JWT_SECRET for signing tokens.
   app:
-    <<: *hardened
+    <<: *psql
     profiles: [tools]
-    image: postgres:15
     entrypoint: ["sh", "-c", "set -a; . /secrets/env; exec \"$$@\"", "app"]
     command: ["sh", "-c", "exec psql \"$$DATABASE_URL\""]
-    tmpfs: [/tmp, /var/lib/postgresql/data]
     volumes:
       - secrets-app:/secrets:ro,nocopy
     networks: [database]

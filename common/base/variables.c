@@ -176,7 +176,7 @@ static const char *const foreign[] = {
     // Those of docker-compose.yml, of the image and of the scripts in dev/.
     "ROWBELL_RELAYS", "ROWBELL_DISPATCHERS", "ROWBELL_GATEWAYS", "ROWBELL_PORTALS", "ROWBELL_BIND",
     "ROWBELL_COMPOSE_PROJECT", "ROWBELL_FRONT_NET", "ROWBELL_VERSION", "ROWBELL_TEST_*", "ROWBELL_PG_BIN",
-    "ROWBELL_OWN_MOUNTS"};
+    "ROWBELL_OWN_MOUNTS", "ROWBELL_POSTGRES_IMAGE"};
 
 static bool is_foreign(const char *name) {
     for (size_t i = 0; i < sizeof foreign / sizeof *foreign; i++) {

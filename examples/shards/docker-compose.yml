@@ -9,8 +9,23 @@ x-urls:
   us: &us postgres://app:${DATABASE_PASSWORD:-example}@postgres-us/app
 
 x-postgres: &postgres
-  image: postgres:15
+  image: ${ROWBELL_POSTGRES_IMAGE:-postgres:15}
+  entrypoint:
+    - sh
+    - -c
+    - |
+      made=$$(cat "$$PGDATA/PG_VERSION" 2>/dev/null)
+      if [ -n "$$made" ] && [ "$$made" != "$${PG_MAJOR:-$$made}" ]; then
+        echo "error: the volume has data of PostgreSQL $$made, but the image has PostgreSQL $$PG_MAJOR. The data is unchanged." >&2
+        echo "hint: set ROWBELL_POSTGRES_IMAGE=postgres:$$made in .env" >&2
+        exit 1
+      fi
+      exec docker-entrypoint.sh "$$@"
+    - postgres
+  command: ["postgres"]
+  tmpfs: [/var/lib/postgresql] # from 18 on, the image would make a volume there
   environment:
+    PGDATA: /var/lib/postgresql/data # from 18 on, the image has another default
     POSTGRES_PASSWORD: ${DATABASE_PASSWORD:-example}
   networks: [database]
   restart: unless-stopped

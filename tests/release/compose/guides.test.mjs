@@ -36,6 +36,7 @@ exec perl -MIO::Socket::INET -e '
 
 const folder = mkdtempSync(`${tmpdir()}/rowbell-guides-`);
 const stack = new Stack(process.env.ROWBELL_COMPOSE_PROJECT, folder);
+stack.environment.ROWBELL_POSTGRES_IMAGE = process.env.ROWBELL_TEST_POSTGRES_18; // compose.test.mjs has the default
 const proxyUrl = `http://127.0.0.1:${process.env.ROWBELL_PORT}`;
 const step = story();
 const webhooks = [];

@@ -5,12 +5,14 @@ import { test } from 'node:test';
 import * as yaml from 'js-yaml';
 import { output, root } from './world.mjs';
 
+const files = output('find', root, '(', '-name', '.rowbell', '-o', '-name', 'node_modules', ')', '-prune',
+  '-o', '-name', '*compose*.y*ml', '-print').split('\n');
+const servicesOf = file => Object.entries(yaml.load(readFileSync(file, 'utf8'), { schema: yaml.YAML11_SCHEMA }).services);
+
 test('compose: one service builds each tag, it starts by default, and the others do not pull that tag', () => {
-  const files = output('find', root, '(', '-name', '.rowbell', '-o', '-name', 'node_modules', ')', '-prune',
-    '-o', '-name', '*compose*.y*ml', '-print').split('\n');
   assert.ok(files.length >= 3);
   for (const file of files) {
-    const services = Object.entries(yaml.load(readFileSync(file, 'utf8'), { schema: yaml.YAML11_SCHEMA }).services);
+    const services = servicesOf(file);
     for (const [name, { image, pull_policy: policy }] of services) {
       const builders = services.filter(([, other]) => other.build && other.image === image);
       if (builders.length === 0 && policy !== 'never') continue;
@@ -18,5 +20,16 @@ test('compose: one service builds each tag, it starts by default, and the others
       assert.equal(builders[0][1].profiles, undefined, `${file}: the profiles that build ${image}`);
       assert.equal(policy, 'never', `${file}: the pull_policy of ${name}`);
     }
+  }
+});
+
+test('compose: each PostgreSQL has the same image, the same check of its version, and its data in its volume', () => {
+  const services = files.flatMap(servicesOf).filter(([, { image }]) => image.includes('postgres'));
+  for (const [name, { image }] of services) assert.equal(image, '${ROWBELL_POSTGRES_IMAGE:-postgres:15}', name);
+  const servers = services.filter(([name]) => name.startsWith('postgres'));
+  assert.equal(servers.length, 3);
+  for (const [name, { entrypoint, environment, volumes }] of servers) {
+    assert.ok(volumes.includes(`${name}:${environment.PGDATA}`), name);
+    assert.deepEqual(entrypoint, servers[0][1].entrypoint, name);
   }
 });
