@@ -1,8 +1,11 @@
 // The Compose files, read without an engine. Compose builds services in parallel, and two builds of one tag can fail.
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import * as yaml from 'js-yaml';
+import { blocks } from '../../support/pages.mjs';
 import { output, root } from './world.mjs';
 
 const files = output('find', root, '(', '-name', '.rowbell', '-o', '-name', 'node_modules', ')', '-prune',
@@ -32,4 +35,21 @@ test('compose: each PostgreSQL has the same image, the same check of its version
     assert.ok(volumes.includes(`${name}:${environment.PGDATA}`), name);
     assert.deepEqual(entrypoint, servers[0][1].entrypoint, name);
   }
+});
+
+test('compose: PostgreSQL starts on a new volume and on one of its version, and refuses any other', t => {
+  const folder = mkdtempSync(`${tmpdir()}/rowbell-volume-`);
+  t.after(() => rmSync(folder, { recursive: true }));
+  writeFileSync(`${folder}/docker-entrypoint.sh`, '#!/bin/sh\necho "started: $*"\n', { mode: 0o755 });
+  const { entrypoint, command } = Object.fromEntries(servicesOf(`${root}/docker-compose.yml`)).postgres;
+  const [shell, ...words] = [...entrypoint, ...command].map(word => word.replaceAll('$$', () => '$'));
+  const start = major => {
+    const env = { PATH: `${folder}:${process.env.PATH}`, PGDATA: folder, PG_MAJOR: major };
+    const { status, stdout, stderr } = spawnSync(shell, words, { env, encoding: 'utf8' });
+    return [status, stdout + stderr];
+  };
+  assert.deepEqual(start('18'), [0, 'started: postgres\n']);
+  writeFileSync(`${folder}/PG_VERSION`, '15\n');
+  for (const major of ['15', undefined]) assert.deepEqual(start(major), [0, 'started: postgres\n']);
+  assert.deepEqual(start('18'), [1, blocks('packaging/compose.md', 'text')[0]]);
 });
