@@ -259,21 +259,22 @@ bool file_parse(struct file *file, const char *path, const char *bytes, size_t l
 
 bool file_read(struct file *file, const char *path, struct error *ret_error) {
     *file = (struct file){0};
-    FILE *input = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    bool is_stdin = strcmp(path, "-") == 0;
+    FILE *input = is_stdin ? stdin : fopen(path, "re");
     if (!input) {
         return error_set(ret_error, ERROR_USAGE, "%s: %m: name the file with --file, or write one with rowbell init",
                          path);
     }
     struct buffer text = {0};
     char chunk[16384];
-    for (size_t got; text.length <= YAML_BYTES_MOST && (got = fread(chunk, 1, sizeof chunk, input)) > 0;) {
-        buffer_append(&text, chunk, got);
+    while (text.length <= YAML_BYTES_MOST && !feof(input) && !ferror(input)) {
+        buffer_append(&text, chunk, fread(chunk, 1, sizeof chunk, input));
     }
     bool ok = ferror(input) ? error_set(ret_error, ERROR_IO, "%s: %m", path)
               : text.length > YAML_BYTES_MOST
                   ? error_set(ret_error, ERROR_USAGE, "%s has more than %d MiB: split it", path, YAML_BYTES_MOST >> 20)
                   : file_parse(file, path, buffer_cstr(&text), text.length, ret_error);
-    if (input != stdin) {
+    if (!is_stdin) {
         fclose(input);
     }
     buffer_free(&text);
