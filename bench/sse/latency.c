@@ -50,7 +50,7 @@ static int stream_open(int port) {
     struct sockaddr_in address = {
         .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (connect(fd, (struct sockaddr *)&address, sizeof address) != 0 ||
+    if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof address) != 0 ||
         send(fd, request, sizeof request - 1, 0) != sizeof request - 1) {
         fail("the gateway does not answer");
     }
