@@ -96,40 +96,12 @@ analysis_prepare() {
     build $clang_build >/dev/null
 }
 
-# tidy STEPS: reads the files that its input names. The path analysis of a function ends after this many steps. Clang's default is 225000.
-tidy() {
-    xargs --no-run-if-empty -P "$(nproc)" -n 4 "clang-tidy-$llvm" --quiet -p "$state/$clang_build" \
+# check_tidy STEPS: reads all sources. The path analysis of a function ends after this many steps. Clang's default is 225000.
+check_tidy() {
+    analysis_prepare
+    git ls-files '*.c' | xargs -P "$(nproc)" -n 8 "clang-tidy-$llvm" --quiet -p "$state/$clang_build" \
         --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes="$1"} 2>&1 |
         sed -E '/^[0-9]+ warnings? (generated|treated)|^Suppressed|^Use -header-filter/d'
-}
-# check_tidy LISTER STEPS STEPS_IN_TESTS: LISTER is all_sources or new_sources.
-check_tidy() {
-    local sources status=0
-    analysis_prepare
-    sources=$("$1")
-    echo "clang-tidy reads $(wc -w <<<"$sources") of $(all_sources | wc -l) files"
-    sed '\|^tests/|d' <<<"$sources" | tidy "$2" || status=1
-    sed '\|^tests/|!d' <<<"$sources" | tidy "$3" || status=1
-    return $status
-}
-all_sources() { git ls-files '*.c'; }
-# The sources that differ from the last release, whose check has read all, or that include such a file, directly or not.
-new_sources() {
-    local release files known='' generated=$state/$clang_build
-    release=$(node --input-type=module -e 'import { LAST } from "./tests/release/upgrade/releases.mjs"; console.log(LAST.commit)') || exit
-    # Also if this copy lacks the release.
-    git diff --quiet "$release" -- .clang-tidy common/base/embed.py 2>/dev/null || { all_sources && return; }
-    files=$(git diff --name-only --no-renames "$release")
-    while [ "$files" != "$known" ]; do
-        known=$files
-        # An include names its file from the root, or a generated header by its name alone.
-        files=$({
-            echo "$known"
-            { git ls-files '*.c' '*.h' '*.def' && find "$generated" -name '*.h'; } | xargs --delimiter '\n' \
-                grep -lFf <(xargs --delimiter '\n' printf '#include "%s"\n' <<<"$known") | sed "\|^$generated/|{ s|||p; s|.*/||; }"
-        } | sort -u)
-    done
-    comm -12 <(all_sources | sort) - <<<"$files"
 }
 
 # sanitized ARGUMENT...: dev/test with the sanitizers. What it leaves out tests SQL, JavaScript or old releases.

@@ -51,7 +51,7 @@ jobs:
       - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # the upgrade tests build earlier releases, and clang-tidy compares with the last one
+          fetch-depth: 0 # the upgrade tests build earlier releases
           persist-credentials: false
       # For GCC, other versions of PostgreSQL, and the search engines.
       - uses: mamba-org/setup-micromamba@v3
