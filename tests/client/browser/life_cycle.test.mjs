@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { after, before, test } from 'node:test';
-import { isInHistory, LAST } from '../../release/upgrade/releases.mjs';
+import { isInHistory, LAST, releaseOf } from '../../release/upgrade/releases.mjs';
 import { chromiumStart } from '../../support/chromium.mjs';
 import { daemonStart, databaseMake, everythingStop, psql } from '../../support/harness.mjs';
+import { SLOW } from '../../support/long.mjs';
 import { applicationStart, playNavigation } from './application.mjs';
 
 const OPTIONS = { timeout: 300_000 };
@@ -84,21 +85,24 @@ test('a change between two connections arrives, although the proxy drops Last-Ev
   await change('proxied', 'second');
 });
 
-const skip = !isInHistory(LAST) && 'needs the git history';
-test("a page with the last release's library stays live beside a new one, and resumes", { ...OPTIONS, skip }, async t => {
-  application.releasedLibrary = execFileSync('git', ['show', `${LAST.commit}:client/rowbell.js`], { cwd: new URL('.', import.meta.url) });
-  application.passesPosition = true;
-  t.after(() => (application.passesPosition = false));
-  const user = await newUser(t);
-  await user.pageOpen('current');
-  await user.pageOpen('released', 'released');
-  for (const title of ['second', 'third']) {
-    await application.hasStreams(2);
-    application.endStreams();
-    for (const key of ['released', 'current']) await change(key, title);
-  }
-  assert.ok(!application.told.has('released was reset'));
-});
+// The tabs of schema 73 have a connection of their own.
+for (const [release, streams] of [[releaseOf(73), 2], [LAST, 1]]) {
+  const skip = (release !== LAST && SLOW.skip) || (!isInHistory(release) && 'needs the git history');
+  test(`a page with the library of ${release.commit} stays live beside a new one, and resumes`, { ...OPTIONS, skip }, async t => {
+    application.releasedLibrary = execFileSync('git', ['show', `${release.commit}:client/rowbell.js`], { cwd: new URL('.', import.meta.url) });
+    application.passesPosition = true;
+    t.after(() => (application.passesPosition = false));
+    const user = await newUser(t), [current, released] = ['current', 'released'].map(name => `${name}-${release.commit}`);
+    await user.pageOpen(current);
+    await user.pageOpen(released, 'released');
+    for (const title of ['second', 'third']) {
+      await application.hasStreams(streams);
+      application.endStreams();
+      for (const key of [released, current]) await change(key, title);
+    }
+    assert.ok(!application.told.has(`${released} was reset`));
+  });
+}
 
 test('a new tab inherits no refusal, and has its own scopes at once', OPTIONS, async t => {
   const user = await newUser(t);

@@ -48,7 +48,11 @@ const TABLES = `
 const webhook = (name, ...options) =>
   `${name}: {kind: webhook, url: '\${HOOKS}/${name}', allow_http: true, secret: '\${SECRET}', ${options.filter(Boolean).join(', ')}}`;
 
-const FILE = `
+// Since follow_types is stored as a format, a file has that format itself.
+const statesFormat = ({ release }) => release.schema >= SINCE.storedFormats;
+const ignoring = (shop, name) => RECEIVERS[name].ignores && statesFormat(shop) && 'format: rowbell';
+
+const fileOf = shop => `
 name: letters
 tables:
   shelves:
@@ -65,10 +69,10 @@ types:
     body: {type: '{{type}}', key: '{{data.key}}', was: '{{previous_object}}', is: '{{data.object}}', to: '{{endpoint.id}}'}
 subscriptions:
   ${webhook('shelved', 'types: shelf.changed')}
-  ${Object.entries(WEBHOOKS).map(([name, { options }]) => webhook(name, 'types: letter.*', options)).join('\n  ')}
+  ${Object.entries(WEBHOOKS).map(([name, { options }]) => webhook(name, 'types: letter.*', options, ignoring(shop, name))).join('\n  ')}
 `;
 
-function withFile(shop, line, { http }, file = FILE) {
+function withFile(shop, line, { http }, file = fileOf(shop)) {
   writeFileSync(`${shop.directory}/letters.yaml`, file);
   return shop.rowbell('app', `${line} -f letters.yaml`, { variables: { HOOKS: http, SECRET } });
 }
@@ -90,7 +94,9 @@ export async function installBodies(shop, { origins, secrets, statuses }) {
   await add('telling', origins.https, '--signature secret --signature-header x-token ' +
     '--ca cert.pem --client-certificate cert.pem --client-key key.pem', SENT_SECRET);
   for (const name of ['shelved', ...Object.keys(RECEIVERS)]) {
-    if (RECEIVERS[name]?.ignores) await shop.sql('app', `select rowbell.set_webhook('${name}', '{"follow_types": false}')`);
+    if (RECEIVERS[name]?.ignores && !(name in WEBHOOKS && statesFormat(shop))) {
+      await shop.sql('app', `select rowbell.set_webhook('${name}', '{"follow_types": false}')`);
+    }
     secrets[name] = name === 'telling' ? [] : [SECRET];
     statuses[name] = 400;
   }
@@ -130,7 +136,7 @@ export async function continueBodies(shop) {
   assert.equal(await withFile(shop, 'plan --json', shop.receiver.origins), '[]\n');
   // A file takes over a webhook, which keeps its body also at the next deploy.
   for (let deploy = 0; deploy < 2; deploy++) {
-    await withFile(shop, 'apply --no-wait --adopt', shop.receiver.origins, `${FILE}  ${webhook('ignoring_unmanaged', 'types: letter.*')}`);
+    await withFile(shop, 'apply --no-wait --adopt', shop.receiver.origins, `${fileOf(shop)}  ${webhook('ignoring_unmanaged', 'types: letter.*')}`);
   }
   await shop.sql('app', giveBody('letter.lost') + declare(LATE_TYPE) + giveBody(LATE_TYPE));
   await post(shop, 'upgraded', [...STORED_TYPES, LATE_TYPE]);

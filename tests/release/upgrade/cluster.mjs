@@ -1,6 +1,7 @@
 // What schema 48 remembers of other databases: a failover, a tenant that has left, and one that has arrived.
 import assert from 'node:assert/strict';
 import { SECRET_KEY } from './installation.mjs';
+import { SINCE } from './releases.mjs';
 
 const DECLARE = `select rowbell.declare_type('visa.due', webhook => true)`;
 const FORMER_TIMELINE = '00000000';
@@ -30,7 +31,7 @@ const timersOf = (shop, scope) => shop.values('app', `select subject from rowbel
 // Before the processes first start, because a failover resets the positions of the stream.
 export async function installCluster(shop) {
   await shop.sql('postgres', `update rowbell.installation set timeline = '${FORMER_TIMELINE}'`);
-  await shop.sql('dispatcher', 'select rowbell.follow_failover()');
+  await shop.sql('dispatcher', `select rowbell.${shop.release.schema < SINCE.homes ? 'follow_failover()' : 'follow_database(null)'}`);
   await shop.sql('relay', `select rowbell.failover_report(1, '${FORMER_TIMELINE}', '0/0', 1)`);
   await shop.sql('dispatcher', 'select rowbell.failover_announce()');
 }

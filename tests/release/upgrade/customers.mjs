@@ -7,7 +7,7 @@ const SENT_SCHEMA = { type: 'object', properties: { number: { type: 'integer' } 
 const ENDPOINT_KEY = 'the first endpoint';
 
 // Returns { status, answer } of a request to the portal at the address `portal`.
-async function askPortal(portal, token, route, body, idempotencyKey) {
+export async function askPortal(portal, token, route, body, idempotencyKey) {
   const [method, path] = route.split(' ');
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
   if (idempotencyKey) headers['idempotency-key'] = idempotencyKey;

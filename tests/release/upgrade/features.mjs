@@ -7,7 +7,7 @@ import { assertPlansNet, statusOf } from './shop.mjs';
 // The dump has this address, and loading replaces it. The broker is paused until then.
 export const BROKER_URL = 'redis://127.0.0.1:1';
 export const FEATURE_EVENT = new RegExp('^(orders|books|authors|reminder|invoices?|parcels|labels|visa|deals?|items|claims?|photos|' +
-  'quotes?|boards|cards?|tags|letter|shelf|shelves|volumes|notice)\\.');
+  'quotes?|boards|cards?|tags|letter|shelf|shelves|volumes|notice|bid|carts?|cart_lines|crates?|bottles)\\.');
 const FEATURE_SECRETS = Object.fromEntries(['paid', 'copy'].map(name => [name, [`whsec_${'A'.repeat(43)}=`]]));
 const EXISTING_ORDERS = 50;
 
@@ -31,7 +31,7 @@ subscriptions:
 
 function withFile(shop, line, origins, broker) {
   writeFileSync(`${shop.directory}/rowbell.yaml`, FILE);
-  return shop.rowbell('app', line, { status: statusOf(line), variables: { HOOKS: origins.http, BROKER: broker, SECRET: FEATURE_SECRETS.paid[0] } });
+  return shop.rowbell('app', line, { status: statusOf(shop, line), variables: { HOOKS: origins.http, BROKER: broker, SECRET: FEATURE_SECRETS.paid[0] } });
 }
 
 const pay = (shop, id) => shop.sql('app', `set local rowbell.context = '{"user": ${id}}'; update orders set status = 'paid' where id = ${id}`);
@@ -70,7 +70,7 @@ const redis = (shop, ...words) => shop.output('app', ['redis-cli', '-u', process
 
 // After the upgrade, before the processes start.
 export async function continueFeatures(shop) {
-  assertPlansNet(await withFile(shop, 'plan --json', shop.receiver.origins, process.env.ROWBELL_TEST_REDIS), 'books', 'orders');
+  assertPlansNet(shop, await withFile(shop, 'plan --json', shop.receiver.origins, process.env.ROWBELL_TEST_REDIS), 'books', 'orders');
   await shop.sql('app', `select rowbell.set_broker('bus', '{"topic": "upgrade.${shop.port}"}'), rowbell.set_subscription_state('bus', 'active')`);
   await redis(shop, 'del', `upgrade.${shop.port}`);
   await pay(shop, 3);
@@ -80,7 +80,7 @@ export async function assertFeaturesDelivered(shop) {
   await eventually(async () => assert.deepEqual(await shop.sql('postgres', `
     select from rowbell.backfills union all select from rowbell.timers where due_at < now()
     union all select from rowbell.events where fanned_out_at is null
-    union all select from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id where s.kind <> 'worker'`), []));
+    union all select from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id where s.kind not in ('worker', 'pull')`), []));
   const bodies = name => shop.receiver.requests.filter(({ webhook }) => webhook === name).map(({ event }) => event);
   assert.deepEqual(bodies('paid').map(({ data, context }) => [data.key, data.old.status, data.new.status, context ?? data.context]).sort(),
     [1, 2, 3].map(id => [`${id}`, 'open', 'paid', { user: id }]));

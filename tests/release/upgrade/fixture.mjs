@@ -53,6 +53,10 @@ const shiftTimes = ({ at }) => `
 const adoptCluster = () => ['installation', 'streams'].map(table => `
   update rowbell.${table} set system_identifier = (pg_control_system()).system_identifier;`).join('');
 
+// Dispatchers have delivered from this database, on this server.
+const adoptHome = (_, { schema }) => (schema < SINCE.homes ? '' : `
+  select rowbell.environment_write((name, home, addresses, rowbell.server_start(), in_doubt, claimed_seq)) from rowbell.environment;`);
+
 // Schema 6 has the object id of a table in two columns and in the names of its capture functions. Later ones repair themselves.
 const adoptTables = ({ tables }, { schema }) => (schema > 6 ? 'select rowbell.published_follow();' : `
   create temporary table moved as select key::oid as old, value::regclass::oid as new from json_each_text('${JSON.stringify(tables)}');
@@ -112,7 +116,7 @@ export async function loadFixture(installation, release, origins) {
   const [version] = await installation.values('postgres', 'show server_version_num');
   if (version < 150000) dump = dump.replaceAll('CREATE UNLOGGED SEQUENCE', 'CREATE SEQUENCE');
   await installation.psql('postgres', `${passTransactions(known.saved)}${passObjectIds(known.saved)}\n${dump}\nalter database ${installation.database} owner to app;`);
-  const repairs = [shiftTimes, adoptCluster, adoptTables, adoptBackfills, adoptNumbering, adoptObjects]
+  const repairs = [shiftTimes, adoptCluster, adoptHome, adoptTables, adoptBackfills, adoptNumbering, adoptObjects]
     .map(step => step(known.saved, release));
   if (release.schema >= SINCE.guards) repairs.push(await followOrigin(installation, known.origins.http, origins.http));
   await installation.psql('postgres', `set session_replication_role = replica; ${repairs.join('\n')}`);

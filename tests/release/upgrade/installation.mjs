@@ -95,8 +95,7 @@ export class Installation {
       ...(who !== 'portal' && { ROWBELL_SECRET_KEY: SECRET_KEY }),
       ROWBELL_ENVIRONMENT: ENVIRONMENT,
       ROWBELL_ALLOW_EGRESS: '127.0.0.1/32',
-      // Earlier releases warn of a variable that they do not know.
-      ...(this.build === process.env.ROWBELL_TEST_BIN && { ROWBELL_ALLOW_CUSTOMER_EGRESS: '127.0.0.1/32' }),
+      ROWBELL_ALLOW_CUSTOMER_EGRESS: '127.0.0.1/32',
     };
   }
 
@@ -141,6 +140,11 @@ export class Installation {
     await eventually(() => assert.ok(address.test(log) || child.exitCode !== null, log));
     assert.equal(child.exitCode, null, log);
     return address.exec(log)[1];
+  }
+
+  // The exit statuses of the processes, in the order of their starts; null while one runs.
+  statuses() {
+    return [...this.#children.keys()].map(child => child.exitCode);
   }
 
   // Stops all processes, and returns their exit statuses.

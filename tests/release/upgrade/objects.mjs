@@ -1,7 +1,7 @@
 // What schema 58 added to events, in use: net changes, object types, and a fair worker with a rate.
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { statusOf } from './shop.mjs';
+import { lacksNet, statusOf } from './shop.mjs';
 
 const SECRET = `whsec_${'C'.repeat(42)}A=`;
 
@@ -52,7 +52,7 @@ subscriptions:
 
 function withFile(shop, line, { http }) {
   writeFileSync(`${shop.directory}/deals.yaml`, FILE);
-  return shop.rowbell('app', `${line} -f deals.yaml`, { status: statusOf(line), variables: { HOOKS: http, SECRET } });
+  return shop.rowbell('app', `${line} -f deals.yaml`, { status: statusOf(shop, line), variables: { HOOKS: http, SECRET } });
 }
 
 // One transaction that writes a deal in steps, as an ORM does. The total 0 is never committed.
@@ -73,6 +73,8 @@ export async function installObjects(shop, { origins, secrets, statuses }) {
   await shop.sql('app', TABLES);
   if (shop.roles) await shop.sql('admin', 'grant select on buyers, deals, items, claims, photos to rowbell_dispatcher, operator');
   await withFile(shop, 'apply', origins);
+  // Schema 74 notes that subscribers rely on the net of items and photos only at the second apply.
+  if (shop.release.schema === 74) await withFile(shop, 'apply', origins);
   for (const name of ['won', 'saved', 'claimed', 'net']) {
     secrets[name] = [SECRET];
     statuses[name] = name === 'saved' ? 503 : 400;
@@ -93,8 +95,8 @@ export async function useObjects(shop) {
 // After the upgrade, before the processes start.
 export async function continueObjects(shop) {
   assert.deepEqual(JSON.parse(await withFile(shop, 'plan --json --all', shop.receiver.origins))
-    .map(({ name, derived, changes }) => [name, derived, ...changes]), [
-    ['public.items', { include: ['sku'] }, 'net: false -> true'], ['public.photos', { include: ['path'] }, 'net: false -> true']]);
+    .map(({ name, derived, changes }) => [name, derived, ...changes]), lacksNet(shop) ? [
+    ['public.items', { include: ['sku'] }, 'net: false -> true'], ['public.photos', { include: ['path'] }, 'net: false -> true']] : []);
   await shop.rowbell('operator', 'job requeue --subscription saved --state waiting');
   for (const write of [winDeal(7), fileClaim(3), `update deals set status = 'lost' where id = 3`]) await shop.sql('app', write);
 }

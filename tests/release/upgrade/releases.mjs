@@ -14,6 +14,7 @@ export const RELEASES = [
   { commit: 'ab33e214', schema: 58 },
   { commit: 'f39bbe66', schema: 68 },
   { commit: '83ff6b06', schema: 73 },
+  { commit: 'e290f430', schema: 74 },
 ];
 export const LAST = RELEASES.at(-1);
 export const releaseOf = schema => RELEASES.find(release => release.schema === schema);
@@ -22,6 +23,8 @@ export const releaseOf = schema => RELEASES.find(release => release.schema === s
 export const SINCE = {
   owners: 11, capture: 16, workers: 17, subscopes: 19, features: 35, customers: 41,
   endpoints: 48, objects: 58, guards: 58, tracking: 68, bodies: 73, erasures: 73, foldedTexts: 74,
+  homes: 74, retriedRefusals: 74, impliedNet: 74, storedFormats: 74, refusedMistakes: 74,
+  pull: 74, serializer: 74, backlog: 74,
 };
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
@@ -34,8 +37,12 @@ export function isInHistory({ commit }) {
   return spawnSync('git', [`--git-dir=${root}.git`, 'cat-file', '-e', `${commit}^{tree}`]).status === 0;
 }
 
+const builds = new Map();
+
 // Returns the build directory. Only the first call for a release compiles.
-export async function buildRelease({ commit }) {
+export const buildRelease = ({ commit }) => builds.getOrInsertComputed(commit, compile);
+
+async function compile(commit) {
   const script = `state=$state/releases/$1
     if [ ! -d "$state/source" ]; then
       mkdir -p "$state/unpacking.$$"

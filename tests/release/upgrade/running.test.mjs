@@ -1,20 +1,28 @@
-// An upgrade beside the running processes of the last release, while the application writes (docs/upgrading.md).
+// An upgrade beside the running processes of an earlier release, while the application writes (docs/upgrading.md).
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import pg from 'pg';
-import { LONG } from '../../support/long.mjs';
+import { LONG, SLOW } from '../../support/long.mjs';
 import { openReceiver } from '../../support/receiver.mjs';
 import { withSession } from '../../system/reconcile/servers.mjs';
 import { eventually, Installation, PROCESSES, readStream } from './installation.mjs';
-import { buildRelease, isInHistory, LAST } from './releases.mjs';
+import { buildRelease, isInHistory, LAST, releaseOf } from './releases.mjs';
 
-const NEEDS_HISTORY = { skip: LONG.skip || (!isInHistory(LAST) && 'needs the git history') };
 const TODAY = process.env.ROWBELL_TEST_BIN;
+// Its processes check the schema only when they connect. Later ones check it every few seconds, and exit.
+const UNAWARE = releaseOf(73);
 
-// Returns a shop on the last release, with its processes running. With roles, each process has its own login, and the
-// login `deploy` may end none of their sessions.
-async function runningShop(t, roles) {
-  const shop = new Installation(await buildRelease(LAST), { roles });
+function testWith(releases, name, body) {
+  for (const release of releases) {
+    const skip = (release === LAST ? LONG : SLOW).skip || (!isInHistory(release) && 'needs the git history');
+    test(`${release.commit}, ${name}`, { skip }, t => body(t, release));
+  }
+}
+
+// Returns a shop on a release. With roles, each process has its own login, and the login `deploy` may end none of their
+// sessions.
+async function installedShop(t, release, roles) {
+  const shop = new Installation(await buildRelease(release), { roles });
   t.after(() => shop.close());
   await shop.open();
   await shop.sql('postgres', 'create role app login; create role portal login', 'postgres');
@@ -29,11 +37,17 @@ async function runningShop(t, roles) {
     select rowbell.add_webhook('hook', '${receiver.url}', '{posts.*,post.seen}', all_scopes => true,
                                options => '{"allow_http": true, "include": ["title"]}');
     select rowbell.add_worker('mail', '{posts.*}', all_scopes => true)`);
+  return Object.assign(shop, { receiver });
+}
+
+// The same with the release's processes running, and today's programs for all that follows.
+async function runningShop(t, release, roles) {
+  const shop = await installedShop(t, release, roles);
   const [, , gateway] = await Promise.all(PROCESSES.map(name => shop.start(name)));
   const position = await eventually(async () => (await readStream(gateway, {}, read => read.some(({ id }) => id))).find(({ id }) => id).id);
   await eventually(async () => assert.equal((await shop.values('postgres', 'select 1 from rowbell.heartbeats')).length, PROCESSES.length));
   shop.build = TODAY;
-  return Object.assign(shop, { receiver, position });
+  return Object.assign(shop, { position });
 }
 
 // Commits rows and domain events, and finishes a worker's jobs, until `stop` is called.
@@ -72,7 +86,8 @@ async function startLoad(t, shop) {
 }
 
 const sessions = shop => shop.values('postgres', "select pid from pg_stat_activity where application_name like 'rowbell-%'");
-const logged = (shop, name, text) => eventually(() => assert.match(shop.log, new RegExp(`process=rowbell-${name} .*${text}`)));
+// In a line of the log, or in the message with which the process exits.
+const logged = (shop, name, text) => eventually(() => assert.match(shop.log, new RegExp(`(process=rowbell-${name}|^rowbell-${name}:) .*${text}`, 'm')));
 
 async function assertNothingLost(shop, load, gateway) {
   await load.goesOn();
@@ -88,8 +103,8 @@ async function assertNothingLost(shop, load, gateway) {
     union all select 'a failed fan-out' from rowbell.events where fanout_attempts > 0`), []);
 }
 
-test('one login: migrate ends the sessions of the old processes, and new ones deliver everything', NEEDS_HISTORY, async t => {
-  const shop = await runningShop(t, false), load = await startLoad(t, shop);
+testWith([UNAWARE, LAST], 'one login: migrate ends the sessions of the old processes, and new ones deliver everything', async (t, release) => {
+  const shop = await runningShop(t, release, false), load = await startLoad(t, shop);
   await load.goesOn();
   const old = await sessions(shop);
   await shop.rowbell('admin', 'migrate --no-roles');
@@ -104,8 +119,8 @@ test('one login: migrate ends the sessions of the old processes, and new ones de
   await assertNothingLost(shop, load, gateway);
 });
 
-test('separate logins: new processes wait for the migration, and take over from old ones that nobody stops', NEEDS_HISTORY, async t => {
-  const shop = await runningShop(t, true), load = await startLoad(t, shop);
+testWith([UNAWARE, LAST], 'separate logins: new processes wait for the migration, and take over from old ones that nobody stops', async (t, release) => {
+  const shop = await runningShop(t, release, true), load = await startLoad(t, shop);
   const starting = [...PROCESSES, 'portal'].map(name => shop.start(name, ...name === 'gateway' ? ['--max-replay', '50000'] : []));
   for (const name of [...PROCESSES, 'portal']) await logged(shop, name, 'run `rowbell migrate` first');
   await load.goesOn();
@@ -113,12 +128,14 @@ test('separate logins: new processes wait for the migration, and take over from 
   const [, , gateway] = await Promise.all(starting);
   for (const name of PROCESSES) await logged(shop, name, 'upgrade rowbell');
   await assertNothingLost(shop, load, gateway);
+  if (release !== UNAWARE) await eventually(() => assert.deepEqual(shop.statuses().slice(0, PROCESSES.length), [4, 4, 4]));
 });
 
-test('old processes that connect during the transaction of the migration lose their sessions too', NEEDS_HISTORY, async t => {
-  const shop = await runningShop(t, false), script = await shop.rowbell('admin', 'migrate --sql --no-roles');
-  await shop.stop();
-  shop.build = await buildRelease(LAST);
+testWith([UNAWARE, LAST], 'old processes that connect during the transaction of the migration lose their sessions too', async (t, release) => {
+  const shop = await installedShop(t, release, false);
+  shop.build = TODAY;
+  const script = await shop.rowbell('admin', 'migrate --sql --no-roles');
+  shop.build = await buildRelease(release);
   await withSession(shop.url('admin'), async tool => {
     await tool.query('begin; select');
     await shop.start('dispatcher');
@@ -132,8 +149,8 @@ test('old processes that connect during the transaction of the migration lose th
   await logged(shop, 'dispatcher', 'upgrade rowbell');
 });
 
-test('an old process that keeps its sessions claims nothing, and uses no attempt', NEEDS_HISTORY, async t => {
-  const shop = await runningShop(t, true);
+testWith([UNAWARE], 'an old process that keeps its sessions claims nothing, and uses no attempt', async (t, release) => {
+  const shop = await runningShop(t, release, true);
   await shop.rowbell('deploy', 'migrate');
   await shop.sql('postgres', 'revoke execute on function rowbell.end_silent_sessions from rowbell_relay, rowbell_dispatcher, rowbell_gateway');
   const refused = (name, missing) => logged(shop, name, `(function rowbell.${missing}.* does not exist|upgrade rowbell)`);

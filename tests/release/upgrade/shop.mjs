@@ -107,8 +107,11 @@ export async function commit(installation, writes, release) {
   return (await installation.values('app', `${statements.join(';')}; select rowbell.receipt()`))[0];
 }
 
-// A file of an earlier release plans nothing but net, for these tables with an include.
-export function assertPlansNet(output, ...tables) {
-  assert.deepEqual(JSON.parse(output).map(({ name, changes }) => `${name} ${changes}`).sort(), tables.map(name => `public.${name} net: false -> true`));
+export const lacksNet = ({ release }) => release.schema < SINCE.impliedNet;
+export const statusOf = (shop, line) => line.startsWith('plan') && lacksNet(shop) ? 5 : 0;
+
+// A file plans nothing but net, for these tables with an include, and only if its release did not turn that on.
+export function assertPlansNet(shop, output, ...tables) {
+  assert.deepEqual(JSON.parse(output).map(({ name, changes }) => `${name} ${changes}`).sort(),
+    lacksNet(shop) ? tables.map(name => `public.${name} net: false -> true`) : []);
 }
-export const statusOf = line => line.startsWith('plan') ? 5 : 0;

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { eventually } from './installation.mjs';
 import { dataOf } from './objects.mjs';
+import { SINCE } from './releases.mjs';
 
 const SECRET = `whsec_${'D'.repeat(42)}A=`;
 
@@ -24,8 +25,12 @@ const TABLES = `
 const webhook = (name, options) =>
   `${name}: {kind: webhook, url: '\${HOOKS}/${name}', allow_http: true, secret: '\${SECRET}', ${options}}`;
 
+// Later releases refuse this `becomes` for a tracked type.
+const whenDone = ({ schema }) => (schema < SINCE.refusedMistakes ? 'becomes: {state: done}' :
+  `condition: '$.new.state == "done" && !($.old.state == "done")'`);
+
 // `include` and `net` are derived.
-const file = moreTypes => `
+const file = (release, moreTypes) => `
 name: boards
 tables:
   quotes: {scope: tenant}
@@ -50,7 +55,7 @@ types:
     columns: [title, state]
     join: [tags.name]
     compute: {minutes: 60 / new.points}
-  card.done: {webhook: true, of: card.changed, becomes: {state: done}, operations: [update]}
+  card.done: {webhook: true, of: card.changed, ${whenDone(release)}, operations: [update]}
   ${moreTypes}
 subscriptions:
   ${webhook('quoted', 'types: quote.accepted, keep_answers: true')}
@@ -62,7 +67,7 @@ subscriptions:
 const ENDING_TYPE = 'quote.made: {webhook: true, from: quotes, operations: [create], columns: [amount]}';
 
 function withFile(shop, line, { http }, moreTypes = '') {
-  writeFileSync(`${shop.directory}/boards.yaml`, file(moreTypes));
+  writeFileSync(`${shop.directory}/boards.yaml`, file(shop.release, moreTypes));
   return shop.rowbell('app', `${line} -f boards.yaml`, { variables: { HOOKS: http, SECRET } });
 }
 
