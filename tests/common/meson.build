@@ -25,6 +25,7 @@ test_programs += {
   },
   'common-unit': {
     'sources': files('unit/main.c', 'unit/base/test_backoff.c', 'unit/base/test_buffer.c', 'unit/base/test_config.c',
+      'unit/base/test_memory.c',
       'unit/base/test_readers.c', 'unit/base/test_variables.c', 'unit/db/test_database_clock.c', 'unit/db/test_db_error.c',
       'unit/db/test_db_url.c', 'unit/queue/test_queue_scan.c', 'unit/net/test_egress.c', 'unit/base/test_error_log.c',
       'unit/http/test_http_proxy.c', 'unit/http/test_http_target.c', 'unit/base/test_metrics.c', 'unit/net/test_name_cache.c',

@@ -4,6 +4,7 @@
 static void add_tests(Suite *suite) {
     error_tests(suite);
     buffer_tests(suite);
+    memory_tests(suite);
     encodings_tests(suite);
     backoff_tests(suite);
     config_tests(suite);

@@ -4,6 +4,7 @@
 
 void error_tests(Suite *suite);
 void buffer_tests(Suite *suite);
+void memory_tests(Suite *suite);
 void encodings_tests(Suite *suite);
 void backoff_tests(Suite *suite);
 void config_tests(Suite *suite);

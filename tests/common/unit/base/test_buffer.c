@@ -2,6 +2,8 @@
 #include "common/base/buffer.h"
 #include "tests/common/unit/tests.h"
 #include "tests/support/fixture.h"
+#include <signal.h>
+#include <stdint.h>
 #include <string.h>
 
 START_TEST(buffer_is_always_a_c_string) {
@@ -115,6 +117,13 @@ START_TEST(buffer_json_string_is_valid_utf8_and_json) {
 }
 END_TEST
 
+START_TEST(buffer_refuses_a_length_that_overflows) {
+    struct buffer buffer = {0};
+    buffer_char(&buffer, 'a');
+    buffer_extend(&buffer, SIZE_MAX - 1);
+}
+END_TEST
+
 void buffer_tests(Suite *suite) {
     TCase *buffer = suite_case(suite, "buffer", 10);
     tcase_add_test(buffer, buffer_is_always_a_c_string);
@@ -122,6 +131,7 @@ void buffer_tests(Suite *suite) {
     tcase_add_test(buffer, buffer_int_writes_any_number);
     tcase_add_test(buffer, buffer_format_longer_than_its_room);
     tcase_add_test(buffer, buffer_clear_keeps_the_memory);
+    tcase_add_test_raise_signal(buffer, buffer_refuses_a_length_that_overflows, SIGABRT);
     tcase_add_loop_test(buffer, buffer_json_string_is_valid_utf8_and_json, 0,
                         (int)(sizeof json_rows / sizeof json_rows[0]));
 }
