@@ -77,7 +77,7 @@ packages_for() {
     on) printf '%s\n' debootstrap ;;
     postgresql-*) printf '%s\n' "$1" ;;
     stages) printf '%s\n' tini ;;
-    lint) printf '%s\n' git clang{,-format,-tidy}-"$llvm" "libclang-rt-$llvm-dev" cppcheck docker-compose ;;
+    lint) printf '%s\n' git clang{,-format,-tidy}-"$llvm" "libclang-rt-$llvm-dev" docker-compose ;;
     checkers) printf '%s\n' shellcheck jq "postgresql-$(pg_bin_find | cut -d/ -f5)-plpgsql-check" ;;
     manual) printf '%s\n' mkdocs mkdocs-material ;;
     mutate) printf '%s\n' git ccache ;;
