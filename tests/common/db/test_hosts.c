@@ -130,7 +130,7 @@ START_TEST(a_server_that_comes_back_at_another_address_is_found) {
     struct tcp_proxy *former = tcp_proxy_start_at("127.0.0.2", PQhost(pg), atoi(PQport(pg)));
     struct dns_server *dns = dns_server_start();
     dns_server_set(dns, "db.test", DNS_ANSWER, "127.0.0.2", 600);
-    ck_assert(resolver_set_servers(dns_server_address(dns), NULL));
+    ck_assert(resolver_set_servers(dns_server_address(dns), nullptr));
     struct probe probe = {0};
     // The URL's ports stay, so each address is tried with both.
     probe_up(&probe, url_with("host=db.test,db.test port=%d,%s", tcp_proxy_port(former), PQport(pg)));
