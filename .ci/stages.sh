@@ -27,26 +27,6 @@ skip() {
     exit 0
 }
 
-# The stages use the newest PostgreSQL that Debian offers, because that is what a new user gets. If an older one is installed, the
-# newest is unpacked beside it, so that no running server is upgraded.
-use_debians_newest_postgresql() {
-    local major newest place
-    [ -z "${ROWBELL_PG_BIN:-}" ] && [[ $(pg_bin_find) =~ ^/usr/lib/postgresql/([0-9]+)/ ]] || return 0
-    major=${BASH_REMATCH[1]}
-    [ "$(id -u)" -ne 0 ] || apt-get update >>"$state/apt.log" 2>&1 </dev/null || die "apt-get update failed: see $state/apt.log"
-    newest=$(apt-cache madison "postgresql-$major" | awk '{print $3}' | sort -V | tail -n 1)
-    dpkg --compare-versions "$newest" gt "$(dpkg-query -W -f '${Version}' "postgresql-$major")" || return 0
-    if [ ! -d "$state/postgresql-$newest/usr" ]; then
-        say "unpacking PostgreSQL $newest"
-        place=$(mktemp -d /var/tmp/rowbell-postgresql.XXXXXX) # where the user postgres can read it
-        (cd "$place" && apt-get download "postgresql-$major=$newest" "postgresql-client-$major=$newest" >>"$state/apt.log" 2>&1 &&
-            printf '%s\n' ./*.deb | xargs -I{} dpkg -x {} . && chmod 755 .) || die "PostgreSQL $newest was not unpacked: see $state/apt.log"
-        ln -sfn "$place" "$state/postgresql-$newest"
-    fi
-    ROWBELL_PG_BIN=$(realpath "$state/postgresql-$newest/usr/lib/postgresql/$major/bin")
-    export ROWBELL_PG_BIN
-}
-
 # The stages build with this GCC. If the machine's is older, it comes from conda-forge, and uses Debian's headers and libraries.
 gcc_major=16
 use_newest_gcc() {

@@ -59,7 +59,7 @@ packages_for() {
     gitea) printf '%s\n' iproute2 ;;
     python) printf '%s\n' git ;;
     kafka) printf '%s\n' default-jdk-headless maven openssl ;;
-    bench_instructions) printf '%s\n' valgrind ;;
+    costs) printf '%s\n' valgrind ;;
     bench_webhook) printf '%s\n' nginx-light openssl ;;
     bench_sse) printf '%s\n' nodejs npm nginx-light libnginx-mod-nchan pushpin zurl pkg-config ;;
     compose) printf '%s\n' docker.io docker-compose debootstrap ;;
@@ -310,6 +310,26 @@ pg_bin_find() {
     else
         return 1
     fi
+}
+
+# CI and dev/costs use the newest PostgreSQL that Debian offers, because that is what a new user gets. If an older one is installed,
+# the newest is unpacked beside it, so that no running server is upgraded.
+use_debians_newest_postgresql() {
+    local major newest place
+    [ -z "${ROWBELL_PG_BIN:-}" ] && [[ $(pg_bin_find) =~ ^/usr/lib/postgresql/([0-9]+)/ ]] || return 0
+    major=${BASH_REMATCH[1]}
+    [ "$(id -u)" -ne 0 ] || apt-get update >>"$state/apt.log" 2>&1 </dev/null || die "apt-get update failed: see $state/apt.log"
+    newest=$(apt-cache madison "postgresql-$major" | awk '{print $3}' | sort -V | tail -n 1)
+    dpkg --compare-versions "$newest" gt "$(dpkg-query -W -f '${Version}' "postgresql-$major")" || return 0
+    if [ ! -d "$state/postgresql-$newest/usr" ]; then
+        say "unpacking PostgreSQL $newest"
+        place=$(mktemp -d /var/tmp/rowbell-postgresql.XXXXXX) # where the user postgres can read it
+        (cd "$place" && apt-get download "postgresql-$major=$newest" "postgresql-client-$major=$newest" >>"$state/apt.log" 2>&1 &&
+            printf '%s\n' ./*.deb | xargs -I{} dpkg -x {} . && chmod 755 .) || die "PostgreSQL $newest was not unpacked: see $state/apt.log"
+        ln -sfn "$place" "$state/postgresql-$newest"
+    fi
+    ROWBELL_PG_BIN=$(realpath "$state/postgresql-$newest/usr/lib/postgresql/$major/bin")
+    export ROWBELL_PG_BIN
 }
 
 # PostgreSQL refuses to run as root. as_postgres COMMAND... runs as user postgres in that case.

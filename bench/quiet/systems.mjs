@@ -1,9 +1,8 @@
 // What is compared: builds of Rowbell, and a trigger with graphile-worker or NOTIFY. All use a login that only owns its database.
-import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { given, start } from '../kafka/processes.mjs';
-import { copyEndpoints } from '../tenants/endpoints.mjs';
+import { start } from '../kafka/processes.mjs';
+import { installRowbell } from './install.mjs';
 import { KINDS, TENANTS } from './shop.mjs';
 import { JOBS_PORT, RECEIVER, STREAMS_PORT } from './traffic.mjs';
 
@@ -27,17 +26,7 @@ function workerOf(binaries) {
 /** @type {(name: string, binaries: string) => System} */
 export const rowbell = (name, binaries) => ({
     name,
-    async install(session, url, kind) {
-        const { type, file, options } = KINDS[kind], cwd = given('DIRECTORY');
-        writeFileSync(`${cwd}/rowbell.yaml`, JSON.stringify(file));
-        execFileSync(`${binaries}/cli/rowbell`, ['apply', '--migrate', '--no-roles', '--database-url', url], { cwd, stdio: 'pipe' });
-        if (!options) return;
-        await session.sql(`select rowbell.add_webhook('model', $1, $2, '0', $3)`,
-            [`${RECEIVER}0`, [type], { ...options, allow_http: true, keep_answers: true }]);
-        await session.sql(`update rowbell.subscriptions set customer = scope,
-                                  secrets = array['plain:whsec_' || encode(sha256('0'), 'base64')] where name = 'model'`);
-        await copyEndpoints(session, { models: 1, endpoints: TENANTS, receiver: RECEIVER });
-    },
+    install: (session, url, kind) => installRowbell(session, url, KINDS[kind], binaries, RECEIVER),
     start(url, kind) {
         /** @type {(program: string, ...flags: string[]) => import('../kafka/processes.mjs').Child} */
         const run = (program, ...flags) =>

@@ -58,6 +58,8 @@ short_scripts += [
 test_scripts += {
   'system/cluster/': {'own_runner': true},
   'system/age/': {'suites': ['age', 'named']},
+  'system/costs/figures.test.mjs': {'level': 'unit'},
+  'system/costs/recorded.test.mjs': {'suites': ['named']},
   'system/drift/': {'sql_only': true},
   'system/examples/': {'level': 'browser', 'needs': ['browser']},
   'system/guest/guest.sh': {'suites': ['guest', 'slow'], 'arguments': [meson.project_build_root(), '--any-speed']},
