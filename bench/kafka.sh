@@ -15,7 +15,7 @@ take_beside "$@"
 beside_url=''
 beside=$(bench_beside "$beside")
 kafka_need
-debezium=$(maven_need debezium io.debezium:debezium-connector-postgres:3.7.1.Final)
+debezium=$(maven_need debezium io.debezium:debezium-connector-postgres:3.8.0.Final)
 bench_npm
 bench_start wal_level=replica
 plain_url=$pg_url

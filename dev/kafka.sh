@@ -3,6 +3,15 @@
 # shellcheck disable=SC2154 # root and state come from lib.sh
 
 kafka_version=4.4.0
+java_release=25
+
+# java_need: puts a JDK of that release or a newer one on the PATH. It is the machine's, or else conda-forge's.
+java_need() {
+    [[ ! $(javac -version 2>&1) =~ javac\ ([0-9]+) ]] || [ "${BASH_REMATCH[1]}" -lt $java_release ] || return 0
+    conda_need openjdk-$java_release openjdk=$java_release || die "this needs a JDK for Java $java_release, or micromamba, on the PATH"
+    export JAVA_HOME=$state/openjdk-$java_release/lib/jvm
+    PATH=$JAVA_HOME/bin:$PATH
+}
 
 # maven_need NAME GROUP:ARTIFACT:VERSION...: fetches these jars and their dependencies, once. Prints their folder.
 maven_need() {
@@ -23,7 +32,7 @@ maven_need() {
             echo '</dependencies></project>'
         } >"$work/pom.xml"
         if ! mvn --batch-mode --quiet --strict-checksums --file "$work/pom.xml" -DincludeScope=runtime -DoutputDirectory="$work/jars" \
-            org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies >"$state/maven.log" 2>&1 </dev/null; then
+            org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies >"$state/maven.log" 2>&1 </dev/null; then
             rm -rf "$work"
             tail -20 "$state/maven.log" >&2
             die "Maven could not fetch $name: $state/maven.log"
@@ -38,9 +47,11 @@ maven_need() {
 kafka_need() {
     local jars classes
     packages_need kafka
-    jars=$(maven_need kafka org.apache.kafka:{kafka_2.13,connect-runtime}:$kafka_version org.apache.logging.log4j:log4j-slf4j-impl:2.25.5)
-    classes=$state/kafka-client-$(cksum <"$root/dev/kafka/Client.java" | cut -d' ' -f1)
-    [ -e "$classes/Client.class" ] || javac -proc:none -cp "$jars/*" -d "$classes" "$root/dev/kafka/Client.java" || die 'Client.java did not compile'
+    java_need
+    jars=$(maven_need kafka org.apache.kafka:{kafka_2.13,connect-runtime}:$kafka_version org.apache.logging.log4j:log4j-slf4j-impl:2.26.1)
+    classes=$state/kafka-client-$java_release-$(cksum <"$root/dev/kafka/Client.java" | cut -d' ' -f1)
+    [ -e "$classes/Client.class" ] || javac --release $java_release -proc:none -cp "$jars/*" -d "$classes" "$root/dev/kafka/Client.java" ||
+        die 'Client.java did not compile'
     kafka_classpath="$jars/*:$classes"
 }
 

@@ -53,12 +53,12 @@ packages_for() {
     cluster) printf '%s\n' patroni python3-etcd etcd-server haproxy pgbouncer nftables iproute2 tini ;;
     rabbitmq) printf '%s\n' rabbitmq-server ;;
     node) printf '%s\n' nodejs npm ;;
-    frameworks) printf '%s\n' ruby-railties ruby-activerecord ruby-pg ruby-webrick default-jdk-headless maven ;;
+    frameworks) printf '%s\n' ruby-railties ruby-activerecord ruby-pg ruby-webrick maven ;;
     # With dbconfig-no-thanks, Redmine makes no database on the machine's own server.
     applications) printf '%s\n' dbconfig-no-thanks redmine redmine-pgsql iproute2 ;;
     gitea) printf '%s\n' iproute2 ;;
     python) printf '%s\n' git ;;
-    kafka) printf '%s\n' default-jdk-headless maven openssl ;;
+    kafka) printf '%s\n' maven openssl ;;
     costs) printf '%s\n' valgrind ;;
     bench_webhook) printf '%s\n' nginx-light openssl ;;
     bench_sse) printf '%s\n' nodejs npm nginx-light libnginx-mod-nchan pushpin zurl pkg-config ;;
@@ -105,7 +105,6 @@ package_installed() {
     nodejs) command -v node >/dev/null && return ;;
     npm | chromium | docker-compose | redis-server) command -v "$1" >/dev/null && return ;;
     prometheus | promtool) command -v promtool >/dev/null && return ;;
-    default-jdk-headless) command -v javac >/dev/null && return ;;
     maven) command -v mvn >/dev/null && return ;;
     nginx-light) command -v nginx >/dev/null && return ;;
     kubernetes-client) command -v kubectl >/dev/null && return ;;
@@ -209,7 +208,7 @@ pip_install() {
 # python_need: what the Python package is tested and checked with. Sets python_bin.
 python_need() {
     pip_need django 6.1.4 'psycopg[binary]==3.3.11' psycopg2-binary==2.9.13 'sqlalchemy[asyncio]==2.1.11' alembic pytest==9.2.0 \
-        setuptools mypy==2.5.0 flake8==7.5.0 ruff==0.17.8 mkdocs
+        setuptools mypy==2.5.0 flake8==7.5.0 ruff==0.17.9 mkdocs
     python_bin=$state/django/bin
 }
 

@@ -107,16 +107,14 @@ export const flyway = {
   '../bin/flyway': `#!/bin/sh
 exec java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$ROWBELL_TEST_FLYWAY/*:." Main "$@"
 `,
-  'Main.java': `public class Main {
-  public static void main(String[] commands) {
-    var env = System.getenv();
-    var url = "jdbc:postgresql://" + env.get("PGHOST") + ":" + env.get("PGPORT") + "/" + env.get("PGDATABASE");
-    var flyway = org.flywaydb.core.Flyway.configure().dataSource(url, env.get("PGUSER"), env.get("PGPASSWORD"))
-        .locations("filesystem:sql").cleanDisabled(false).load();
-    for (var command : commands) {
-      if (command.equals("clean")) flyway.clean();
-      else flyway.migrate();
-    }
+  'Main.java': `void main(String[] commands) {
+  var env = System.getenv();
+  var url = "jdbc:postgresql://" + env.get("PGHOST") + ":" + env.get("PGPORT") + "/" + env.get("PGDATABASE");
+  var flyway = org.flywaydb.core.Flyway.configure().dataSource(url, env.get("PGUSER"), env.get("PGPASSWORD"))
+      .locations("filesystem:sql").cleanDisabled(false).load();
+  for (var command : commands) {
+    if (command.equals("clean")) flyway.clean();
+    else flyway.migrate();
   }
 }
 `,

@@ -204,7 +204,7 @@ test('Flyway: it finds no placeholder, and migrates again after clean', options,
   const app = recipe(t, 'Flyway', flyway);
   app.database('flyway');
   app.follow('sh', 'sql/V3__publish.sql');
-  app.sh('javac -proc:none -cp "$ROWBELL_TEST_FLYWAY/*" Main.java && flyway migrate');
+  app.sh('javac --release 25 -proc:none -cp "$ROWBELL_TEST_FLYWAY/*" Main.java && flyway migrate');
   app.expectSchemaOfMigrate();
   app.follow('sql/V4__rename_team.sql');
   await app.deploy();
