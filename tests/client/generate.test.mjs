@@ -11,7 +11,7 @@ const run = promisify(execFile);
 const { ROWBELL_TEST_PG: server, ROWBELL_TEST_BIN: binaries } = process.env;
 assert.ok(server && binaries, 'run this with dev/test client');
 const rowbellModule = new URL('../../client/rowbell.js', import.meta.url).pathname;
-const compiler = new URL('../node_modules/typescript/bin/tsc', import.meta.url).pathname;
+const compiler = new URL('../node_modules/typescript-7/bin/tsc', import.meta.url).pathname;
 const database = `t_client_${process.pid}`;
 const url = `${server}/${database}`;
 const psql = async (sql, where = url) => (await run('psql', [where, '-qXAt', '-v', 'ON_ERROR_STOP=1', '-c', sql])).stdout;

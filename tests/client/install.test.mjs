@@ -47,7 +47,7 @@ async function assertWorks(t, source) {
 
   for (const name of ['react', 'eventsource']) symlinkSync(`${root}tests/node_modules/${name}`, `${application}/node_modules/${name}`);
   writeFileSync(`${application}/page.ts`, PAGE);
-  run(application, process.execPath, `${root}tests/node_modules/typescript/bin/tsc`, '--strict', '--module', 'nodenext', 'page.ts');
+  run(application, process.execPath, `${root}tests/node_modules/typescript-7/bin/tsc`, '--strict', '--module', 'nodenext', 'page.ts');
 
   t.after(everythingStop);
   await databaseMake();

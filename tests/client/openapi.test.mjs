@@ -40,7 +40,7 @@ async function clientGenerate(api, directory) {
     writeFileSync(`${directory}/api.d.ts`, astToString(await openapiTS(structuredClone(api))));
     writeFileSync(`${directory}/client.mts`, CLIENT);
     const flags = ['--strict', '--skipLibCheck', '--target', 'es2022', '--module', 'esnext', '--moduleResolution', 'bundler'];
-    const { status, stdout } = spawnSync(process.execPath, [`${modules}typescript/bin/tsc`, ...flags, 'client.mts'], { cwd: directory });
+    const { status, stdout } = spawnSync(process.execPath, [`${modules}typescript-7/bin/tsc`, ...flags, 'client.mts'], { cwd: directory });
     assert.equal(status, 0, String(stdout));
     return (await import(`${directory}/client.mjs`)).default;
 }

@@ -10,7 +10,7 @@ import esbuild from 'esbuild';
 import { publint } from 'publint';
 
 const client = new URL('../../client/', import.meta.url).pathname;
-const compiler = new URL('../node_modules/typescript/bin/tsc', import.meta.url).pathname;
+const compiler = new URL('../node_modules/typescript-7/bin/tsc', import.meta.url).pathname;
 const manifest = JSON.parse(readFileSync(`${client}package.json`, 'utf8'));
 
 test('rowbell.js is under 4.5 kB, minified and gzipped', (t) => {

@@ -65,8 +65,10 @@ export async function openapiTypes(document) {
   return astToString(await generate(structuredClone(document)));
 }
 
+const compiler = new URL('../../node_modules/typescript-7/bin/tsc', import.meta.url).pathname;
+
 export function typecheck(folder, file) {
   const flags = '--noEmit --strict --skipLibCheck --target es2022 --lib es2022 --module preserve'.split(' ');
-  const { status, stdout } = spawnSync(process.execPath, [require.resolve('typescript/bin/tsc'), ...flags, file], { cwd: folder });
+  const { status, stdout } = spawnSync(process.execPath, [compiler, ...flags, file], { cwd: folder });
   assert.equal(status, 0, String(stdout));
 }
