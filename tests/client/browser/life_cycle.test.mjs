@@ -85,24 +85,24 @@ test('a change between two connections arrives, although the proxy drops Last-Ev
   await change('proxied', 'second');
 });
 
-// The tabs of schema 73 have a connection of their own.
-for (const [release, streams] of [[releaseOf(73), 2], [LAST, 1]]) {
-  const skip = (release !== LAST && SLOW.skip) || (!isInHistory(release) && 'needs the git history');
-  test(`a page with the library of ${release.commit} stays live beside a new one, and resumes`, { ...OPTIONS, skip }, async t => {
-    application.releasedLibrary = execFileSync('git', ['show', `${release.commit}:client/rowbell.js`], { cwd: new URL('.', import.meta.url) });
-    application.passesPosition = true;
-    t.after(() => (application.passesPosition = false));
-    const user = await newUser(t), [current, released] = ['current', 'released'].map(name => `${name}-${release.commit}`);
-    await user.pageOpen(current);
-    await user.pageOpen(released, 'released');
-    for (const title of ['second', 'third']) {
-      await application.hasStreams(streams);
-      application.endStreams();
-      for (const key of [released, current]) await change(key, title);
-    }
-    assert.ok(!application.told.has(`${released} was reset`));
-  });
+async function assertStaysLive(t, release, streams) {
+  application.releasedLibrary = execFileSync('git', ['show', `${release.commit}:client/rowbell.js`], { cwd: new URL('.', import.meta.url) });
+  application.passesPosition = true;
+  t.after(() => (application.passesPosition = false));
+  const user = await newUser(t), [current, released] = ['current', 'released'].map(name => `${name}-${release.commit}`);
+  await user.pageOpen(current);
+  await user.pageOpen(released, 'released');
+  for (const title of ['second', 'third']) {
+    await application.hasStreams(streams);
+    application.endStreams();
+    for (const key of [released, current]) await change(key, title);
+  }
+  assert.ok(!application.told.has(`${released} was reset`));
 }
+
+const needs = (release, length = {}) => ({ ...OPTIONS, skip: length.skip || (!isInHistory(release) && 'needs the git history') });
+test("a page with the last release's library stays live beside a new one, and resumes", needs(LAST), t => assertStaysLive(t, LAST, 1));
+test('so does one with the library of schema 73, on a connection of its own', needs(releaseOf(73), SLOW), t => assertStaysLive(t, releaseOf(73), 2));
 
 test('a new tab inherits no refusal, and has its own scopes at once', OPTIONS, async t => {
   const user = await newUser(t);

@@ -12,12 +12,13 @@ const TODAY = process.env.ROWBELL_TEST_BIN;
 // Its processes check the schema only when they connect. Later ones check it every few seconds, and exit.
 const UNAWARE = releaseOf(73);
 
-function testWith(releases, name, body) {
+// The body of a test that runs `body` for each of these releases.
+const forEach = (releases, body) => async t => {
   for (const release of releases) {
-    const skip = (release === LAST ? LONG : SLOW).skip || (!isInHistory(release) && 'needs the git history');
-    test(`${release.commit}, ${name}`, { skip }, t => body(t, release));
+    const skip = (release !== LAST && SLOW.skip) || (!isInHistory(release) && 'needs the git history');
+    await t.test(release.commit, { skip }, t => body(t, release));
   }
-}
+};
 
 // Returns a shop on a release. With roles, each process has its own login, and the login `deploy` may end none of their
 // sessions.
@@ -103,7 +104,7 @@ async function assertNothingLost(shop, load, gateway) {
     union all select 'a failed fan-out' from rowbell.events where fanout_attempts > 0`), []);
 }
 
-testWith([UNAWARE, LAST], 'one login: migrate ends the sessions of the old processes, and new ones deliver everything', async (t, release) => {
+test('one login: migrate ends the sessions of the old processes, and new ones deliver everything', LONG, forEach([UNAWARE, LAST], async (t, release) => {
   const shop = await runningShop(t, release, false), load = await startLoad(t, shop);
   await load.goesOn();
   const old = await sessions(shop);
@@ -117,9 +118,9 @@ testWith([UNAWARE, LAST], 'one login: migrate ends the sessions of the old proce
   await shop.stop();
   const [, , gateway] = await Promise.all(PROCESSES.map(name => shop.start(name, ...name === 'gateway' ? ['--max-replay', '50000'] : [])));
   await assertNothingLost(shop, load, gateway);
-});
+}));
 
-testWith([UNAWARE, LAST], 'separate logins: new processes wait for the migration, and take over from old ones that nobody stops', async (t, release) => {
+test('separate logins: new processes wait for the migration, and take over from old ones that nobody stops', LONG, forEach([UNAWARE, LAST], async (t, release) => {
   const shop = await runningShop(t, release, true), load = await startLoad(t, shop);
   const starting = [...PROCESSES, 'portal'].map(name => shop.start(name, ...name === 'gateway' ? ['--max-replay', '50000'] : []));
   for (const name of [...PROCESSES, 'portal']) await logged(shop, name, 'run `rowbell migrate` first');
@@ -129,9 +130,9 @@ testWith([UNAWARE, LAST], 'separate logins: new processes wait for the migration
   for (const name of PROCESSES) await logged(shop, name, 'upgrade rowbell');
   await assertNothingLost(shop, load, gateway);
   if (release !== UNAWARE) await eventually(() => assert.deepEqual(shop.statuses().slice(0, PROCESSES.length), [4, 4, 4]));
-});
+}));
 
-testWith([UNAWARE, LAST], 'old processes that connect during the transaction of the migration lose their sessions too', async (t, release) => {
+test('old processes that connect during the transaction of the migration lose their sessions too', LONG, forEach([UNAWARE, LAST], async (t, release) => {
   const shop = await installedShop(t, release, false);
   shop.build = TODAY;
   const script = await shop.rowbell('admin', 'migrate --sql --no-roles');
@@ -147,9 +148,9 @@ testWith([UNAWARE, LAST], 'old processes that connect during the transaction of 
     assert.equal((await relay).status, 4);
   });
   await logged(shop, 'dispatcher', 'upgrade rowbell');
-});
+}));
 
-testWith([UNAWARE], 'an old process that keeps its sessions claims nothing, and uses no attempt', async (t, release) => {
+test('an old process that keeps its sessions claims nothing, and uses no attempt', SLOW, forEach([UNAWARE], async (t, release) => {
   const shop = await runningShop(t, release, true);
   await shop.rowbell('deploy', 'migrate');
   await shop.sql('postgres', 'revoke execute on function rowbell.end_silent_sessions from rowbell_relay, rowbell_dispatcher, rowbell_gateway');
@@ -163,4 +164,4 @@ testWith([UNAWARE], 'an old process that keeps its sessions claims nothing, and 
   await refused('dispatcher', 'commit_waits');
   assert.deepEqual(await shop.values('postgres', 'select attempts from rowbell.jobs'), [0, 0, 0]);
   assert.deepEqual(shop.receiver.requests, []);
-});
+}));
