@@ -9,12 +9,12 @@
 
 -- INTERNAL for dispatcher, operator.
 -- The candidate tables of a publication: at most one by OID and one by name. known: the stored numbers are valid in this database.
--- proven: the table has the trigger.
+-- proven: the table has the trigger. In plain SQL, each statement that reads published_tables would plan this again.
 create or replace function rowbell.published_candidates(p rowbell.published)
 returns table (relation oid, known boolean, proven boolean)
-language sql stable
-begin atomic
-  with found as (
+language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp
+set plan_cache_mode = force_generic_plan set enable_seqscan = off set jit = off as $$ begin
+  return query with found as (
     select c.oid, true as known
       from pg_proc f join pg_class c on c.oid = (p).relation_oid
      where f.oid = (p).function_oid and f.pronamespace = 'rowbell'::regnamespace and f.proname = 'capture_' || (p).id || '_insert'
@@ -31,7 +31,7 @@ begin atomic
    where c.relkind in ('r', 'p') and c.relpersistence <> 't'
      and has_table_privilege(c.oid, 'select') is not null   -- not dropped since the snapshot
    order by v.oid, v.known desc;
-end;
+end $$;
 
 -- INTERNAL for dispatcher, operator.
 -- rowbell.published with each publication's current table (relation; NULL if not found). Numbers from another database are omitted. All

@@ -2,18 +2,18 @@
 
 -- Publications that no longer match their tables, after DDL or a restore.
 create or replace function rowbell.doctor_publications() returns setof rowbell.finding
-language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off set plan_cache_mode = force_generic_plan as $$
+declare publications constant rowbell.published[] := array(select p from rowbell.published_tables() p);
 begin
-  return query
-  with findings (problem, relation, detail, sql) as (
+  return query with findings (problem, relation, detail, sql) as (
   select 'not captured', r.relation::regclass, format('it has the triggers of %s, whose table is not found: it may be that table, by another name', p.name),
          rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', r.relation::bigint)))
-    from rowbell.published_tables() p cross join rowbell.published_carriers(p.id) r
+    from unnest(publications) p cross join rowbell.published_carriers(p.id) r
    where p.relation is null and not exists (select from rowbell.published_candidates(p))
   union all
   select 'not captured', c.relation::regclass, 'its triggers are missing, or those of another installation, as after a dump was restored in part',
          rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', c.relation::bigint)))
-    from rowbell.published_tables() p cross join rowbell.published_candidates(p) c where p.relation is null
+    from unnest(publications) p cross join rowbell.published_candidates(p) c where p.relation is null
   union all
   -- An online migration copies a table and swaps the names. The triggers stay with the old table.
   select 'table was replaced', h,
@@ -23,20 +23,20 @@ begin
                   p, case when p.relation is null then '{}' else jsonb_strip_nulls(rowbell.published_settings(p) - 'include') end
                      || jsonb_build_object('relation', h::oid::bigint, 'attnums', '{}'::jsonb, 'renamed', rowbell.published_renames(p)))),
                 ' from rowbell.unpublish(' || quote_literal(p.relation) || ')')
-    from rowbell.published_tables() p cross join rowbell.published_heirs(p) h
+    from unnest(publications) p cross join rowbell.published_heirs(p) h
    where p.relation is not null or h not in (select c.relation from rowbell.published_candidates(p) c)
   union all
   select 'rows changed without events', p.relation,
          case when s.rewritten then 'the table was rewritten or made again, its triggers were off, or a column has other values'
               else coalesce('partitions came or went: ' || s.parts, 'an index has its former columns') end,
          rowbell.publish_command(p)
-    from rowbell.published_tables() p cross join rowbell.published_shape(p) as n (shape)
+    from unnest(publications) p cross join rowbell.published_shape(p) as n (shape)
    cross join lateral (select rowbell.shape_rewrites(p, n.shape) is distinct from '{}',
                               (select string_agg(c.name, ', ' order by c.name) from rowbell.published_parts_changed(p) c) offset 0) as s (rewritten, parts)
    where p.relation is not null and (s.rewritten or s.parts is not null or exists (select from rowbell.shape_stale_indexes(p, n.shape)))
   union all
   select 'scope is not its schema', p.relation, format('its events still go to the scope %L', p.tenant), rowbell.publish_command(p)
-    from rowbell.published_tables() p join pg_class c on c.oid = p.relation join pg_namespace n on n.oid = c.relnamespace where n.nspname <> p.tenant
+    from unnest(publications) p join pg_class c on c.oid = p.relation join pg_namespace n on n.oid = c.relnamespace where n.nspname <> p.tenant
   union all
   select * from rowbell.doctor_columns()
   union all
@@ -45,13 +45,13 @@ begin
                 then 'it has a foreign table below, and a statement that reaches it fails'
               when t.target = p.relation then 'a trigger is missing, disabled or of an earlier version' else 'written directly, its changes are missed' end,
          rowbell.publish_command(p)
-    from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
+    from unnest(publications) p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
    where p.relation is not null and not t.is_there and t.name !~ '^~rowbell($|_begin|_moves|_late)'
      and not (t.name = '~rowbell_truncate_tree' and rowbell.trigger_versions(t.target) @? '$.* ? (@ == "off")')   -- the first partition is new
      and (t.target = p.relation or t.target = any (rowbell.published_bare_parts(p)) or rowbell.trigger_versions(t.target) ->> t.target::oid::text <> 'off')
   union all
   select 'some statements are captured in part', p.relation, m.detail, rowbell.publish_command(p)
-    from rowbell.published_tables() p
+    from unnest(publications) p
    cross join lateral (
      select concat_ws('; ',
               case when bool_or(t.name ~ '^~rowbell_(begin|moves)' and t.target = p.relation) then 'a trigger is missing or disabled: a MERGE that moves a row '
@@ -66,13 +66,13 @@ begin
   union all
   select 'lastval() is not kept', t.target, 'a trigger is missing, disabled or of an earlier version: lastval() is an error after a write, also for drivers',
          rowbell.publish_command(p)
-    from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
+    from unnest(publications) p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
    where p.relation is not null and not t.is_there and t.name = '~rowbell'
      and rowbell.trigger_versions(t.target) ->> t.target::oid::text <> 'off'
   union all
   select 'captured as it was', p.relation,
          'a captured column has another type or has returned, or the table has another name, or a dump was restored, or an upgrade was interrupted', rowbell.publish_command(p)
-    from rowbell.published_tables() p
+    from unnest(publications) p
    where p.relation is not null and (p.function_oid is null or not rowbell.capture_is_current(p))
      and not exists (select from rowbell.published_columns(p) c where c.was is distinct from c.now)
      and not exists (select from rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t where t.target = p.relation and not t.is_there and t.name is not null)
@@ -94,7 +94,7 @@ begin
   tenants as materialized (select * from rowbell.tenant_tables_unpublished())
   -- Publishing the old table of a swap would declare the new one unrelated.
   select f.problem, 'table', f.relation::text, f.detail, rowbell.remedy_of(sql => f.sql, relation => f.relation) from findings f
-   where f.sql not in (select rowbell.publish_command(p) from rowbell.published_tables() p cross join rowbell.published_heirs(p)
+   where f.sql not in (select rowbell.publish_command(p) from unnest(publications) p cross join rowbell.published_heirs(p)
                         where p.relation is not null)
      and not exists (select from rowbell.citus_tables(array[f.relation::oid]))
      and f.relation not in (select c.relation from covered c)
@@ -123,26 +123,26 @@ begin
   union all
   select 'hypertable is not safe', 'table', p.relation::text, rowbell.hypertable_fault(p),
          rowbell.remedy_of(sql => format('select rowbell.set_published(%L, %L)', p.relation, o.options), relation => p.relation, options => o.options)
-    from rowbell.published_tables() p, jsonb_build_object('capture', 'collection') as o (options)
+    from unnest(publications) p, jsonb_build_object('capture', 'collection') as o (options)
    where exists (select from pg_extension e where e.extname = 'timescaledb') and rowbell.hypertable_fault(p) is not null
   union all
   select 'table is in Citus', 'table', rowbell.published_subject(p), 'Citus keeps its rows in shards',
          rowbell.remedy_of(sql => format('select rowbell.unpublish(%L)', p.relation), deletes => p.id)
-    from rowbell.published_tables() p where exists (select from rowbell.citus_tables(array[p.relation::oid]))
+    from unnest(publications) p where exists (select from rowbell.citus_tables(array[p.relation::oid]))
   union all
   select 'table is gone', 'table', rowbell.published_subject(p), 'no table matches this publication',
          rowbell.remedy_of(sql => format('delete from rowbell.published where id = %s', p.id), deletes => p.id)
-    from rowbell.published_tables() p
+    from unnest(publications) p
    where p.relation is null and not exists (select from rowbell.published_candidates(p)) and not exists (select from rowbell.published_carriers(p.id))
      and not exists (select from rowbell.published_heirs(p));
 end $$;
 
 -- Triggers, keys and settings that make writes fail or go unnoticed.
 create or replace function rowbell.doctor_writes() returns setof rowbell.finding
-language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off set plan_cache_mode = force_generic_plan as $$
+declare publications constant rowbell.published[] := array(select p from rowbell.published_tables() p);
 begin
-  return query
-  select 'triggers of a table that is not published', 'table', g.tgrelid::regclass::text, g.tgname || ' captures nothing here',
+  return query select 'triggers of a table that is not published', 'table', g.tgrelid::regclass::text, g.tgname || ' captures nothing here',
          rowbell.remedy_of(sql => format('drop trigger %I on %s', g.tgname, g.tgrelid::regclass))
     from pg_trigger g join pg_proc f on f.oid = g.tgfoid
    where f.pronamespace = 'rowbell'::regnamespace and starts_with(f.proname, 'capture_') and not g.tgisinternal
@@ -156,7 +156,7 @@ begin
   select 'key is not unique', 'table', p.relation::regclass::text, array_to_string(k.columns, ', '),
          rowbell.remedy_of(sql => format('create unique index %son %s (%s)', (select 'concurrently ' from pg_class c where c.oid = p.relation and c.relkind <> 'p'),
                                          p.relation::regclass, (select string_agg(quote_ident(c), ', ') from unnest(k.columns) c)))
-    from rowbell.published_tables() p
+    from unnest(publications) p
    cross join lateral (select array_agg(c.now order by c.now) as columns from rowbell.published_columns(p) c
                         where c.was = any (p.key) having bool_and(c.now is not null)) k
    where p.relation is not null and not exists (
@@ -166,13 +166,13 @@ begin
   union all
   select 'key may be NULL', 'table', p.relation::regclass::text, string_agg(a.attname, ', ' order by a.attname),
          rowbell.remedy_of(sql => format('alter table %s %s', p.relation::regclass, string_agg(format('alter %I set not null', a.attname), ', ' order by a.attname)))
-    from rowbell.published_tables() p cross join rowbell.published_columns(p) c
+    from unnest(publications) p cross join rowbell.published_columns(p) c
     join pg_attribute a on a.attrelid = p.relation and a.attname = c.now and not a.attnotnull
    where c.was = any (p.key) group by p.id, p.relation
   union all
   select 'every row counts as deleted', 'table', p.relation::regclass::text, format('its soft-delete column %I is NOT NULL and not a boolean', p.soft_delete),
          rowbell.remedy_of(sql => format('select rowbell.set_published(%L, %L)', p.relation, o.options), relation => p.relation, options => o.options)
-    from rowbell.published_tables() p, jsonb_build_object('soft_delete', null) as o (options) where rowbell.capture_all_gone(p)
+    from unnest(publications) p, jsonb_build_object('soft_delete', null) as o (options) where rowbell.capture_all_gone(p)
   union all
   select 'follows some changes only', null, 'follow_ddl', 'it was switched on by an earlier version', rowbell.remedy_of(sql => 'select rowbell.follow_ddl()')
    where exists (select from pg_event_trigger e where e.evtname = 'rowbell_follow_ddl')
