@@ -270,7 +270,7 @@ build() {
     # A build directory that was copied or moved with its checkout is of no use.
     if [ "$(cat "$directory/.rowbell-root" 2>/dev/null)" != "$root" ]; then rm -rf "$directory"; fi
     if [ "$(cat "$directory/.rowbell-compiler" 2>/dev/null)" != "${compiler#ccache }" ]; then rm -rf "$directory"; fi
-    say "building (${directory#"$root"/})"
+    [ "${build_targets[*]}" = build.ninja ] || say "building (${directory#"$root"/})"
     if [ ! -e "$directory/build.ninja" ]; then
         rm -rf "$directory"
         if ! CC=$compiler meson setup "$directory" "$root" "$@" >"$log" 2>&1 9>&-; then

@@ -1,8 +1,8 @@
 """Chooses among the tests of tests/meson.build, for dev/test and dev/mutate. The build directory only needs to be configured.
 
-Prints a line for each test to run (`test NAME`), each of their needs (`need NAME`), each of their files in C that was not chosen
-(`omit FILE`), how many tests are in the programs that only --long would run (`long N`), and in those that `--without slow` leaves out
-(`slow N`). With --list, it prints the names of the tests to run."""
+Prints a line for each test to run (`test NAME`), each target that they need (`build FILE`), each of their other needs (`need NAME`),
+each of their files in C that was not chosen (`omit FILE`), how many tests are in the programs that only --long would run (`long N`),
+and in those that `--without slow` leaves out (`slow N`). With --list, it prints the names of the tests to run."""
 import argparse
 import functools
 import json
@@ -47,6 +47,7 @@ class Test:
     """One process of `meson test`. A script's name is its path from tests/."""
 
     name: str
+    command: str
     suites: frozenset[str]
     needs: frozenset[str]
     sources: tuple[Path, ...]
@@ -83,9 +84,17 @@ def read_tests(build: Path) -> list[Test]:
         program, *arguments = test["cmd"]
         sources = tuple((build / name).resolve() for name in compiled.get(program, arguments) if name.endswith((".c", ".mjs")))
         files = [source for source in sources if "START_TEST(" in text_of(source)] if program in compiled else [TESTS / test["name"]]
-        tests.append(Test(test["name"], frozenset(suite.split(":")[1] for suite in test["suite"]),
+        tests.append(Test(test["name"], program, frozenset(suite.split(":")[1] for suite in test["suite"]),
                           frozenset(test["env"]["ROWBELL_TEST_NEEDS"].split()), sources, frozenset(files)))
     return tests
+
+
+def targets_for(build: Path, running: list[Test]) -> list[str]:
+    """What a plain build makes, without the test programs that do not run."""
+    commands = {test.command for test in running}
+    targets = json.loads((build / "meson-info/intro-targets.json").read_text())
+    return [os.path.relpath(file, build) for target in targets if target["build_by_default"] for file in target["filename"]
+            if file in commands or not target["name"].startswith("test-")]
 
 
 def folders_for(source: Path) -> list[Path]:
@@ -193,6 +202,7 @@ def main() -> None:
         lines = [f"{re.sub('-(owner|no-roles)$', '', test.program)} {name}" for test in running for name in test.cases(flags.filter)]
     else:
         lines = [f"test {test.name}" for test in running]
+        lines += [f"build {target}" for target in targets_for(build, running)]
         lines += sorted(f"need {need}" for test in running for need in test.needs)
         lines += sorted(f"omit {os.path.relpath(file, build)}" for test in running for file in test.omitted)  # as in __FILE__
         with_long, with_slow = (choose(tests, flags.paths, set(flags.suite), set(flags.without) - {suite}, flags.filter)
