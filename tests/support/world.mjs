@@ -9,15 +9,15 @@ import { createInterface } from 'node:readline';
 import { after } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { blocksOf } from './pages.mjs';
+import { psql } from './psql.mjs';
 
 export const root = new URL('../../', import.meta.url).pathname;
 export const bin = process.env.ROWBELL_TEST_BIN;
 export const path = ['relay', 'dispatcher', 'gateway', 'cli'].map(part => `${bin}/${part}`).join(':') + ':' + process.env.PATH;
 
 export const shellBlocks = text => blocksOf(text, 'sh');
-export const psql = (url, sql) =>
-  execFileSync('psql', ['-qXAt', '-v', 'ON_ERROR_STOP=1', url, '-c', sql], { encoding: 'utf8' }).trim();
 
+export { psql };
 export { blocks } from './pages.mjs';
 export { freePort } from './port.mjs';
 
@@ -72,11 +72,11 @@ async function startServer({ roles }) {
   const create = (name, template) => psql(`${superuser}/postgres`, `create database ${name} owner you template ${template} ${strategy}`);
   // For each schema, the database in which it has run.
   const templates = new Map();
-  const templateWith = schema => {
+  const templateWith = (schema, login) => {
     if (!templates.has(schema)) {
       const name = `prepared_${templates.size}`;
       create(name, 'migrated');
-      psql(`${reader}/${name}`, schema);
+      psql(`${login}/${name}`, schema);
       templates.set(schema, name);
     }
     return templates.get(schema);
@@ -90,16 +90,18 @@ export const server = withRoles.reader;
 export const serverFor = async ({ roles }) => roles ? withRoles : withoutRoles ??= startServer({ roles });
 
 // A database of its own with programs on it; what a document prints is run with these in the environment, as a person
-// has them. With `prepared`, the schema runs only once, in a template; so it must record no event, which would be old by now.
-export async function world(t, schema, programs = [], { migrated = true, roles = true, prepared = false } = {}) {
+// has them. With `prepared`, each text of a schema runs only once, in a template; so a test must not depend on the age of what it
+// makes. With `bySuperuser`, the schema may change its role.
+export async function world(t, schema, programs = [], { migrated = true, roles = true, prepared = false, bySuperuser = false } = {}) {
   const { superuser, reader, create, templateWith } = await serverFor({ roles });
+  const login = bySuperuser ? superuser : reader;
   const name = `test_docs_${process.pid}_${Math.floor(Math.random() * 1e9)}`;
   const url = `${reader}/${name}`;
-  create(name, prepared ? templateWith(schema) : migrated ? 'migrated' : 'template1');
+  create(name, prepared ? templateWith(schema, login) : migrated ? 'migrated' : 'template1');
   const { hostname, port, username, password } = new URL(url);
   const env = { ...process.env, PATH: path, DATABASE_URL: url, PGHOST: hostname, PGPORT: port, PGUSER: username,
     PGPASSWORD: decodeURIComponent(password), PGDATABASE: name };
-  if (!prepared) psql(url, schema);
+  if (!prepared) psql(`${login}/${name}`, schema);
   const children = programs.map(([program, ...rest]) => spawn(program, rest, { env, stdio: 'ignore' }));
   t.after(async () => {
     for (const child of children) {

@@ -54,7 +54,7 @@ export async function openShop(t, { roles = false } = {}) {
     return [status, {}, body.match(/MARK-[\w@-]+/g)?.join(' ').padEnd(SHARED_BYTES)];
   });
   t.after(() => Promise.all(ends.map(end => end())));
-  const database = await world(t, TABLES, [], { roles });
+  const database = await world(t, TABLES, [], { roles, prepared: true });
 
   async function connect() {
     const client = new pg.Client(database.url);

@@ -45,7 +45,9 @@ export async function openTables(t, tables) {
   /** @type {(() => unknown)[]} */
   const ends = [];
   t.after(() => Promise.all(ends.map(end => end())));
-  const database = await world(t, 'select rowbell.set_stream(false)');
+  const database = await world(t, `select rowbell.set_stream(false);
+    grant create on schema public to shop; alter default privileges for role shop grant select on tables to readers;
+    set role shop; ${tables}`, [], { prepared: true, bySuperuser: true });
 
   async function connect() {
     const client = new pg.Client(database.superuserUrl);
@@ -108,8 +110,6 @@ export async function openTables(t, tables) {
       return key;
     },
   };
-  await sql(`grant create on schema public to shop; alter default privileges for role shop grant select on tables to readers;
-    set role shop; ${tables}; reset role`);
   return shop;
 }
 

@@ -35,8 +35,7 @@ export const declare = (type, source) => `set local role typer; select rowbell.d
  * @param {import('node:test').TestContext} t
  */
 export async function openForum(t) {
-  const shop = await openTables(t, TABLES);
-  await shop.sql(declare('comment.saved', SOURCE));
+  const shop = await openTables(t, `${TABLES}; ${declare('comment.saved', SOURCE)}`);
   for (const tenant of 'ab') await shop.addWebhook(tenant, 'comment.*', tenant);
   const kills = [shop.start('relay'), shop.start('dispatcher')];
   await shop.gets({});
