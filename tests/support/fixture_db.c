@@ -148,7 +148,8 @@ static void template_make(PGconn *server, const char *template, const char *setu
     const char *url = support_keep(login_url_of(name));
     become_new_installation(url);
     PGconn *conn = connect_to(url);
-    static const char aging[] = "select (select count(*) from rowbell.events) + count(*) from rowbell.subscriptions";
+    static const char aging[] =
+        "select (select count(*) from rowbell.events) + count(*) from rowbell.subscriptions where kind <> 'builder'";
     int64_t before = sql_int(conn, aging);
     sql_run(conn, setup);
     ck_assert_msg(sql_int(conn, aging) == before, "events and subscriptions would age in a template: %s", setup);

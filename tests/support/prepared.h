@@ -2,5 +2,6 @@
 #pragma once
 
 // As fixture_database, after this SQL has run in it as the tests' login. The SQL runs once on each server, in a
-// template, and in a session of its own. So it can make tables and types, but no role, subscription or event.
+// template, and in a session of its own. So it can make tables and types, also with their builders, but no role,
+// other subscription or event.
 const char *prepared_database(const char *setup);

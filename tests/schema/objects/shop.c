@@ -1,4 +1,7 @@
 #include "tests/schema/objects/shop.h"
+#include "tests/support/prepared.h"
+#include "tests/support/support.h"
+#include <stdio.h>
 
 static PGconn *conn, *admin;
 
@@ -28,14 +31,17 @@ static const char types[] =
     "  'condition', '$.new.status == \"paid\" && !($.old.status == \"paid\")')), declare('changed', '{}')";
 
 PGconn *shop_open(enum shop_tenants tenants) {
-    fixture_database();
+    const char *source = "set shop.source = '{\"scope\": \"shops.tenant\"}'", *scope = "";
+    if (tenants != BY_PARENT) {
+        source = "set shop.source = '{}'";
+        scope = "select rowbell.set_published('orders', '{\"scope\": \"tenant\"}')";
+    }
+    char *setup;
+    ck_assert_int_gt(asprintf(&setup, "%s; %s; %s; %s", tables, source, scope, types), 0);
+    prepared_database(support_keep(setup));
     conn = fixture_connect();
     admin = fixture_admin();
-    sql_run(conn, tables);
-    sql_run(conn, tenants == BY_PARENT
-                      ? "set shop.source = '{\"scope\": \"shops.tenant\"}'"
-                      : "set shop.source = '{}'; select rowbell.set_published('orders', '{\"scope\": \"tenant\"}')");
-    sql_run(conn, types);
+    sql_run(conn, source);
     sql_run(admin, "create view objects as select e.seq, t.type, e.scope, e.data || v.new[1] as data"
                    "  from rowbell.events e join rowbell.event_types t on t.id = e.type_id"
                    "  join rowbell.event_values v on v.event_seq = e.seq where e.op is null;"

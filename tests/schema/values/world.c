@@ -1,4 +1,5 @@
 #include "tests/schema/values/world.h"
+#include "tests/support/prepared.h"
 #include "tests/support/support.h"
 #include <string.h>
 
@@ -11,13 +12,14 @@ const char *json(const char *written) {
 }
 
 void orders(const char *options) {
-    fixture_database();
+    prepared_database(
+        text("create table orders (id int primary key, tenant text, status text, total numeric, note text);"
+             "select rowbell.publish_table('orders', %s || %s)",
+             json("`scope`: `tenant`, `net`: false"), json(options)));
     admin = fixture_connect();
     app_url = fixture_login("rowbell_app");
     one = open_session(app_url);
-    sql_run(admin, text("create table orders (id int primary key, tenant text, status text, total numeric, note text);"
-                        "grant select on orders to %s; select rowbell.publish_table('orders', %s || %s)",
-                        PQuser(one), json("`scope`: `tenant`, `net`: false"), json(options)));
+    sql_run(admin, text("grant select on orders to %s", PQuser(one)));
 }
 
 void worker(const char *name, const char *scope, const char *options) {
