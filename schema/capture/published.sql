@@ -12,7 +12,7 @@
 -- proven: the table has the trigger. In plain SQL, each statement that reads published_tables would plan this again.
 create or replace function rowbell.published_candidates(p rowbell.published)
 returns table (relation oid, known boolean, proven boolean)
-language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp
+language plpgsql stable rows 1 cost 10000 set search_path = pg_catalog, pg_temp
 set plan_cache_mode = force_generic_plan set enable_seqscan = off set jit = off as $$ begin
   return query with found as (
     select c.oid, true as known
