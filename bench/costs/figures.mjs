@@ -38,6 +38,9 @@ export const readCosts = (text) =>
 /** @param {Figure} figure */
 const nameOf = ({ use, load, stage }) => `${use}, ${load}, ${stage}`;
 
+/** WAL has another format in each major version. @param {Costs} costs */
+const majorOf = ({ platform }) => platform.match(/^PostgreSQL (\d+)/)?.[1];
+
 /**
  * Each count is a test. A stage that only one side has costs nothing on the other.
  * @type {(recorded: Costs, now: Costs) => {lines: string[], failed: number}}
@@ -45,7 +48,8 @@ const nameOf = ({ use, load, stage }) => `${use}, ${load}, ${stage}`;
 export function compare(recorded, now) {
     const [before, after] = [recorded, now].map(({ figures }) => new Map(figures.map((figure) => [nameOf(figure), figure])));
     const names = new Set([...after.keys(), ...before.keys()]);
-    const units = UNITS.filter((unit) => unit !== 'instructions' || recorded.platform === now.platform);
+    const unlike = recorded.platform === now.platform ? [] : majorOf(recorded) === majorOf(now) ? ['instructions'] : ['instructions', 'wal'];
+    const units = UNITS.filter((unit) => !unlike.includes(unit));
     const grown = [], fallen = [];
     for (const name of names) {
         for (const unit of units) {
@@ -60,7 +64,7 @@ export function compare(recorded, now) {
     if (fallen.length > 0) lines.push('To keep what is won, run dev/costs --record and commit its file.');
     if (grown.length > 0) lines.push('If the higher cost is needed, run dev/costs --record, and say why in the commit.');
     if (skipped > 0) {
-        lines.push(`skipped ${skipped} (recorded on another platform): instructions`,
+        lines.push(`skipped ${skipped} (recorded on another platform): ${unlike.join(' and ')}`,
             `  recorded: ${recorded.platform}`, `  here:     ${now.platform}`);
     }
     lines.push(`${names.size * units.length - grown.length} passed, ${grown.length} failed, ${skipped} skipped`);

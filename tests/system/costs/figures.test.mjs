@@ -46,3 +46,10 @@ test('costs: on another platform, all but the instructions are compared', () => 
     'skipped 1 (recorded on another platform): instructions', '  recorded: one', '  here:     two',
     '2 passed, 1 failed, 1 skipped']);
 });
+
+test('costs: on another major version of PostgreSQL, WAL is not compared either', () => {
+  const on = platform => compare({ platform: 'PostgreSQL 15.20', figures: [WRITER] }, { platform, figures: [{ ...WRITER, wal: 2000 }] });
+  assert.equal(on('PostgreSQL 15.21').failed, 1);
+  assert.deepEqual(on('PostgreSQL 17.6').lines.filter(line => !line.startsWith(' ')),
+    ['skipped 2 (recorded on another platform): instructions and wal', '2 passed, 0 failed, 2 skipped']);
+});
