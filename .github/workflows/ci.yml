@@ -1,5 +1,5 @@
-# Runs each stage of .ci/run as a job of its own. Once a week it runs instead the stages of .ci/release that try other
-# versions of PostgreSQL, logins, systems, browsers and brokers.
+# Runs each stage of .ci/run as a job of its own. Once a week it runs instead the stages of .ci/release that have the
+# other long tests, or try other versions of PostgreSQL, logins, systems, browsers and brokers.
 name: CI
 
 on:
@@ -30,7 +30,7 @@ jobs:
         shell: bash
         run: |
           words=()
-          [ "$SCRIPT" = run ] || words=(PostgreSQL login Debian cluster WebKit RabbitMQ kafka sqs engines)
+          [ "$SCRIPT" = run ] || words=('other long tests' PostgreSQL login Debian cluster WebKit RabbitMQ kafka sqs engines)
           names=$(".ci/$SCRIPT" --list "${words[@]}" | jq --raw-input . | jq --slurp --compact-output .)
           echo "names=$names" >>"$GITHUB_OUTPUT"
 
