@@ -113,7 +113,7 @@ services:
       POSTGRES_INITDB_ARGS: --auth-local=peer --auth-host=scram-sha-256
     mem_limit: 4g
     shm_size: 256m
-    tmpfs: [/tmp, /var/lib/postgresql]
+    tmpfs: [/tmp]
     volumes:
       - postgres:/var/lib/postgresql/data
       - postgres-socket:/var/run/postgresql

@@ -23,7 +23,6 @@ x-postgres: &postgres
       exec docker-entrypoint.sh "$$@"
     - postgres
   command: ["postgres"]
-  tmpfs: [/var/lib/postgresql] # from 18 on, the image would make a volume there
   environment:
     PGDATA: /var/lib/postgresql/data # from 18 on, the image has another default
     POSTGRES_PASSWORD: ${DATABASE_PASSWORD:-example}

@@ -37,7 +37,9 @@ async function opens(where, service, image) {
     await start(where, service, image);
     await where.ready(service, 1);
     const [{ Mounts }] = await where.containers(service);
-    assert.deepEqual(Mounts.filter(({ Type, Name }) => Type === 'volume' && !Name.startsWith(where.project)), [], 'no volume without a name');
+    const unnamed = Mounts.filter(({ Type, Name }) => Type === 'volume' && !Name.startsWith(where.project));
+    // The image of 18 makes one, which stays empty. A tmpfs in its place would take the data of an override's PGDATA.
+    assert.deepEqual(unnamed.map(({ Destination }) => Destination), image ? ['/var/lib/postgresql'] : []);
 }
 
 async function refuses(where, service, image, message) {
