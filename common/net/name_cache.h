@@ -62,7 +62,7 @@ struct name {
     UT_hash_handle hh;
     struct name *prev, *next; // in a queue, or in `looking`
     enum name_state state;
-    bool ours;           // PostgreSQL or Redis: never evicted, and a stale answer stays usable
+    bool ours;           // not a receiver's: never evicted, and a stale answer stays usable
     bool used;           // since eviction last skipped it
     bool suspect, quick; // how the look-up counts
     uint64_t since_ms;   // queued or looking

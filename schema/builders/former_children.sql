@@ -232,7 +232,7 @@ declare
   way      rowbell.child_way;
   change   rowbell.object_change;
   roots    rowbell.object_change[];
-  differ   bigint[] := '{}';
+  differ   bigint[] := '{}'::bigint[];
 begin
   foreach change in array coalesce(changes, '{}') loop
     continue when change.plan <> plan.place or change.object is null or change.problem is not null or change.of_child
@@ -357,7 +357,7 @@ begin
 end $$;
 
 -- INTERNAL for dispatcher.
--- The same for a dispatcher. If the last read has lost a join when the time ran out, its job comes again once.
+-- The same for a dispatcher. A stall ends the turn, so it hits the last read. If that lost a join, its job comes again.
 create or replace function rowbell.builder_rewound(
   plan rowbell.object_plan, ways rowbell.child_way[], may_differ boolean, changes rowbell.object_change[])
 returns rowbell.object_change[]
