@@ -21,6 +21,7 @@ stage() {
 # ---- for the commands of stages ------------------------------------------------------------------------------------
 
 # Where .ci/run also runs the long tests: objects, tracking, capture and relays, rights, and the manual.
+# shellcheck disable=SC2034 # .ci/run and .ci/release read it
 always_long=(tests/schema/{objects,compute,tracking,capture,values/net} tests/relay tests/cli/builders.test.mjs
     tests/cli/apply/{objects,derived,compute,tenant_reads,grants}.test.mjs tests/system/{drift,hostile,markers}
     tests/docs tests/portal/guide.test.mjs tests/schema/{erasure,workers}/guide.test.mjs tests/support)

@@ -202,7 +202,7 @@ def main() -> None:
         lines = [f"{re.sub('-(owner|no-roles)$', '', test.program)} {name}" for test in running for name in test.cases(flags.filter)]
     else:
         lines = [f"test {test.name}" for test in running]
-        lines += [f"build {target}" for target in targets_for(build, running)]
+        lines += [f"build {target}" for target in targets_for(build, running) if running]
         lines += sorted(f"need {need}" for test in running for need in test.needs)
         lines += sorted(f"omit {os.path.relpath(file, build)}" for test in running for file in test.omitted)  # as in __FILE__
         with_long, with_slow = (choose(tests, flags.paths, set(flags.suite), set(flags.without) - {suite}, flags.filter)

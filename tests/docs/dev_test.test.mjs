@@ -55,6 +55,12 @@ test('dev/test: a test that needs a newer server is named and counted as skipped
   }
 });
 
+test('dev/test: it builds the programs, but of the test programs only those that run', () => {
+  const { stdout } = spawnSync('python3', ['-B', `${root}dev/test_plan.py`, '--build', process.env.ROWBELL_TEST_BIN,
+    'tests/relay/unit/test_low_water.c'], { encoding: 'utf8' });
+  assert.deepEqual(stdout.match(/^build (tests\/test-.*|cli\/rowbell)$/gm), ['build cli/rowbell', 'build tests/test-low_water-unit']);
+});
+
 test('dev/test: long tests are counted apart from those that cannot run', t => {
   const run = mkdtempSync(`${tmpdir()}/rowbell-summary-`);
   t.after(() => rmSync(run, { recursive: true }));
