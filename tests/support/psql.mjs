@@ -6,9 +6,15 @@ import { closeSync, ftruncateSync, mkdtempSync, openSync, readFileSync, readSync
 import { tmpdir } from 'node:os';
 
 const MARK = randomUUID();
-// DISCARD ALL, but for the plans.
-const RESET = `rollback\\; close all\\; set session authorization default\\; reset role\\; reset all\\; deallocate all\\; unlisten *\\;
-  discard temp\\; discard sequences\\; select pg_catalog.pg_advisory_unlock_all();`;
+// DISCARD ALL, but for the plans. A needless ROLLBACK would count in the database's statistics.
+const RESET = `\\set is_idle false
+  select pg_catalog.now() = pg_catalog.statement_timestamp() as is_idle \\gset
+  \\if :is_idle \\else
+    rollback;
+  \\endif
+  close all\\; set session authorization default\\; reset role\\; reset all\\; deallocate all\\; unlisten *\\;
+  discard temp\\; discard sequences\\; select pg_catalog.pg_advisory_unlock_all();
+  \\echo :ERROR`;
 // What ALTER ROLE and ALTER DATABASE have set. Only a new session gets these.
 const DEFAULTS = 'select s from pg_catalog.pg_db_role_setting s order by s.setdatabase, s.setrole;';
 
@@ -60,15 +66,17 @@ function sessionFor(url) {
   return Object.assign(session, { defaults: ask(session, DEFAULTS) });
 }
 
-/** Returns what `psql -qAt -c SQL` prints, or throws its messages. A call inherits no setting, lock or transaction. */
+/** Returns what `psql -qAt -c SQL` prints, or throws its messages. The session is reset after each call. */
 export function psql(url, sql) {
+  // A session reports its statistics when it ends, and until then counts them in each of its transactions.
+  if (/\bpg_stat_(?!activity)/.test(sql)) [...sessions.keys()].forEach(close);
   // These commands need the database for themselves.
   if (/\b(create|alter|drop) database\b/i.test(sql)) [...sessions.keys()].filter(other => other !== url).forEach(close);
   const session = sessionFor(url);
   const text = sql.replace(/[\\']/g, '$&$&').replaceAll('\n', '\\n').replaceAll('\r', '\\r');
   const answer = ask(session, `\\set text '${text}'\nselect :'text' \\gexec\n\\echo :ERROR`);
   const stderr = readFileSync(`/proc/self/fd/${session.messages}`, 'utf8');
-  if (answer === undefined || ask(session, RESET) === undefined) close(url);
+  if (answer === undefined || !ask(session, RESET)?.endsWith('false\n')) close(url);
   else ftruncateSync(session.messages);
   if (!answer?.endsWith('false\n')) throw Object.assign(new Error(`${sql}\n${stderr}`), { stderr });
   process.stderr.write(stderr);

@@ -267,7 +267,7 @@ test('a stall of the database omits no join, unless the same order is slow again
   const p = await shop(t);
   // The test says how much of its timeout a statement has used, so that no real stall counts.
   p.sql(`create or replace function rowbell.timeout_is_used(share float8) returns boolean language sql
-    return (share <= current_setting('test.timeout_used', true)::float8) is true`);
+    return (share <= nullif(current_setting('test.timeout_used', true), '')::float8) is true`);
   const stalled = () => p.sql(`set test.timeout_used = 0.5; set rowbell.index_turn = '1 h';
     select rowbell.build_next(id, 100, 0) from rowbell.subscriptions where name = 'objects.orders'`);
   for (const [id, stalls, expected] of [[1, 1, 'anvil rope'], [2, 2, 'omitted']]) {

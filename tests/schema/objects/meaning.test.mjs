@@ -12,7 +12,7 @@ const file = (tables, keys) => JSON.stringify({
 });
 /**
  * Returns the objects of a write, and then the result of a query. psql 14 prints only its last result, so the
- * transaction ends with the session. @param {Project} p @param {string} write
+ * transaction is left open, and is rolled back. @param {Project} p @param {string} write
  */
 const built = (p, write, query = '0') => JSON.parse(p.sql(`begin; ${write}; select from rowbell.make_jobs();
   create temp table got as select data from rowbell.worker_fetch('mail', 100);
