@@ -20,11 +20,15 @@ stage() {
 
 # ---- for the commands of stages ------------------------------------------------------------------------------------
 
-# Where .ci/run also runs the long tests: objects, tracking, capture and relays, rights, and the manual.
+# Where .ci/run also runs the long tests: objects, tracking, capture and relays, rights, the manual, the story and the surface.
+# The last lines have files that are cheap for CI, but are no feature's main path.
 # shellcheck disable=SC2034 # .ci/run and .ci/release read it
 always_long=(tests/schema/{objects,compute,tracking,capture,values/net} tests/relay tests/cli/builders.test.mjs
     tests/cli/apply/{objects,derived,compute,tenant_reads,grants}.test.mjs tests/system/{drift,hostile,markers}
-    tests/docs tests/portal/guide.test.mjs tests/schema/{erasure,workers}/guide.test.mjs tests/support)
+    tests/docs tests/portal/guide.test.mjs tests/schema/{erasure,workers}/guide.test.mjs tests/system/deploys tests/release/surface
+    tests/portal/{routes,fairness,whole_requests,migrations,sql/defaults}.test.mjs tests/cli/{environment,apply/commands}.test.mjs
+    tests/dispatcher/webhook/{sent_secret,customer_egress}.test.mjs tests/release/package/{install,portal}.test.mjs
+    tests/common/daemon tests/schema/workers/fair_ordered.test.mjs tests/client/tabs.test.mjs tests/support)
 
 # skip WHY: ends the stage, which then counts as skipped.
 skip() {

@@ -22,9 +22,9 @@
 short_scripts = []
 test_scripts = {}
 test_programs = {}
-# Tests of one priority start in this order, so the folders with the longest tests come first.
-foreach folder : ['system', 'release', 'schema', 'cli', 'dispatcher', 'portal', 'docs', 'gateway', 'relay', 'python', 'client',
-                  'common', 'fuzz', 'support']
+# Tests of one priority start in this order, so the folders whose tests take or wait longest come first.
+foreach folder : ['common', 'system', 'release', 'schema', 'cli', 'dispatcher', 'portal', 'docs', 'gateway', 'relay', 'python',
+                  'client', 'fuzz', 'support']
   subdir(folder)
 endforeach
 

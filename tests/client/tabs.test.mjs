@@ -292,10 +292,12 @@ async function playStory(seed, isRough) {
   }
 }
 
+const SEEDS = process.env.ROWBELL_TEST_LONG ? 60 : 10;
+
 test('G5 across tabs of different rows: a tab that comes, closes or crashes costs the others no event and no reset', async () => {
-  await forEachSeed('tests/client/tabs.test.mjs', 60, seed => playStory(seed, false));
+  await forEachSeed('tests/client/tabs.test.mjs', SEEDS, seed => playStory(seed, false));
 });
 
 test('G5 across tabs of different rows: with frozen tabs and lost messages, a change is heard or a reset covers it', async () => {
-  await forEachSeed('tests/client/tabs.test.mjs', 60, seed => playStory(seed, true));
+  await forEachSeed('tests/client/tabs.test.mjs', SEEDS, seed => playStory(seed, true));
 });

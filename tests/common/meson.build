@@ -33,5 +33,3 @@ test_programs += {
   },
   'http_request-unit': {'sources': files('unit/http/test_http_request.c')},
 }
-
-short_scripts += ['common/daemon/schema_version.test.mjs']

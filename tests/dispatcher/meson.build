@@ -90,8 +90,6 @@ endif
 short_scripts += [
   'dispatcher/webhook/batches/batches.test.mjs',
   'dispatcher/webhook/oauth/tokens.test.mjs',
-  'dispatcher/webhook/customer_egress.test.mjs',
-  'dispatcher/webhook/sent_secret.test.mjs',
 ]
 
 test_scripts += {

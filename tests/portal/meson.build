@@ -5,9 +5,9 @@ test_programs += {
 }
 
 short_scripts += [
-  'portal/fairness.test.mjs', 'portal/migrations.test.mjs', 'portal/page.test.mjs', 'portal/process.test.mjs',
-  'portal/pull.test.mjs', 'portal/routes.test.mjs', 'portal/whole_requests.test.mjs',
-  'portal/sql/attempts.test.mjs', 'portal/sql/columns.test.mjs', 'portal/sql/defaults.test.mjs', 'portal/sql/links.test.mjs',
+  'portal/page.test.mjs', 'portal/process.test.mjs',
+  'portal/pull.test.mjs',
+  'portal/sql/attempts.test.mjs', 'portal/sql/columns.test.mjs', 'portal/sql/links.test.mjs',
   'portal/sql/tests.test.mjs', 'portal/sql/type_bodies.test.mjs',
 ]
 

@@ -5,10 +5,9 @@ test_programs += {
 }
 
 short_scripts += [
-  'release/package/compose_files.test.mjs', 'release/package/env_file.test.mjs', 'release/package/install.test.mjs',
-  'release/package/portal.test.mjs', 'release/package/version.test.mjs',
-  'release/surface/surface.test.mjs',
-  'release/upgrade/locks.test.mjs', 'release/upgrade/upgrade.test.mjs',
+  'release/package/compose_files.test.mjs', 'release/package/env_file.test.mjs',
+  'release/package/version.test.mjs',
+  'release/upgrade/locks.test.mjs',
 ]
 
 test_scripts += {

@@ -5,7 +5,7 @@ test_programs += {
   'guest-integration': {'sources': files('guest/test_guest.c'), 'suites': ['guest'], 'logins': 'short'},
   'pooler-e2e': {'sources': files('guest/test_pooler.c', '../cli/world.c'), 'suites': ['guest'], 'links': [cli_dependency]},
   'conditions-e2e': {'sources': files('hostile/test_conditions.c'), 'suites': ['hostile']},
-  'dns-e2e': {'sources': files('hostile/test_dns.c', '../dispatcher/world.c'), 'suites': ['hostile']},
+  'dns-e2e': {'sources': files('hostile/test_dns.c', '../dispatcher/world.c'), 'suites': ['hostile', 'long']},
   'fuzz-integration': {'sources': files('hostile/test_fuzz_conditions.c'), 'suites': ['hostile', 'fuzz'], 'sql_only': true},
   'hostile-integration': {'sources': files('hostile/test_hostile.c'), 'suites': ['hostile'], 'sql_only': true, 'logins': 'short'},
   'hostile_backfill-e2e': {
@@ -32,7 +32,7 @@ test_programs += {
     'sources': files('hostile/test_values.c', '../schema/values/world.c', '../schema/workers/world.c'),
     'suites': ['hostile'],
   },
-  'owners-integration': {'sources': files('hostile/test_owners.c'), 'suites': ['hostile']},
+  'owners-integration': {'sources': files('hostile/test_owners.c'), 'suites': ['hostile', 'long']},
   'portal-e2e': {'sources': files('hostile/test_portal.c'), 'suites': ['hostile']},
   'elsewhere-e2e': {'sources': files('restore/test_elsewhere.c', 'restore/world.c'), 'suites': ['slow']},
   'restore-e2e': {
@@ -50,7 +50,6 @@ test_programs += {
 executable('guest-application', 'guest/application.c', dependencies: [pq, dependency('threads')], c_args: strict)
 
 short_scripts += [
-  'system/deploys/deploys.test.mjs',
   'system/reconcile/mirror.test.mjs', 'system/reconcile/pace.test.mjs', 'system/reconcile/report.test.mjs',
   'system/reconcile/schedule.test.mjs', 'system/reconcile/shop_report.test.mjs',
 ]

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { openSite } from './site.mjs';
 import { Story } from './story.mjs';
 
-const { ROWBELL_TEST_SEED: first, ROWBELL_TEST_SEEDS: count = process.env.ROWBELL_TEST_LONG && !first ? 5 : 1 } = process.env;
+const { ROWBELL_TEST_SEED: first, ROWBELL_TEST_SEEDS: count = first || process.env.ROWBELL_TEST_WITHOUT_SLOW ? 1 : 5 } = process.env;
 const SEEDS = Array.from({ length: count }, (_, i) => Number(first ?? 1) + i);
 const MOST_FAILURES = 3;
 
