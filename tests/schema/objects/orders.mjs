@@ -9,7 +9,8 @@ export const IDLE = `select not exists (select from rowbell.events where fanned_
                    where s.kind in ('index', 'builder', 'tracker') and j.state <> 'poisoned')
   and not exists (select from rowbell.due_roots)`;
 
-// Returns the project with a worker for all types of the file. `got` commits each write, and returns the new jobs.
+// Returns the project with a worker for all types of the file. `got` commits each write, and returns the new jobs,
+// by key and version: the events of two roots have no order.
 export async function open(t, tables, file, worker = {}) {
   const p = await project(t, tables, { roles: false });
   const apply = types => p.apply(JSON.stringify({ ...file, types, subscriptions: { w: { kind: 'worker', types: ['order.*'], ...worker } } }));
@@ -24,7 +25,8 @@ export async function open(t, tables, file, worker = {}) {
   const got = async (...writes) => {
     writes.forEach(write => p.sql(write));
     await until('all is built', () => p.sql(IDLE) === 't');
-    return JSON.parse(p.sql(`select coalesce(jsonb_agg(data || jsonb_build_object('scope', scope) order by data ->> 'version'), '[]')
+    return JSON.parse(p.sql(`select coalesce(jsonb_agg(data || jsonb_build_object('scope', scope)
+                                                      order by length(data ->> 'key'), data ->> 'key', data ->> 'version'), '[]')
       from rowbell.worker_fetch('w', 1000), rowbell.worker_complete(array[token])`));
   };
   const poisoned = () => p.sql(`select string_agg(e.subject, ' ' order by e.seq) from rowbell.jobs_waiting w
