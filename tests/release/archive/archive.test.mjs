@@ -19,7 +19,7 @@ async function followReadme(t, fs, authorities) {
   put(fs + authorities, identity.cert);
   const world = worldIn(t, fs);
   const arrival = await payOrder(t, world, `${fs}/home`);
-  const serve = world.start(readmeBlock('rowbell serve'));
+  const serve = world.start(`env ${readmeBlock('rowbell serve').split(' --listen ')[0]}`);
   await arrival(serve);
   serve.kill('SIGINT');
   assert.equal(await serve.ended, 0);
