@@ -70,8 +70,10 @@ function sessionFor(url) {
 export function psql(url, sql) {
   // A session reports its statistics when it ends, and until then counts them in each of its transactions.
   if (/\bpg_stat_(?!activity)/.test(sql)) [...sessions.keys()].forEach(close);
-  // These commands need the database for themselves.
-  if (/\b(create|alter|drop) database\b/i.test(sql)) [...sessions.keys()].filter(other => other !== url).forEach(close);
+  // These commands need the database for themselves, or would count our other sessions.
+  if (/\b((create|alter|drop) database|pg_stat_activity)\b/i.test(sql)) {
+    [...sessions.keys()].filter(other => other !== url).forEach(close);
+  }
   const session = sessionFor(url);
   const text = sql.replace(/[\\']/g, '$&$&').replaceAll('\n', '\\n').replaceAll('\r', '\\r');
   const answer = ask(session, `\\set text '${text}'\nselect :'text' \\gexec\n\\echo :ERROR`);
