@@ -1,3 +1,38 @@
--- Begins 0.9.0. The processes of schema 74 are now refused.
+-- Begins 0.9.0: shared tables, and one way of rewinding objects. The processes of schema 74 are now refused.
 -- compatible_from: 75
 -- Runs once, as the schema's owner, in one transaction.
+
+alter table rowbell.published add column shared boolean;
+alter table rowbell.due_roots add column root_seq bigint;
+
+-- Up to the last pruned change of a child, the changes of any table of an object type may be lost.
+alter table rowbell.pruning add column lost_until jsonb not null default '{}';
+update rowbell.pruning p set lost_until = (
+  select coalesce(jsonb_object_agg(t.id, coalesce(
+           (select e.occurred_at from rowbell.events e where e.seq <= p.child_seq order by e.seq desc limit 1),
+           '-infinity')), '{}')
+    from rowbell.event_types t
+   where t.type in (select (jsonb_path_query(o.settings, '$.joined.name') #>> '{}') || '.update'
+                      from rowbell.object_types o))
+ where p.child_seq is not null;
+
+-- The builder now finds the tenant of a root in the snapshot of its expressions, which needs no member of their own.
+update rowbell.object_types o set settings = jsonb_set(o.settings, '{computed,members}', jsonb_path_query_array(
+  o.settings, '$.computed.members[*] ? (@.name != "rowbell_parent")')) where o.settings ? 'computed';
+update rowbell.ended_types o set settings = jsonb_set(o.settings, '{computed,members}', jsonb_path_query_array(
+  o.settings, '$.computed.members[*] ? (@.name != "rowbell_parent")')) where o.settings ? 'computed';
+
+create type rowbell.rewind_point as (
+  seq         bigint,
+  xact        xid8,
+  occurred_at timestamptz,
+  since       bigint,
+  undone      xid8[],
+  sent        pg_snapshot,
+  has_left    boolean
+);
+alter type rowbell.child_way add attribute node int, add attribute if_left boolean;
+alter type rowbell.object_plan add attribute ways rowbell.child_way[];
+alter type rowbell.object_change drop attribute has_departed, add attribute root_state text, add attribute rows jsonb;
+alter type rowbell.built_object drop attribute has_context, add attribute context_seq bigint;
+alter type rowbell.compute_input add attribute rows jsonb, add attribute with_shared boolean;

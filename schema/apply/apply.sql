@@ -35,7 +35,8 @@ begin
     perform rowbell.derived_store(step.relation, step.derived);
   elsif step.object = 'type' then
     perform rowbell.type_take_over(caller, step.name) where step.owner is not null;
-    update rowbell.object_types o set file = step.file from rowbell.event_types t
+    update rowbell.object_types o set file = step.file, settings = rowbell.settings_applied(o)
+      from rowbell.event_types t
      where t.id = o.type_id and t.type = step.name and rowbell.may_manage(caller, t.owner);
     if found and step.action = 'none' then   -- no other call has checked it since its tables were changed
       perform rowbell.refuse('rowbell.apply', format('type %s: ', step.name) || rowbell.object_fault(o)),

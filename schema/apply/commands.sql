@@ -273,3 +273,22 @@ begin
            rowbell.plan_table_options(rowbell.command_table_entry(p, '{}'), rowbell.published_derived(p)), locks
       from unnest(changed) p;
 end $$;
+
+-- PUBLIC for record, operator.
+-- Makes a declared type an object type, whose events are built from the changes of a table. NULL ends that.
+-- source: from, and perhaps columns, join, compute, becomes, condition, operations, scope, timestamps and track. Or
+-- else of, and perhaps becomes, condition and operations. The caller's tables get the options that it needs.
+create or replace function rowbell.set_type_source(type text, source jsonb) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  begun constant jsonb := case when coalesce(current_setting('rowbell.applying', true), '') = '' and source <> 'null'
+                               then rowbell.command_begin('type', type, source) - 'document' end;
+begin
+  perform rowbell.compute_install(rowbell.set_type_source_as(type, source));
+  perform rowbell.set_type_schema_as(type, null, null) where source <> 'null';
+  if begun is not null then
+    perform rowbell.publish_exactly(t.relation::regclass, t.options)
+       from rowbell.command_end(begun) t, rowbell.lock_gently(t.locks, 'share row exclusive');
+    perform set_config('rowbell.applying', '', true);
+  end if;
+end $$;

@@ -27,11 +27,14 @@ begin
     declared.source := source;
     declared.settings :=
       rowbell.object_settings(source, rowbell.published_planned(source ->> 'from', planned), planned);
-  elsif source ? 'track' then
+  elsif declared.settings ? 'computed' then
     declared.settings := rowbell.object_settings_linked(
       source, declared.settings, rowbell.published_planned(source ->> 'from', planned), planned);
   end if;
-  declared.settings := declared.settings || jsonb_build_object('fields', coalesce(source -> 'columns', '[]') - '*');
+  declared.settings := declared.settings || jsonb_build_object(
+    'fields', coalesce(source -> 'columns', '[]') - '*',
+    'planned', (select to_jsonb(p) || jsonb_build_object('relation', p.relation::oid)   -- for tenant_columns
+                  from rowbell.published_planned(rowbell.object_scope_table(declared), planned) p));
   perform rowbell.object_row_condition(declared);   -- it may be no jsonpath
   return declared;
 exception when data_exception then
@@ -143,16 +146,6 @@ begin
        union all
        select 'link', unnest(j.theirs) from rowbell.join_nodes(s.settings) j where j.name = was.name) n;
 end $$;
-
--- Returns the name that a table must add to its include for a need, or NULL if it need not or cannot.
-create or replace function rowbell.need_lacked(written rowbell.published, need text, name text) returns text
-language sql stable
-return (select lacked
-          from cast(case need when 'value' then name else rowbell.column_to_read(written, name) end as text) as lacked
-         where need <> 'watch'
-           and rowbell.included_column(written, lacked) is not null and lacked <> all (rowbell.included_names(written))
-           and (need = 'value' or lacked <> all (
-                  rowbell.columns_to_read(written, (written).key || rowbell.published_sources(written)))));
 
 -- Returns the column that a table must add to its watch for a need, or NULL. A table without watch watches all columns.
 create or replace function rowbell.need_unwatched(written rowbell.published, need text, name text) returns text

@@ -160,6 +160,14 @@ return exists (
    where strpos(concat(t.options -> 'include'), '=') = 0
      and exists (select from unnest(j.reads) as c where rowbell.included_column(j.source, c) is null));
 
+-- Returns a type's settings with what it notes of its tables at each apply.
+create or replace function rowbell.settings_applied(stored rowbell.object_types) returns jsonb
+language sql stable
+return (stored).settings - 'narrowed'
+       || jsonb_strip_nulls(jsonb_build_object('narrowed', nullif(rowbell.object_narrowed(stored), '{}')))
+       || rowbell.becomes_known((stored).source, (stored).settings,
+                                rowbell.published_named((stored).source ->> 'from'));
+
 -- Returns the step of an object type that equals its entry, given the steps of the tables that change. If it reads one
 -- of them, it gets the action `none`, so that it is checked after them. Otherwise it is checked now, and kept if it is
 -- broken. Default columns follow the root's include.
@@ -171,6 +179,14 @@ declare
   stored   constant rowbell.object_types := rowbell.object_type_named(step.name);
   fields   constant jsonb := stored.settings -> 'fields';
   zoneless constant text := case source ->> 'timestamps' when 'utc' then rowbell.object_times_without_zone(stored) end;
+  applied  constant jsonb := rowbell.settings_applied(stored);
+  narrowed constant text[] := array(
+    select format('table %s: only the tenant''s rows, by its column %s. If all tenants share them, give it '
+                  '`shared: true`', n.key, n.value)
+      from jsonb_each_text(applied -> 'narrowed') n
+     where not source ? 'of' and n.value is distinct from stored.settings -> 'narrowed' ->> n.key
+       and not exists (select from unnest(tables) t join pg_class c on c.oid = t.relation
+                        where c.relname = n.key and t.options -> 'shared' = 'true'));
   included jsonb;
 begin
   select to_jsonb(rowbell.object_default_fields(
@@ -185,6 +201,9 @@ begin
   elsif zoneless is not null then   -- a migration has given these columns the type timestamp
     step.action := 'change';
     step.changes := array['timestamps: utc also for ' || zoneless];
+  elsif narrowed <> '{}' then
+    step.action := 'change';
+    step.changes := narrowed;
   elsif rowbell.object_tables(stored)
         && array(select unnest(array[(rowbell.published_of(t.relation)).name, t.unique_name])
                    from unnest(tables) t)
@@ -195,6 +214,8 @@ begin
     if step.broken is not null then
       step.action := 'keep';
       step.effects := array['it makes no events: ' || step.broken];
+    elsif applied <> stored.settings then
+      step.action := 'none';
     end if;
   end if;
   return step;

@@ -20,7 +20,7 @@ declare
 begin
   for declared in select * from rowbell.built_types() o where o.subscription_id = builder loop
     names := names || rowbell.object_tables(declared);
-    if rowbell.object_reads_joins(declared) then
+    if rowbell.object_reads_rows(declared) then
       readers := readers || (rowbell.object_head(declared)).owner;
     end if;
     if declared.source ? 'becomes' then
@@ -72,8 +72,8 @@ declare
   reading rowbell.reading := plan.reading;
   query   text;
 begin
-  if not rowbell.object_follows_children(plan.declared) then   -- all else is captured
-    reading.columns := '{}';
+  if alone or not rowbell.object_follows_children(plan.declared) then   -- all else is captured
+    reading := rowbell.reading_narrowed(reading, case when alone then '{}'::text[] end);
     reading.inputs := null;
   end if;
   begin
@@ -83,11 +83,12 @@ begin
     if rowbell.error_passes(sqlstate) then
       raise;
     end if;
-    alone := true;
+    return format('rowbell.object_read_alone(%L, n.c, null)', plan);
   end;
-  return format(case when alone then 'rowbell.object_read_alone(%1$L, n.c)' else $sql$coalesce((
+  return format(case when alone then 'rowbell.object_read_alone(%L, n.c, (select array[d.scope] from (%s) as d))'
+                     else $sql$rowbell.object_rewound(%1$L, coalesce((
         select rowbell.object_complete(%1$L, n.c, d.scope, d.document) from (%2$s) as d
-         where rowbell.join_fits(d.bytes)), n.c)$sql$ end, plan, query);
+         where (n.c).op <> 'delete' and rowbell.join_fits(d.bytes)), n.c))$sql$ end, plan, query);
 end $$;
 
 -- Writes the query that completes the array `changes` one by one, by the `clauses` of their types. When the objects
@@ -124,7 +125,7 @@ declare
   plan     rowbell.object_plan;
   settings jsonb;
   lookups  text[];
-  ways     rowbell.child_way[];
+  children int[];   -- the types of their events
   changes  text;
   clause   text;
   clauses  text;
@@ -147,8 +148,12 @@ begin
     if streams and settings -> 'children' <> '[]' then
       changes := format('rowbell.object_streamed(%L, %s)', plan, changes);
     end if;
-    clause := case when rowbell.object_reads_joins(plan.declared) then format(
-      'case when (n.c).op = ''delete'' then n.c else %s end', rowbell.builder_read_sql(plan, alone)) end;
+    children := array(select unnest(w.type_ids) from unnest(plan.ways) w where w.if_left is null);
+    if children <> '{}' then
+      changes := format('rowbell.%s(%L, (select * from rowbell.children_may_differ(%L, $1)), %s)',
+                        case when is_known then 'builder_differ' else 'objects_differ' end, plan, children, changes);
+    end if;
+    clause := case when rowbell.object_reads_rows(plan.declared) then rowbell.builder_read_sql(plan, alone) end;
     if settings ? 'computed' then
       clause := format('rowbell.compute_change(%L, %s, (n.c).seq <= all ($1))', plan, coalesce(clause, 'n.c'));
     end if;
@@ -158,19 +163,9 @@ begin
     perform rowbell.builder_confirmed(plans, '{}');
     changes := rowbell.builder_loop_sql(changes, clauses);
   end if;
-  foreach plan in array plans loop
-    if plan.fault is null and rowbell.object_rewinds(plan.declared) then
-      -- The reads of `alone` have later snapshots than this statement.
-      ways := rowbell.children_ways(plan);
-      changes := format('rowbell.%s(%L, %L, %s, %s)',
-                        case when is_known then 'builder_rewound' else 'objects_rewound' end, plan, ways,
-                        case when alone then 'true' else format('(select * from rowbell.children_may_differ(%L, $1))',
-                          array(select unnest(w.type_ids) from unnest(ways) w)) end, changes);
-    end if;
-    if (plan.declared).settings #> '{computed,tables}' <> '[]' then   -- its tables are locked only while it computes
-      changes := format('rowbell.builder_confirmed(%L, rowbell.compute_confirmed(%L, %s))', plans, plan, changes);
-    end if;
-  end loop;
+  if exists (select from unnest(plans) p where (p.declared).settings #> '{computed,tables}' <> '[]') then
+    changes := format('rowbell.builder_confirmed(%L, %s)', plans, changes);   -- these are locked only while it computes
+  end if;
   return format('select * from rowbell.%s(%L, $1, %s, pg_current_snapshot(), $2)',
                 case when is_known then 'builder_store' else 'objects_store' end, plans, changes);
 end $$;

@@ -1,23 +1,5 @@
 -- Stores the changes of a builder's batch, with the parts of objects/object_store.sql.
 
--- True if a child's change may be of another tenant than its root has now, who must not get the writer's context.
-create or replace function rowbell.child_may_be_foreign(declared rowbell.object_types, change rowbell.object_change)
-returns boolean
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  child constant rowbell.events := (select e from rowbell.events e where e.seq = change.seq);
-begin
-  if not exists (select from rowbell.event_values v where v.event_seq = change.seq
-                    and coalesce(v.context, v.traceparent) is not null) then
-    return true;   -- there is nothing to get
-  elsif child.scope is not null then
-    return split_part(child.scope, chr(31), 1) is distinct from split_part(change.scope, chr(31), 1);
-  end if;
-  return declared.settings ? 'scope_node' or exists (
-    select from rowbell.published p cross join rowbell.departures_since(p, change.key, child)
-     where p.name = declared.source ->> 'from' and p.scope is not null);
-end $$;
-
 -- Follows the collection events among some jobs. They name no row, so they make no object event. Pages must read the
 -- root again, and operators get one alert for each transaction, unless a migration has only converted columns.
 create or replace function rowbell.object_follow_collections(declared rowbell.object_types, seqs bigint[]) returns void
@@ -76,7 +58,12 @@ begin
   builder := rowbell.plans_builder(plans, reads => false);
   most := rowbell.object_most_bytes();
   foreach change in array changes loop
-    postponed := case change.problem when 'later' then least(postponed, change.seq) else postponed end;
+    -- A stall has left rows unknown, unless the same job is slow again.
+    if change.problem = 'later' or change.is_rewound and postponed is null and rowbell.timeout_is_used(0.5)
+       and rowbell.has_unknown_mark(change.object)
+       and not rowbell.overrun_counts(concat('children ', builder, '/', change.seq)) then
+      postponed := least(postponed, change.seq);
+    end if;
   end loop;
   foreach change in array changes loop
     if change.plan is distinct from plan.place then
@@ -89,6 +76,8 @@ begin
       continue;
     elsif not change.is_wanted and change.key is null then
       perform rowbell.object_follow_collections(plan.declared, array[change.seq]);
+    elsif not change.is_wanted and change.problem is not null then   -- its tenant is in doubt
+      perform rowbell.strand(builder, array[change.seq], needs_reset => true);
     elsif not change.is_wanted then
       perform rowbell.object_stream(plan.declared, change);
     elsif coalesce(change.problem, plan.privacy_fault) is not null then
@@ -105,7 +94,10 @@ begin
       sources[plan.place] := coalesce(sources[plan.place], rowbell.sources_note(plan.sources));
       change.object := rowbell.object_zoned(plan.declared, rowbell.object_known(plan.declared, change.object));
       object := rowbell.object_built(plan.declared, change, plan.members, sources[plan.place], most);
-      object.has_context := not (change.of_child and rowbell.child_may_be_foreign(plan.declared, change));
+      object.context_seq := case when not change.of_child then change.seq else rowbell.object_context(
+        plan.declared, change.scope, change.seq, null, not exists (
+          select from rowbell.events e cross join rowbell.departures(plan.root, change.key, e) d
+           where e.seq = change.seq and (d.fanned_out_at < e.occurred_at and d.seq < e.seq) is not true)) end;
       object.note := case when not change.of_child then rowbell.object_change_name(change) end;
       objects := array_append(objects, object);
       if change.is_rewound then

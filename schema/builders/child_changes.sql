@@ -104,16 +104,6 @@ begin
               from rowbell.events e where e.seq = s.seq) is not true);
 end $$;
 
--- Returns the note of the last read of a root for a change of its children.
-create or replace function rowbell.children_last_read(declared rowbell.object_types, key text)
-returns setof rowbell.objects_made
-language sql stable
-begin atomic
-  select * from rowbell.objects_made m
-   where m.xact = '0' and m.subscription_id = (declared).subscription_id and m.type_id = (declared).type_id
-     and m.change = 'child ' || key;
-end;
-
 -- True if a type has sent a later change of a root's children, as when a dispatcher has died with the root's job. The
 -- root's event undoes that change, so the present object must follow it.
 create or replace function rowbell.root_is_overtaken(declared rowbell.object_types, root rowbell.events) returns boolean

@@ -18,8 +18,9 @@ begin
      cross join rowbell.values_find(v, (plan.reading).names || (plan.reading).inputs) f
      where v.new[f.place] is null and f.source = f.meant
        and not exists (select from rowbell.net_collections(e.xact, e.subject, e.key, e.scope))
-       and not rowbell.root_has_departed(plan.root, e.key, e)
-       and not exists (select from rowbell.pruning p where p.passed_seq > e.seq);   -- a delete may be lost
+       and not exists (select from rowbell.later_departures(plan.root, e))
+       and not rowbell.changes_are_lost(rowbell.table_type_ids((plan.root).name), e.occurred_at,
+                                        only_departures => true);
 end $$;
 
 -- Returns the present values of these included columns of a change's root, as far as they can be read in its scope.

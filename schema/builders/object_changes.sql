@@ -1,8 +1,5 @@
 -- Turns the jobs of a builder into changes of roots. This reads only Rowbell's tables, with the rights of their owner.
 
--- Returns the most bytes that the objects of a batch should have. The session holds several copies of them.
-create or replace function rowbell.builder_room() returns int language sql immutable return 8 * 1024 * 1024;
-
 -- Returns the data that a subscription of the type's owner would get of a root's event, with the `named` columns.
 -- The other results are as in values_read.
 --   is_open  the values are of a table that the owner may read as a whole
@@ -72,30 +69,42 @@ begin
      where jsonb_typeof(flag) = 'boolean');
 end $$;
 
--- True if the root of a create was as the type's `becomes` says already: with another tenant before its transaction, or
--- just before its undelete. A row with a new key is a new row.
---   departure  the event of that transaction with which it has left the other tenant
+-- True if a root's values were as the type's `becomes` says before one of its events.
 create or replace function rowbell.becomes_was_so(
-  plan rowbell.object_plan, event rowbell.events, type_name text, stored rowbell.event_values, departure bigint)
+  plan rowbell.object_plan, event rowbell.events, type_name text, seq bigint)
 returns boolean
 language plpgsql stable as $$
 declare
   becomes constant jsonb := (plan.declared).source -> 'becomes';
-  names   text[];
+  names   constant text[] := array(select jsonb_object_keys(becomes));
+  stored  rowbell.event_values := (
+    select v from rowbell.event_values v where v.event_seq = seq and v.subscription_id = 0);
   data    jsonb;
 begin
-  if departure is not null then
-    select * into stored from rowbell.event_values v where v.event_seq = departure and v.subscription_id = 0;
-  end if;
-  if stored.old is null and stored.unchanged is null then
-    return false;
-  end if;
   stored.old := coalesce(stored.old, array(select case when u.name = any (stored.unchanged) then u.value end
                                              from unnest(stored.columns, stored.new) as u (name, value)));
-  names := array(select jsonb_object_keys(becomes));
   event.op := 'delete';
   data := (rowbell.object_data(plan, event, type_name, stored, false, names)).data;
   return (data -> 'old' ?& names and data @@ rowbell.becomes_side(becomes, 'old')::jsonpath) is true;
+end $$;
+
+-- True if the create of a root must not fire `becomes`, which was so already: with another tenant before its
+-- transaction, or from before its soft delete up to its undelete. A row with a new key is a new row.
+--   departure  the event of that transaction with which it has left the other tenant
+create or replace function rowbell.becomes_is_old(
+  plan rowbell.object_plan, event rowbell.events, type_name text, stored rowbell.event_values, departure bigint)
+returns boolean
+language plpgsql stable as $$
+begin
+  if departure is not null or stored.old is not null then
+    return rowbell.becomes_was_so(plan, event, type_name, coalesce(departure, event.seq));
+  elsif stored.unchanged is null then
+    return false;
+  end if;
+  return rowbell.becomes_was_so(plan, event, type_name, event.seq) and exists (
+    select from (select max(d.seq) as seq from rowbell.departures(plan.root, event.key, event) d
+                  where d.key is not null and d.seq < event.seq) l
+     where l.seq is not null and rowbell.becomes_was_so(plan, event, type_name, l.seq));
 end $$;
 
 -- Decides by a type's condition whether it wants a change of its root, and gives it the captured values that the type
@@ -139,9 +148,10 @@ begin
   side := rowbell.object_side(plan, stored, given.data -> own_side, reading.names);
   change.object := side.object;
   change.problem := coalesce(given.denied, side.problem);
-  if reading.links is not null and change.op <> 'delete' then
-    change.links := (rowbell.object_data(plan, event, type_name, stored, is_open, reading.links)).data -> 'new';
-    change.links := case when change.links ?& reading.links then change.links end;
+  if reading.links is not null then
+    change.links := coalesce(
+      (rowbell.object_data(plan, event, type_name, stored, is_open, reading.links)).data -> own_side,
+                             '{}');
   end if;
   if reading.inputs is null then
     return change;
@@ -179,6 +189,7 @@ declare
   cause    record;
   plan     rowbell.object_plan;
   fault    text;
+  doubt    text;        -- of a change's tenant. It poisons only a change that is wanted.
   checked  text;        -- the role and the table that `granted` is about
   granted  boolean;
   sides    rowbell.object_change[];
@@ -229,18 +240,20 @@ begin
         sides := array(
           select rowbell.object_change_of(plan.place, cause.seq, cause.key, t.op, t.scope, false, w.is_wanted, t.doubt)
             from rowbell.parent_changes(plan.declared, plan.root, cause.event, looked_up[plan.place] -> 'parents') t
-            join unnest('{t,f}'::boolean[]) as w (is_wanted) on w.is_wanted or streams and t.scope is not null);
+            join unnest('{t,f}'::boolean[]) as w (is_wanted)
+              on w.is_wanted or streams and coalesce(t.scope, t.doubt) is not null);
       end if;
       foreach change in array sides loop
         if not change.is_wanted then
           null;
-        elsif change.problem is null and not rowbell.object_takes(plan.declared, change.op)
+        elsif not rowbell.object_takes(plan.declared, change.op)
               or concat((plan.declared).type_id, ' ', rowbell.object_change_name(change)) = any (cause.notes) then
           continue;
         elsif cause.is_net is null then
           change.problem := format('table %s had no net changes then, so its values may never have been committed',
                                    (plan.root).name);
-        elsif change.problem is null then
+        else
+          doubt := change.problem;
           if concat((plan.root).relation::oid, ' ', (plan.reading).owner) is distinct from checked then
             checked := concat((plan.root).relation::oid, ' ', (plan.reading).owner);
             granted := rowbell.table_is_granted((plan.reading).owner, (plan.root).relation);
@@ -250,7 +263,8 @@ begin
             granted and (rowbell.values_origin(cause.stored))[1] = rowbell.table_numbering((plan.root).relation));
           continue when not change.is_wanted
                      or change.op = 'create' and (plan.declared).source ? 'becomes'
-                        and rowbell.becomes_was_so(plan, cause.event, cause.type, cause.stored, cause.departure);
+                        and rowbell.becomes_is_old(plan, cause.event, cause.type, cause.stored, cause.departure);
+          change.problem := coalesce(doubt, change.problem);
           change.was_poisoned := cause.notes <> '{}';
           room := room - pg_column_size(change);
           if rowbell.object_follows_children(plan.declared) and change.op <> 'delete' and change.problem is null

@@ -25,6 +25,7 @@ begin
   mistakes := array(select rowbell.object_misreadings(declared)) || rowbell.track_step_mistake(declared.source);
   if not declared.source ? 'of' then   -- the rest is said of the other type
     mistakes := mistakes || array(select u.detail from rowbell.track_unfollowed(declared) u)
+      || array(select rowbell.object_unmet_needs(declared))
       || rowbell.zone_mistake(rowbell.object_times_without_zone(declared))
       || array(select concat_ws('. ', f.detail, f.hint) from rowbell.object_type_flaws(caller, declared) f);
   end if;

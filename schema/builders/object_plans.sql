@@ -7,6 +7,7 @@ declare
   root    constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
   head    constant record := rowbell.object_head(declared);
   reading rowbell.reading := rowbell.reading_of(head.owner, rowbell.object_settings_now(declared));
+  tree    jsonb;
   plan    rowbell.object_plan;
 begin
   plan.declared := declared;
@@ -36,8 +37,13 @@ begin
   reading.tree := reading.tree || jsonb_build_object('json_inputs', array(
     select i from unnest(reading.inputs) as i
      where rowbell.column_is_json(root.relation, rowbell.included_column(root, i))));
-  reading.links := (select array_agg(distinct l.name) from rowbell.object_root_links(declared, root) l
-                     where l.is_captured);
+  if rowbell.object_reads_rows(declared) then
+    tree := rowbell.rewound_tree(declared.settings);
+    plan.ways := rowbell.child_ways(declared, tree);
+    reading.links := rowbell.object_root_links(tree, root);
+    reading.tree := reading.tree || jsonb_build_object(
+      'rewound', tree, 'ways', array(select w.node from unnest(plan.ways) w));
+  end if;
   plan.reading := reading;
   plan.condition := rowbell.object_condition(declared);
   select coalesce(array_agg(r.name), '{}'), coalesce(array_agg(r.side), '{}')
@@ -46,7 +52,7 @@ begin
                      else rowbell.object_parent_fault(declared) end;
   plan.privacy_fault := rowbell.object_privacy_fault(declared);
   if declared.source ? 'becomes' then
-    plan.becomes_fault := rowbell.becomes_lapse(declared.source -> 'becomes', root);
+    plan.becomes_fault := rowbell.becomes_doubt(declared, root);
   end if;
   return plan;
 end $$;
@@ -99,7 +105,7 @@ begin
           plan.condition::text) is distinct from
          (owner, stored.source ->> 'from', stored.settings -> 'fields', stored.settings #> '{computed,columns}',
           rowbell.object_row_condition(stored)::text)
-         or not jsonb_path_query_array(stored.settings, '$.joined.ours[*]') ?& (plan.reading).links) then
+         or not jsonb_path_query_array(stored.settings, '$.**.joined.ours[*]') ?& (plan.reading).links) then
       raise exception 'a type was changed meanwhile' using errcode = 'object_in_use';
     end if;
   end loop;

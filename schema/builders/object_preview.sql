@@ -22,7 +22,6 @@ declare
      where t.type = object_preview.type);
   ops      constant text[] := rowbell.object_event_ops(declared);
   plan     rowbell.object_plan;
-  reading  rowbell.reading;
   change   rowbell.object_change;
 begin
   if declared.type_id is null then
@@ -38,23 +37,12 @@ begin
     change := (rowbell.track_read(plan, array[key], is_preview => true))[1];
   else
     perform rowbell.refuse('rowbell', plan.compute_fault);
-    if op = 'delete' then   -- it has no joins
-      reading := plan.reading;
-      reading.tree := jsonb_build_object('joined', jsonb_path_query_array(
-        declared.settings, '$.joined[*] ? (@.id == 1 || @.id == $.scope_node)'));
-      plan.reading := reading;
-    end if;
     change := rowbell.object_read(
       plan, rowbell.object_change_of(plan.place, 0, key, replace(op, 'delete', 'update'), of_child => true));
     if declared.source ? 'compute' then
       change := rowbell.compute_change(plan, change, true);
     end if;
-    if declared.settings #> '{computed,tables}' <> '[]' then
-      change := (rowbell.compute_confirmed(plan, array[change]))[1];
-      if op = 'delete' and (plan.root).soft_delete is null then
-        change.object := rowbell.object_without_children(plan, change.object);
-      end if;
-    end if;
+    change.object := change.object - case op when 'delete' then rowbell.delete_omits(declared) else '{}' end;
   end if;
   perform rowbell.refuse('rowbell', change.problem);
   if change.object is not null then

@@ -85,8 +85,8 @@ language sql stable
 return array(select c::text from unnest((rowbell.published_written(root)).include) as c
               where rowbell.included_column(root, c) is not null);
 
--- Returns settings with the links that a tracked type derives (tracking/track_links.sql), and with what follows from
--- their tree.
+-- Returns settings with the links that are derived for expressions (tracking/track_links.sql), and with what follows
+-- from their tree.
 create or replace function rowbell.object_settings_linked(
   source jsonb, settings jsonb, root rowbell.published, planned rowbell.published[])
 returns jsonb
@@ -98,13 +98,10 @@ begin
       select n.field from rowbell.join_nodes(settings) n
        where n.parent = 1 and (source -> 'compute' ? n.field or n.field = 'where' and source -> 'track' ? 'where'
                                or n.id <> all (rowbell.join_nodes_toward(settings, '@.columns.size() > 0')))));
+  else
+    settings := rowbell.compute_linked(settings #- '{computed,joined}', root, planned);
   end if;
-  return settings || jsonb_build_object('children', array(
-    with recursive below (id) as (
-      select 1
-      union all
-      select n.id from below b join rowbell.join_nodes(settings) n on n.parent = b.id and n.child)
-    select b.id from below b where b.id > 1 order by 1));
+  return settings || jsonb_build_object('children', rowbell.join_children(settings));
 end $$;
 
 -- Returns the settings for a source, by today's tables and foreign keys (objects/object_types.sql). `planned` is as in
@@ -278,7 +275,6 @@ declare
   head       constant record := rowbell.object_head(wanted);
   root       constant rowbell.published := rowbell.published_named(wanted.source ->> 'from');
   denied     text;
-  link       record;
 begin
   perform rowbell.refuse('rowbell.set_type_source', fault) from rowbell.object_source_faults(wanted) as fault;
   perform rowbell.mistakes_refuse('rowbell.set_type_source', rowbell.object_mistakes(caller, wanted),
@@ -300,13 +296,6 @@ begin
                   'name them in `columns`, or write `columns: []`', head.name, root.name;
   end if;
   perform rowbell.join_warn('set_type_source', root, wanted.settings);
-  for link in select * from rowbell.object_root_links(wanted, root) l
-               where not l.is_captured and wanted.source -> 'operations' is distinct from '["delete"]'
-                 and not wanted.source ? 'track' loop
-    raise warning 'rowbell: type %: if % changes again before an event is built, its join % has the later row. '
-                  'To get the committed one, add that column to the option include of table %',
-      head.name, link.name, link.field, root.name;
-  end loop;
 end $$;
 
 -- Stores the checked source of a type. `was` is its row until now, or NULL.
@@ -350,7 +339,7 @@ begin
       wanted.settings := jsonb_set(wanted.settings, '{becomes}', to_jsonb(rowbell.becomes_condition(jsonb_set(
         source, '{becomes}', rowbell.becomes_with_former(source -> 'becomes', was.source -> 'becomes', root)))::text));
     end if;
-    wanted.settings := rowbell.compute_named(wanted);
+    wanted.settings := rowbell.compute_named(wanted) || rowbell.becomes_known(source, was.settings, root);
     wanted.subscription_id := case when source ? 'track' then rowbell.tracker_of(declared, was, wanted, root)
                                    else rowbell.builder_of(root, declared.owner) end;
   end if;
@@ -375,7 +364,6 @@ begin
   perform rowbell.tracker_wake(wanted.subscription_id) where source ? 'track';
   perform rowbell.scope_clashes_check(caller, scoped, clashes) where clashes is not null;
   perform rowbell.object_readers_warn(caller, declared.id);
-  perform rowbell.object_templates_check(caller, declared.type, was, wanted);
 end $$;
 
 -- INTERNAL for everybody. It checks its caller's rights itself.

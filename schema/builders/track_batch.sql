@@ -21,7 +21,7 @@ begin
   end if;
   roots := case when cardinality(roots) = 1 then roots when cardinality(roots) > 1 then array(
     select rowbell.due_root(r.key, min(r.first_seq), max(r.last_seq),
-                            case when count(r.tenant) = count(*) then max(r.tenant) end)
+                            case when count(r.tenant) = count(*) then max(r.tenant) end, max(r.root_seq))
       from unnest(roots) r group by r.key order by min(r.first_seq)) end;
 end $$;
 

@@ -54,7 +54,7 @@ begin
     elsif (job.op = 'update' and rowbell.track_is_touch(job.seq, plan.gates -> job.published_id::text)) is not true then
       if job.published_id = (plan.root).id then
         roots := array_append(roots, rowbell.due_root(job.key, job.seq, job.seq, coalesce(
-          rowbell.scope_tenant(job.scope), case when job.op <> 'create' then '' end)));
+          rowbell.scope_tenant(job.scope), case when job.op <> 'create' then '' end), job.seq));
         continue when not rowbell.object_joins_itself(plan.declared);
       end if;
       joined := array_append(joined, job.event);
@@ -93,15 +93,15 @@ create or replace function rowbell.due_roots_store(tracker int, roots rowbell.du
 language plpgsql strict set search_path = pg_catalog, pg_temp as $$
 begin
   with stored as (
-    insert into rowbell.due_roots as d (subscription_id, key, tenant, first_seq, last_seq, since, due_at)
+    insert into rowbell.due_roots as d (subscription_id, key, tenant, first_seq, last_seq, root_seq, since, due_at)
       select tracker, r.key,
              coalesce((select rowbell.scope_tenant(c.scope) from rowbell.tracked_copies c
                         where c.subscription_id = tracker and c.key = r.key), r.tenant, ''),
-             r.first_seq, r.last_seq, statement_timestamp(), rowbell.track_due_at(null, settle)
+             r.first_seq, r.last_seq, r.root_seq, statement_timestamp(), rowbell.track_due_at(null, settle)
         from unnest(roots) r
       on conflict (subscription_id, key) do update
         set first_seq = least(d.first_seq, excluded.first_seq), last_seq = greatest(d.last_seq, excluded.last_seq),
-            due_at = rowbell.track_due_at(d.since, settle)
+            root_seq = greatest(d.root_seq, excluded.root_seq), due_at = rowbell.track_due_at(d.since, settle)
       returning d.due_at)
   update rowbell.trackers t set due_at = s.due_at from (select min(k.due_at) as due_at from stored k) s
    where t.subscription_id = tracker and s.due_at < coalesce(t.due_at, 'infinity');

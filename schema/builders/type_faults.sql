@@ -125,3 +125,42 @@ begin
       and (current_setting('rowbell.applying', true) = 'command' and rowbell.may_manage(caller, f.owner)) is not true
     order by f.type;
 end $$;
+
+-- True if setting a type's source again would change its function, or could find other types of results.
+create or replace function rowbell.compute_is_outdated(declared rowbell.object_types) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  root  constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
+  today rowbell.object_types := declared;
+begin
+  today.settings := rowbell.compute_settings(declared.source, root, declared.settings);
+  today.settings := case when declared.source ? 'track' then today.settings
+                         else rowbell.compute_linked(today.settings, root, '{}') end;
+  today.settings := jsonb_set(today.settings, '{computed,function}', declared.settings #> '{computed,function}');
+  return rowbell.compute_function(declared) is null or rowbell.compute_named(today) <> declared.settings;
+end $$;
+
+-- Returns how a migration has broken the expressions of a type that has no compute_fault, or NULL. Like a plan, it
+-- examines only a type that is outdated. A plan parses with its caller's rights, which Rowbell's owner must not do, so
+-- this lets the type's function do it.
+create or replace function rowbell.compute_breakage(declared rowbell.object_types) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  computed constant jsonb := declared.settings -> 'computed';
+begin
+  if computed is null or declared.source ? 'of' or not rowbell.compute_is_outdated(declared) then
+    return null;
+  elsif not has_schema_privilege(computed ->> 'schema', 'usage') then   -- it cannot call the function
+    return (select min(format('%s: column %I of table %I.%I is gone or has another type', rowbell.compute_label(
+                                m ->> 'name'), c.key, t ->> 'schema', t ->> 'name'))
+              from jsonb_array_elements(computed -> 'members') as m cross join jsonb_array_elements(m -> 'tables') as t
+             cross join jsonb_each_text(t -> 'types') c
+             where not exists (select from pg_attribute a
+                                where a.attrelid = rowbell.compute_relation(t) and a.attname = c.key::name
+                                  and format_type(a.atttypid, null) = c.value));
+  end if;
+  return (select min(rowbell.compute_trial(computed, m ->> 'name'))
+            from jsonb_array_elements(computed -> 'members') as m);
+exception when object_in_use then   -- the migration is still running
+  return null;
+end $$;

@@ -231,25 +231,28 @@ end $$;
 
 -- Writes the statements that record no rows if the trigger's table is no part of the publication, or if the write is
 -- skipped. The published table is recognized by its name. A partition, a child or a renamed table needs a lookup.
-create or replace function rowbell.capture_stranger_sql(publication rowbell.published) returns text
+create or replace function rowbell.capture_stranger_sql(publication rowbell.published, has_rows boolean) returns text
 language sql stable
 return format($sql$
     exit recording when not (rowbell.capture_is_ours(%s, %s) and (tg_table_name, tg_table_schema) = (%s)
                              or rowbell.capture_covers(%1$s, tg_relid));
-    if %4$s then
-      if rowbell.capture_skips(%1$s, tg_relid, tg_when) then
+    if %4$s then%5$s
+      if rowbell.capture_skips(%1$s, tg_relid, tg_when%6$s) then
         found := tg_when = 'AFTER';
         exit recording;
       end if;
     end if;$sql$,
   (publication).id, rowbell.capture_type_id(publication, 'create'), rowbell.capture_name_sql((publication).relation),
-  rowbell.capture_unusual_sql());
+  rowbell.capture_unusual_sql(), case when has_rows then format($sql$
+      if current_setting('rowbell.capture', true) = 'off' then
+        execute rowbell.quiet_probe_sql(%s, tg_relid, tg_op) into suspects;
+      end if;$sql$, (publication).id) end, case when has_rows then ', suspects' end);
 
 -- Writes the statements that record one event for the whole collection, in all of its scopes. They handle TRUNCATE, and
 -- for a table that is captured as a collection, every kind of statement (see publish_triggers).
 create or replace function rowbell.capture_truncate_sql(publication rowbell.published) returns text
 language sql stable
-return rowbell.capture_stranger_sql(publication) || format($sql$
+return rowbell.capture_stranger_sql(publication, false) || format($sql$
     if tg_op = 'TRUNCATE' and rowbell.truncate_is_covered(%s, tg_relid, tg_when) then
       return old;
     end if;$sql$, (publication).id) || rowbell.capture_context_sql(publication, rowbell.fill($sql$
@@ -331,7 +334,7 @@ begin
     'needs', rowbell.capture_needs_sql(given),
     'unusual', rowbell.capture_unusual_sql(),
     'or accompanied', case when includes then ' or accompanied' end,
-    'stranger', rowbell.capture_stranger_sql(given),
+    'stranger', rowbell.capture_stranger_sql(given, true),
     'overlap', case when includes then rowbell.capture_overlap_sql(given, event_op) end,
     'check', case when includes then 'label' else rowbell.capture_check_sql(given) end,
     'adapt', rowbell.capture_adapt_sql(given, event_op),
@@ -373,6 +376,7 @@ end $body$,
     'variables', case when op <> 'truncate' then format($sql$
   %s boolean;
   label text[];
+  suspects text[];
   old_query text;
   new_query text;
   old_rows refcursor;

@@ -42,7 +42,7 @@ begin atomic
   select f.relation::regclass, t.name, t.key, t.scope, t.soft_delete, t.watch, case when f.known then t.attnums else '{}' end, t.webhook, t.id,
          t.relation_schema, t.relation_name, case when f.known then t.relation_oid end, case when f.known then t.function_oid end, t.parts, t.capture, t.lastval,
          t.subscope, t.shape, t.former_names, t.scope_lost, t.tenant, t.include, t.context, t.sources, t.renamed, t.reused_seq, t.cluster,
-         t.net
+         t.net, t.shared
     from rowbell.published t
     left join lateral (select c.relation, c.known from rowbell.published_candidates(t) c where c.proven order by c.known desc limit 1) f on true;
 end;

@@ -13,13 +13,16 @@ return case when strpos(current_setting('rowbell.told', true), concat(';', word,
 
 -- True if a write to this table of a publication is of one of these kinds. A quiet one gets one collection event for
 -- its transaction, which no receiver gets (routing/ddl_events.sql). A BEFORE trigger records nothing, because lastval()
--- is not saved yet.
-create or replace function rowbell.capture_skips(published_id int, relation oid, trigger_when text) returns boolean
+-- is not saved yet. `suspects` is the result of quiet_probe_sql.
+create or replace function rowbell.capture_skips(
+  published_id int, relation oid, trigger_when text, suspects text[] default null)
+returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 #variable_conflict use_variable
 declare
   mode   constant text := coalesce(current_setting('rowbell.capture', true), '');
   writer constant name := coalesce(nullif(current_setting('role'), 'none'), session_user);
+  told   text := substring(current_setting('rowbell.told', true), format(';quiet %s ([0-9]{1,18});', published_id));
 begin
   if current_setting('session_replication_role') = 'replica' then
     if rowbell.is_logical_copy()
@@ -38,14 +41,52 @@ begin
                   else format('rowbell.capture is rows, collection or off, not %L', left(mode, 63)) end;
     end if;
     return false;
-  elsif trigger_when = 'AFTER' and rowbell.capture_first_time(concat('quiet ', published_id)) then
+  elsif trigger_when = 'AFTER' and told is null then
     perform rowbell.published_tell(p, 'update') from rowbell.published p where p.id = published_id;
-    if found then
-      insert into rowbell.rewrites (event_seq, published_id, cause, quiet_writer)
-        values (currval('rowbell.events_seq_seq'), published_id, 'rows were written quietly', writer);
-    end if;
+    told := case when found then currval('rowbell.events_seq_seq')::text end;
+    perform rowbell.capture_first_time(concat('quiet ', published_id, ' ', told));
+  end if;
+  if trigger_when = 'AFTER' and told is not null and rowbell.capture_first_time(md5(concat(told, suspects))) then
+    insert into rowbell.rewrites as w (event_seq, published_id, suspects, cause, quiet_writer)
+      values (told::bigint, published_id, suspects, 'rows were written quietly', writer)
+      on conflict (event_seq) do update   -- unlike an update, it takes no predicate lock (G8)
+        set suspects = case when num_nulls(w.suspects, suspects) = 0 then w.suspects || suspects end
+        where w.quiet_writer is not null and w.published_id = excluded.published_id;
   end if;
   return true;
+end $$;
+
+-- Returns the suspect that stands for inserted rows.
+create or replace function rowbell.new_rows_mark() returns text
+language sql immutable
+return '';
+
+-- Writes the query for the columns that a quiet statement may have changed, or for NULL if that may be anything. It
+-- compares only what object types read, by a digest of each side, so it sorts and stores nothing.
+create or replace function rowbell.quiet_probe_sql(published_id int, relation oid, op text) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  columns  constant text[] := array_remove(rowbell.table_columns_now(relation), null);
+  compared constant text[] := array(
+    select c from rowbell.published p cross join rowbell.object_types o
+     cross join jsonb_path_query(o.settings, '$.**.joined ? (@.name == $name)',
+                                 jsonb_build_object('name', p.name)) as node
+     cross join unnest(rowbell.published_address(p) || rowbell.published_sources(p)::text[]
+                       || rowbell.call_texts(node, 'columns')) as c
+     where p.id = published_id intersect select unnest(columns));
+  digests  constant text := (
+    select string_agg(format('sum(hashtextextended(concat(row(r.%I)), r."rowbell$n"))', c), ', ')
+                               from unnest(compared) as c);
+begin
+  return case
+    when op = 'INSERT' then format('select array(select %L::text from "rowbell$new" limit 1)', rowbell.new_rows_mark())
+    when op = 'DELETE' then 'select case when not exists (select from "rowbell$old") then ''{}''::text[] end'
+    when digests is null then 'select null::text[]'
+    else format('select array(select unnest(%1$L::text[]) except select u.c from unnest(%2$L::text[], (%3$s), (%4$s)) '
+                'as u (c, old, new) where u.old is not distinct from u.new order by 1)', columns, compared,
+                format(side, digests, 'old'), format(side, digests, 'new')) end
+    from (values ('select array[%s] from (select *, row_number() over () as "rowbell$n" from "rowbell$%s") r'))
+      as s (side);
 end $$;
 
 -- Writes a condition that is false if capture_skips would be, and rowbell.capture is not set.

@@ -1,4 +1,4 @@
--- What computed members need of Rowbell's own tables: the moves of roots, and notes of slow members.
+-- Notes of slow members.
 --
 -- A statement's timeout fires only once, so nothing more can be computed after it. The slow member is therefore noted,
 -- and its job is postponed. Later statements find the note, and poison the job without running the member again.
@@ -27,9 +27,7 @@ begin
        and m.change ^@ rowbell.compute_slow_name(compute_forget_slow.change, '')) is true;
 end $$;
 
--- Returns a wanted change with the problem that its members must not be computed or were too slow, if that is so. It
--- also tells whether the root has departed. The members will have the snapshot of the builder's statement, and this
--- one is no older.
+-- Returns a wanted change with the problem that its members must not be computed or were too slow, if that is so.
 create or replace function rowbell.compute_prepared(plan rowbell.object_plan, one rowbell.object_change)
 returns rowbell.object_change
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -42,11 +40,6 @@ begin
       select rowbell.object_slow_problem(plan, one.key, substr(m.change, length(note) + 1))
         from rowbell.objects_made m
        where m.event_seq = one.seq and (m.type_id = (plan.declared).type_id and m.change ^@ note) is true limit 1));
-  end if;
-  if (plan.declared).settings #> '{computed,tables}' <> '[]' then
-    one.has_departed := exists (
-      select from rowbell.events e cross join rowbell.departures_since(plan.root, one.key, e) d
-       where e.seq = one.seq and d.seq > e.seq and d.xact <> e.xact offset 0);
   end if;
   return one;
 end $$;

@@ -56,28 +56,12 @@ begin
   end if;
 end $$;
 
--- Returns a table's column that has the name of the scope column of `scoped`, or NULL. If that scope is the key of its
--- table, its name is one like `id`, so a foreign key must show that the same is meant.
-create or replace function rowbell.compute_tenant_column(relation oid, scoped rowbell.published) returns name
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return (select a.attname from pg_attribute a
-           where a.attrelid = relation and a.attnum > 0 and a.attname = rowbell.column_to_read(scoped, scoped.scope)
-             and (scoped.key <> array[scoped.scope]
-                  or exists (select from pg_constraint c
-                              where c.conrelid = relation and c.confrelid = scoped.relation
-                                and a.attnum = any (c.conkey))));
-end $$;
-
 -- Returns why a member may not read one of its tables, or NULL if it may. `scoped` gives the type its scope.
-create or replace function rowbell.compute_table_fault(named jsonb, has_tenant boolean, scoped rowbell.published)
-returns text
+create or replace function rowbell.compute_table_fault(named jsonb, has_tenant boolean, scoped text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   relation    constant regclass := rowbell.compute_relation(named);
   publication constant rowbell.published := rowbell.published_of(relation);
-  unguarded   constant name := case when publication.id is null and not named ? 'scope'
-                                    then rowbell.compute_tenant_column(relation, scoped) end;
   relative    constant regclass := (
     with recursive above (oid) as (
       select rowbell.table_tree(relation)
@@ -99,10 +83,7 @@ begin
       then format('table %s is not captured: it must be published again, see rowbell doctor', relation)
     when publication.scope is not null and not has_tenant
       then format('table %s has a scope, but the type has none: give its root a scope', relation)
-    when unguarded is not null
-      then format('table %1$s has the tenant''s column %2$I, but is not published, so the rows of all tenants would be '
-                  'read: publish it with the scope %2$I', relation, unguarded)
-    when rowbell.column_to_read(publication, publication.scope) <> coalesce(named ->> 'scope', '')
+    when rowbell.compute_scope(relation, scoped) <> coalesce(named ->> 'scope', '')
       then format('the scope of table %s has changed: run rowbell apply, or set the source again', relation)
     else (select min(rowbell.risk_text(r.what, r.owner)) from rowbell.table_risks(relation) r where not r.accepted) end;
 end $$;
@@ -111,10 +92,6 @@ end $$;
 create or replace function rowbell.compute_faults(declared rowbell.object_types, root rowbell.published)
 returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  scoped constant rowbell.published := case when declared.settings ? 'scope_node' and declared.settings ? 'computed'
-                                            then rowbell.published_named(rowbell.object_scope_table(declared))
-                                            else root end;
 begin
   return query
     select rowbell.compute_label(m ->> 'name') || ': ' || f.fault
@@ -127,7 +104,8 @@ begin
           when m -> 'tables' <> '[]' and m -> 'columns' = '[]'   -- as in `where order_id = id`
             then 'it reads a table but no column of new or old, so all objects would get the same rows' end
         union all
-        select rowbell.compute_table_fault(t, root.scope is not null or declared.settings ? 'scope_node', scoped)
+        select rowbell.compute_table_fault(t, root.scope is not null or declared.settings ? 'scope_node',
+                                           rowbell.object_scope_table(declared))
           from jsonb_array_elements(m -> 'tables') as t
         union all
         select case when p.provolatile <> 'i'
@@ -187,7 +165,7 @@ return left(state, 2) in ('42', '3F') and state not in ('42601', '42602', '42622
 create or replace function rowbell.compute_trial(computed jsonb, member text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  result constant record := rowbell.compute_call(computed, row(array[member], '{}', '{}', ''));
+  result constant record := rowbell.compute_call(computed, row(array[member], '{}', '{}', '', null, false));
 begin
   return case when result.member = member and (rowbell.compute_state_is_of_text(result.state)
                                                or result.message ~ '^invalid input value for enum .*: ".+"$')
@@ -206,31 +184,6 @@ begin
   end if;
   return exists (select from jsonb_array_elements(computed -> 'members') as m
                   where rowbell.compute_trial(computed, m ->> 'name') is not null);
-end $$;
-
--- Returns how a migration has broken the expressions of a type that has no compute_fault, or NULL. Like a plan, it
--- examines only a type that is outdated. A plan parses with its caller's rights, which Rowbell's owner must not do, so
--- this lets the type's function do it.
-create or replace function rowbell.compute_breakage(declared rowbell.object_types) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  computed constant jsonb := declared.settings -> 'computed';
-begin
-  if computed is null or declared.source ? 'of' or not rowbell.compute_is_outdated(declared) then
-    return null;
-  elsif not has_schema_privilege(computed ->> 'schema', 'usage') then   -- it cannot call the function
-    return (select min(format('%s: column %I of table %I.%I is gone or has another type', rowbell.compute_label(
-                                m ->> 'name'), c.key, t ->> 'schema', t ->> 'name'))
-              from jsonb_array_elements(computed -> 'members') as m cross join jsonb_array_elements(m -> 'tables') as t
-             cross join jsonb_each_text(t -> 'types') c
-             where not exists (select from pg_attribute a
-                                where a.attrelid = rowbell.compute_relation(t) and a.attname = c.key::name
-                                  and format_type(a.atttypid, null) = c.value));
-  end if;
-  return (select min(rowbell.compute_trial(computed, m ->> 'name'))
-            from jsonb_array_elements(computed -> 'members') as m);
-exception when object_in_use then   -- the migration is still running
-  return null;
 end $$;
 
 -- Returns a digest of the application's functions that a type's expressions call, and of those that their texts name.

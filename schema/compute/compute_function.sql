@@ -7,28 +7,14 @@
 --   members           the results of compute_parse, each with its `name`
 --   owner             of the function, if the type has been taken over since (builders/type_takeover.sql)
 --   columns, tables   what all members read
+--   joined            see rewind/compute_rows.sql
 --   types             of these columns; with those in `tables`, they tell apply that it must examine the members again
-
--- Writes the condition that a root with the scope of its parent is with the tenant of its event. No step shows that
--- such a root has had another parent meanwhile, so the function asks this in the snapshot of its other reads.
-create or replace function rowbell.compute_parent_test(settings jsonb, root rowbell.published) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return (select format('exists (select from %s as r, %s as p where (%s) = (%s%s) and (%s) = (%s))',
-                        root.relation, p.relation,
-                        rowbell.join_list_sql('r.{name}', rowbell.columns_to_read(root, n.ours)),
-                        rowbell.join_list_sql('p.{name}', rowbell.columns_to_read(p, n.theirs)),
-                        ', ' || quote_literal(n.type),
-                        rowbell.join_list_sql('r.{name}', rowbell.columns_to_read(root, root.key)),
-                        rowbell.join_list_sql('new.{name}', root.key))
-            from rowbell.join_nodes(settings) n cross join rowbell.published_named(n.name) p
-           where n.id = (settings -> 'scope_node')::int);
-end $$;
 
 -- Returns the settings of a source with `computed`, if it has compute or a where. The function has no name yet.
 create or replace function rowbell.compute_settings(source jsonb, root rowbell.published, settings jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
+  scoped  constant text := settings -> 'joined' -> (coalesce((settings -> 'scope_node')::int, 1) - 1) ->> 'name';
   home    name;
   members jsonb;
   columns text[];
@@ -37,14 +23,11 @@ begin
     return settings;
   end if;
   select n.nspname into home from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = root.relation;
-  select jsonb_agg(rowbell.compute_parse(m.value, home) || jsonb_build_object('name', m.key)) into members
+  select jsonb_agg(rowbell.compute_parse(m.value, home, scoped) || jsonb_build_object('name', m.key)) into members
     from jsonb_each_text(source -> 'compute') m;
   if source #> '{track,where}' is not null then   -- it comes first, because the others may fail without it
-    members := rowbell.compute_parse(format(e'(%s\n) is true', source #>> '{track,where}'), home)
+    members := rowbell.compute_parse(format(e'(%s\n) is true', source #>> '{track,where}'), home, scoped)
                || '{"name": "rowbell_where"}' || coalesce(members, '[]');
-  elsif settings ? 'scope_node' and not source ? 'track' and members @? '$.tables[*]' then
-    members := members || (rowbell.compute_parse(rowbell.compute_parent_test(settings, root), home)
-                           || '{"name": "rowbell_parent"}');
   end if;
   columns := rowbell.index_distinct_keys(array(select jsonb_path_query(members, '$.columns[*]') #>> '{}'));
   return settings || jsonb_build_object('computed', jsonb_build_object(
@@ -52,11 +35,11 @@ begin
     'types', array(select (select format_type(a.atttypid, null) from pg_attribute a
                             where a.attrelid = root.relation and a.attname = rowbell.included_column(root, c))
                      from unnest(columns) as c),
-    'tables', array(select distinct t - 'types'
-                      from jsonb_path_query(members, '$ ? (@.name != "rowbell_parent").tables[*]') as t order by 1)));
+    'tables', array(select distinct t - 'types' from jsonb_path_query(members, '$.tables[*]') as t order by 1)));
 end $$;
 
 -- Writes the WITH query that stands for a table. If the table has a scope, it has only the rows of the event's tenant.
+-- Rows without a tenant are for a root without one, and `with_shared`.
 --
 -- That test must run before the expression's conditions, which could fail on another tenant's value. A fence would keep
 -- them from their indexes. PostgreSQL sorts a scan's conditions by cost, and in a tie the inner one stays first. So the
@@ -66,8 +49,8 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return concat(format('select * from %I.%I', named ->> 'schema', named ->> 'name'),
                 case when named ? 'scope' then format(
-    ' where (select case ($1).scope when '''' then ''{"": 1, "*": 1}'' else jsonb_build_object(($1).scope, 1) end)'
-    '[%s] is not null',
+    ' where (select jsonb_build_object(($1).scope, 1) || case when ($1).scope = '''' or ($1).with_shared '
+    'then ''{"": 1, "*": 1}'' else ''{}''::jsonb end)[%s] is not null',
     -- The text is that of capture_text_sql. Only these types have a cast that differs from their output.
     format(case when exists (select from pg_attribute a
                               where a.attrelid = rowbell.compute_relation(named) and a.attname = named ->> 'scope'
@@ -76,13 +59,18 @@ begin
 end $$;
 
 -- Writes the query for one member's value. A probe has the same names and types, but names no table in a FROM clause.
-create or replace function rowbell.compute_query_sql(member jsonb, root rowbell.published, is_probe boolean)
+-- The rows of the `given` tables come from the input.
+create or replace function rowbell.compute_query_sql(
+  member jsonb, root rowbell.published, is_probe boolean, given text[] default null)
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   tables constant text := (
     select string_agg(format('%I as not materialized (%s)', t ->> 'name', case
              when is_probe then format('select (null::%I.%I).*', t ->> 'schema', t ->> 'name')
+             when t ->> 'name' = any (given) then format(
+               'select * from jsonb_populate_recordset(row((null::%1$I.%2$I).*)::%1$I.%2$I, ($1).rows -> %3$L -> %2$L)',
+               t ->> 'schema', t ->> 'name', member ->> 'name')
              else rowbell.compute_table_query(t) end), e',\n')
       from jsonb_array_elements(member -> 'tables') as t);
   -- The columns have the types that the table has when the query is planned. A row of NULLs as the base keeps the
@@ -110,6 +98,13 @@ begin
                 format(' where %L::regclass is not null', root.relation));
 end $$;
 
+-- Returns the tables of a member that can get the rows of an earlier commit.
+create or replace function rowbell.compute_given(settings jsonb, member jsonb) returns text[]
+language sql immutable
+return array(select distinct n."table"
+               from jsonb_to_recordset(settings #> '{computed,joined}') as n (member text, "table" text)
+              where n.member = compute_given.member ->> 'name' and n."table" is not null order by 1);
+
 -- Returns the name of the function with this body.
 create or replace function rowbell.compute_name(body text) returns text
 language sql stable
@@ -134,7 +129,7 @@ declare
 begin
   perform rowbell.compute_admit({tables}, $2);
   foreach rowbell_member in array ($1).members loop
-    case rowbell_member{members}
+    case{members}
     end case;{filter}
   end loop;
   return rowbell_object;
@@ -148,13 +143,16 @@ $body$,
     'tables', quote_literal(to_jsonb(array(
       select t - '{types,scope}'::text[] from jsonb_path_query(members, '$.tables[*]') as t))),
     'members', (select string_agg(format(
-      e'\n    when %L then rowbell_object := rowbell_object || jsonb_build_object(rowbell_member, (select %s from (\n'
+      e'\n    when rowbell_member = %L%s then\n'
+       '      rowbell_object := rowbell_object || jsonb_build_object(rowbell_member, (select %s from (\n'
        '%s offset 0) as q));',
-      m ->> 'name',
+      m ->> 'name', case when given is not null then ' and ($1).rows ? rowbell_member' end,
       case when declared.source ->> 'timestamps' = 'utc'
            then 'case pg_typeof(q.value) when ''timestamp''::regtype then to_jsonb(q.value::text::timestamptz) '
                 'else to_jsonb(q.value) end' else 'q.value' end,
-      rowbell.compute_query_sql(m, root, is_probe => false)), '') from jsonb_array_elements(members) as m));
+      rowbell.compute_query_sql(m, root, false, given)), '' order by m.nth, given is null)
+        from jsonb_array_elements(members) with ordinality as m (m, nth) cross join lateral (
+          select null union select nullif(rowbell.compute_given(declared.settings, m), '{}')) as g (given)));
   -- A former owner's function may have the name of this body, and the present owner could not replace it.
   return case when declared.settings #>> '{computed,function}' = rowbell.compute_name(body || moved) or exists (
                      select from pg_proc f join pg_namespace n on n.oid = f.pronamespace
@@ -189,18 +187,6 @@ begin
              and f.proconfig = rowbell.compute_config()
              and pg_get_userbyid(f.proowner) in ((rowbell.object_head(declared)).owner,
                                                  declared.settings #>> '{computed,owner}'));
-end $$;
-
--- True if setting a type's source again would change its function, or could find other types of results.
-create or replace function rowbell.compute_is_outdated(declared rowbell.object_types) returns boolean
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  today rowbell.object_types := declared;
-begin
-  today.settings :=
-    rowbell.compute_settings(declared.source, rowbell.published_named(declared.source ->> 'from'), declared.settings);
-  today.settings := jsonb_set(today.settings, '{computed,function}', declared.settings #> '{computed,function}');
-  return rowbell.compute_function(declared) is null or rowbell.compute_named(today) <> declared.settings;
 end $$;
 
 -- Returns the argument of compute_install for a type whose source has just been set, or NULL if there is nothing to do.

@@ -79,6 +79,9 @@ begin
     select r, case when (
              select bool_and(i.is_plain and not exists (
                       select from loose l where l.name = i.alias and l.before <> 'as'
+                      union all   -- a virtual column may be made of any others
+                      select from words w join pg_attribute a on a.attrelid = r and a.attname = w.name
+                       where a.attgenerated = 'v'
                       union all
                       select from words w
                        where w.owner = i.alias and (w.name = any (known)) is not true   -- u.*, or a call as u.to_jsonb

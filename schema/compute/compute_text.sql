@@ -115,13 +115,20 @@ language sql stable
 return (select c.oid from pg_class c join pg_namespace n on n.oid = c.relnamespace
          where n.nspname = (named ->> 'schema')::name and c.relname = (named ->> 'name')::name);
 
+-- Returns the column by which an expression sees only the tenant's rows of a table, or NULL.
+create or replace function rowbell.compute_scope(relation oid, scoped text) returns text
+language sql stable
+return (select coalesce(rowbell.column_to_read(p, p.scope), rowbell.narrowing_column(p, scoped))
+          from rowbell.table_source(relation) p);
+
 -- Returns what an expression names. A table without a schema is looked for in `home`, and then in public.
 --   text     the expression without the schemas of its tables, which would lead past the WITH
 --   columns  of new and old
---   tables   each with schema, name, the column of its scope, and the types of those columns that the text mentions
+--   tables   each with schema, name, its tenant's column (documents/tenant_columns.sql), and
+--            the types of those columns that the text mentions
 --   calls    the functions that it names with a schema, each with schema and name
 --   clash    a name that stands for two tables, or for a table and a query of its own WITH
-create or replace function rowbell.compute_parse(expression text, home name) returns jsonb
+create or replace function rowbell.compute_parse(expression text, home name, scoped text default null) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   return (
@@ -148,10 +155,10 @@ begin
       'columns', array(select distinct w.second collate "C" from words w
                         where w.name in ('new', 'old') and w.before <> '.' and w.second is not null order by 1),
       'tables', array(
-        select i.named || jsonb_build_object('scope', rowbell.column_to_read(p, p.scope), 'types', (
+        select i.named || jsonb_build_object('scope', rowbell.compute_scope(i.relation, scoped), 'types', (
                  select jsonb_object_agg(a.attname, format_type(a.atttypid, null)) from pg_attribute a
                   where a.attrelid = i.relation and a.attnum > 0 and a.attname in (select w.name::name from words w)))
-          from (select distinct named, relation from items) i cross join rowbell.published_of(i.relation) p
+          from (select distinct named, relation from items) i
          order by i.named::text collate "C"),
       'calls', array(select jsonb_build_object('schema', w.name, 'name', w.second) from words w
                       where w.is_call and w.second is not null and w.name <> 'pg_catalog' order by w.place),

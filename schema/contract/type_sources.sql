@@ -24,14 +24,3 @@ begin
   return (select rowbell.type_source_options(t.id) from rowbell.event_types t
            where t.type = type_name and rowbell.may_manage(caller, t.owner));
 end $$;
-
--- PUBLIC for record, operator.
--- Makes a declared type an object type, whose events are built from the changes of a table. NULL ends that.
--- source: from, and perhaps columns, join, compute, becomes, condition, operations, scope, timestamps and track. Or
--- else of, and perhaps becomes, condition and operations.
-create or replace function rowbell.set_type_source(type text, source jsonb) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-begin
-  perform rowbell.compute_install(rowbell.set_type_source_as(type, source));
-  perform rowbell.set_type_schema_as(type, null, null) where source <> 'null';
-end $$;

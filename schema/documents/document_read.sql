@@ -69,8 +69,38 @@ begin
     'tenant', ' and (' || tenant || ' is null or "rowbell$d".scope = ' || tenant || ')');
 end $$;
 
--- The same for the keys $1, in the scope $2 (NULL: all). A row has the place of its key, the key, its scope, its
--- document and a problem. The document is NULL if the row is deleted, outside the scope, or too large: the problem.
+-- The same for the joins that a root had at an earlier commit. The object $3 has its links, and what
+-- builders/object_rewind.sql adds. The document's member rowbell_root is the object_change.root_state of a root that is
+-- not present.
+create or replace function rowbell.former_document_sql(reading rowbell.reading, publication rowbell.published)
+returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  sources constant rowbell.published[] := rowbell.join_lock(reading, publication);
+begin
+  return rowbell.fill($sql$
+        select "rowbell$d".scope, 0::bigint as bytes,
+               {joins} || jsonb_build_object('rowbell_root', "rowbell$d".root) as document
+          from (select g.*, (g.plan).ways, case when (g.point).has_left then 'left' else coalesce((
+                         select case when {scope} is distinct from g.scope then 'left' when {alive} then 'again'
+                                     else 'hidden' end
+                           from {table} as "rowbell$r" where ({key columns}) = ({key values})), '{missing}') end as root
+                  from (select $3::jsonb ->> 'rowbell_scope' as scope,
+                               ($3::jsonb ->> 'rowbell_plan')::rowbell.object_plan as plan,
+                               ($3::jsonb ->> 'rowbell_point')::rowbell.rewind_point as point offset 0) g
+                offset 0) as "rowbell$d"$sql$,
+    'joins', rowbell.join_object_sql(reading, sources, 1),
+    'scope', coalesce(rowbell.join_scope_sql(reading, sources[1], sources), rowbell.row_scope_sql(sources[1])),
+    'alive', rowbell.row_alive_sql(sources[1]),
+    'table', publication.relation::text,
+    'key columns', rowbell.row_key_columns_sql(sources[1]),
+    'key values', rowbell.key_values_sql(sources[1], '$3::jsonb ->> ''rowbell_key'''),
+    -- No step tells whether it has had another parent meanwhile.
+    'missing', case when reading.scope_node is null then 'gone' else 'left' end);
+end $$;
+
+-- Writes one of these for the keys $1, in the scope $2 (NULL: all). A row has the place of its key, the key, its scope,
+-- its document and a problem. The document is NULL if the row is deleted, outside the scope, or too large: the problem.
 -- The rows come one by one, and end with the turn (index_turn.sql) or once they have `room` bytes. Here the turn counts
 -- from the second key, so that slow planning cannot use it up.
 create or replace function rowbell.documents_sql(
@@ -99,7 +129,8 @@ begin
       from done where done.i > 0$sql$,
     'most bytes', rowbell.index_document_max_bytes()::text,
     'room', quote_nullable(room) || '::int',
-    'document', rowbell.document_sql(reading, publication, 'asked.key', '$2::text'));
+    'document', case when reading.links_given then rowbell.former_document_sql(reading, publication)
+                     else rowbell.document_sql(reading, publication, 'asked.key', '$2::text') end);
 end $$;
 
 -- Writes the stamp of a reading (rows/kept_statements.sql).
@@ -110,7 +141,7 @@ return rowbell.stamp_sql((publication).name || array(select n.name from rowbell.
                          array[(reading).owner], null, null);
 
 -- Returns the rows of the query `around` documents_sql, which stands there as %s. `links` is its third parameter: see
--- join_links_given_sql. A dispatcher keeps the query, but a large batch is planned for the tables as they are now.
+-- former_document_sql. A dispatcher keeps the query, but a large batch is planned for the tables as they are now.
 -- A kept query locks its tables only when it runs, so this waits no longer than table_open.
 -- With `room`, the timeout is no error. The rows before it stay in the result, and so tell which key was slow. A last
 -- row then has no place, and the slow computed member or '' as its problem.

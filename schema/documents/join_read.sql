@@ -26,6 +26,34 @@ language sql immutable
 return array(select distinct c from rowbell.join_nodes(settings) n
               cross join unnest(case node when n.id then n.columns || n.theirs when n.parent then n.ours end) as c);
 
+-- Returns the nodes whose changes are changes of the root: each table on the way refers to the one before it.
+create or replace function rowbell.join_children(settings jsonb) returns int[]
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(with recursive below (id) as (
+                 select 1
+                 union all
+                 select n.id from below b join rowbell.join_nodes(settings) n on n.parent = b.id and n.child)
+               select b.id from below b where b.id > 1 order by 1);
+end $$;
+
+-- Returns the value that stands for a row which is not known. An object omits the member that has it.
+create or replace function rowbell.unknown_mark() returns jsonb
+language sql immutable
+return '{"rowbell$unknown": true}'::jsonb;
+
+-- True if a value has that mark.
+create or replace function rowbell.has_unknown_mark(value jsonb) returns boolean
+language sql immutable
+return value @? '$.**."rowbell$unknown"';
+
+-- Returns what a tenant's document does with a node's row that has no tenant. It is `shown` if the row before refers to
+-- it. As a child of the root or in an expression it is `unknown`, and else it is `hidden`.
+create or replace function rowbell.join_without_tenant(tree jsonb, node int) returns text
+language sql immutable
+return case when tree -> 'joined' -> (node - 1) ? 'member' or node = any (rowbell.join_children(tree)) then 'unknown'
+            when tree -> 'joined' -> (node - 1) ? 'child' then 'hidden' else 'shown' end;
+
 -- Returns each node's table, and the columns that the joins read from it, in the order of the nodes. Returns no rows
 -- unless the published table is the root.
 create or replace function rowbell.join_sources(publication rowbell.published, settings jsonb)
@@ -99,7 +127,8 @@ end $$;
 
 -- INTERNAL for dispatcher, operator.
 -- Locks and checks the table of each node, and returns the tables. Queries must be made from this result: a second
--- lookup could find another table under the same name. `opened` has the tables that the caller has just opened.
+-- lookup could find another table under the same name. A table with the tenant's column has that as its scope. `opened`
+-- has the tables that the caller has just opened.
 create or replace function rowbell.join_lock(
   reading rowbell.reading, publication rowbell.published, opened oid[] default '{}')
 returns rowbell.published[]
@@ -107,6 +136,7 @@ language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = for
 declare
   sources    rowbell.published[];
   node_table record;
+  source     rowbell.published;
   fault      text;
 begin
   for node_table in select * from rowbell.join_sources(publication, reading.tree) loop
@@ -122,7 +152,15 @@ begin
       raise exception 'table % was replaced meanwhile', (node_table.source).name
         using errcode = 'serialization_failure';
     end if;
-    sources := array_append(sources, rowbell.published_to_read(node_table.source));
+    source := rowbell.published_to_read(node_table.source);
+    if node_table.node > coalesce(reading.scope_node, 1) then
+      source.scope := coalesce(source.scope, rowbell.narrowing_column(
+        source, (sources[coalesce(reading.scope_node, 1)]).name));
+    end if;
+    -- An expression also sees soft-deleted rows.
+    source.soft_delete := case when not reading.tree -> 'joined' -> (node_table.node - 1) ? 'member'
+                               then source.soft_delete end;
+    sources := array_append(sources, source);
   end loop;
   return sources;
 exception when insufficient_privilege then
@@ -171,23 +209,26 @@ begin
                 case when cardinality(linked) < cardinality(columns) then format(', %L', type) end);
 end $$;
 
--- Writes a row's link to a node as l1, l2 and so on. The `given` columns come from the JSON object $3.
-create or replace function rowbell.join_links_given_sql(root rowbell.published, columns text[], given text[])
+-- Writes a row's link to a node as l1, l2 and so on. is_given: the row is the root of former_document_sql.
+create or replace function rowbell.join_links_given_sql(root rowbell.published, columns text[], is_given boolean)
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return string_agg(format(case when c.name = any (given) then '($3::jsonb ->> %1$L)::%2$s' else '"rowbell$r".%3$I' end,
-                           c.name, format_type(rowbell.type_base(a.atttypid), -1), a.attname)
-                    || ' as l' || c.place, ', ')
+  return string_agg(format(case
+           when is_given is not true then '"rowbell$r".%3$I'
+           when a.attname <> all (root.key) then '($3::jsonb ->> %1$L)::%2$s'
+           else 'rowbell.percent_decode(split_part($3::jsonb ->> ''rowbell_key'', ''/'', %4$s))::%2$s' end,
+           c.name, format_type(rowbell.type_base(a.atttypid), -1), a.attname, array_position(root.key, a.attname))
+           || ' as l' || c.place, ', ')
     from unnest(columns) with ordinality as c (name, place)
     join pg_attribute a on a.attrelid = root.relation and a.attname = rowbell.column_to_read(root, c.name);
 end $$;
 
--- Writes the rows that a child had at an earlier commit: the `present` ones that have not changed, and the former ones
--- that the tree's `call` returns, unless its `guard` is false (builders/former_children.sql). Both lack their last
--- arguments. Only a key and links get their types, which are built in.
+-- Writes the rows that a join had at an earlier commit: the `present` ones that have not changed, and the former ones
+-- that the tree's `call` returns, unless its `guard` is false (builders/object_rewind.sql). Its `ways` has the node of
+-- each way of the plan. Only a key and links get their types, which are built in.
 create or replace function rowbell.join_former_sql(
-  reading rowbell.reading, sources rowbell.published[], node int, matches text, present text, mark text)
+  reading rowbell.reading, sources rowbell.published[], node int, matches text, present text)
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -195,13 +236,18 @@ declare
   joined constant jsonb := reading.tree -> 'joined' -> (node - 1);
   link   constant text := format(
     'array[%s]', rowbell.join_list_sql('"rowbell$p".l{place}::text', rowbell.call_texts(joined, 'ours')));
+  ways   constant int[] := array_positions(rowbell.call_texts(reading.tree, 'ways'), node::text);
+  way    constant text := format(case when node = any (rowbell.join_children(reading.tree)) then '"rowbell$d".ways[%s]'
+                                      else '"rowbell$d".ways[case "rowbell$d".root when ''left'' then %s else %s end]'
+                                 end, ways[1], coalesce(ways[2], 0)) || ', "rowbell$d".point';
   links  constant text[] := array(
     select unnest(rowbell.columns_to_read(source, case node when n.id then n.theirs when n.parent then n.ours end))
       from rowbell.join_nodes(reading.tree) n
     except select unnest(source.key::text[]));
 begin
   return rowbell.fill($sql$(select c.* from (select) as one left join (
-          select * from {call}, {link}, array(select {key} from {table} as "rowbell$r" where {matches})){guard}
+          select * from {call}("rowbell$d".plan, {way}, "rowbell$d".scope, {link},
+                               array(select {key} from {table} as "rowbell$r" where {matches})){guard}
         ) as c on true offset 0) as "rowbell$f" cross join lateral (
         select {mark}::jsonb{no key} where "rowbell$f".is_unknown
         union all ({present})
@@ -209,13 +255,14 @@ begin
           from (select {key values}{links}, f.value from jsonb_each("rowbell$f".rows) as f)
             as "rowbell$r" ({names}, "rowbell$cells")
          where {matches}{limit})$sql$,
-    'call', reading.tree -> 'former' -> node::text ->> 'call',
+    'call', reading.tree ->> 'call',
+    'way', way,
     'link', link,
-    'guard', ' where ' || (reading.tree -> 'former' -> node::text ->> 'guard') || ', ' || link || ')',
+    'guard', ' where ' || (reading.tree ->> 'guard') || format('(%s, %s)', way, link),
     'key', rowbell.capture_key_sql(source.relation, source.key, '"rowbell$r"'),
     'table', source.relation::text,
     'matches', matches,
-    'mark', quote_literal(mark),
+    'mark', quote_literal(rowbell.unknown_mark()),
     'no key', repeat(', null', cardinality(source.key)),
     'present', present,
     'value', rowbell.join_object_sql(reading, sources, node, is_former => true),
@@ -232,8 +279,8 @@ end $$;
 -- INTERNAL for dispatcher, operator.
 -- Returns the SQL expression for the object of a node's row, which has the alias "rowbell$r". A child's subquery uses
 -- the same alias and so hides the parent's row. Therefore it first copies the parent's link to "rowbell$p". A table
--- with a scope gives only its rows of the document's scope, whatever the foreign keys allow. If the tree
--- `marks_unknown`, a row without a scope is not denied: it leaves a mark, for which object_known omits the join.
+-- with a scope gives no row of another tenant, whatever the foreign keys allow. Unless the tree `marks_unknown`, as for
+-- an object, an unknown row is hidden.
 -- is_former: the row is one of join_former_sql.
 create or replace function rowbell.join_object_sql(
   reading rowbell.reading, sources rowbell.published[], node int, is_former boolean default false)
@@ -249,8 +296,7 @@ declare
   rows    text;
   value   text;
   is_ours text;
-  unknown text;
-  mark    constant text := '{"rowbell$unknown": true}';
+  rule    text;
 begin
   select m.members, m.bytes into members, bytes
     from rowbell.row_members(sources[node], columns) m;
@@ -262,7 +308,7 @@ begin
         from unnest(columns) with ordinality as c (name, nth)
        cross join rowbell.column_to_read(sources[node], c.name) as present);
   end if;
-  if node = 1 and reading.links is not null then
+  if node = 1 and reading.links is not null and reading.links_given is not true then
     members := members || ('''rowbell_links'', '
                            || rowbell.json_object_sql((rowbell.row_members(sources[1], reading.links)).members));
   end if;
@@ -284,37 +330,36 @@ begin
     is_ours := case when source.scope is null then 'true'
                     else rowbell.row_scope_sql(source)
                          || ' is not distinct from nullif(split_part("rowbell$d".scope, chr(31), 1), '''')' end;
-    unknown := case when source.scope is not null and reading.tree ? 'marks_unknown'
-                    then rowbell.row_scope_sql(source) || ' is null' end;
+    rule := case when source.scope is not null then rowbell.join_without_tenant(reading.tree, child.id) end;
     value := rowbell.join_object_sql(reading, sources, child.id);
+    if rule = 'unknown' then
+      value := format('case when %s then %s else %L end', is_ours, value, rowbell.unknown_mark());
+    end if;
+    if rule = 'shown' or rule = 'unknown' and reading.tree ? 'marks_unknown' then
+      is_ours := format('(%s or %s is null)', is_ours, rowbell.row_scope_sql(source));
+    end if;
     matches := rowbell.join_match_sql(rowbell.columns_to_read(source, child.theirs), '"rowbell$p"', child.ours,
                                       child.type);
     -- `offset 0` keeps the child's subquery a lookup by the link of one parent.
     rows := format(
       'select %s, %s from %s as "rowbell$r" where %s and %s and %s %s',
-      case when unknown is null then value else format('case when %s then %s else %L end', is_ours, value, mark) end,
-      rowbell.row_key_columns_sql(source), source.relation, matches,
-      rowbell.row_alive_sql(source) || case when reading.tree -> 'former' ? child.id::text then format(
+      value, rowbell.row_key_columns_sql(source), source.relation, matches,
+      rowbell.row_alive_sql(source) || case when reading.links_given then format(
         ' and %s not in (select unnest("rowbell$f".keys))',
         rowbell.capture_key_sql(source.relation, source.key, '"rowbell$r"')) else '' end,
-      coalesce('(' || is_ours || ' or ' || unknown || ')', is_ours),
-      case when child.many then 'offset 0' else concat('order by ' || unknown || ' ', 'limit 1') end);
+      is_ours, case when child.many then 'offset 0' when rule is null then 'limit 1'
+                    else format('order by %s is null limit 1', rowbell.row_scope_sql(source)) end);
     rows := format(
       '(select %s) as "rowbell$p" cross join lateral %s as o (value, %s)',
-      rowbell.join_links_given_sql(sources[node], child.ours,
-                                   case when node = 1 and reading.links_given then reading.links end),
-      case when reading.tree -> 'former' ? child.id::text
-           then rowbell.join_former_sql(reading, sources, child.id, matches, rows, mark) else '(' || rows || ')' end,
+      rowbell.join_links_given_sql(sources[node], child.ours, node = 1 and reading.links_given),
+      case when reading.links_given then rowbell.join_former_sql(reading, sources, child.id, matches, rows)
+           else '(' || rows || ')' end,
       rowbell.join_list_sql('k{place}', source.key));
     value := case when not child.many then format('(select o.value from %s)', rows) else format(
       '(select coalesce(jsonb_agg(w.value order by %s), ''[]'') '
       'from (select o.*, sum(octet_length(o.value::text)) over (rows unbounded preceding) as bytes from %s) as w '
       'where rowbell.join_fits(w.bytes) and w.value is not null)',
       rowbell.join_list_sql('w.k{place}', source.key), rows) end;
-    if is_former and child.child is null and child.type is null then   -- the row that it referred to may be gone
-      value := format('coalesce(%s, case when num_nulls(%s) = 0 then %L::jsonb end)', value, rowbell.join_list_sql(
-        '"rowbell$r".{name}', rowbell.columns_to_read(sources[node], child.ours)), mark);
-    end if;
     if reading.tree -> 'joined' -> (node - 1) -> 'through' = 'true' then
       return value;
     end if;

@@ -47,7 +47,7 @@ begin
     bytes := bytes || rowbell.fill($sql$ || (select sha256(coalesce(string_agg(o.digest, '' order by o.digest), ''))
         from (select {links}) as "rowbell$p" cross join lateral (
           select {digest} from {table} as "rowbell$r" where {matches} and {alive}{tenant} offset 0) as o (digest))$sql$,
-      'links', rowbell.join_links_given_sql(sources[node], child.ours, null),
+      'links', rowbell.join_links_given_sql(sources[node], child.ours, false),
       'digest', rowbell.whole_digest_sql(reading, sources, child.id),
       'table', source.relation::text,
       'matches', rowbell.join_match_sql(rowbell.columns_to_read(source, child.theirs), '"rowbell$p"', child.ours,

@@ -54,40 +54,38 @@ begin
   return stored;
 end $$;
 
--- Returns those of these changes of children that the unbuilt event of a root may have to undo
--- (builders/former_children.sql). Where the link is not the root's key, any earlier root counts.
+-- Returns those of these changes of children that the unbuilt event of a root may have to undo (schema/rewind/). Where
+-- the link is not the root's key, any root counts.
 create or replace function rowbell.children_awaited(seqs bigint[]) returns setof bigint
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  plan    rowbell.object_plan;
   child   record;
-  way     rowbell.child_way;
-  unbuilt jsonb;   -- the first of these events for each link
+  unbuilt jsonb;   -- the time of the first of these events for each link
 begin
-  for child in select o as declared, n.* from rowbell.built_types() o cross join rowbell.join_nodes(o.settings) n
-                where rowbell.object_rewinds(o) and o.settings -> 'children' @> to_jsonb(n.id) loop
-    plan.declared := child.declared;
-    plan.root := rowbell.published_named((child.declared).source ->> 'from');
-    way := rowbell.child_way(plan, child.id);
-    continue when not exists (select from rowbell.events e where e.seq = any (seqs) and e.type_id = any (way.type_ids));
-    select jsonb_object_agg(r.link, r.seq) into unbuilt
-      from (select coalesce(case when child.parent = 1 then rowbell.link_hash(way.id, array(
-                     select rowbell.percent_decode(
-                              split_part(e.key, '/', array_position((plan.root).key::text[], child.ours[place])))
-                       from unnest(way.places) as place))::text end, 'any') as link, min(e.seq) as seq
-              from (select j.event_seq from rowbell.job_states j
-                     where j.subscription_id = (child.declared).subscription_id
+  for child in select o.subscription_id, root.name, root.key::text[], w as way, n.parent, n.ours
+                 from rowbell.built_types() o cross join rowbell.published_named(o.source ->> 'from') root
+                cross join rowbell.rewound_tree(o.settings) as tree cross join unnest(rowbell.child_ways(o, tree)) w
+                 join rowbell.join_nodes(tree) n on n.id = w.node
+                where rowbell.object_reads_rows(o) and w.if_left is null
+                  and exists (select from rowbell.events e
+                               where e.seq = any (seqs) and e.type_id = any (w.type_ids)) loop
+    select jsonb_object_agg(r.link, r.occurred_at) into unbuilt
+      from (select coalesce(case when child.parent = 1 then rowbell.link_hash((child.way).id, array(
+                     select rowbell.percent_decode(split_part(e.key, '/', array_position(child.key, child.ours[place])))
+                       from unnest((child.way).places) as place))::text end, 'any') as link,
+                   min(e.occurred_at) as occurred_at
+              from (select j.event_seq from rowbell.job_states j where j.subscription_id = child.subscription_id
                     union all select a.event_seq from rowbell.events_set_aside a
                     union all select u.seq from rowbell.events u
                                where u.fanned_out_at is null and u.poisoned_at is null and u.retry_at is null) o (seq)
              cross join lateral (select * from rowbell.events x where x.seq = o.seq offset 0) e
-             where e.type_id = any ((select rowbell.table_type_ids((plan.root).name))::int[]) and e.key is not null
+             where e.type_id = any ((select rowbell.table_type_ids(child.name))::int[]) and e.key is not null
                and rowbell.erased_at(e.seq) is null
              group by 1) r;
     return query
-      select e.seq from rowbell.events e cross join rowbell.child_event_notes(way, e) n
+      select e.seq from rowbell.events e cross join rowbell.child_event_notes(child.way, e) n
        where unbuilt is not null and e.seq = any (seqs)
-         and e.seq > least((unbuilt -> n.link::text)::bigint, (unbuilt -> 'any')::bigint);
+         and e.fanned_out_at >= least((unbuilt ->> n.link::text)::timestamptz, (unbuilt ->> 'any')::timestamptz);
   end loop;
 end $$;
 

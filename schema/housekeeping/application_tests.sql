@@ -174,7 +174,7 @@ begin
   update rowbell.steps s set watched = false
    where s.xact = own and s.watched and (select e.key is null from rowbell.events e where e.seq = s.seq);
   -- No relay may ever come for the committed events, such as those of fixtures: see rowbell.worker_lock_first.
-  perform set_config('rowbell.makes_jobs', 'on', true);
+  perform set_config('rowbell.makes_jobs', coalesce(pg_sequence_last_value('rowbell.events_seq_seq'), 0)::text, true);
   -- That setting also lifts a worker's rate, but under autocommit it ends before the fetch.
   perform rowbell.permits_reset() where committed;
   perform rowbell.lastval_put(kept);

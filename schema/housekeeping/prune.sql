@@ -128,7 +128,7 @@ begin
          case when count(*) = most and max(l.occurred_at) < before then max(l.seq) end,
          case when count(*) = most then max(l.seq) else 9223372036854775807 end
     into expired, last_seq, highest from looked l;
-  perform rowbell.parents_note_pruning(expired), rowbell.children_note_pruning(expired);
+  perform rowbell.rewind_note_pruning(expired);
   perform rowbell.prune_orphan_steps() where after_seq = 0;
   pruned := rowbell.prune_rows('events', rowbell.prune_steps(expired));
   perform rowbell.prune_event_parts(after_seq, highest, 10::bigint * most);

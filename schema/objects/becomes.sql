@@ -166,6 +166,31 @@ return (select min(fault) from rowbell.becomes_faults(
           (select jsonb_object_agg(t.name, jsonb_path_query_array(t.choices, '$[*] ? (@ != null)'))
              from rowbell.becomes_tests(becomes) t), root) as fault);
 
+-- Returns the values that a column of the root can have, as events have them, or NULL unless it lists them.
+create or replace function rowbell.becomes_choices(root rowbell.published, name text) returns jsonb
+language sql stable
+return (select jsonb_agg(distinct rowbell.column_spelling(a, choice))
+          from pg_attribute a cross join lateral (
+            select unnest(rowbell.type_labels(rowbell.type_base(a.atttypid)))::text
+            union select unnest(c.allowed) from rowbell.column_check_lists(a) c) as l (choice)
+         where a.attrelid = (root).relation and a.attname = rowbell.included_column(root, name));
+
+-- Returns the setting `known` for a source. While a value of `becomes` is impossible, it stays as in the `former`
+-- settings.
+create or replace function rowbell.becomes_known(source jsonb, former jsonb, root rowbell.published) returns jsonb
+language sql stable
+return jsonb_strip_nulls(jsonb_build_object('known', case
+  when rowbell.becomes_lapse(source -> 'becomes', root) is not null then former -> 'known'
+  else (select jsonb_object_agg(c, rowbell.becomes_choices(root, c))
+          from jsonb_object_keys(source -> 'becomes') as c) end));
+
+-- Returns a type's becomes_lapse if the column has also gained a value, which may have taken the place of the lost one.
+create or replace function rowbell.becomes_doubt(declared rowbell.object_types, root rowbell.published) returns text
+language sql stable
+return (select min(rowbell.becomes_lapse(jsonb_build_object(c.key, c.value), root))
+          from jsonb_each((declared).source -> 'becomes') c
+         where ((declared).settings -> 'known' -> c.key @> rowbell.becomes_choices(root, c.key)) is not true);
+
 -- Writes the parts of a stamp for that. A renamed label changes no table, so PostgreSQL would keep the statement.
 create or replace function rowbell.becomes_stamps(becomes jsonb, root rowbell.published) returns setof text
 language sql stable

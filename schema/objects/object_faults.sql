@@ -107,16 +107,15 @@ return (select min(rowbell.risk_text(r.what, r.owner))
          where not r.accepted
            and (jsonb_array_length((declared).settings -> 'joined') > 1 or (declared).source ? 'track'));
 
--- Returns the tables that a dispatcher reads for a type. The root's own values are captured, so a type without joins
--- needs only the parent that has its scope. A delete has no joins, but live pages follow the children of any type.
+-- Returns the tables that a dispatcher reads for a type. The root's own values are captured, so a type that reads no
+-- other rows needs only the parent that has its scope.
 create or replace function rowbell.object_tables_read(declared rowbell.object_types) returns oid[]
 language sql stable
 return array(
-  select (rowbell.published_named(n ->> 'name')).relation::oid
-    from jsonb_array_elements((declared).settings -> 'joined') as n
-   where n -> 'id' = (declared).settings -> 'scope_node' or (declared).settings -> 'children' <> '[]'
-      or (declared).source ? 'track' or n -> 'id' = '1' and (declared).settings #> '{computed,tables}' <> '[]'
-      or (declared).source ? 'join' and (declared).source -> 'operations' is distinct from '["delete"]');
+  select distinct p.relation::oid from jsonb_array_elements(rowbell.object_tree((declared).settings) -> 'joined') as n
+   cross join rowbell.published_named(n ->> 'name') p
+   where n -> 'id' = (declared).settings -> 'scope_node' or (declared).source ? 'track'
+      or rowbell.object_reads_rows(declared));
 
 -- Warns that a type cannot work, if there is a fault. It names only a type that the caller may manage.
 create or replace function rowbell.object_warn(caller name, type text, owner name, fault text) returns void

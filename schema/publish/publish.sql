@@ -22,16 +22,16 @@ begin
   delete from rowbell.published o where o.id = any (rowbell.published_rivals(p.name, p.tenant)) and o.id is distinct from p.id;
   if p.id is null then
     insert into rowbell.published (id, name, key, scope, soft_delete, watch, webhook, attnums, relation_schema, relation_name, relation_oid, parts, capture, lastval,
-                                   subscope, scope_lost, tenant, include, context, sources, net) overriding system value
+                                   subscope, scope_lost, tenant, include, context, sources, net, shared) overriding system value
       values (coalesce(rowbell.structure_published_id(p.relation), nextval('rowbell.published_id_seq')),
               p.name, p.key, p.scope, p.soft_delete, p.watch, p.webhook, p.attnums, p.relation_schema, p.relation_name, p.relation_oid, p.parts, p.capture, p.lastval,
-              p.subscope, p.scope_lost, p.tenant, p.include, p.context, p.sources, p.net)
+              p.subscope, p.scope_lost, p.tenant, p.include, p.context, p.sources, p.net, p.shared)
       returning id into p.id;
   else
     update rowbell.published o
        set name = p.name, key = p.key, scope = p.scope, soft_delete = p.soft_delete, watch = p.watch, webhook = p.webhook, attnums = p.attnums,
            capture = p.capture, lastval = p.lastval, subscope = p.subscope, scope_lost = p.scope_lost, tenant = p.tenant,
-           include = p.include, context = p.context, sources = p.sources, net = p.net
+           include = p.include, context = p.context, sources = p.sources, net = p.net, shared = p.shared
      where o.id = p.id;
   end if;
   -- An existing type takes no number: later ones, which dumps contain, must not depend on how often a table was published.

@@ -8,7 +8,7 @@ create or replace function rowbell.published_stamps() returns table (id int, sta
 language plpgsql stable set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
 declare
   second constant bigint := date_part('epoch', now());
-  shared constant bigint := hashtextextended(concat_ws(' ',
+  common constant bigint := hashtextextended(concat_ws(' ',
     rowbell.cluster_id(), (select d.xmin from pg_database d where d.datname = current_database()),
     (select sum(e.xmin::text::bigint) from pg_enum e),
     (select sum(r.srrelid::bigint) from pg_subscription_rel r)), 0);
@@ -26,7 +26,7 @@ begin
              select (select concat(k.oid, ' ', k.xmin, ' ',
                                    (select sum(g.xmin::text::bigint) from pg_trigger g where g.tgrelid = part))
                        from pg_class k where k.oid = part)
-               from rowbell.table_tree(c.oid) as part) end), shared)
+               from rowbell.table_tree(c.oid) as part) end), common)
     from rowbell.published p
     left join lateral (select k.oid, k.xmin, k.relnamespace, k.relhassubclass from pg_class k
                         where k.oid = p.relation_oid limit 1) c on true;

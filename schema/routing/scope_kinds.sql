@@ -112,7 +112,7 @@ begin
 end $$;
 
 -- Returns the subscriptions and links that cover a table, with all their tables. Those with equal types share a row,
--- because there may be thousands of them. `subscriptions` is NULL for links.
+-- because there may be thousands of them. `subscriptions` is NULL for links, and 0 stands for the stream.
 create or replace function rowbell.scope_sharers(publication rowbell.published)
 returns table (subscriptions int[], tables rowbell.published[])
 language plpgsql stable rows 10 set search_path = pg_catalog, pg_temp set jit = off as $$
@@ -128,6 +128,8 @@ begin
                    select r.subscription_id from rowbell.object_types o join rowbell.routes r on r.type_id = o.type_id
                     where rowbell.object_scope_table(o) = publication.name)
            group by s.kind, s.types, s.chosen_by) g
+  union all
+  select '{0}', array(select p from rowbell.published p) from rowbell.streams t where t.state <> 'off'
   union all
   select null, rowbell.link_scoped_tables(l.types)
     from (select distinct k.types from rowbell.portal_links k where k.expires_at > now()) l
@@ -156,7 +158,8 @@ declare
 begin
   if publication.scope is null
      or not exists (select from rowbell.subscriptions s where s.scope is not null)
-        and not exists (select from rowbell.portal_links) then
+        and not exists (select from rowbell.portal_links)
+        and not exists (select from rowbell.streams t where t.state <> 'off') then
     return '{}'::jsonb[];
   end if;
   kind := (select k.ids from rowbell.scope_kinds(array[publication]) k);
@@ -175,7 +178,9 @@ returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   perform rowbell.scope_mix_refuse(
-            case when m.of_links then 'links to the portal' else rowbell.subscriptions_named(caller, m.ids) end,
+            case when m.of_links then 'links to the portal'
+                 when m.ids = '{0}' then 'the stream'
+                 else rowbell.subscriptions_named(caller, array_remove(m.ids, 0)) end,
             rowbell.scope_mix(publication || array(select p from rowbell.published p where p.name = m.rival)))
      from (select c.clash ->> 'id' is null as of_links, c.clash ->> 'rival' as rival,
                   array_agg((c.clash ->> 'id')::int) as ids

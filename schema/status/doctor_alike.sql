@@ -71,7 +71,11 @@ begin
   select 'scopes of two kinds', 'portal links for', array_to_string(l.types, ','), mix,
          rowbell.remedy_of(command => '{table, list}')
     from (select distinct k.types from rowbell.portal_links k where has_mix and k.expires_at > now()) l
-   cross join rowbell.scope_mix(rowbell.link_scoped_tables(l.types)) as mix where mix is not null;
+   cross join rowbell.scope_mix(rowbell.link_scoped_tables(l.types)) as mix where mix is not null
+  union all
+  select 'scopes of two kinds', 'stream', null, rowbell.scope_mix(array(select p from rowbell.published p)),
+         rowbell.remedy_of(command => '{table, list}')
+    from rowbell.streams t where has_mix and (t.state <> 'off' or exists (select from rowbell.stream_gateways()));
   return query   -- the portal has checked those of customers
   select f.problem, 'subscription', s.name, f.detail,
          rowbell.remedy_of(command => array['subscription', 'show', s.name])

@@ -211,12 +211,8 @@ begin atomic
     from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_type_flaws(null, o) f
    where f.problem in ('column is not watched', 'condition cannot match')
   union all
-  select 'template cannot send deletes', 'subscription', s.name,
-         concat(p.problem, ' (and so for ' || nullif(cardinality(p.ids) - 1, 0) || ' more subscriptions)'),
-         rowbell.remedy_of(command => array['subscription', 'show', s.name])
-    from rowbell.object_types o cross join rowbell.object_head(o) r
-   cross join rowbell.object_template_problems(r.name, o) p
-   cross join lateral (select k.name from rowbell.subscriptions k where k.id = p.ids[1] offset 0) s
+  select 'object type lacks values', 'type', r.name, detail, rowbell.remedy_of(command => '{apply}')
+    from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_unmet_needs(o) as detail
   union all
   select 'object type may be misread', 'type', r.name, detail,
          rowbell.remedy_of(command => array['type', 'show', r.name])

@@ -34,8 +34,8 @@ begin
          when 'true' then true when 'false' then false when 'null' then false end;
 end $$;
 
--- Returns the event of one difference for a type. It has the time of the root's latest change, and its context if that
--- was captured in the same tenant. `previous` gets the room that the object leaves.
+-- Returns the event of one difference for a type. It has the time of the root's latest change. `previous`
+-- gets the room that the object leaves.
 create or replace function rowbell.track_built(
   plan rowbell.object_plan, declared rowbell.object_types, side rowbell.object_change, changed text[], sources jsonb)
 returns rowbell.built_object
@@ -86,6 +86,7 @@ declare
   side     rowbell.object_change := rowbell.object_change_of(null, root.last_seq, root.key, 'delete', copy.scope);
   sides    rowbell.object_change[] := '{}'::rowbell.object_change[];
   wanted   rowbell.object_change[] := '{}'::rowbell.object_change[];
+  built    rowbell.built_object;
 begin
   present.seq := root.last_seq;
   present.key := root.key;
@@ -120,9 +121,10 @@ begin
     end loop;
   end loop;
   foreach side in array wanted loop
-    events := array_append(events, rowbell.track_built(
-      plan, types[side.plan], side, former.changed,
-      case side.op when 'create' then plan.sources else former.sources end));
+    built := rowbell.track_built(plan, types[side.plan], side, former.changed,
+                                 case side.op when 'create' then plan.sources else former.sources end);
+    built.context_seq := rowbell.object_context(plan.declared, side.scope, root.last_seq, root.root_seq, stays);
+    events := array_append(events, built);
   end loop;
   foreach side in array sides loop
     if (plan.declared).settings ? 'scope_node' or in_rows and (plan.declared).settings @? '$.joined[1 to last].whole'

@@ -19,6 +19,10 @@ begin
                                               || coalesce(settings #> '{computed,columns}', '[]')) as c
               where (j.source).name = root.name
              union
+             select rowbell.narrowing_column(j.source, (select (k.source).name from nodes k
+                                                         where k.node = coalesce((settings -> 'scope_node')::int, 1)))
+              where (j.source).name <> root.name
+             union
              select unnest(coalesce(c.columns, rowbell.table_columns(c.relation)::text[])) from computed c
               where c.relation = (j.source).relation
              except select null order by 1)

@@ -15,7 +15,7 @@ begin
   elsif rowbell.compute_scope_fault(computed, tenant) is not null then
     return jsonb_build_object('problem', rowbell.compute_scope_fault(computed, tenant));
   end if;
-  result := rowbell.compute_call(computed, row((computed ->> 'wanted')::text[], inputs, null, tenant));
+  result := rowbell.compute_call(computed, row((computed ->> 'wanted')::text[], inputs, null, tenant, null, false));
   if result.state = '57014' then
     raise query_canceled using column = result.member;
   elsif octet_length(result.object::text) > (computed -> 'most')::int then
@@ -171,7 +171,7 @@ begin
   scopes := (rowbell.object_scopes(
     plan, false, array(select r.key from unnest(roots) r where r.tenant is null))).scopes;
   return array(select rowbell.due_root(r.key, r.first_seq, r.last_seq,
-                                       coalesce(r.tenant, split_part(scopes ->> r.key, chr(31), 1)))
+                                       coalesce(r.tenant, split_part(scopes ->> r.key, chr(31), 1)), r.root_seq)
                  from unnest(roots) r);
 exception when others then   -- the read of the objects reports it
   return roots;

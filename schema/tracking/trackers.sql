@@ -4,10 +4,11 @@
 -- Dispatchers come only for jobs. So while a tracker has work of its own, it has one job for that, the *tick*.
 
 -- Makes a due root that is not stored yet. Its tenant is a guess, which only decides whose turn it takes.
-create or replace function rowbell.due_root(key text, first_seq bigint, last_seq bigint, tenant text default '')
+create or replace function rowbell.due_root(
+  key text, first_seq bigint, last_seq bigint, tenant text default '', root_seq bigint default null)
 returns rowbell.due_roots
 language sql immutable
-return row(null, key, tenant, first_seq, last_seq, null, null)::rowbell.due_roots;
+return row(null, key, tenant, first_seq, last_seq, null, null, root_seq)::rowbell.due_roots;
 
 -- Returns the key of the one row that a tracker always has among its copies. If it is gone, they were lost. No root has
 -- this key, because a key's % is encoded.

@@ -22,7 +22,7 @@ begin
 end $$;
 
 -- Gives a subscription's jobs the cut members that fit today's limit, as values of its own. An erased event has none
--- left, and they stay omitted if the root has departed since.
+-- left.
 create or replace function rowbell.documents_restore(subscription int, seqs bigint[]) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -35,8 +35,6 @@ begin
            and (select v.new[4] is not null from rowbell.event_values v
                  where v.event_seq = job and v.subscription_id = 0 and v.columns is null)
            for share) e loop   -- an erasure begins with this row, so it either precedes the copy or sees it
-    continue when rowbell.root_has_departed(
-      rowbell.published_named(left(event.subject, -1 - length(event.data ->> 'key'))), event.data ->> 'key', event);
     insert into rowbell.event_values (event_seq, subscription_id, new, context, traceparent)
       select v.event_seq, subscription, array[document, v.new[2], v.new[3]], v.context, v.traceparent
         from rowbell.event_values v cross join rowbell.installation i

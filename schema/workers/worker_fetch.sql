@@ -43,7 +43,7 @@ create or replace function rowbell.worker_horizon(lowest bigint) returns table (
 language sql stable
 begin atomic
   select coalesce((select p.event_seq from rowbell.first_pending(lowest) p
-                    where current_setting('rowbell.makes_jobs', true) is distinct from 'on'), 9223372036854775807);
+                    where rowbell.test_commit_seq() is null), 9223372036854775807);
 end;
 
 -- Locks the first open job of up to qty subjects, and returns their seqs. The order is that of jobs/queue_rules.sql.

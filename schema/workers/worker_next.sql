@@ -204,7 +204,7 @@ begin
   end if;
   if worker.rate is not null then
     permits := rowbell.permits_lock(worker.id, worker.rate, qty, clock);
-    if current_setting('rowbell.makes_jobs', true) is distinct from 'on' then   -- a test does not wait
+    if rowbell.test_commit_seq() is null then   -- a test does not wait
       qty := cardinality(permits.places);
     end if;
   end if;

@@ -98,17 +98,30 @@ begin
        and (select s.kind <> 'sse' from rowbell.subscriptions s where s.id = r.subscription_id));
 end $$;
 
--- True if a transaction after this seq may have moved a row to this tenant: it has events of one subject in two scopes.
--- A row that both loads have found may then have been another tenant's between them. Its return waits for the commit
--- that took it away, so its events are after the seq of the first load.
-create or replace function rowbell.serializer_saw_move(tenant text, since bigint) returns boolean
+-- True if a transaction after this seq may have brought a job's row back to its tenant, or a parent that gives its
+-- scope. A row that both loads have found may then have been another tenant's between them. Its return waits for the
+-- commit that took it away, so its events are after the seq of the first load.
+create or replace function rowbell.serializer_saw_move(type_id int, subject text, tenant text, since bigint)
+returns boolean
 language plpgsql stable as $$
+declare
+  declared constant rowbell.object_types := (
+    select o from rowbell.object_types o where o.type_id = serializer_saw_move.type_id);
+  scoped   constant int[] := rowbell.table_type_ids(rowbell.object_scope_table(declared));
 begin
   return exists (
-    select from rowbell.events e where e.seq > since and e.op is not null and e.scope is not null
-     group by e.xact, e.subject
-    having bool_or(e.scope = '*')
-        or bool_or(rowbell.scope_tenant(e.scope) = tenant) and bool_or(rowbell.scope_tenant(e.scope) <> tenant));
+    select from (
+      select e.subject, min(e.seq) as seq, bool_or(e.key is null) as in_bulk from rowbell.events e
+       where e.seq > since and e.type_id = any (scoped) and e.scope is not null
+         and (e.key is null or e.subject = serializer_saw_move.subject or declared.settings ? 'scope_node')
+         and (select w.suspects && rowbell.published_address(rowbell.object_parent(declared)) from rowbell.rewrites w
+               where w.event_seq = e.seq) is not false
+       group by e.xact, e.subject
+      having bool_or(e.scope = '*') or bool_or(rowbell.scope_tenant(e.scope) <> tenant)
+             and bool_or(rowbell.scope_tenant(e.scope) = tenant and (e.op = 'create' or e.key is null))) m
+     where m.in_bulk or rowbell.subject_seqs(m.subject) is null or exists (
+             select from rowbell.row_events(m.subject) d
+              where d.op = 'delete' and d.seq < m.seq and rowbell.scope_tenant(d.scope) = tenant));
 end $$;
 
 -- PUBLIC for record.
@@ -127,7 +140,7 @@ declare
   shared  bytea;   -- the digest of the body that all receivers of the tenant then have
 begin
   if job.type is not null and body is not null then
-    if rowbell.serializer_saw_move(job.tenant, since) then
+    if rowbell.serializer_saw_move(job.type_id, job.subject, job.tenant, since) then
       return false;
     end if;
     perform rowbell.record_check('rowbell.record', job.type, job.subject, body);   -- before the body becomes text

@@ -275,7 +275,7 @@ test('timestamps: utc gives a zone to the times of the root and of its joins, an
 
   p.sql('alter table orders alter note drop default, alter note type timestamp using note::timestamp');
   await converge(p, sending('utc'));
-  assert.deepEqual(sent('delete from order_tags; delete from orders'), [{ due: ZONED, seen: ZONED, note: ZONED }]);
+  assert.deepEqual(sent('delete from order_tags; delete from orders'), [{ ...object(ZONED), note: ZONED }]);
 });
 
 test('a list of columns is wider than the default columns only if it has another', HANG, async t => {

@@ -36,7 +36,6 @@ const MISTAKES = [
   [{ hook: { types: ['order.saved', 'lines.*'] } }, /a table without one: lines/, 'table has no scope'],
   [{ hook: { types: ['orders.update'], condition: '$.new.status == "payed"' } }, /never has such a value/, 'condition cannot match'],
   [{ hook: { types: ['orders.update'], condition: '$.op == "insert"' } }, /op is create, update or delete/, 'condition cannot match'],
-  [{ hook: { body: WHOLE } }, /a delete of type order.saved has no joins/, 'template cannot send deletes'],
   [{ type: { compute: { object: 'user' } } }, /SQL reads user as/, 'object type may be misread'],
   [{ type: { track: true, columns: ['due'] } }, /sends due without a time zone/, 'time has no zone'],
   [{ type: { track: true, becomes: { status: 'paid' } } }, /replace becomes with the condition/, 'tracked type misses steps'],
@@ -77,22 +76,24 @@ test('mistakes: the condition that is offered for a tracked becomes sends the st
 
 test('mistakes: a file is judged by its result', HANG, async t => {
   const p = await shop(t), noDeletes = { operations: ['create', 'update'] };
-  await p.apply(file({ type: noDeletes, hook: { body: WHOLE } }));
+  p.sql('create table marks (order_id int references orders)'); // it is not published, so a delete lacks its rows
+  const compute = { marks: 'select count(*) from marks where order_id = new.id' };
+  const counted = ({ type = {}, ...keys } = {}) => file({ ...keys, type: { compute, ...type } });
+  await p.apply(counted({ type: noDeletes, hook: { body: WHOLE } }));
   const before = await p.run('export');
-  await p.refuses(file({ hook: { body: WHOLE } }), /:9: subscription hook: a delete/);
-  assert.throws(() => p.sql(`select rowbell.apply(${json(file({ hook: { body: WHOLE } }))})`), /subscription hook: a delete/);
-  assert.throws(() => p.sql(setSource({})), /subscription hook: a delete/);
-  await p.refuses(file({ type: noDeletes, hook: { body: WHOLE }, tables: { orders: { include: ['status'] } } }),
+  await p.refuses(counted({ hook: { body: WHOLE } }), /:9: subscription hook: a delete/);
+  assert.throws(() => p.sql(`select rowbell.apply(${json(counted({ hook: { body: WHOLE } }))})`), /subscription hook: a delete/);
+  await p.refuses(counted({ type: noDeletes, hook: { body: WHOLE }, tables: { orders: { include: ['status'] } } }),
     /:9: subscription hook: it has a scope/);
   assert.deepEqual(await p.run('export'), before);
-  await p.apply(file({ hook: { body: '["{{data.object}}", "{{data.omitted}}"]' } }));
+  await p.apply(counted({ hook: { body: '["{{data.object}}", "{{data.omitted}}"]' } }));
 
-  await p.refuses(file({ type: { body: WHOLE } }), /:6: type order.saved: body: a delete/);
-  await p.apply(file({ type: { ...noDeletes, body: WHOLE } }));
-  await p.refuses(file({ type: { body: WHOLE } }), /:6: type order.saved: body: a delete/);
-  assert.throws(() => p.sql(setSource({})), /body: a delete/);
-  await p.apply(file({ type: { condition: '$.new.status == "paid"', body: WHOLE } }));
-  await p.apply(file());
+  await p.refuses(counted({ type: { body: WHOLE } }), /:6: type order.saved: body: a delete/);
+  await p.apply(counted({ type: { ...noDeletes, body: WHOLE } }));
+  await p.refuses(counted({ type: { body: WHOLE } }), /:6: type order.saved: body: a delete/);
+  assert.throws(() => p.sql(setSource({ compute })), /body: a delete/);
+  await p.apply(counted({ type: { condition: '$.new.status == "paid"', body: WHOLE } }));
+  await p.apply(counted());
 });
 
 test('mistakes: a type may come later for an SQL function, and for a file that awaits its tables', HANG, async t => {

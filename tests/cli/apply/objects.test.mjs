@@ -137,7 +137,7 @@ test('preview shows the delete of an object as it is sent', SLOW, async t => {
   await p.apply(FILE + WORKER);
   paid(p, 1);
   const { data } = JSON.parse((await preview(0, '--op', 'delete')).out);
-  assert.match((await preview(1, '--op', 'delete', '--body', '["{{data.object}}"]')).error, /reads customers, lines/);
+  assert.match((await preview(0, '--op', 'delete', '--body', '["{{data.object}}"]')).out, /anvil/);
   await p.apply(FILE.replace(/condition: .*/, 'operations: [delete]') + WORKER);
   assert.deepEqual(JSON.parse((await preview(0)).out).data, data);
   assert.match((await preview(1, '--op', 'update')).error, /it has delete/);

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LONG } from '../../support/long.mjs';
+import { psql } from '../../support/world.mjs';
 import { HANG, project } from './project.mjs';
 
 const OPTIONS = { ...HANG, ...LONG };
@@ -15,8 +16,14 @@ const said = (p, sql) => p.sh(`psql -qAt 2>&1 <<'SQL'\n${sql}\nSQL`);
 const refused = text => [...text.matchAll(/ERROR: +rowbell: (.*): scopes of two kinds, .*?: (.*)\. Use only/g)].map(([, who, mix]) => `${who}|${mix}`);
 const pairOf = text => /(subscriptions? [a-z, ]+|links to the portal): scopes of two kinds, .*?: (.*)\. Use only/.exec(text)?.slice(1).join('|');
 
+async function shop(t, tables = SHOP) {
+  const p = await project(t, tables);
+  psql(p.superuserUrl, 'select rowbell.set_stream(false)');
+  return p;
+}
+
 test('scopes: a subscription, a link, a publish and a source that would make a mix are refused', OPTIONS, async t => {
-  const p = await project(t, SHOP);
+  const p = await shop(t);
   const fails = async (...words) => pairOf((await p.exits(words[0] === 'table' ? 1 : 2, ...words)).error);
   await p.exits(0, 'publish', 'orders', '--scope', 'organizer_id');
   await p.exits(0, 'publish', 'lines', '--scope', 'order_id');
@@ -47,7 +54,7 @@ test('scopes: an object type that would make a mix stays private', OPTIONS, asyn
   for (const [sharer, who] of [
     ['select rowbell.add_webhook(\'w\', \'https://127.0.0.1\', \'{orders.*,line.*}\', \'1\')', 'subscription w'],
     ['select from rowbell.portal_link(\'https://127.0.0.1\', \'1\', \'{orders.*,line.*}\')', 'links to the portal']]) {
-    const p = await project(t, SHOP);
+    const p = await shop(t);
     await p.apply('tables: {orders: {scope: organizer_id}, lines: {scope: order_id}}\ntypes: {line.sold: {from: lines, webhook: false}}');
     p.sql(sharer);
     assert.deepEqual(refused(said(p, 'select rowbell.declare_type(\'line.sold\', webhook => true)')), [`${who}|${MIX}`]);
@@ -55,7 +62,7 @@ test('scopes: an object type that would make a mix stays private', OPTIONS, asyn
 });
 
 test('scopes: a mix from a migration is reported, and blocks only a change that adds to it', OPTIONS, async t => {
-  const p = await project(t, `${SHOP} alter table lines drop constraint lines_order_id_fkey; create table notes (like lines including all);
+  const p = await shop(t, `${SHOP} alter table lines drop constraint lines_order_id_fkey; create table notes (like lines including all);
     alter table notes add foreign key (order_id) references orders`);
   const file = types => `tables: {orders: {scope: organizer_id}, lines: {scope: order_id}, notes: {scope: order_id}}
 subscriptions: {one: {kind: worker, types: [${types}], scope: '1'}}`;
@@ -73,7 +80,7 @@ subscriptions: {one: {kind: worker, types: [${types}], scope: '1'}}`;
 });
 
 test('scopes: plan and apply refuse a mix, whether the subscription or the table is new', OPTIONS, async t => {
-  const p = await project(t, SHOP);
+  const p = await shop(t);
   const file = scope => `tables: {orders: {scope: organizer_id}, lines: {scope: ${scope}}}
 subscriptions: {one: {kind: worker, types: ['*'], scope: '1'}}`;
   for (let turn = 0; turn < 2; turn++) {
@@ -108,7 +115,7 @@ const SCHEMAS = {
 };
 
 test('scopes: foreign keys tell a mix from an ordinary schema', OPTIONS, async t => {
-  const p = await project(t, 'select');
+  const p = await shop(t, 'select');
   for (const [name, [isMix, tables]] of Object.entries(SCHEMAS)) {
     const told = said(p, `begin; ${tables}; select rowbell.publish('a', 's'); savepoint start;
       select rowbell.add_worker('early', '{*}', '1'); select rowbell.publish('b', 's'); rollback to start;
@@ -116,4 +123,18 @@ test('scopes: foreign keys tell a mix from an ordinary schema', OPTIONS, async t
     assert.deepEqual(refused(told).map(line => line.split('|')[0]), isMix ? ['subscription early', 'subscription late'] : [], name);
     assert.equal(told.match(/ERROR/g)?.length ?? 0, isMix ? 2 : 0, told);
   }
+});
+
+test('scopes: the stream covers all tables, so it is not on beside a mix', OPTIONS, async t => {
+  const p = await project(t, SHOP);
+  const publishLines = `select rowbell.publish('lines', scope => 'order_id')`;
+  p.sql(`select rowbell.publish('orders', scope => 'organizer_id')`);
+  assert.deepEqual(refused(said(p, publishLines)), [`the stream|${MIX}`]);
+  psql(p.superuserUrl, 'select rowbell.set_stream(false)');
+  p.sql(publishLines);
+  assert.throws(() => psql(p.superuserUrl, 'select rowbell.set_stream(true)'), /the stream: scopes of two kinds/);
+  assert.throws(() => psql(p.superuserUrl, 'select rowbell.stream_start()'), /the stream: scopes of two kinds/);
+  assert.equal(found(p), '');
+  psql(p.superuserUrl, `update rowbell.streams set state = 'on'`); // as in an earlier release
+  assert.match(found(p), new RegExp(`^stream.*${MIX}`));
 });

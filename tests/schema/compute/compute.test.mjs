@@ -22,7 +22,7 @@ const TABLES = `create domain code as text not null;
   create function sly(command text) returns text language plpgsql immutable
     as $$ declare answer text; begin execute command into answer; return answer; end $$;
   reset role; create extension citext; grant create on schema public to typer; select rowbell.trust_role('typer');
-  select rowbell.publish_table('lines', '{"include": ["order_id"]}'), rowbell.publish('buyers', scope => 'tenant'),
+  select rowbell.publish_table('lines', '{"include": ["order_id", "sku"], "net": false}'), rowbell.publish('buyers', scope => 'tenant'),
     rowbell.publish_table('tasks', '{"include": ["id", "order_id"], "net": true}'), rowbell.publish_table('orders',
       '{"scope": "tenant", "include": ["id", "total", "status", "buyer", "note"], "net": true}')`;
 const SKUS = 'select jsonb_agg(sku order by id desc) from lines where order_id = new.id';
@@ -91,7 +91,7 @@ const CASES = {
     await shop.sql('insert into lines (order_id) values (101)');
     await shop.gets({ a: [event(101, 'update', { id: 'ord_101', was: 2, twice: 4, lines: [{ sku: '07' }] })] });
     await shop.sql("update orders set tenant = 'b', total = 3 where id = 101");
-    await shop.gets({ a: [event(101, 'delete', { id: 'ord_101', was: 2, twice: 4 }, 'lines')],
+    await shop.gets({ a: [event(101, 'delete', { id: 'ord_101', was: 2, twice: 4, lines: [{ sku: '07' }] })],
       b: [event(101, 'create', { id: 'ord_101', was: null, twice: 6, lines: [{ sku: '07' }] })] });
   },
 
@@ -107,12 +107,11 @@ const CASES = {
     await shop.gets({ a: [event(102, 'delete', members(() => 'of a'))] });
   },
 
-  async 'a root that has been away gets no rows'(shop) {
-    await set(shop, { skus: SKUS, id: 'new.id' }, { operations: ['create'] });
-    await late(shop, 'insert into orders values (104)', "update orders set tenant = 'b' where id = 104",
-      "update orders set tenant = 'a' where id = 104");
-    const partial = event(104, 'create', { id: 104 }, 'skus');
-    await shop.gets({ a: [partial, event(104, 'create', { id: 104, skus: null })], b: [partial] });
+  async 'a root that has left keeps its children, and gets no rows that cannot be rewound'(shop) {
+    await set(shop, { skus: SKUS, rate: RATE }, { operations: ['create'] });
+    await late(shop, 'insert into orders values (104); insert into lines (order_id) values (104)',
+      "update orders set tenant = 'b' where id = 104; update lines set sku = 'of b' where order_id = 104");
+    await shop.gets({ a: [event(104, 'create', { skus: ['07'] }, 'rate')], b: [event(104, 'create', { skus: ['of b'], rate: 19 })] });
   },
 
   async 'a root takes the scope of its parent'(shop) {
@@ -170,7 +169,7 @@ const CASES = {
 
   async 'a kept plan follows rights, trust, tables and its function'(shop) {
     await set(shop, { rate: RATE });
-    const [{ name }] = await shop.sql(`${FUNCTIONS} and prosrc ~ 'rates'`);
+    const [{ name }] = await shop.sql(`${FUNCTIONS} and prosrc ~ 'rates' and prosrc !~ 'skus'`);
     /** @type {[string, string, RegExp][]} */
     const changes = [
       ["select rowbell.trust_role('typer', false)", "select rowbell.trust_role('typer')", /the type is not trusted/],
@@ -204,13 +203,13 @@ const CASES = {
     await shop.gets({ a: [event(116, 'create', { skus: null })] });
   },
 
-  async 'a soft-deleted root that has moved gets no rows'(shop) {
+  async 'a soft-deleted root that has moved gets no rows that cannot be rewound'(shop) {
     await shop.sql(`select rowbell.publish_table('orders',
-      '{"scope": "tenant", "include": ["id"], "net": true, "soft_delete": "gone"}')`);
-    await set(shop, { skus: SKUS }, { operations: ['delete'] });
+      '{"scope": "tenant", "include": ["id", "buyer"], "net": true, "soft_delete": "gone"}'); grant select on rates to readers`);
+    await set(shop, { skus: SKUS, rate: RATE }, { operations: ['delete'] });
     await late(shop, 'insert into orders values (117), (118)', 'update orders set gone = now() where id in (117, 118)',
       "update orders set tenant = 'b' where id = 118");
-    await shop.gets({ a: [event(117, 'delete', { skus: null }), event(118, 'delete', {}, 'skus')] });
+    await shop.gets({ a: [event(117, 'delete', { skus: null, rate: 19 }), event(118, 'delete', { skus: null }, 'rate')] });
   },
 };
 
@@ -279,7 +278,7 @@ test('compute loses and leaks nothing during moves, migrations and kills', async
   assert.deepEqual(events.map(({ path, data: { key, op, object } }) => `${path} ${key} ${op} ${object.was} ${object.total}`).sort(),
     expected.sort());
   for (const { path, data: { object, omitted } } of events) {
-    assert.deepEqual([object.skus, object.emails], omitted ? [undefined, undefined] : [[path], [`of ${path}`]]);
+    assert.deepEqual([object.skus, object.emails], [[path], [`of ${path}`]].map((rows, nth) => omitted?.includes(['skus', 'emails'][nth]) ? undefined : rows));
   }
   assert.ok(events.filter(({ data }) => !data.omitted).length >= COMMITS / 25);
 });

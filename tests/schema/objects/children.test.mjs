@@ -129,9 +129,11 @@ test('a root with the scope of its parent and a padded key gets its former child
     types: { 'order.paid': { ...PAID, columns: [], scope: 'shops.tenant', join: ['lines.sku', 'lines.products.name'] } } });
   for (const id of [1, 2]) p.sql(`insert into orders values ('o${id}', 1, 'paid'); insert into lines values (${id}, 'o${id}', 'a', 'first', ${id})`);
   p.sql("update lines set sku = 'x'; delete from products where id = 2");
+  p.sql(BACKLOG);
   p.start();
   assert.deepEqual((await p.got()).map(skus), ['first', 'omitted']);
-  assert.equal(p.sql('select count(distinct link) from rowbell.child_notes'), '2');
+  assert.equal(p.sql(`select count(distinct link) from rowbell.child_notes n join rowbell.events e on e.seq = n.event_seq
+    where e.subject ^@ 'lines/'`), '2');
 });
 
 test('an order keeps its own lines if a writer that does not lock it comes in between', HANG, async t => {

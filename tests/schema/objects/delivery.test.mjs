@@ -123,6 +123,7 @@ test('object delivery', async t => {
   });
 
   await t.test('object delivery: a template does not send null for what is omitted', async () => {
+    await query(`update lines set sku = repeat('x', 70000)`); // too large to capture
     await query('delete from orders');
     assert.deepEqual(JSON.parse(await arrival('plain', 'delete')).data.omitted, ['lines']);
     await until('its job is poisoned', async () =>

@@ -24,7 +24,7 @@ const SCOPES = { text: "'t' || n", int8: 'n', 'char(9)': "'t' || n" };
 for (const [type, scope] of Object.entries(SCOPES)) {
   test(`a condition sees no row of the 999 other tenants, and uses indexes: ${type}`, HANG, async t => {
     const p = await project(t, `create table orders (id int primary key, tenant ${type});
-      create table settings (id int primary key, tenant ${type}, name text, value text, flag jsonb);
+      create table settings (id int primary key, tenant ${type} not null, name text, value text, flag jsonb);
       insert into settings select n * 10 + i, ${scope}, 'n' || i, case n when 7 then '5' else '(' end,
                                   case n when 7 then 'true' else '"no"' end::jsonb
         from generate_series(1, 1000) n, generate_series(0, 9) i; analyze settings`, { roles: false });
@@ -52,8 +52,10 @@ test('rows without a tenant belong together, and a name that fits no row finds n
     create table rates (id serial primary key, tenant int); insert into rates (tenant) values (null), (1)`, { roles: false });
   await p.apply(file({ notes: { scope: 'tenant' }, rates: { scope: 'tenant' } }, { compute: {
     n: 'array[(select count(*) from notes where new.id > 0), (select count(*) from rates)]' } }));
-  assert.deepEqual(built(p, "insert into orders values (1, null), (2, '1'), (3, '01'), (4, 'acme'), (5, '9999999999')")[0],
-    [[3, 1], [1, 1], [0, 0], [0, 0], [0, 0]].map(n => ({ n })));
+  assert.deepEqual(built(p, "insert into orders values (1, null), (2, '1')")[0], [{ n: [3, 1] }, {}]);
+  p.sql("delete from notes where tenant is distinct from '1'; delete from rates where tenant is null");
+  assert.deepEqual(built(p, "insert into orders values (2, '1'), (3, '01'), (4, 'acme'), (5, '9999999999')")[0],
+    [[1, 1], [0, 0], [0, 0], [0, 0]].map(n => ({ n })));
 });
 
 test('a tracked type tells the JSON value null from NULL', HANG, async t => {

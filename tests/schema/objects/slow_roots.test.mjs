@@ -12,7 +12,7 @@ const TABLES = `create table boards (id int primary key, tenant text, title text
   insert into boards values (1, 'a'), (2, 'a'), (3, 'b');
   reset role; grant create on schema public to typer; select rowbell.trust_role('typer');
   select rowbell.publish_table('boards', '{"scope": "tenant", "include": ["id", "title"], "net": true}'),
-    rowbell.publish_table('cards', '{"include": ["board_id"]}'), rowbell.publish_table('notes', '{"include": ["card_id"]}')`;
+    rowbell.publish_table('cards', '{"include": ["board_id"]}'), rowbell.publish_table('notes', '{"include": ["card_id", "body"], "net": false}')`;
 // Not even the tracker learns of these writes.
 const unseen = writes => `set local rowbell.capture = off; ${writes}; reset rowbell.capture;
   delete from rowbell.events where xact = pg_current_xact_id()`;

@@ -34,18 +34,18 @@ static const struct {
      "paid a 1 update 5 [rope]; changed a 1 update 5 [rope]; changed a 1 update 0 []",
      "a 1 update; a 1 update"},
     {{PAY(2), "delete from orders where id = 2"},
-     "paid a 2 update 5 omitted; changed a 2 update 5 omitted; changed a 2 delete 5 omitted",
+     "paid a 2 update 5 [rope]; changed a 2 update 5 [rope]; changed a 2 delete 5 [rope]",
      "a 2 delete; a 2 update"},
     {{"update orders set total = 6 where id = 3",
       "update orders set tenant = 'b', shop_id = 99, total = 7 where id = 3;"
       "insert into lines values (103, 3, 'secret')"},
-     "changed a 3 update 6 omitted; changed a 3 delete 6 omitted; changed b 3 create 7 [rope, secret]",
+     "changed a 3 update 6 [rope]; changed a 3 delete 6 [rope]; changed b 3 create 7 [rope, secret]",
      "a 3 delete; a 3 update; b 3 create"},
     {{"update orders set total = 6 where id = 4", "delete from orders where id = 4",
       "insert into orders values (4, 'b', 99, 1, 'open', 1); insert into lines values (104, 4, 'secret')"},
-     "changed a 4 update 6 omitted; changed a 4 delete 6 omitted; changed b 4 create 1 [secret]",
+     "changed a 4 update 6 [rope]; changed a 4 delete 6 [rope]; changed b 4 create 1 [secret]",
      "a 4 delete; a 4 update; b 4 create"},
-    {{"delete from shops where id = 5"}, "changed a 5 delete 5 omitted", "a 5 delete"},
+    {{"delete from shops where id = 5"}, "changed a 5 delete 5 [rope]", "a 5 delete"},
     {{"insert into lines select i, 8, 'n' from generate_series(1000, 2199) i"},
      "changed a 8 update 5 1201",
      "a 8 update"},
@@ -94,8 +94,12 @@ static const struct {
 };
 
 START_TEST(a_tenant_in_doubt_gets_nothing_even_after_pruning) {
-    PGconn *conn = running(BY_PARENT);
-    shop_commit(doubts[_i].transactions);
+    PGconn *conn = shop_open(BY_PARENT);
+    for (const char *const *transaction = doubts[_i].transactions; *transaction; transaction++) {
+        sql_run(conn, *transaction); // no relay sees their order
+    }
+    shop_start();
+    shop_settle();
     assert_has(shop_poison(), doubts[_i].reason);
     ck_assert_str_eq(sql_text(conn, "select remedy from rowbell.doctor() where problem = 'poisoned'"),
                      "rowbell job list --subscription objects.orders --state poisoned");
@@ -292,7 +296,7 @@ START_TEST(operations_watch_subscopes_and_deep_children_are_followed) {
                      "update orders set total = 6 where id = 4; update lines set sku = 'nail' where id = 4",
                      "delete from orders where id = 5", "insert into orders values (50, 'a', 1, 1, 'paid', 1)"));
     ck_assert_str_eq(shop_events(), "changed a\0371 1 update 5 [rope]; changed a\0372 2 update 5 [rope]; "
-                                    "changed a\0374 4 update 6 [nail]; paid a\0375 5 delete 5 omitted");
+                                    "changed a\0374 4 update 6 [nail]; paid a\0375 5 delete 5 [rope]");
     ck_assert_str_eq(sql_text(conn, "select data -> 'object' from objects where data ->> 'key' = '1'"),
                      "{\"lines\": [{\"sku\": \"rope\", \"marks\": [{\"text\": \"gift\"}]}], \"marks\": [], "
                      "\"shops\": {\"name\": \"shop\"}, \"total\": 5}");
@@ -318,7 +322,7 @@ START_TEST(a_test_transaction_gets_its_objects_and_keeps_its_settings) {
     sql_run(conn, "commit");
     ck_assert_str_eq(shop_events(),
                      "paid a 1 update 69 [rope]; changed a 1 update 69 [rope]; "
-                     "changed a 1 update 69 [ropes]; changed a 1 update 69 [ropess]; changed a 2 delete 5 omitted");
+                     "changed a 1 update 69 [ropes]; changed a 1 update 69 [ropess]; changed a 2 delete 5 [rope]");
 }
 END_TEST
 
@@ -383,15 +387,12 @@ static const char *const refusals[][2] = {
     {SOURCE("\"colums\": []"), "there is no option 'colums'"},
     {SOURCE("\"columns\": \"total\""), "columns must be a list"},
     {SOURCE("\"operations\": [\"insert\"]"), "some of create, update and delete"},
-    {SOURCE("\"columns\": [\"note\"]"), "run rowbell table set public.orders --include status,total,shop_id,note"},
-    {SOURCE("\"condition\": \"$.new.note == 1\""), "--include status,total,shop_id,note"},
     {SOURCE("\"columns\": [\"totl\"]"), "has no column totl"},
     {SOURCE("\"condition\": \"$.object.total > 1\""), "a change has no field object"},
     {"select rowbell.set_published('lines', '{\"net\": true}'), rowbell.set_published('orders', '{\"soft_delete\": \"note\"}');" SOURCE(
          "\"from\": \"lines\", \"columns\": [], \"join\": [], \"scope\": \"orders.tenant\""),
      "--unset soft-delete"},
     {SOURCE("\"join\": [\"lines\"]"), "is not a path"},
-    {SOURCE("\"from\": \"customers\", \"columns\": [\"email\"], \"join\": []"), "--include email --net"},
     {SOURCE("\"scope\": \"tenant\""), "is not a parent and its column"},
     {SOURCE("\"scope\": \"shops.tenant\""), "has a scope of its own"},
     {"select rowbell.set_published('lines', '{\"net\": true}');" SOURCE(

@@ -33,7 +33,7 @@ static const char model[] =
     "create table before as table after; create table checked as select 0::bigint as seq;"
     "create view expected as select type, scope, key,"
     "    case when b is null then 'create' when a is null then 'delete' else 'update' end as op,"
-    "    to_jsonb(coalesce(a.total, b.total)) as total, coalesce(a.skus, '[]') as skus,"
+    "    to_jsonb(coalesce(a.total, b.total)) as total, coalesce(a.skus, b.skus) as skus,"
     "    a::text is distinct from b::text as is_needed"
     "  from before b full join after a using (scope, key), unnest('{paid,changed}'::text[]) as type"
     "  where type = 'changed' or a.status = 'paid' and b.status is distinct from 'paid';"

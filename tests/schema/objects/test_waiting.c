@@ -27,7 +27,7 @@ START_TEST(a_join_follows_the_committed_link_within_its_tenant) {
 }
 END_TEST
 
-START_TEST(the_children_of_a_former_link_are_omitted) {
+START_TEST(a_former_link_gets_no_children_of_its_next_root) {
     PGconn *conn = shop_open(BY_COLUMN);
     sql_run(conn, "alter table orders add unique (note);"
                   "create table slips (id int primary key, note text references orders (note), sku text);"
@@ -38,8 +38,7 @@ START_TEST(the_children_of_a_former_link_are_omitted) {
     shop_commit(WITH(
         "update orders set note = 'x' where id = 1", "update orders set note = 'y' where id = 1",
         "insert into orders values (50, 'b', 99, 1, 'open', 1, 'x'); insert into slips values (1, 'x', 'secret')"));
-    ck_assert_str_eq(shop_events(),
-                     "changed a 1 update 5 omitted; changed a 1 update 5 []; changed b 50 create 1 [secret]");
+    ck_assert_str_eq(shop_events(), "changed a 1 update 5 []; changed a 1 update 5 []; changed b 50 create 1 [secret]");
 }
 END_TEST
 
@@ -220,7 +219,7 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "waiting", 120);
     add_sampled_loop_test(tcase, a_join_follows_the_committed_link_within_its_tenant, 0, 2);
-    add_long_test(tcase, the_children_of_a_former_link_are_omitted);
+    add_long_test(tcase, a_former_link_gets_no_children_of_its_next_root);
     add_long_test(tcase, a_read_covers_all_children_that_were_committed_before_it);
     add_long_loop_test(tcase, a_large_object_loses_its_largest_members, 0, sizeof growths / sizeof *growths);
     add_long_test(tcase, the_copies_of_one_root_count_towards_the_size_of_a_batch);

@@ -27,6 +27,9 @@ test('becomes fires when a row gets the value, and not when it moves or comes ba
     ['open', [`${set("status = 'paid'")}; ${set('id = 2')}`], ['a']],
     ['open', [set('gone = true'), set("gone = false, status = 'paid'")], ['a']],
     ['open', [set('gone = true'), `${set('gone = false')}; ${set("status = 'paid'")}`], ['a']],
+    ['open', [set('gone = true'), set("status = 'paid'"), set('gone = false')], ['a']],
+    ['open', [set("gone = true, status = 'paid'"), set('gone = false')], ['a']],
+    ['open', [set('gone = true'), set("status = 'paid'"), set('gone = false'), set('gone = true'), set('gone = false')], ['a']],
     ['open', ['delete from orders', `${insert('paid')}; ${set("tenant = 'b'")}`], ['b']],
   ]) {
     assert.equal((await p.got('delete from orders', insert(status))).length, Number(status === 'paid'));
@@ -62,6 +65,21 @@ test('a change that may be meant waits while becomes names a value that the colu
   }
 });
 
+test('a value that is only removed poisons nothing, also if another was added before the last apply', HANG, async t => {
+  const types = { 'order.placed': { from: 'orders', becomes: { status: { not: ['cart', 'draft'] } }, columns: ['id'] },
+    'order.begun': { from: 'orders', becomes: { status: ['placed', 'draft'], note: 'in progress' }, columns: ['id'] } };
+  const allow = values => `alter table orders drop constraint if exists known, add constraint known check (status in (${values}))`;
+  const p = await open(t, `create table orders (id int primary key, status text, note text); ${allow("'cart', 'draft', 'placed'")}`,
+    { tables: { orders: {} }, types });
+  p.sql(allow("'cart', 'draft', 'placed', 'sent'"));
+  await p.exits(0, 'plan');
+  await p.apply(types);
+  p.sql(allow("'cart', 'placed', 'sent'"));
+  p.start();
+  const jobs = await p.got("insert into orders values (1, 'cart'), (2, 'sent'), (3, 'placed')", set("status = 'placed', note = 'in progress' where id = 1"));
+  assert.deepEqual([jobs.map(job => job.key), p.poisoned()], [['1', '1', '2', '3'], '']);
+});
+
 test('a renamed label loses no change from before the migration, and makes no false one', HANG, async t => {
   const types = (paid, draft) => ({ 'order.paid': { from: 'orders', becomes: { status: paid }, columns: ['id'] },
     'order.placed': { from: 'orders', becomes: { status: { not: draft } }, columns: ['id'] } });
@@ -81,60 +99,38 @@ test('a renamed label loses no change from before the migration, and makes no fa
 
 test('a condition that needs an omitted field poisons the job', HANG, async t => {
   for (const [condition, keys, poisoned] of [
-    ['$.object.lines[*].sku == "anvil"', ['2'], 'orders/1'], ['!exists($.object.lines[*] ? (@.sku == "anvil"))', ['2'], 'orders/1'],
-    ['exists($.object ? (@.lines.sku == "anvil"))', ['2'], 'orders/1'], ['$.object.status == "paid"', ['1', '2', '2'], ''],
-    ['$.object.lines[*].sku == "anvil" || $.omitted[*] == "lines"', ['1', '2', '2'], '']]) {
+    ['$.object.lines[*].sku == "anvil"', ['2'], 'orders/1'], ['!exists($.object.lines[*] ? (@.sku == "anvil"))', [], 'orders/1'],
+    ['exists($.object ? (@.lines.sku == "anvil"))', ['2'], 'orders/1'], ['$.object.status == "paid"', ['1', '2'], ''],
+    ['$.object.lines[*].sku == "anvil" || $.omitted[*] == "lines"', ['1', '2'], '']]) {
     const p = await open(t, `create table orders (id int primary key, status text); insert into orders values (1, 'open'), (2, 'open');
       create table lines (id serial primary key, order_id int references orders on delete cascade, sku text); create index on lines (order_id);
       insert into lines (order_id, sku) select 1, repeat('x', 100) from generate_series(1, 3000) union all select n, 'anvil' from generate_series(1, 2) n`,
     { tables: { orders: {}, lines: {} }, types: { 'order.saved': { from: 'orders', columns: ['status'], join: ['lines.sku'] } } }, { condition });
     p.start();
-    const jobs = [...await p.got(set("status = 'paid'")), ...await p.got('delete from orders where id = 2')]; // a delete has no joins
+    const jobs = await p.got(set("status = 'paid'"));
     assert.deepEqual([jobs.map(job => job.key).sort(), p.poisoned()], [keys, poisoned], condition);
     if (poisoned) assert.match(p.sh(`rowbell event show ${p.sql('select event_seq from rowbell.jobs_waiting')}`), /the object lacks the field lines, which the condition needs/);
   }
 });
 
-test('a join with a row of no tenant is omitted', HANG, async t => {
-  const p = await open(t, `create table products (id int primary key, tenant text, name text);
-    insert into products values (1, null, 'shared'), (2, 'a', 'own'), (3, 'b', 'foreign');
-    create table orders (id int primary key, tenant text, product_id int references products); create index on orders (product_id);
-    create table lines (id serial primary key, order_id int references orders, product_id int references products);
-    create index on lines (order_id); create index on lines (product_id)`,
-  { tables: { orders: { scope: 'tenant' }, products: { scope: 'tenant' }, lines: {} },
-    types: { 'order.saved': { from: 'orders', columns: ['id'], join: ['products.name', 'lines.products.name'] } } });
-  p.start();
-  const order = (id, tenant, product, line) => `insert into orders values (${id}, ${tenant}, ${product});
-    insert into lines (order_id, product_id) values (${id}, ${line})`;
-  const jobs = await p.got(order(1, "'a'", 1, 2), order(2, "'a'", 2, 1), order(3, "'a'", 3, null), order(4, null, 1, 1));
-  assert.deepEqual(jobs.sort((a, b) => a.key - b.key).map(job => [job.object, job.omitted]), [
-    [{ id: 1, lines: [{ products: { name: 'own' } }] }, ['products']],
-    [{ id: 2, products: { name: 'own' } }, ['lines']],
-    [{ id: 3, products: null, lines: [{ products: null }] }, undefined],
-    [{ id: 4, products: { name: 'shared' }, lines: [{ products: { name: 'shared' } }] }, undefined]]);
-  assert.deepEqual((await p.got(set('product_id = 2 where id = 1'))).map(job => [job.object.products, job.omitted]), [[{ name: 'own' }, undefined]]);
-});
-
-test('a tracked type omits such a join too, and still tells of its changes', HANG, async t => {
-  const p = await open(t, `create table products (id int primary key, tenant text, name text);
-    insert into products values (1, null, 'shared'), (2, 'a', 'own');
-    create table orders (id int primary key, tenant text); insert into orders values (1, 'a');
-    create table lines (id int primary key, order_id int references orders, product_id int references products, amount int);
-    create index on lines (order_id); create index on lines (product_id); insert into lines values (1, 1, 1, 1)`,
-  { tables: { orders: { scope: 'tenant' }, products: { scope: 'tenant' }, lines: {} },
-    types: { 'order.changed': { from: 'orders', track: true, columns: ['id'], join: ['lines.amount', 'lines.products.name'] } } });
+test('a tracked type omits a join with a child of no tenant, and still tells of its changes', HANG, async t => {
+  const p = await open(t, `create table orders (id int primary key, tenant text); insert into orders values (1, 'a');
+    create table lines (id int primary key, order_id int references orders, tenant text, amount int);
+    create index on lines (order_id); insert into lines values (1, 1, null, 1), (2, 1, 'a', 1)`,
+  { tables: { orders: { scope: 'tenant' }, lines: {} },
+    types: { 'order.changed': { from: 'orders', track: true, columns: ['id'], join: ['lines.amount'] } } });
   p.start();
   const told = async write => (await p.got(write)).filter(job => job.object)
     .map(({ object, omitted, changed, previous }) => ({ object, omitted, changed, previous }));
-  const lines = [{ amount: 2, products: { name: 'own' } }], without = { object: { id: 1 }, omitted: ['lines'], changed: ['lines'] };
+  const lines = [{ amount: 2 }, { amount: 2 }], without = { object: { id: 1 }, omitted: ['lines'], changed: ['lines'] };
   assert.deepEqual(await told('update lines set amount = 2'), [{ ...without, previous: {} }]);
   assert.doesNotMatch(p.sh('rowbell subscription preview --type order.changed --key 1'), /unknown|amount/);
   p.sh('rowbell backfill start w --no-wait');
   let read;
   await until('the backfill has read it', async () => (read = (await p.got()).find(job => job.op === 'read')));
   assert.deepEqual(read.omitted, ['lines']);
-  assert.deepEqual(await told('update lines set product_id = 2'), [{ ...without, object: { id: 1, lines }, omitted: undefined, previous: {} }]);
-  assert.deepEqual(await told('update lines set product_id = 1'), [{ ...without, previous: { lines } }]);
+  assert.deepEqual(await told("update lines set tenant = 'a'"), [{ ...without, object: { id: 1, lines }, omitted: undefined, previous: {} }]);
+  assert.deepEqual(await told('update lines set tenant = null'), [{ ...without, previous: { lines } }]);
 });
 
 test('a tracked type notices a change between NULL and the JSON value null', HANG, async t => {

@@ -13,15 +13,14 @@ const tables = ({ keyType = 'int', partitioned = '' } = {}) => `
   create table lines (id serial primary key, order_id ${keyType} references orders on delete cascade,
     sku text default '07', wait interval default '1 day') ${partitioned && 'partition by range (id)'};
   create index on lines (order_id); ${partitioned}; reset role; ${PUBLISH}`;
-const PUBLISH = `select rowbell.publish_table('lines', '{"include": ["order_id"]}'),
+const PUBLISH = `select rowbell.publish_table('lines', '{"include": ["order_id", "sku", "wait"], "net": false}'),
   rowbell.publish_table('orders', '{"scope": "tenant", "include": ["total", "status"], "net": true, "context": true}')`;
 const LINE = { sku: '07' }, PAID = { total: 4.5, status: 'paid' }, UNCONDITIONAL = { condition: null };
 const ROWS = { include: ['total', 'status'], condition: '!($.new.total == 13)' };
 
 /** @type {(op: string) => (key: string, fields?: object) => object} */
 const objectOf = op => (key, fields) => ({ key, op, object: { total: 4.5, lines: [LINE], ...fields } });
-const created = objectOf('create'), updated = objectOf('update');
-const deleted = (/** @type {string} */ key) => ({ key, op: 'delete', object: { total: 4.5 }, omitted: ['lines'] });
+const created = objectOf('create'), updated = objectOf('update'), deleted = objectOf('delete');
 /** @type {(key: string, op: string, members: object) => object} */
 const row = (key, op, members) => ({ table: 'orders', key, op, ...members });
 
@@ -285,7 +284,7 @@ test('warm text keys', async t => {
     await sql(`update lines set sku = 'x' where order_id = $$${id}$$`);
     await gets({ a: [updated(key, { lines: [{ sku: 'x' }] })] });
     await sql(`delete from orders where id = $$${id}$$`);
-    await gets({ a: [deleted(key)] });
+    await gets({ a: [deleted(key, { lines: [{ sku: 'x' }] })] });
   }])));
 });
 
@@ -297,7 +296,7 @@ test('warm parent scopes', async t => {
     create index on orders (store_id); create index on lines (order_id); reset role;
     select rowbell.publish_table('stores', '{"scope": "tenant", "include": ["tenant"], "net": true}'),
            rowbell.publish_table('orders', '{"include": ["store_id", "total"], "net": true}'),
-           rowbell.publish_table('lines', '{"include": ["order_id"]}')`, { ...UNCONDITIONAL, scope: 'stores.tenant' });
+           rowbell.publish_table('lines', '{"include": ["order_id", "sku"], "net": false}')`, { ...UNCONDITIONAL, scope: 'stores.tenant' });
   const { sql, gets } = shop;
   await runWarm(t, shop, {
     async 'an order gets the parent of another tenant'(key) {
@@ -310,8 +309,13 @@ test('warm parent scopes', async t => {
       /^objects.orders: .*table (public.)?stores: grant select on public.stores to/),
     'the parent has a new owner': refuses(shop, 'alter table stores owner to stranger', 'alter table stores owner to shop',
       /the owner of table public.stores is not trusted/),
-    async 'the parent moves before the build, so no tenant gets the order'() {
-      await sql(`insert into orders values (100, 2, 'paid', 1); update stores set tenant = 'a' where id = 2`);
+    async 'the parent moves at the same time, so no tenant gets the order'() {
+      const mover = await shop.connect();
+      await mover(`begin; update stores set tenant = 'a' where id = 2`);
+      shop.sh('rowbell subscription pause objects.orders');
+      await sql(`insert into orders values (100, 2, 'paid', 1)`);
+      await mover('commit');
+      shop.sh('rowbell subscription resume objects.orders');
       assert.deepEqual(await shop.settled(), []);
       assert.match((await shop.poisoned()).join('\n'), /^objects.orders: .*tenant.*$/);
     },

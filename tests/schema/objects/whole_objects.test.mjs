@@ -13,7 +13,7 @@ const TABLES = `create table orders (id int primary key, tenant text default 'a'
   create table remarks (order_id int, remark text);
   create index on lines (order_id);
   reset role; grant create on schema public to typer; select rowbell.trust_role('typer');
-  select rowbell.publish_table('lines', '{"include": ["order_id"]}'),
+  select rowbell.publish_table('lines', '{"include": ["order_id", "sku"], "net": false}'),
     rowbell.publish_table('tasks', '{"include": ["order_id", "note"], "net": true}'),
     rowbell.publish_table('orders', '{"scope": "tenant", "include": ["id", "total", "note", "buyer"], "net": true}')`;
 const LONG = 'x'.repeat(70000);
@@ -88,25 +88,22 @@ const CASES = {
     assert.deepEqual([...sizes.values()], Array(40).fill(250000));
   },
 
-  async 'a delete omits the members of children, and keeps those of rows that remain'(shop) {
+  async 'a delete omits the members of children that are not published, and keeps the others'(shop) {
     await shop.sql(`insert into orders (id, buyer) values (8, 1), (9, 1); insert into lines (order_id, sku) values (8, 'rope');
       insert into buyers values (1, 'kept', 8); insert into remarks values (8, 'kept')`);
     await shop.settled();
-    await set(shop, { operations: ['create'] });   // another role's template does not block the next source
-    await shop.addWebhook('strict', 'order.paid', 'c', { format: 'template', body: '["{{data.object}}"]' });
     await set(shop, { columns: [], operations: ['delete'], compute: {
       count: 'select count(*) from lines where order_id = new.id', email: 'select email from buyers where id = new.buyer',
+      last: 'select count(*) from buyers where last_order = new.id',
       remarks: "select coalesce(jsonb_agg(remark), '[]') from remarks where order_id = new.id" } });
     const [{ data }] = await shop.sql("select data from rowbell.object_preview('order.paid', '8')");
-    assert.deepEqual(data.omitted, ['count']);
-    const [{ detail }] = await shop.sql("select detail from rowbell.doctor() where problem = 'template cannot send deletes'");
-    assert.match(detail, /the template reads count,/);
+    assert.deepEqual(data.omitted, ['last']);
     await shop.sql('delete from orders where id in (8, 9)');
-    await shop.gets({ a: [event(8, 'delete', { email: 'kept', remarks: ['kept'] }, 'count'),
-      event(9, 'delete', { email: 'kept' }, 'count', 'remarks')] });
+    await shop.gets({ a: [event(8, 'delete', { count: 1, email: 'kept', remarks: ['kept'] }, 'last'),
+      event(9, 'delete', { count: 0, email: 'kept' }, 'last', 'remarks')] });
   },
 
-  async 'a raised limit completes only the failed jobs, unless their root has left or they are erased'(shop) {
+  async 'a raised limit completes only the failed jobs, unless they are erased'(shop) {
     const limit = (/** @type {number} */ bytes) => shop.sql(`update rowbell.installation set event_bytes = ${bytes}`);
     const requeue = () => shop.sql("select rowbell.requeue_jobs('whole')");
     await set(shop, { columns: ['total', 'note'], operations: ['create'] });
@@ -127,8 +124,8 @@ const CASES = {
     await again('whole', 11);
     assert.deepEqual(await shop.settled(), whole('11'));
     await requeue();
-    assert.deepEqual(await shop.settled(), whole('10'));
-    assert.equal((await shop.poisoned()).length, 1);
+    assert.deepEqual(new Set(await shop.settled()), new Set([...whole('10'), ...whole('12')]));
+    assert.deepEqual(await shop.poisoned(), []);
     await again('a', 10);
     assert.deepEqual((await shop.settled()).map(({ data }) => data.omitted), [['note']]);
 
@@ -142,7 +139,7 @@ const CASES = {
     await set(shop, { track: true, operations: ['delete'] });
     await shop.untilNone('the type has begun', 'select from rowbell.trackers where begun_at is null');
     await shop.sql('delete from orders where id = 11');
-    await shop.untilNone('a second job is poisoned', "select from rowbell.jobs_waiting where state = 'poisoned' having count(*) < 2");
+    await shop.untilNone('its job is poisoned', "select from rowbell.jobs_waiting where state = 'poisoned' having count(*) < 1");
     await shop.sql("update rowbell.installation set event_bytes = 100000; select rowbell.requeue_jobs('whole')");
     assert.deepEqual((await shop.settled()).map(({ data }) => data.object), [{ note: LONG }]);
   },

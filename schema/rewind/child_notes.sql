@@ -1,5 +1,4 @@
--- Finds the events of a child table by their link, so that a builder can undo the changes that followed a root's commit
--- (builders/former_children.sql). This reads only Rowbell's tables.
+-- Finds the events of a joined table by their link.
 --
 -- Usually few events follow a root's, and the builder just reads them. In a backlog that would be quadratic. So it then
 -- reads each event once, and writes a *note* for each link that the event has. The application's writers do nothing.
@@ -7,51 +6,51 @@
 -- Events do not appear in the order of their seqs. So rowbell.noted_ranges has ranges instead of a cursor, and a gap
 -- is read again until each transaction that could fill it has ended.
 
--- Returns how the events of a type's child lead to their parents. Only columns that link_hash can compare are part of
--- a link here, so a link can stand for more rows than the join has.
-create or replace function rowbell.child_way(plan rowbell.object_plan, node int) returns rowbell.child_way
+-- Returns how the events of each table of a tree lead to the rows that join it. A child has one way. A shared table has
+-- one `if_left`, and if its rows are referred to, another without its updates. Only columns that link_hash can compare
+-- are part of a link here, so a link can stand for more rows than the join has.
+create or replace function rowbell.child_ways(declared rowbell.object_types, tree jsonb) returns rowbell.child_way[]
 language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 declare
-  settings constant jsonb := (plan.declared).settings;
-  joined   constant jsonb := settings -> 'joined' -> (node - 1);
-  source   constant rowbell.published := rowbell.published_named(joined ->> 'name');
-  parent   constant rowbell.published := case when joined -> 'parent' = '1' then plan.root else
-    rowbell.published_named(settings -> 'joined' -> ((joined -> 'parent')::int - 1) ->> 'name') end;
-  way      rowbell.child_way;
+  node   record;
+  source rowbell.published;
+  parent rowbell.published;
+  way    rowbell.child_way;
+  ways   rowbell.child_way[] := '{}'::rowbell.child_way[];
 begin
-  select coalesce(array_agg(l.place), '{}'), coalesce(array_agg(c.key_place), '{}'),
-         coalesce(array_agg(coalesce(c.included, l.their)), '{}'),
-         coalesce(array_agg(coalesce(c.included, l.their)) filter (where c.key_place is null), '{}')
-    into way.places, way.key_places, way.names, way.included
-    from unnest(rowbell.columns_to_read(parent, rowbell.call_texts(joined, 'ours')),
-                rowbell.columns_to_read(source, rowbell.call_texts(joined, 'theirs')))
-         with ordinality as l (our, their, place)
-   cross join lateral (
-     select array_position(rowbell.columns_to_read(source, source.key::text[]), l.their) as key_place,
-            (select f::text from unnest(source.include) as f where rowbell.included_column(source, f) = l.their
-              limit 1) as included offset 0) c
-   -- A root's change need not have the value of its scope column.
-   where (l.our = any (parent.key::text[]) or l.our <> all (rowbell.published_address(parent)))
-     and (select count(*) from pg_attribute a
-           cross join (values (parent.relation, l.our), (source.relation, l.their)) as s (relation, name)
-           where a.attrelid = s.relation and a.attname = s.name::name
-             and rowbell.type_base(a.atttypid)
-                 = any ('{int2,int4,int8,numeric,uuid,text,varchar,bpchar,bytea,date}'::regtype[])
-             and (select k.collisdeterministic from pg_collation k where k.oid = a.attcollation) is not false) = 2;
-  way.id := hashtextextended(row((plan.declared).subscription_id, source.id, way.names, way.key_places)::text, 0) >> 1;
-  way.type_ids := rowbell.table_type_ids(source.name);
-  way.reused_seq := coalesce(source.reused_seq, 0);
-  return way;
-end $$;
-
--- INTERNAL for dispatcher, operator.
--- Returns the ids of the event types of a published table, also those under its former names.
-create or replace function rowbell.table_type_ids(table_name text) returns int[]
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return array(select every.id from rowbell.event_types present
-                 join rowbell.event_types every on every.published_id = present.published_id
-                where present.type = table_name || '.update' and present.published_id <> 0);
+  for node in select * from rowbell.join_nodes(tree) n where n.field <> 'rowbell_scope' loop
+    source := rowbell.published_named(node.name);
+    parent := rowbell.published_named(tree -> 'joined' -> (node.parent - 1) ->> 'name');
+    select coalesce(array_agg(l.place), '{}'), coalesce(array_agg(c.key_place), '{}'),
+           coalesce(array_agg(coalesce(c.included, l.their)), '{}'),
+           coalesce(array_agg(coalesce(c.included, l.their)) filter (where c.key_place is null), '{}')
+      into way.places, way.key_places, way.names, way.included
+      from unnest(rowbell.columns_to_read(parent, node.ours), rowbell.columns_to_read(source, node.theirs))
+           with ordinality as l (our, their, place)
+     cross join lateral (
+       select array_position(rowbell.columns_to_read(source, source.key::text[]), l.their) as key_place,
+              (select f::text from unnest(source.include) as f where rowbell.included_column(source, f) = l.their
+                limit 1) as included offset 0) c
+     where (select count(*) from pg_attribute a
+             cross join (values (parent.relation, l.our), (source.relation, l.their)) as s (relation, name)
+             where a.attrelid = s.relation and a.attname = s.name::name
+               and rowbell.type_base(a.atttypid)
+                   = any ('{int2,int4,int8,numeric,uuid,text,varchar,bpchar,bytea,date}'::regtype[])
+               and (select k.collisdeterministic from pg_collation k where k.oid = a.attcollation) is not false) = 2;
+    way.id := hashtextextended(row(declared.subscription_id, source.id, way.names, way.key_places)::text, 0) >> 1;
+    way.type_ids := rowbell.table_type_ids(source.name);
+    way.reused_seq := coalesce(source.reused_seq, 0);
+    way.node := node.id;
+    way.if_left := case when node.id <> all (rowbell.join_children(tree)) then true end;
+    ways := ways || way;
+    continue when node.child;
+    way.id := way.id # 1;
+    way.type_ids := array(select t.id from rowbell.event_types t
+                          where t.id = any (way.type_ids) and t.type !~ 'update$');
+    way.if_left := false;
+    ways := ways || way;
+  end loop;
+  return ways;
 end $$;
 
 -- Returns the number that stands for a link or a key in the notes. It has 63 bits, so that a range can hold it.
@@ -161,8 +160,8 @@ end $$;
 -- Returns how many events a builder reads again and again, before it notes them.
 create or replace function rowbell.most_unnoted() returns int language sql immutable return 300;
 
--- Writes the notes of the next events after a seq. Returns true if none are left. It forgets which events are noted up
--- to that seq, except those after the `oldest_job`, which others may have overtaken (builders/builder_turns.sql).
+-- Writes the notes of the next events after a seq. Returns true if none are left. It forgets the ranges that end before
+-- that seq and the `oldest_job`, which others may have overtaken (builders/builder_turns.sql).
 create or replace function rowbell.child_notes_write(
   way rowbell.child_way, after_seq bigint, oldest_job bigint default null)
 returns boolean
@@ -193,7 +192,8 @@ begin
          known.gaps_xact <= greatest(pg_snapshot_xmax(pg_current_snapshot()), pg_current_xact_id()) as is_past
     into read from looked l;
   read.seen := read.seen
-               + coalesce(known.noted, '{}') * int8multirange(int8range(least(after_seq, oldest_job) + 1, null))
+               + (select coalesce(range_agg(r), '{}') from unnest(known.noted) as r
+                   where upper(r) > least(after_seq, oldest_job))
                + case when read.have_ended then known.gaps * unnoted * read.examined else '{}' end;
   insert into rowbell.noted_ranges as r
     values (way.id, read.seen, unnoted * read.older - read.seen, pg_current_xact_id())
@@ -222,22 +222,4 @@ begin
     end loop;
   end if;
   return true;
-end $$;
-
--- Remembers the last change of a child among these events, which are about to be pruned. No earlier object can be
--- sure of its children any more.
-create or replace function rowbell.children_note_pruning(events tid[]) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  type_ids constant int[] := array(
-    select unnest(rowbell.table_type_ids(n.name))
-      from rowbell.built_types() o cross join rowbell.join_nodes(o.settings) n
-     where events <> '{}' and rowbell.object_rewinds(o) and o.settings -> 'children' @> to_jsonb(n.id));
-begin
-  if type_ids <> '{}' then
-    insert into rowbell.pruning as p (passed_seq, child_seq)
-      select 0, max(e.seq) from rowbell.events e
-       where e.ctid = any (events) and e.type_id = any (type_ids) having count(*) > 0
-      on conflict (only_row) do update set child_seq = greatest(p.child_seq, excluded.child_seq);
-  end if;
 end $$;

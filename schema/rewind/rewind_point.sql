@@ -1,0 +1,79 @@
+-- A row's state at a commit is its present state, with its later changes undone. That gives an event its joined rows
+-- and the rows of its expressions (former_rows.sql), and its parent's scope (parent_scopes.sql). The root's own columns
+-- and links are captured. What cannot be undone is left out, or if it is the tenant, nobody gets the event.
+--
+--   seq  transaction  change
+--    10  A            order 7 of tenant a is paid. It has the lines 1 (anvil) and 2 (rope).
+--    11  B            line 1: anvil -> piano
+--    12  B            line 3 is inserted
+--    13  B            order 7 leaves tenant a: a delete. 14 is its create for tenant b.
+--    15  C            line 1: piano -> harp
+--
+-- The table now has harp, rope and line 3. The payment undoes 11, 12 and 15: line 1 gets the old values of its first
+-- later change, and line 3 is left out. The delete has the object from before its transaction, so it undoes the same,
+-- although 11 and 12 are its own. The create undoes only 15.
+--
+-- A change is *later* if it has a higher seq and is of another transaction. That is the order of the commits where
+-- writers lock the root. A transaction that takes the root away is later as a whole, also with its lower seqs.
+--
+-- Shared rows are not locked with a root, so they stay as they are now, unless they have come or gone. Once the root
+-- has *left* for another tenant, who may have written them, all their later changes count too.
+
+-- Returns the note of the last read of a root for a change of its children.
+create or replace function rowbell.children_last_read(declared rowbell.object_types, key text)
+returns setof rowbell.objects_made
+language sql stable
+begin atomic
+  select * from rowbell.objects_made m
+   where m.xact = '0' and m.subscription_id = (declared).subscription_id and m.type_id = (declared).type_id
+     and m.change = 'child ' || key;
+end;
+
+-- Returns the point to which a root's change is rewound, and writes the notes for that. Returns NULL if the turn ends
+-- first.
+create or replace function rowbell.rewind_point_of(plan rowbell.object_plan, change rowbell.object_change)
+returns rowbell.rewind_point
+language plpgsql as $$
+declare
+  declared constant rowbell.object_types := plan.declared;
+  root     constant rowbell.events := (
+    select e from rowbell.object_causes(declared, (plan.root).id, array[change.seq]) e);
+  point    rowbell.rewind_point := row(change.seq, root.xact, root.occurred_at, root.seq, null, null, null);
+  way      rowbell.child_way;
+  since    bigint;
+begin
+  -- Changes of children alone that were sent before the root's commit must stay.
+  select m.seen into point.sent from rowbell.children_last_read(declared, root.key) m
+   where not pg_visible_in_snapshot(root.xact, m.seen);
+  select array_agg(d.xact) || case change.op when 'delete' then array[root.xact] end,
+         bool_or(d.key is null or d.scope is distinct from root.scope) is true
+    into point.undone, point.has_left from rowbell.later_departures(plan.root, root) d;
+  -- A root with the scope of its parent needs no delete to move.
+  if declared.settings ? 'scope_node' and change.root_state is distinct from 'present' then
+    point.undone := point.undone || array(
+      select e.xact from (select * from rowbell.row_events(root.subject) where change.op <> 'delete' union all
+                          select * from rowbell.departures(rowbell.object_parent(declared), rowbell.link_key(
+                            rowbell.parent_link(declared, plan.root, root, replace(change.op, 'update', 'create'))),
+                            root)) e
+       where e.seq > root.seq and e.xact <> root.xact);
+  end if;
+  foreach way in array plan.ways loop
+    since := case when cardinality(point.undone) > 0 then rowbell.transaction_start(
+      (select x from unnest(point.undone) as x order by x limit 1), root, rowbell.unnoted_seqs(way, 0))
+      else root.seq end;
+    point.since := case when since is not null then least(point.since, since) end;
+    exit when since is null;
+    if not rowbell.child_notes_catch_up(declared.subscription_id, way, point.since, spared => 30) then
+      return null;
+    end if;
+  end loop;
+  return point;
+end $$;
+
+-- True if a change is one that an event must undo.
+create or replace function rowbell.note_is_later(note rowbell.child_notes, point rowbell.rewind_point) returns boolean
+language sql stable
+return (note).event_seq > (point).since
+       and ((note).event_seq > (point).seq and (note).xact <> (point).xact
+            or (note).xact = any ((point).undone)) is true
+       and pg_visible_in_snapshot((note).xact, (point).sent) is not true;
