@@ -27,12 +27,15 @@ begin
   return exists (select from pg_subscription_rel r where r.srrelid = any (relations)) and not rowbell.is_logical_copy();
 end $$;
 
--- True if a session may be restoring a dump. Of another role's session, only the program's name can be seen.
+-- True if a session may be restoring a dump. Of another role's session, only the program's name can be seen, so its
+-- psql counts only if a restore has taken this database's home.
 create or replace function rowbell.restore_may_run() returns boolean
 language sql stable
 return exists (select from pg_stat_activity a
                 where a.datname = current_database() and a.pid <> pg_backend_pid()
                   and (a.application_name = 'pg_restore'
                        or a.application_name = 'psql'
-                          and (a.backend_start < now() - interval '1 second'
-                               and (a.state <> 'idle' or a.state_change > now() - interval '5 seconds')) is not false));
+                          and coalesce(a.backend_start < now() - interval '1 second'
+                                       and (a.state <> 'idle' or a.state_change > now() - interval '5 seconds'),
+                                       not exists (select from rowbell.environment e
+                                                    where e.home = rowbell.home_of(e.xmin)))));

@@ -172,6 +172,16 @@ test('missed writes: a renamed table stays captured when a new one takes its nam
   assert.equal(s.eventsOf(`insert into orders values (3, 'acme'); insert into purchases values (2, 'acme')`), 'create orders/2 acme');
 });
 
+test("missed writes: another role's psql does not keep a rebuilt table uncaptured", SLOW, async t => {
+  const s = await shop(t, { runs: true }), idle = new pg.Client({ connectionString: s.superuserUrl, application_name: 'psql' });
+  await idle.connect();
+  idle.on('error', () => {});
+  await until('the database has its home', () => s.sql('select count(*) from rowbell.environment where home is not null') === '1');
+  s.sql(`${COPY} drop table orders; create table orders (like copy including all)`);
+  await until('the table is published', () => s.sql(`select count(*) > 0 from pg_trigger where tgrelid = 'orders'::regclass`) === 't');
+  await idle.end();
+});
+
 test('missed writes: a dispatcher leaves the triggers to a restore', SLOW, async t => {
   const s = await shop(t, { runs: true }), restore = new pg.Client({ connectionString: s.superuserUrl, application_name: 'pg_restore' });
   await restore.connect();
