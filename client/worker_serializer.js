@@ -1,8 +1,12 @@
 // worker_serializer.js: the handler that turns rows into events. schema/workers/worker_serializer.sql decides what is recorded.
+import { Postpone } from "./worker.js";
 import { query } from "./worker_database.js";
 import { Job } from "./worker_job.js";
 
 /** @import * as api from "./worker.js" */
+
+const MOST_READS = 3; // then the job waits, and frees its slot
+const WAIT_MS = 5000;
 
 /** @type {typeof api.serializer} */
 export function serializer(load, serialize) {
@@ -11,7 +15,7 @@ export function serializer(load, serialize) {
     const task = Job.taskOf(job);
     task.begin = "begin isolation level read committed"; // the second load must see a move
     return job.transaction(async (client) => {
-      for (;;) {
+      for (let reads = 0; reads < MOST_READS; reads++) {
         const [[wanted]] = await query(client, "select rowbell.serializer_begin($1)", [task.token]);
         if (wanted === null) return;
         const [key, tenant, since] = JSON.parse(wanted);
@@ -26,6 +30,7 @@ export function serializer(load, serialize) {
         const [[isDone]] = await query(client, "select rowbell.serializer_end($1, $2, $3)::text", [task.token, since, json]);
         if (isDone === "true") return;
       }
+      throw new Postpone(WAIT_MS, "its row or a parent keeps changing its tenant");
     });
   };
 }

@@ -6,11 +6,14 @@ from collections.abc import Callable
 from typing import Any
 
 from . import sessions
+from .errors import Postpone
 from .job import Job
 
 Load = Callable[[Any, Any, str | None], Any]
 Serialize = Callable[[Any, Any], object]
 
+MOST_READS = 3  # then the job waits, and frees its slot
+WAIT_SECONDS = 5
 BEGIN = "select rowbell.serializer_begin(cast(%(token)s as uuid))"
 END = """select rowbell.serializer_end(cast(%(token)s as uuid), cast(cast(%(since)s as text) as bigint),
                                      cast(cast(%(body)s as text) as jsonb))"""
@@ -35,8 +38,7 @@ def serializing(load: Load, serialize: Serialize) -> Callable[[Job[Any]], None]:
         if not task.rehearsal:  # the second load must see a move
             task.limits = ["set transaction isolation level read committed", *task.limits]
         with job.transaction() as db:
-            is_done = False
-            while not is_done:
+            for _ in range(MOST_READS):
                 [(wanted,)] = sessions.execute(db, BEGIN, token=task.token)
                 if wanted is None:
                     return
@@ -45,5 +47,8 @@ def serializing(load: Load, serialize: Serialize) -> Callable[[Job[Any]], None]:
                 if body and not load(db, key, tenant):
                     body = None  # the row has left the tenant meanwhile, so the body may have data of the next one
                 [(is_done,)] = sessions.execute(db, END, token=task.token, since=since, body=body)
+                if is_done:
+                    return
+            raise Postpone(WAIT_SECONDS, "its row or a parent keeps changing its tenant")
 
     return handle

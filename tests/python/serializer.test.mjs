@@ -118,6 +118,7 @@ async function openShop(t, language, page = PAGE) {
     },
     closeGate: () => gate.query('select pg_advisory_lock(1)'),
     openGate: () => gate.query('select pg_advisory_unlock(1)'),
+    passGate: () => gate.query('select pg_advisory_unlock(1), pg_advisory_lock(1)'),
     untilAtGate: count => q.untilIs(AT_GATE, count),
     expireLeases: () => psql(q.superuserUrl, `update rowbell.jobs set lease_until = now() where lease_until is not null and ${OF_WORKER}`),
   };
@@ -401,6 +402,28 @@ for (const language of ['Node', 'Python']) {
     await shop.run('rowbell subscription resume tracked.orders');
     await commit('select');
     await expect('1 order.updated 1 after');
+
+    // The moves of other rows are no reason to read again. After three reads, the job waits.
+    const attempts = `select coalesce(string_agg(a.error, ''), '') from rowbell.attempts a where a.error ~ 'keeps changing'`;
+    await commit(`insert into shop_order values (2, 3, 'open')`);
+    for (const id of [2, 1]) {
+      await shop.closeGate();
+      await commit(`update shop_order set status = 'read ${id}' where id = 1`);
+      await shop.untilAtGate(1);
+      await shop.run('rowbell subscription pause tracked.orders');
+      for (let reads = 0; reads < (id === 1 ? 3 : 1); reads++) {
+        await shop.untilAtGate(1);
+        for (const account of [3, 1, ...id === 2 ? [3] : []]) shop.sql(`update shop_order set account_id = ${account} where id = ${id}`);
+        await shop.passGate();
+      }
+      await shop.untilIs(id === 1 ? `select (${attempts}) <> ''` : `select not exists (select from rowbell.job_states where ${OF_WORKER})`, true);
+      await shop.openGate();
+      await shop.run('rowbell subscription resume tracked.orders');
+      await commit('select');
+      await expect(`1 order.updated 1 read ${id}`);
+    }
+    await commit('delete from shop_order where id = 2');
+    shop.sql(`delete from rowbell.events where subject = 'orders/2' and op is null`);
 
     // An operator retries the delete, although the row is back.
     for (const account of [2, 1]) await commit(`update shop_order set account_id = ${account}`);
