@@ -21,7 +21,7 @@ create function all_shards() returns int[] return array(select generate_series(0
 create function versions(subscription int) returns bigint[] stable
   return array(select xmin::text::bigint from rowbell.subscriptions where id = subscription);
 create function builder() returns int stable return (select subscription_id from rowbell.object_types);
-create function lines_way() returns rowbell.child_way stable return rowbell.child_way((rowbell.object_plans(builder()))[1], 2);
+create function lines_way() returns rowbell.child_way stable return ((rowbell.object_plans(builder()))[1]).ways[1];
 create function span(floor bigint, highest bigint) returns json
   return json_build_object('highest', highest, 'floors', json_build_object('1', floor));
 create function above_dead() returns json return span(unit(2), 9223372036854775807);
