@@ -4,6 +4,11 @@
 
 alter table rowbell.published add column shared boolean;
 alter table rowbell.due_roots add column root_seq bigint;
+alter table rowbell.rewrites add column last_seq bigint;
+create index rewrites_last on rowbell.rewrites (last_seq) where last_seq is not null;
+
+-- The builders write the notes again, with those for whole ways.
+delete from rowbell.noted_ranges;
 
 -- Up to the last pruned change of a child, the changes of any table of an object type may be lost.
 alter table rowbell.pruning add column lost_until jsonb not null default '{}';
@@ -31,7 +36,8 @@ create type rowbell.rewind_point as (
   sent        pg_snapshot,
   has_left    boolean
 );
-alter type rowbell.child_way add attribute node int, add attribute if_left boolean;
+alter type rowbell.child_way add attribute node int, add attribute if_left boolean,
+  add attribute parent text;
 alter type rowbell.object_plan add attribute ways rowbell.child_way[];
 alter type rowbell.object_change drop attribute has_departed, add attribute root_state text, add attribute rows jsonb;
 alter type rowbell.built_object drop attribute has_context, add attribute context_seq bigint;

@@ -163,8 +163,7 @@ return exists (
 -- Returns a type's settings with what it notes of its tables at each apply.
 create or replace function rowbell.settings_applied(stored rowbell.object_types) returns jsonb
 language sql stable
-return (stored).settings - 'narrowed'
-       || jsonb_strip_nulls(jsonb_build_object('narrowed', nullif(rowbell.object_narrowed(stored), '{}')))
+return rowbell.settings_narrowed(stored)
        || rowbell.becomes_known((stored).source, (stored).settings,
                                 rowbell.published_named((stored).source ->> 'from'));
 

@@ -125,7 +125,7 @@ declare
   plan     rowbell.object_plan;
   settings jsonb;
   lookups  text[];
-  children int[];   -- the types of their events
+  later    int[];   -- the types of the events that a change may have to undo
   changes  text;
   clause   text;
   clauses  text;
@@ -148,10 +148,12 @@ begin
     if streams and settings -> 'children' <> '[]' then
       changes := format('rowbell.object_streamed(%L, %s)', plan, changes);
     end if;
-    children := array(select unnest(w.type_ids) from unnest(plan.ways) w where w.if_left is null);
-    if children <> '{}' then
+    if rowbell.object_reads_rows(plan.declared) then
+      later := array(select unnest(w.type_ids) from unnest(plan.ways) w where w.if_left is not true)
+               || rowbell.table_type_ids((plan.root).name)
+               || rowbell.table_type_ids(rowbell.object_scope_table(plan.declared));
       changes := format('rowbell.%s(%L, (select * from rowbell.children_may_differ(%L, $1)), %s)',
-                        case when is_known then 'builder_differ' else 'objects_differ' end, plan, children, changes);
+                        case when is_known then 'builder_differ' else 'objects_differ' end, plan, later, changes);
     end if;
     clause := case when rowbell.object_reads_rows(plan.declared) then rowbell.builder_read_sql(plan, alone) end;
     if settings ? 'computed' then

@@ -18,7 +18,7 @@ begin
      cross join rowbell.values_find(v, (plan.reading).names || (plan.reading).inputs) f
      where v.new[f.place] is null and f.source = f.meant
        and not exists (select from rowbell.net_collections(e.xact, e.subject, e.key, e.scope))
-       and not exists (select from rowbell.later_departures(plan.root, e))
+       and not exists (select from rowbell.later_departures(plan.root, e.key, e))
        and not rowbell.changes_are_lost(rowbell.table_type_ids((plan.root).name), e.occurred_at,
                                         only_departures => true);
 end $$;

@@ -54,19 +54,10 @@ begin
     union all
     select rowbell.becomes_misreadings(declared.source)
     union all
-    select distinct format('table %s has no scope, and it is unclear whether %s names its tenant: %s. If all tenants '
-                           'share its rows, give it `shared: true` instead', t.relation,
-                           array_to_string(c.names, ' or '),
-                           rowbell.table_option_advice(t, 'scope: ' || c.names[1], '--scope ' || c.names[1]))
-      from rowbell.object_sources(declared) t cross join lateral (
-        select array_agg(k.name order by k.name) as names
-          from rowbell.tenant_columns(t, rowbell.object_scope_table(declared)) k having not bool_or(k.is_certain)) c
-     -- The rows of a child are its root's, whatever else they refer to.
-     where not declared.source ? 'of' and not coalesce(
-             (select bool_and(n.id = any (rowbell.join_children(tree)))
-                from rowbell.object_tree(declared.settings) as tree cross join rowbell.join_nodes(tree) n
-               where n.name = t.name),
-             exists (select from rowbell.join_links(t.relation) l
-                      where l.outward and l.other = (rowbell.published_named(declared.source ->> 'from')).relation
-                        and not l.ours <@ c.names));
+    select distinct doubt from rowbell.object_sources(declared) t
+     cross join rowbell.tenant_doubt(t, rowbell.object_scope_table(declared), coalesce(
+       (select bool_and(n.id = any (rowbell.join_children(tree)))
+          from rowbell.object_tree(declared.settings) as tree cross join rowbell.join_nodes(tree) n
+         where n.name = t.name), true)) as doubt
+     where doubt is not null and not declared.source ? 'of';
 end $$;

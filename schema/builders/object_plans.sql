@@ -49,7 +49,7 @@ begin
   select coalesce(array_agg(r.name), '{}'), coalesce(array_agg(r.side), '{}')
     into plan.condition_columns, plan.condition_sides from rowbell.condition_reads(plan.condition) r;
   plan.fault := case when root.relation is null then rowbell.object_table_fault(root, '{}')
-                     else rowbell.object_parent_fault(declared) end;
+                     else coalesce(rowbell.object_parent_fault(declared), rowbell.object_tenant_fault(declared)) end;
   plan.privacy_fault := rowbell.object_privacy_fault(declared);
   if declared.source ? 'becomes' then
     plan.becomes_fault := rowbell.becomes_doubt(declared, root);

@@ -79,7 +79,8 @@ begin
   change.is_rewound := true;
   change.problem := former.problem;
   change.is_cut := change.is_cut or former.is_large;
-  change.root_state := coalesce(change.root_state, former.object ->> 'rowbell_root');
+  change.root_state := coalesce(case when point.undone is null then change.root_state end,
+                                former.object ->> 'rowbell_root');
   change.rows := case when (plan.declared).settings ? 'computed' then rowbell.compute_rows(tree, former.object) end;
   change.object := change.object - fields || coalesce((
     select jsonb_object_agg(m.key, m.value)

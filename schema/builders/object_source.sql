@@ -332,6 +332,9 @@ begin
   else
     wanted.source := source;
     wanted.settings := rowbell.object_settings_with_utc(source, rowbell.object_settings(source, root, '{}'));
+    wanted.settings := wanted.settings || jsonb_build_object('narrowed', case
+      when rowbell.object_scope_table(wanted) = rowbell.object_scope_table(was) then was.settings -> 'narrowed' end);
+    wanted.settings := rowbell.settings_narrowed(wanted);
     perform rowbell.compute_check(wanted, root) where wanted.settings ? 'computed';
     perform rowbell.object_type_check(caller, wanted);
     if source ? 'becomes' and not source ? 'track' and was.source -> 'from' = source -> 'from'

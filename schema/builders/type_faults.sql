@@ -58,7 +58,8 @@ begin
                           array(select m from rowbell.managed m where m.published_id is not null)),
     (select min(coalesce(rowbell.object_address_fault(j.source), rowbell.table_computes(j.source, j.reads)))
        from rowbell.join_sources(root, declared.settings) j),
-    rowbell.object_privacy_fault(declared)] || array(select rowbell.compute_faults(declared, root)), null);
+    rowbell.object_tenant_fault(declared), rowbell.object_privacy_fault(declared)]
+    || array(select rowbell.compute_faults(declared, root)), null);
 end $$;
 
 -- Returns the first of these reasons, or NULL if the type can work.

@@ -46,12 +46,16 @@ begin
     told := case when found then currval('rowbell.events_seq_seq')::text end;
     perform rowbell.capture_first_time(concat('quiet ', published_id, ' ', told));
   end if;
-  if trigger_when = 'AFTER' and told is not null and rowbell.capture_first_time(md5(concat(told, suspects))) then
-    insert into rowbell.rewrites as w (event_seq, published_id, suspects, cause, quiet_writer)
-      values (told::bigint, published_id, suspects, 'rows were written quietly', writer)
+  if trigger_when = 'AFTER' and told is not null then
+    insert into rowbell.rewrites as w (event_seq, published_id, suspects, cause, quiet_writer, last_seq)
+      values (told::bigint, published_id, suspects, 'rows were written quietly', writer,
+              pg_sequence_last_value('rowbell.events_seq_seq'))
       on conflict (event_seq) do update   -- unlike an update, it takes no predicate lock (G8)
-        set suspects = case when num_nulls(w.suspects, suspects) = 0 then w.suspects || suspects end
-        where w.quiet_writer is not null and w.published_id = excluded.published_id;
+        set last_seq = excluded.last_seq, suspects = case when w.suspects @> suspects then w.suspects
+              when num_nulls(w.suspects, suspects) = 0 then w.suspects || suspects end
+        where w.quiet_writer is not null and w.published_id = excluded.published_id
+          and ((w.suspects is null or w.suspects @> suspects) is not true
+               or w.last_seq < excluded.last_seq and suspects is distinct from '{}');
   end if;
   return true;
 end $$;

@@ -98,7 +98,8 @@ end $$;
 
 -- Returns the equalities that a row of an item must meet to matter: its column `theirs` equals the column `ours` of
 -- the item `other`, or of `new` if that is 0. They are the terms `a = b` of a WHERE or an ON that has only ANDs.
-create or replace function rowbell.compute_equalities(member jsonb, root rowbell.published)
+-- Two items that such a term connects also have one tenant. Without an `other`, the column must be NULL or false.
+create or replace function rowbell.compute_equalities(member jsonb, root rowbell.published, planned rowbell.published[])
 returns table (item bigint, theirs text, other bigint, ours text)
 language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp
 set enable_nestloop = off set jit = off as $$   -- the planner cannot know that an expression is long
@@ -128,9 +129,9 @@ begin
          and not exists (select from parts o   -- joins that nest without brackets
                           where o.query = p.query and o.word = 'on' and (o.former <> 'join' or o.kind = 'cross'))),
     terms as (
-      select t.clause, array_agg(t.name order by t.place) filter (where t.name is not null) as names,
-             string_agg(case when t.is_name then 'n' when t.word in ('.', '=') then t.word else '?' end, ''
-                        order by t.place) as form,
+      select t.clause, array_agg(t.name order by t.place) filter (where t.is_name) as names,
+             string_agg(case when t.is_name then 'n' when t.word in ('.', '=', 'is', 'not', 'null', 'true', 'false')
+                             then upper(t.word) else '?' end, '' order by t.place) as form,
              lag(bool_or(t.word = 'between'), 1, false) over (partition by t.clause order by t.term) as is_bound
         from (select w.*, count(*) filter (where w.word = 'and') over (partition by w.clause order by w.place) as term
                 from words w join conditions c on c.place = w.clause and w.place > c.place
@@ -145,7 +146,8 @@ begin
        cross join lateral (values (e.left_owner, e.left_name, e.right_owner, e.right_name),
                                   (e.right_owner, e.right_name, e.left_owner, e.left_name))
           as s (owner, name, other_owner, other_name)
-       where t.form ~ '^(n[.])?n=(n[.])?n$' and not t.is_bound)
+       where t.form ~ '^(n[.])?n=(n[.])?n$' and not t.is_bound),
+    written (item, theirs, other, ours) as materialized (
     select i.place, s.name::text, o.place, o.name::text
       from sides s
       join items i on i.query = s.query and i.place between s.limits_from and s.place
@@ -160,5 +162,21 @@ begin
                    -- The item of an outer query counts if nothing else has its name.
                    else k.alias = s.other_owner and not exists (
                      select from words w where w.name = k.alias and w.place <> k.named_at and w.after <> '.'
-                                           and (w.before <> '.' or w.after = '(')) end) as o (place, name);
+                                           and (w.before <> '.' or w.after = '(')) end) as o (place, name)),
+    tenants (place, name) as (
+      select 0::bigint, rowbell.column_to_read(root, root.scope)::text union all
+      select i.place, coalesce(rowbell.column_to_read(p, p.scope), rowbell.narrowing_column(
+               p, null, to_jsonb(root) || jsonb_build_object('relation', root.relation::oid)))
+        from items i cross join coalesce((select k from unnest(planned) k where k.relation = i.relation limit 1),
+                                         rowbell.table_source(i.relation)) p)
+    table written
+    union
+    select w.item, a.name, w.other, b.name from written w join tenants a on a.place = w.item
+      join tenants b on b.place = w.other where a.name is not null and b.name is not null
+    union
+    select i.place, t.names[cardinality(t.names)]::text, null, null
+      from terms t join conditions c on c.place = t.clause
+      join items i on i.query = c.query and i.place between c.limits_from and c.place
+                  and (cardinality(t.names) = 1 or i.alias = t.names[1]) and t.names[cardinality(t.names)] = any (i.columns)
+     where t.form ~ '^((n[.])?n(ISNULL|ISFALSE|ISNOTTRUE|=FALSE)|NOT(n[.])?n)$' and not t.is_bound;
 end $$;

@@ -157,8 +157,8 @@ begin
       source.scope := coalesce(source.scope, rowbell.narrowing_column(
         source, (sources[coalesce(reading.scope_node, 1)]).name));
     end if;
-    -- An expression also sees soft-deleted rows.
-    source.soft_delete := case when not reading.tree -> 'joined' -> (node_table.node - 1) ? 'member'
+    -- Its expression may also see soft-deleted rows.
+    source.soft_delete := case when not reading.tree -> 'joined' -> (node_table.node - 1) ? 'fixed'
                                then source.soft_delete end;
     sources := array_append(sources, source);
   end loop;

@@ -1,15 +1,6 @@
 -- Finds why an object type cannot work with its tables, and the line that mends it. builders/type_faults.sql gathers
 -- these faults.
 
--- Says how to set an option of a table: in the file that manages it, or else by a command.
-create or replace function rowbell.table_option_advice(publication rowbell.published, entry text, flags text)
-returns text
-language sql stable
-return case when rowbell.is_rehearsal()
-                 or exists (select from rowbell.managed m where m.published_id = (publication).id)
-            then format('in rowbell.yaml, give table %s `%s`', (publication).relation, entry)
-            else format('run rowbell table set %s %s', (publication).relation, flags) end;
-
 -- Returns why a table's events are no net changes with these columns, or NULL if they are.
 create or replace function rowbell.object_table_fault(publication rowbell.published, columns text[]) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$

@@ -42,6 +42,8 @@ begin
     way.reused_seq := coalesce(source.reused_seq, 0);
     way.node := node.id;
     way.if_left := case when node.id <> all (rowbell.join_children(tree)) then true end;
+    way.parent := case when way.if_left is null and node.ours = parent.key::text[]
+                            and cardinality(way.places) = cardinality(node.ours) then parent.name end;
     ways := ways || way;
     continue when node.child;
     way.id := way.id # 1;
@@ -69,10 +71,10 @@ begin
   return case when array_position(link, null) is null then rowbell.note_hash(link::text, way_id) end;
 end $$;
 
--- Returns the hash of the link that one side of an event has, or NULL if that side has no parent. An erasure may have
--- taken the value, but not while an object needs it (erasure/erase_captured.sql).
+-- Returns the texts of the link that one side of an event has. An erasure may have taken a value, but not while an
+-- object needs it (erasure/erase_captured.sql).
 create or replace function rowbell.child_link(way rowbell.child_way, key text, names text[], cells jsonb[])
-returns bigint
+returns text[]
 language plpgsql immutable as $$
 declare
   link text[] := '{}'::text[];
@@ -82,8 +84,14 @@ begin
                                     then cells[array_position(names, way.names[nth])] #>> '{}'
                                     else rowbell.percent_decode(split_part(key, '/', way.key_places[nth])) end);
   end loop;
-  return rowbell.link_hash(way.id, link);
+  return link;
 end $$;
+
+-- Returns the link of the notes that stand for all of a way, one for each transaction. They serve the roots whose
+-- events do not name the link, as for the lines' products.
+create or replace function rowbell.any_link(way rowbell.child_way) returns bigint
+language sql immutable
+return (way).id # 2;
 
 -- Returns the notes of an event. `since` is NULL if the row was not at that link before, and otherwise 0.
 -- An event whose link is not known has the way's id instead. It may concern any parent of the tenant that is its key.
@@ -99,10 +107,11 @@ begin atomic
                                 else coalesce(rowbell.scope_tenant((event).scope), '*') end, n.link),
          (event).xact, case when n.link = l.old then 0 end
     from (select k.is_known,
-                 case when k.is_known and (event).op <> 'create' then rowbell.child_link(
-                   way, (event).key, v.columns, rowbell.values_old(v.old, v.new, v.unchanged)) end as old,
+                 case when k.is_known and (event).op <> 'create' then rowbell.link_hash((way).id, rowbell.child_link(
+                   way, (event).key, v.columns, rowbell.values_old(v.old, v.new, v.unchanged))) end as old,
                  case when not k.is_known then (way).id
-                      when (event).op <> 'delete' then rowbell.child_link(way, (event).key, v.columns, v.new) end as new
+                      when (event).op <> 'delete'
+                        then rowbell.link_hash((way).id, rowbell.child_link(way, (event).key, v.columns, v.new)) end as new
             from (select) as one left join lateral (
               select * from rowbell.event_values x
                where x.event_seq = (event).seq and x.subscription_id = 0 offset 0) v on true
@@ -162,8 +171,11 @@ create or replace function rowbell.most_unnoted() returns int language sql immut
 
 -- Writes the notes of the next events after a seq. Returns true if none are left. It forgets the ranges that end before
 -- that seq and the `oldest_job`, which others may have overtaken (builders/builder_turns.sql).
+--
+-- Most children are *born* in the transaction that inserts their parent. No earlier event can concern those of a root,
+-- unless its key has been in use before, so they get no notes. Other parents have notes of their own for that.
 create or replace function rowbell.child_notes_write(
-  way rowbell.child_way, after_seq bigint, oldest_job bigint default null)
+  way rowbell.child_way, root rowbell.published, after_seq bigint, oldest_job bigint default null)
 returns boolean
 language plpgsql as $$
 declare
@@ -171,17 +183,39 @@ declare
   known   constant rowbell.noted_ranges := (
     select r from rowbell.noted_ranges r where r.way = (child_notes_write.way).id for update);
   unnoted constant int8multirange := rowbell.unnoted_seqs(way, after_seq);
+  is_new  constant boolean := way.parent = root.name   -- and only deletes with steps can have freed a key
+    and not exists (select from rowbell.departures(root, null, null::rowbell.events));
   read    record;
 begin
   with looked as materialized (select e as event, e.* from rowbell.events_within(unnoted) e limit most),
+  families as (
+    select l.xact, array_agg(l.event) as events, case when l.op = 'create' and l.seq > way.reused_seq
+             and way.parent is not null then (select rowbell.child_link(way, l.key, v.columns, v.new)
+               from (select) as one left join rowbell.event_values v
+                 on v.event_seq = l.seq and v.subscription_id = 0) end as link
+      from looked l where l.type_id = any (way.type_ids) group by 1, 3),
+  notes as materialized (
+    select n.*, (f.xact, p.subject) in (select l.xact, l.subject from looked l where l.op = 'create') as is_born
+      from families f cross join lateral (
+        select way.parent || '/' || rowbell.link_key(to_jsonb(f.link)) as subject offset 0) p
+     cross join lateral (select * from (select unnest(f.events) as event offset 0) e where (
+       is_new and (select true from rowbell.steps s
+                    where s.xact = f.xact and s.subject = p.subject and s.op || '' = 'create' limit 1)
+              and (select true from rowbell.steps s where s.op = 'delete' and s.subject = p.subject limit 1) is null
+       ) is not true offset 0) e
+     cross join rowbell.child_event_notes(way, e.event) n),
   written as (
     insert into rowbell.child_notes
+      select max(n.event_seq), rowbell.any_link(way), rowbell.any_link(way), n.xact, null from notes n
+       where n.since is not null or way.if_left is null and (n.is_born and way.parent <> root.name) is not true
+       group by n.xact
+      union all
       select n.event_seq, n.link, n.key, n.xact, case when n.since is not null then coalesce(
                lag(n.event_seq) over (partition by n.key order by n.event_seq),
                (select b.event_seq from rowbell.child_notes b
                  where b.key between n.key and n.key and b.event_seq < n.event_seq
                  order by b.key desc, b.event_seq desc limit 1), 0) end
-        from looked l cross join rowbell.child_event_notes(way, l.event) n where l.type_id = any (way.type_ids)
+        from notes n
       on conflict do nothing)
   select count(*) < most as is_all, coalesce(range_agg(int8range(l.seq, l.seq + 1)), '{}') as seen,
          int8multirange(int8range(null, case when count(*) = most then max(l.seq) end)) as examined,
@@ -207,13 +241,15 @@ end $$;
 -- Writes the notes after a seq, if more than `spared` events lack them. Returns false if the turn ends first. Only
 -- dispatchers write notes: the open transactions of an application's tests must not wait for each other.
 create or replace function rowbell.child_notes_catch_up(
-  builder int, way rowbell.child_way, after_seq bigint, spared int)
+  plan rowbell.object_plan, way rowbell.child_way, after_seq bigint, spared int)
 returns boolean
 language plpgsql as $$
+declare
+  builder constant int := (plan.declared).subscription_id;
 begin
   if rowbell.index_turn_length() is not null
      and exists (select from rowbell.events_within(rowbell.unnoted_seqs(way, after_seq)) offset spared) then
-    while not rowbell.child_notes_write(way, after_seq, (
+    while not rowbell.child_notes_write(way, plan.root, after_seq, (
                 select min(j.event_seq) from rowbell.jobs j
                  where j.subscription_id = builder and j.event_seq >= (select rowbell.queue_start(builder)))) loop
       if rowbell.index_turn_is_over() then

@@ -75,12 +75,21 @@ begin
    order by e.seq;
 end $$;
 
--- Returns those of them that follow an event of the same row.
-create or replace function rowbell.later_departures(root rowbell.published, event rowbell.events)
+-- INTERNAL for dispatcher, operator.
+-- Returns the quiet transactions that have written after a seq. Their one event has the seq of their first statement.
+create or replace function rowbell.quiet_after(seq bigint) returns bigint[]
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+begin
+  return array(select w.event_seq from rowbell.rewrites w where w.last_seq >= seq);
+end $$;
+
+-- Returns the departures of a row that follow an event.
+create or replace function rowbell.later_departures(publication rowbell.published, row_key text, event rowbell.events)
 returns setof rowbell.events
 language sql stable
 begin atomic
-  select * from rowbell.departures(root, (event).key, event) d where d.seq > (event).seq and d.xact <> (event).xact;
+  select * from rowbell.departures(publication, row_key, event) d
+   where (d.seq > (event).seq or d.seq = any (rowbell.quiet_after((event).seq))) and d.xact <> (event).xact;
 end;
 
 -- Notes up to when changes of the tables of untracked types are lost with these events, which are about to be pruned.

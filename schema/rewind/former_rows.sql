@@ -23,8 +23,8 @@ begin
   select * into stored from rowbell.event_values v
    where v.event_seq = event.seq and v.subscription_id = 0 and v.published_id = source;
   stored.old := rowbell.values_old(stored.old[:], stored.new, stored.unchanged);
-  if event.op <> 'create' and coalesce(rowbell.child_link(way, event.key, stored.columns, stored.old) = link,
-                                       rowbell.erased_at(event.seq) is not null) then
+  if event.op <> 'create' and coalesce(rowbell.link_hash(way.id, rowbell.child_link(
+       way, event.key, stored.columns, stored.old)) = link, rowbell.erased_at(event.seq) is not null) then
     select coalesce(jsonb_object_agg(f.name, stored.old[f.place]), '{}') into cells
       from rowbell.values_find(stored, columns) f where f.source = f.name and stored.old[f.place] is not null;
   end if;
@@ -98,6 +98,7 @@ begin
   return point.since is null or rowbell.timeout_is_used(0.5)
       or exists (select from unnest(links) as link cross join rowbell.notes_of_link(link, point.since))
       or exists (select from rowbell.pruning p where p.child_seq > point.since)
+      or rowbell.quiet_after(point.seq) <> '{}'
       or exists (select from rowbell.unwritten_notes(way, point.since) n where n.link = any (links));
 end $$;
 
@@ -136,13 +137,19 @@ begin
     -- The shared row that a root still has is in no doubt without a change of its own.
     or (way.if_left is not false or present = '{}') and link is not null and (
       point.since is null or rowbell.changes_are_lost(way.type_ids, point.occurred_at, only_departures => false)
+      -- If the root's key was used again, see child_notes_write.
+      or rowbell.changes_are_lost(rowbell.table_type_ids(way.parent), point.occurred_at, only_departures => true)
       or exists (
-        select from (select n from unnest(doubted) as k cross join rowbell.notes_of_key(k, point.since) n
+        select from (select n.event_seq from unnest(doubted) as k cross join rowbell.notes_of_key(k, point.since) n
+                      where rowbell.note_is_later(n, point)
                      union all
-                     select n from unnest(unwritten) n where n.key = any (doubted)) as b (note)
-         where rowbell.note_is_later(b.note, point)
-           and (select w.suspects && (given || columns || rowbell.published_address(source) || rowbell.new_rows_mark())
-                  from rowbell.rewrites w where w.event_seq = (b.note).event_seq) is not false));
+                     select n.event_seq from unnest(unwritten) n
+                      where n.key = any (doubted) and rowbell.note_is_later(n, point)
+                     union all
+                     select e.seq from rowbell.events e where e.seq = any (rowbell.quiet_after(point.seq))
+                        and e.type_id = any (rowbell.table_type_ids(source.name)) and e.xact <> point.xact) b
+         where (select w.suspects && (given || columns || rowbell.published_address(source) || rowbell.new_rows_mark())
+                  from rowbell.rewrites w where w.event_seq = b.event_seq) is not false));
   if is_unknown then
     return;
   end if;
@@ -151,6 +158,8 @@ begin
   for former in select b.* from rowbell.first_later_changes(link, point, present, unwritten) as change
                  cross join rowbell.child_before(way, source.id, link, change, columns) b loop
     keys := array_append(keys, former.key);
+    is_unknown := tree -> 'joined' -> (way.node - 1) ? 'fixed';
+    exit when is_unknown;
     continue when former.cells is null;
     is_unknown := narrowed = any (columns) and not former.cells ? narrowed;
     exit when is_unknown;
@@ -168,83 +177,4 @@ begin
     were_cells := array_append(were_cells, former.cells);
   end loop;
   select jsonb_object_agg(w.key, w.cells) into rows from unnest(were_keys, were_cells) as w (key, cells);
-end $$;
-
--- INTERNAL for dispatcher, operator.
--- Returns false if no child can have changed after one of these jobs of a builder. The planner inlines it, so the usual
--- case needs no further statement. type_ids: those of the children's events.
-create or replace function rowbell.children_may_differ(type_ids int[], seqs bigint[]) returns table (may_differ boolean)
-language sql stable
-begin atomic
-  select case when pg_sequence_last_value('rowbell.events_seq_seq') > first.seq + rowbell.most_unnoted() then true
-         else (
-           select (select p.child_seq > first.seq from rowbell.pruning p)
-                  or bool_or(e.type_id = any (type_ids))
-                     and bool_or((e.type_id = any (type_ids) or e.seq = any (seqs))
-                                 and e.xact <> (select r.xact from rowbell.events r where r.seq = first.seq))
-             from (select x.seq, x.type_id, x.xact from rowbell.events x where x.seq > first.seq
-                    order by x.seq limit rowbell.most_unnoted()) e) is true end
-    from (select min(job) from unnest(seqs) as job) as first (seq);
-end;
-
--- INTERNAL for dispatcher.
--- Gives `is_rewound` to those of a type's changes of roots whose children may have changed since. If the notes for that
--- need another turn, the first of them gets the problem `later`. Beside other writers, nearly each batch calls this.
-create or replace function rowbell.builder_differ(
-  plan rowbell.object_plan, may_differ boolean, changes rowbell.object_change[])
-returns rowbell.object_change[]
-language plpgsql strict security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
-set plan_cache_mode = force_generic_plan as $$
-declare
-  root_key constant text[] := (plan.root).key;
-  child    jsonb;
-  way      rowbell.child_way;
-  roots    rowbell.object_change[];
-  differ   bigint[];
-begin
-  if not may_differ then
-    return changes;
-  end if;
-  roots := array(select c from unnest(changes) c where c.plan = plan.place and c.object is not null
-                                                   and c.problem is null and not c.of_child and c.op <> 'delete');
-  foreach way in array plan.ways loop
-    continue when way.if_left is not null or roots = '{}';
-    child := (plan.reading).tree #> '{rewound,joined}' -> (way.node - 1);
-    if not rowbell.child_notes_catch_up((plan.declared).subscription_id, way, roots[1].seq, rowbell.most_unnoted()) then
-      return array(select c from unnest(changes) c where c.seq < roots[1].seq)
-             || rowbell.object_change_of(plan.place, roots[1].seq, problem => 'later');
-    end if;
-    differ := differ || array(
-      with unwritten as materialized (
-        select array_agg(n.link) as links, array_agg(n.event_seq) as seqs, array_agg(n.xact) as xacts,
-               max(n.event_seq) filter (where n.link = way.id) as unknown_seq
-          from rowbell.unwritten_notes(way, roots[1].seq) n),
-      doubts as materialized (
-        select greatest(u.unknown_seq, (select p.child_seq from rowbell.pruning p),
-                        (select n.event_seq from rowbell.child_notes n where n.link between way.id and way.id
-                          order by n.link desc, n.event_seq desc limit 1)) as seq,
-               (select upper(r.noted) from rowbell.noted_ranges r where r.way = way.id) as noted_seq
-          from unwritten u)
-      select r.seq
-        from unwritten u, doubts d, unnest(roots) c cross join lateral (
-          select e.seq, e.xact, rowbell.link_hash(way.id, l.link) as link,
-                 child -> 'parent' = '1' and array_position(l.link, null) is null as is_known
-            from rowbell.events e cross join lateral (select array(
-              select coalesce(c.links ->> (child -> 'ours' ->> (place - 1)), rowbell.percent_decode(
-                       split_part(c.key, '/', array_position(root_key, child -> 'ours' ->> (place - 1)))))
-                from unnest(way.places) as place) as link offset 0) l
-           where e.seq = c.seq offset 0) r
-       where r.seq < d.seq or not r.is_known and r.seq < d.noted_seq
-          or exists (select from unnest(case when r.is_known then array_positions(u.links, r.link)
-                                             else array(select generate_subscripts(u.links, 1)) end) as place
-                      where u.seqs[place] > r.seq and u.xacts[place] <> r.xact)
-          or exists (select from rowbell.notes_of_link(r.link, r.seq) n where n.xact <> r.xact));
-  end loop;
-  for nth in 1 .. case when differ <> '{}' then cardinality(changes) else 0 end loop
-    if changes[nth].seq = any (differ) and changes[nth].plan = plan.place and not changes[nth].of_child then
-      changes[nth].is_rewound := true;
-    end if;
-  end loop;
-  return changes;
 end $$;

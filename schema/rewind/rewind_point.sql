@@ -29,6 +29,33 @@ begin atomic
      and m.change = 'child ' || key;
 end;
 
+-- Returns the later transactions that have taken a root away, and whether another tenant may have had it. A root with
+-- the scope of its parent needs no delete to move. If it is present, it has been away only if it has moved twice.
+create or replace function rowbell.root_departures(
+  plan rowbell.object_plan, change rowbell.object_change, root rowbell.events)
+returns table (xact xid8, has_left boolean)
+language plpgsql stable rows 1 as $$
+declare
+  declared constant rowbell.object_types := plan.declared;
+begin
+  return query select d.xact, d.key is null or d.scope is distinct from root.scope
+                 from rowbell.later_departures(plan.root, root.key, root) d;
+  if declared.settings ? 'scope_node' then
+    return query
+      with moves as materialized (
+        select e.xact from rowbell.row_events(root.subject) e
+         where change.op <> 'delete' and e.op = 'update' and e.seq > root.seq and e.xact <> root.xact
+           and rowbell.parent_link(declared, plan.root, e, 'create')
+               is distinct from rowbell.parent_link(declared, plan.root, e, 'delete'))
+      select m.xact, exists (table moves offset 1) from moves m
+       where change.root_state is distinct from 'present' or exists (table moves offset 1)
+      union all
+      select d.xact, change.root_state = 'present' from rowbell.later_departures(
+        rowbell.object_parent(declared), rowbell.link_key(rowbell.parent_link(
+          declared, plan.root, root, replace(change.op, 'update', 'create'))), root) d;
+  end if;
+end $$;
+
 -- Returns the point to which a root's change is rewound, and writes the notes for that. Returns NULL if the turn ends
 -- first.
 create or replace function rowbell.rewind_point_of(plan rowbell.object_plan, change rowbell.object_change)
@@ -45,25 +72,15 @@ begin
   -- Changes of children alone that were sent before the root's commit must stay.
   select m.seen into point.sent from rowbell.children_last_read(declared, root.key) m
    where not pg_visible_in_snapshot(root.xact, m.seen);
-  select array_agg(d.xact) || case change.op when 'delete' then array[root.xact] end,
-         bool_or(d.key is null or d.scope is distinct from root.scope) is true
-    into point.undone, point.has_left from rowbell.later_departures(plan.root, root) d;
-  -- A root with the scope of its parent needs no delete to move.
-  if declared.settings ? 'scope_node' and change.root_state is distinct from 'present' then
-    point.undone := point.undone || array(
-      select e.xact from (select * from rowbell.row_events(root.subject) where change.op <> 'delete' union all
-                          select * from rowbell.departures(rowbell.object_parent(declared), rowbell.link_key(
-                            rowbell.parent_link(declared, plan.root, root, replace(change.op, 'update', 'create'))),
-                            root)) e
-       where e.seq > root.seq and e.xact <> root.xact);
-  end if;
+  select array_agg(d.xact) || case change.op when 'delete' then array[root.xact] end, bool_or(d.has_left) is true
+    into point.undone, point.has_left from rowbell.root_departures(plan, change, root) d;
   foreach way in array plan.ways loop
     since := case when cardinality(point.undone) > 0 then rowbell.transaction_start(
       (select x from unnest(point.undone) as x order by x limit 1), root, rowbell.unnoted_seqs(way, 0))
       else root.seq end;
     point.since := case when since is not null then least(point.since, since) end;
     exit when since is null;
-    if not rowbell.child_notes_catch_up(declared.subscription_id, way, point.since, spared => 30) then
+    if not rowbell.child_notes_catch_up(plan, way, point.since, spared => 30) then
       return null;
     end if;
   end loop;

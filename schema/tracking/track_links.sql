@@ -18,7 +18,7 @@ begin
   return query
     with recursive items as materialized (
       select i.place, i.relation from rowbell.compute_items(member) i union all select 0, root.relation),
-    equalities as materialized (select * from rowbell.compute_equalities(member, root)),
+    equalities as materialized (select * from rowbell.compute_equalities(member, root, planned)),
     nodes as materialized (
       select n.id, n.parent, p.relation, rowbell.columns_to_read(p, n.theirs) as theirs, rowbell.columns_to_read(
                rowbell.published_planned(tree -> (n.parent - 1) ->> 'name', planned), n.ours) as ours
@@ -44,7 +44,7 @@ begin
     with items as materialized (
       select i.item, i.relation, min(i.node) filter (where i.node = 1 or tree -> (i.node - 1) ? 'derived') as node
         from rowbell.track_item_nodes(member, tree, root, planned) i group by i.item, i.relation),
-    equalities as materialized (select * from rowbell.compute_equalities(member, root))
+    equalities as materialized (select * from rowbell.compute_equalities(member, root, planned))
     select jsonb_strip_nulls(jsonb_build_object(
              'id', jsonb_array_length(tree) + 1, 'parent', above.node, 'name', goal.name, 'derived', true,
              'field', rowbell.track_join_name(member), 'columns', '[]'::jsonb, 'ours', l.ours, 'theirs', l.theirs,

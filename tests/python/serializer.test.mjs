@@ -18,7 +18,7 @@ const OF_WORKER = `subscription_id = (select id from rowbell.subscriptions where
 
 // Each serializer passes this gate between its read of the order and that of the lines. It returns a status that
 // begins with "raw " as the body, and raises an error for the status "broken".
-const GATE = 'select pg_advisory_xact_lock_shared(1)';
+const GATE = 'select pg_advisory_lock_shared(1), pg_advisory_unlock_shared(1)';
 const AT_GATE = `select count(*)::int from pg_stat_activity where datname = current_database() and wait_event = 'advisory' and query = '${GATE}'`;
 const PYTHON_SERIALIZER = `import json
 def text_of(status, pk, lines):
@@ -83,9 +83,10 @@ async function openShop(t, language, page = PAGE) {
   const q = await application(t, { ...files, 'rowbell.yaml': blocks(page, 'yaml')[0] }, { roles: false });
   cpSync(`${root}client`, `${q.cwd}/node_modules/rowbell`, { recursive: true });
   symlinkSync(`${root}tests/node_modules/pg`, `${q.cwd}/node_modules/pg`);
-  const { url, requests } = await openReceiver(t), gate = new pg.Client(q.url);
+  const { url, requests } = await openReceiver(t), first = new pg.Client(q.url);
+  let gate = first;
   await gate.connect();
-  q.atEnd(() => gate.end());
+  q.atEnd(() => first.end());
   q.sql(TABLES);
   await q.run(`rowbell apply; rowbell subscription set serializer --retry 10ms
     for n in 1 2; do rowbell subscription add webhook account$n ${url}/$n --allow-http --scope $n --type 'order.*' --ordered; done`);
@@ -118,7 +119,16 @@ async function openShop(t, language, page = PAGE) {
     },
     closeGate: () => gate.query('select pg_advisory_lock(1)'),
     openGate: () => gate.query('select pg_advisory_unlock(1)'),
-    passGate: () => gate.query('select pg_advisory_unlock(1), pg_advisory_lock(1)'),
+    async passGate() { // lets those through who wait, and nobody after them
+      const next = new pg.Client(q.url);
+      await next.connect();
+      q.atEnd(() => next.end());
+      const closed = next.query('select pg_advisory_lock(1)');
+      await q.untilIs(`select count(*)::int from pg_locks where locktype = 'advisory' and not granted and pid = ${next.processID}`, 1);
+      await gate.query('select pg_advisory_unlock(1)');
+      await closed;
+      gate = next;
+    },
     untilAtGate: count => q.untilIs(AT_GATE, count),
     expireLeases: () => psql(q.superuserUrl, `update rowbell.jobs set lease_until = now() where lease_until is not null and ${OF_WORKER}`),
   };

@@ -15,7 +15,7 @@ const SHOP = `create table accounts (id int primary key); insert into accounts v
   create table stores (id int primary key, account_id int references accounts); insert into stores values (1, 1);
   create table orders (id int primary key, account_id int references accounts, store_id int default 1 references stores,
                        user_id int default 5 references users, product_id int references products);
-  create table lines (id int primary key, order_id int references orders, product_id int references products, seller int references accounts)`;
+  create table lines (id int primary key, order_id int references orders, product_id int references products, seller int)`;
 const NOTES = 'select jsonb_agg(body order by id) from notes where user_id = new.user_id';
 const file = (tables, type) => JSON.stringify({ tables: { orders: { scope: 'account_id' }, users: {}, ...tables },
   types: { saved: { from: 'orders', columns: [], ...type } }, subscriptions: { w: { kind: 'worker', types: ['saved'] } } });
@@ -44,7 +44,7 @@ test('tenant reads: so it is for a parent\'s scope, a tracked type, an index and
     if (!type.track) continue;
     p.sql('insert into orders values (7, 1); select rowbell.make_jobs(); select rowbell.worker_complete(array[token]) from rowbell.worker_fetch(\'w\')');
     assert.deepEqual(built(p, 'update notes set account_id = 1'), having('ours', 'theirs'));
-    p.sh('rowbell subscription add index found --type "orders.*" --all-scopes --columns id --join users.notes.body; rowbell deliver');
+    p.sh('rowbell subscription add index found --target postgres --type "orders.*" --columns id --join users.notes.body; rowbell deliver');
     assert.match(p.sql('select document from rowbell.search'), /^(?!.*theirs).*ours/);
   }
   const p = await shop();
@@ -58,7 +58,30 @@ test("tenant reads: a file is refused if the tenant's column is unclear", OPTION
   await p.refuses(file({ loans: {} }, { join: ['users.loans.id'] }), unclear);
   await p.refuses(file({}, { compute: { n: 'select count(*) from loans where user_id = new.user_id' } }), unclear);
   for (const loans of [{ scope: 'lender' }, { shared: true }]) await p.apply(file({ loans }, { join: ['users.loans.id'] }));
-  await p.apply(file({ lines: {}, accounts: {} }, { join: ['lines.seller', 'accounts(account_id).id'] })); // a child, and the tenant itself
+  p.sql(`create table shops (owner int references accounts, id int, primary key (owner, id));
+    create table coupons (id int primary key, order_id int references orders, owner int, shop int, foreign key (owner, shop) references shops)`);
+  await p.refuses(file({ coupons: {} }, { join: ['coupons.id'] }), /unclear whether owner names its tenant/);
+  await p.apply(file({ loans: {} }, {}));
+  assert.match((await p.run('subscription', 'add', 'index', 'found', '--target', 'postgres', '--type', 'orders.*', '--join', 'users.loans.id')).error, unclear);
+});
+
+test("tenant reads: the table of tenants shows only the tenant's own row", OPTIONS, async t => {
+  const p = await project(t, `${SHOP}; alter table orders add partner_id int default 2 references accounts`, { roles: false });
+  await p.apply(file({ accounts: {} }, { join: ['own=accounts(account_id).id', 'partner=accounts(partner_id).id'],
+    compute: { other: 'select id from accounts where id = new.partner_id' } }));
+  assert.deepEqual(built(p), [{ own: { id: 1 }, partner: null, other: null }]);
+});
+
+test("tenant reads: a type stops if a migration renames the tenant's column of a joined table", OPTIONS, async t => {
+  const p = await project(t, SHOP, { roles: false }), lost = /column account_id of table public.products was its tenant's/;
+  const named = products => file({ products }, { join: ['products.name'] });
+  await p.apply(named({}));
+  p.sql('alter table products rename account_id to owner');
+  assert.equal(p.sql(`begin; insert into orders values (7, 1, 1, 5, 3); select from rowbell.make_jobs(); select count(*) from rowbell.worker_fetch('w')`), '0');
+  assert.match(p.sql(`select detail from rowbell.doctor() where problem = 'object type cannot work'`), lost);
+  assert.notEqual((await p.run('apply')).status, 0);
+  await p.apply(named({ scope: 'owner' }));
+  assert.deepEqual(built(p, 'insert into orders values (7, 1, 1, 5, 3)'), [{ products: null }]);
 });
 
 test('tenant reads: a row without a tenant is shown where the tenant refers to it', OPTIONS, async t => {

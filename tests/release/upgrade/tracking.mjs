@@ -138,7 +138,8 @@ export async function leaveTracking(shop, { origins }) {
 
 // After the upgrade, before the processes start. The poisoned jobs have been requeued.
 export async function continueTracking(shop) {
-  assert.equal(await withFile(shop, 'plan --json', shop.receiver.origins), '[]\n');
+  // The functions of expressions are renewed after the capture functions.
+  if (!shop.isUnrenewed) assert.equal(await withFile(shop, 'plan --json', shop.receiver.origins), '[]\n');
   shop.known.walked = await walked(shop);
   await write(shop, `update rates set per_euro = 8`, acceptQuote(5), 'update cards set points = 2 where id = 2',
     `update cards set title = 'upgraded' where id = 6`, 'update cards set title = title where id = 1', addCard(8));

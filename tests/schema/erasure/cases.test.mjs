@@ -84,7 +84,7 @@ test('no replay, retry or requeue sends an erased event, and its mark is pruned 
   const [mail] = await shop.column(`select seq from rowbell.events where data ->> 'to' = 'MARK-acme-mail-1'`);
   await shop.addWebhook('newcomer', 'orders.*,order.*,mail.sent', null, VALUES);
   const result = shop.erase('--subject', 'orders/1');
-  assert.deepEqual(namesOf(result), { related: ['lines.note', 'lines.order_id'], copies: ['order.tracked'], documents: ['search'] });
+  assert.deepEqual(namesOf(result), { related: ['lines.note', 'lines.order_id', 'lines.sku'], copies: ['order.tracked'], documents: ['search'] });
   assert.deepEqual(leftOf(shop, 'acme'), LIVE);
 
   assert.equal(JSON.parse(shop.sh('rowbell job requeue --all --state cancelled --json')).erased, 1);

@@ -16,6 +16,8 @@ const shop = (t, type, tables = {}) => open(t, TABLES, {
   types: { 'order.paid': { ...PAID, ...type } } });
 const PLACE = "insert into orders values (#, 'a', #, #, 'paid'); insert into lines values (#1, #, 'anvil'); insert into marks values (#1, #, 5)";
 const RELAY = null;
+// So many events that the builder writes notes.
+const BUSY = "select rowbell.declare_type('other'); select rowbell.record('other', 'x', '{}') from generate_series(1, 400)";
 const quietly = write => `begin; set local rowbell.capture = 'off'; ${write}; commit`;
 const told = ({ scope, object, omitted = [] }) =>
   [scope, object.lines?.map(line => line.sku), object.buyers?.email, object.sum, object.rows?.[0].sku, omitted.map(name => `-${name}`)].flat().filter(Boolean).join(' ');
@@ -39,10 +41,72 @@ test('a root that moves or goes keeps its lines, and gets nothing of its next te
   await assertStories(await shop(t, {}), [
     [[PLACE, `${move}; insert into lines values (#2, #, 'secret')`], 'a anvil old'],
     [[PLACE, 'delete from orders where id = #', "insert into orders values (#, 'b'); insert into lines values (#1, #, 'secret')"], 'a anvil old'],
+    [[PLACE, 'delete from orders where id = #', "insert into orders values (#, 'b'); insert into lines values (#2, #, 'secret')", BUSY], 'a anvil old'],
+    [[PLACE, quietly('alter table lines drop constraint lines_order_id_fkey; delete from orders where id = #'),
+      "insert into orders values (#, 'b'); insert into lines values (#2, #, 'secret')", BUSY, 'alter table lines add foreign key (order_id) references orders on delete cascade'], 'a anvil old'],
     [[PLACE, move, rewrite], 'a anvil -buyers'],
     [[PLACE, 'delete from orders where id = #', rewrite], 'a anvil new'],
     [[PLACE, 'delete from orders where id = #; delete from buyers where id = #', "insert into buyers values (#, 'secret')"], 'a anvil -buyers'],
     [[PLACE, move, quietly("update buyers set note = 'x'")], 'a anvil old'],
+    [[PLACE, move, rewrite, "update orders set tenant = 'a' where id = #"], 'a anvil -buyers'],
+  ]);
+});
+
+test('a shared row that is gone is restored, and its key leads to nobody else', HANG, async t => {
+  const p = await open(t, TABLES.replace('buyer_id int references buyers', 'buyer_id int'), {
+    tables: { orders: { scope: 'tenant' }, buyers: { include: ['email'] } }, types: { 'order.paid': { ...PAID, join: ['buyers(buyer_id).email'] } } });
+  await assertStories(p, [
+    [[PLACE, 'delete from buyers where id = #'], 'a old'],
+    [[PLACE, 'delete from buyers where id = #', "insert into buyers values (#, 'secret')"], 'a old'],
+    [[PLACE, 'delete from buyers where id = #', BUSY, "insert into buyers values (#, 'secret')"], 'a old'],
+  ]);
+});
+
+test('a quiet transaction that began before the payment is later, if it has written since', HANG, async t => {
+  const p = await shop(t, {}), writer = new pg.Client(p.env.DATABASE_URL);
+  await writer.connect();
+  p.sql(PLACE.replaceAll('#', 20).replace('paid', 'open'));
+  for (const [id, write, expected] of [
+    [1, "update orders set tenant = 'b' where id = 1; insert into lines values (12, 1, 'secret')", 'a old -lines'],
+    [2, "update lines set sku = 'later' where id = 21", 'a old -lines'],
+    [3, "update lines set note = 'x' where id = 31", 'a anvil old']]) {
+    p.sql(PLACE.replaceAll('#', id).replace('paid', 'open'));
+    await writer.query("begin; set local rowbell.capture = 'off'; update orders set id = id where id = 20; update lines set note = 'x' where id = 201");
+    p.sql(`update orders set status = 'paid' where id = ${id}`);
+    await writer.query(`${write}; commit`);
+    await assertStories(p, [[[], expected]]);
+  }
+  await writer.end();
+});
+
+test('a table that cannot be rewound is not read for a root that has been away', HANG, async t => {
+  const sum = 'select sum(cents) from marks where order_id = new.id', secret = 'insert into marks values (#2, #, 100)';
+  for (const [scope, set] of [[undefined, tenant => `orders set tenant = '${tenant}'`], ['stores(store_id).tenant', tenant => `orders set store_id = ${{ a: '#', b: 20 }[tenant]}`]]) {
+    const p = await open(t, `${TABLES}; update stores set tenant = 'b' where id = 20`, {
+      tables: { stores: { scope: 'tenant' }, orders: scope ? {} : { scope: 'tenant' } }, types: { 'order.paid': { ...PAID, operations: ['update'], scope, join: undefined, compute: { sum } } } });
+    const pay = [PLACE.replace('paid', 'open'), "update orders set status = 'paid' where id = #"];
+    await assertStories(p, [
+      [[...pay, 'update orders set buyer_id = 1 where id = #', 'update orders set buyer_id = 2 where id = #'], 'a 5'],
+      [[...pay, `update ${set('b')} where id = #`, secret, `update ${set('a')} where id = #`], 'a -sum'],
+      [[...pay, 'delete from orders where id = #', `insert into orders values (#, 'a', #); ${secret}`], 'a -sum'],
+    ]);
+  }
+});
+
+test('an expression whose children cannot be rewound is omitted if they have changed', HANG, async t => {
+  const p = await open(t, `create table orders (tenant text, id int, status text, primary key (tenant, id));
+    create table lines (tenant text, id int primary key, order_id int, cents int, deleted_at timestamptz, foreign key (tenant, order_id) references orders on delete cascade);
+    create table taxes (id int primary key, line_id int references lines on delete cascade, cents int)`, {
+    tables: { orders: { scope: 'tenant' }, lines: { soft_delete: 'deleted_at' }, taxes: {} },
+    types: { 'order.paid': { ...PAID, join: undefined, compute: {
+      sum: 'select sum(cents) from lines where order_id = new.id and deleted_at is null', all: 'select sum(cents) from lines where order_id = new.id',
+      tax: 'select sum(cents) from taxes where line_id in (select id from lines l where order_id = new.id and l.deleted_at is null)' } } } });
+  const place = "insert into orders values ('a', #, 'paid'); insert into lines values ('a', #1, #, 5); insert into taxes values (#1, #1, 1)";
+  await assertStories(p, [
+    [[place], 'a 5'],
+    [[place, 'update taxes set cents = 2 where id = #1'], 'a 5 -tax'],
+    [[place, 'update lines set deleted_at = now() where id = #1'], 'a 5 -all'],
+    [[place, 'delete from orders where id = #', "insert into orders values ('a', #); insert into lines values ('a', #2, #, 100, now())"], 'a 5 -all -tax'],
   ]);
 });
 
@@ -60,9 +124,8 @@ test('a line that the moving transaction has written before the payment is later
 
 test('a delete has the object from before its transaction, and an erasure reaches it', HANG, async t => {
   const p = await shop(t, { becomes: undefined, operations: ['delete'] });
-  const busy = "select rowbell.declare_type('other'); select rowbell.record('other', 'x', '{}') from generate_series(1, 400)";
   await assertStories(p, [
-    [[PLACE, RELAY, `update lines set sku = 'x' where id = #1; ${busy}; insert into lines values (#2, #, 'y'); delete from orders where id = #`], 'a anvil old'],
+    [[PLACE, RELAY, `update lines set sku = 'x' where id = #1; ${BUSY}; insert into lines values (#2, #, 'y'); delete from orders where id = #`], 'a anvil old'],
     [[PLACE, "update lines set sku = 'rope' where id = #1", 'delete from lines where id = #1; delete from orders where id = #'], 'a rope old'],
     [[PLACE, "insert into lines values (#2, #, 'secret'); update orders set tenant = 'b' where id = #"], 'a anvil old'],
   ]);

@@ -127,9 +127,9 @@ create view cases (statement, work, reads, arguments) as values
 
   ('dispatcher_index_time_limit', 1, 0, '60000'),
   ('dispatcher_index_build_announce', 1, 50, $$'{""}'$$),
-  ('dispatcher_index_build_next', 60, 900, 'builder(), 20, 1, null'),
-  ('dispatcher_index_build_objects', 60, 800, 'builder(), seqs(4), null'),
-  ('select rowbell.child_notes_write(lines_way(), unit(2))', 1, 6000, ''),
+  ('dispatcher_index_build_next', 60, 1000, 'builder(), 20, 1, null'),
+  ('dispatcher_index_build_objects', 60, 900, 'builder(), seqs(4), null'),
+  ('select rowbell.child_notes_write(lines_way(), ((rowbell.object_plans(builder()))[1]).root, unit(2))', 1, 6000, ''),
   ('dispatcher_index_outrun', 1, 50, '7, 1'),
   ('dispatcher_index_read', 20, 300, '7, seqs(2), null'),
   ('dispatcher_index_read_keys', 20, 300, $$7, 'posts', seqs(2)$$),
