@@ -22,6 +22,7 @@ struct relay_pass {
     double oldest_age_s; // time since the oldest event of the batch was captured
     struct low_water_claim claim;
     struct low_water_sample sample; // xid 0: no sample was taken
+    int64_t bulk_end;               // with a sample: the last event of a large transaction that is next, or 0
     bool deferred;                  // it left claimed events for the next pass on purpose
     bool reads_rows;                // a job is for the index lane, which has the builders too
     double commit_ms;               // the time from the capture of its newest event until it began

@@ -44,6 +44,14 @@ void queue_scan_start_at(struct queue_scan *scan, int64_t start, uint64_t now_ms
     }
 }
 
+void queue_scan_pass_over(struct queue_scan *scan, int64_t last) {
+    int64_t unread = scan->base;
+    if (last > unread) {
+        scan->base = last + 1;
+        queue_scan_hint_below(scan, unread);
+    }
+}
+
 // ---- sweeps
 
 static uint64_t step_due_ms(const struct queue_scan *scan) {

@@ -81,6 +81,8 @@ void queue_scan_hint_below(struct queue_scan *scan, int64_t lowest);
 void queue_scan_recheck(struct queue_scan *scan);
 // The database knows that nothing waits below `start` (rowbell.queue_start). No claim may be in flight.
 void queue_scan_start_at(struct queue_scan *scan, int64_t start, uint64_t now_ms);
+// Leaves the work up to `last` to a sweep, so that later work does not wait for it. No claim may be in flight.
+void queue_scan_pass_over(struct queue_scan *scan, int64_t last);
 
 // Begins a claim: sets scan->range, kind and measured. A claim that fails needs no other call, unless it timed out.
 struct scan_range queue_scan_next(struct queue_scan *scan, uint64_t now_ms);

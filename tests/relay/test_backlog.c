@@ -67,7 +67,9 @@ START_TEST(claims_start_above_a_long_writer_until_it_commits) { // G2
     if (prepared) {
         sql_run(writer, sql);
     }
-    sql_run(conn, "insert into posts select generate_series(1, 40000)");
+    // The relay would leave one large transaction to a sweep.
+    sql_run(conn, "do $$ begin for n in 0 .. 9 loop insert into posts select n * 4000 + generate_series(1, 4000);"
+                  "commit; end loop; end $$");
     struct daemon *daemon = relay();
     wait_for(window_is_up, daemon, HANG_MS, "a window above the writer's event");
     ck_assert(relay_metric(daemon, "rowbell_low_water_mark") < 4294967296.0);

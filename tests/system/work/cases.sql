@@ -50,7 +50,7 @@ create view cases (statement, work, reads, arguments) as values
   ('relay_probe', 1, 0, $$'probe'$$),
   ('relay_raise_sequences', 0, 2000, ''),
   ('relay_retry', 100, 500, $$seqs(8), true, '{}', '{}'$$),
-  ('relay_sample_sequence', 1, 1, ''),
+  ('relay_sample_sequence', 1, 26000, 'above_dead()'),
   ('relay_sample_xid', 1, 0, ''),
   ('relay_start', 1, 10, ''),
   ('relay_time_limit', 1, 0, $$'60000'$$),
