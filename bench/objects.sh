@@ -17,6 +17,8 @@
 set -euo pipefail
 # shellcheck source=bench/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=bench/objects_lib.sh
+. "$root/bench/objects_lib.sh"
 rounds=3 updates=5000 seconds=8 documents=20 rows=1000000 roots=1000000 beside=release
 parts=(writer orders compute document transaction track_cpu track_touch track_walk track_walk_p99)
 while [ $# -gt 0 ]; do
@@ -40,7 +42,6 @@ bench_start
 nginx_receiver ''
 background+=("$receiver_pid")
 
-cli() { DATABASE_URL=$database_url "$build_directory/cli/rowbell" "$@" >"$run/cli.log" 2>&1 || die "$(cat "$run/cli.log")"; }
 webhook() { cli subscription add webhook "$1" "http://127.0.0.1:$receiver_port/" --allow-http --scope acme "${@:2}"; }
 
 # shop NAME [FLAG...]: makes a database whose orders are published with these flags; sets database_url. It begins with
@@ -91,37 +92,6 @@ shop_with_compute() {
         "{\"lines\": \"select jsonb_agg(jsonb_build_object('sku', sku) order by id) from lines where order_id = new.id\"}"
 }
 
-# Adds a relay and a dispatcher to the array `processes`.
-processes=()
-processes_start() {
-    local flags=(--database-url "$database_url" --log-level error --admin-listen 127.0.0.1:0)
-    "$build_directory/relay/rowbell-relay" "${flags[@]}" &
-    processes+=($!)
-    "$build_directory/dispatcher/rowbell-dispatcher" "${flags[@]}" --allow-egress 127.0.0.1 &
-    processes+=($!)
-    background+=("${processes[@]: -2}")
-}
-
-processes_stop() {
-    kill "${processes[@]}"
-    wait "${processes[@]}"
-    background=("$receiver_pid") processes=()
-}
-
-# Waits until no event or job is left. One session polls, because each connection would cost CPU time.
-drain() {
-    sql "do \$\$ begin
-           set enable_seqscan = off;
-           set enable_bitmapscan = off;
-           while exists (select from rowbell.events where fanned_out_at is null) or exists (select from rowbell.jobs)
-                 or exists (select from rowbell.jobs_waiting where state = 'waiting') loop
-             assert clock_timestamp() < statement_timestamp() + interval '30 min', 'the queues do not become empty';
-             commit;
-             perform pg_sleep(0.1);
-           end loop;
-         end \$\$"
-}
-
 delivered="rowbell.attempts a join rowbell.subscriptions s
              on s.id = a.subscription_id and s.kind = 'webhook' and a.class = 'delivered'"
 
@@ -137,17 +107,6 @@ server_ms() {
         awk -v server="$(head -n 1 "$run/pg/postmaster.pid")" \
             '$1 == server || $4 == server {ticks += $14 + $15 + $16 + $17} END {print ticks * 10}'
 }
-
-# SQL for the CPU microseconds of the backend `pid`.
-backend_us="split_part(pg_read_file('/proc/' || pid || '/schedstat'), ' ', 1)::bigint / 1000"
-
-heading() {
-    printf '%-12s %14s %14s %8s\n' "$@" ratio
-    : >"$run/ratios"
-}
-# compare WHAT BASE MEASURED: prints a round.
-compare() { printf '%-12s %14.2f %14.2f %8s\n' "$@" "$(divide "$3" "$2" | tee -a "$run/ratios")"; }
-conclude() { results+=("$(ratio "$1" "$(median <"$run/ratios")")"); }
 
 # Prints a script in which two tables take short turns, so that both meet the same noise. Each turn prints its table
 # and its microseconds.
