@@ -4,6 +4,7 @@
 
 alter table rowbell.published add column shared boolean;
 alter table rowbell.due_roots add column root_seq bigint;
+alter table rowbell.fair_queues add column rests_until timestamptz;
 alter table rowbell.rewrites add column last_seq bigint;
 create index rewrites_last on rowbell.rewrites (last_seq) where last_seq is not null;
 
@@ -34,10 +35,11 @@ create type rowbell.rewind_point as (
   since       bigint,
   undone      xid8[],
   sent        pg_snapshot,
-  has_left    boolean
+  has_left    boolean,
+  ways        bigint[]
 );
 alter type rowbell.child_way add attribute node int, add attribute if_left boolean,
-  add attribute parent text;
+  add attribute parent text, add attribute reads text[], add attribute narrowed text;
 alter type rowbell.object_plan add attribute ways rowbell.child_way[];
 alter type rowbell.object_change drop attribute has_departed, add attribute root_state text, add attribute rows jsonb;
 alter type rowbell.built_object drop attribute has_context, add attribute context_seq bigint;

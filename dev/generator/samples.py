@@ -115,15 +115,16 @@ CALLS = (
     """join_scope_sql(jsonb_populate_record(reading, '{"whole_scope": true}'), """
     "jsonb_populate_record(posts, jsonb_build_object('subscope', array['id'])), null)",
     "join_links_sql(users.relation, '{id}', '{[7],[8]}')",
+    "join_fits_sql('BYTES')",
     "join_list_sql('r.{name} as l{place}', '{a,b}')",
     "json_object_sql(array['$$id$$, r.id', '$$likes$$, r.likes'])",
     "join_match_sql('{owner_id,owner_type}', 'parent', '{id}', 'Post')",
     """former_document_sql(jsonb_populate_record(reading, jsonb_build_object(
                            'links_given', true, 'tree', reading.tree || '{"ways": [2, 2], "call": "CALL", "guard": "GUARD"}')), posts)""",
-    "join_former_sql(reading, array[posts, users], 2, 'MATCHES', 'PRESENT')",
+    "join_former_sql(reading, array[posts, users], 2, 'MATCHES', 'ALIVE', 'PRESENT', false)",
     "join_links_given_sql(posts, '{id}', true)",
     "join_object_sql(reading, array[posts, users], 1)",
-    "join_parents_sql(feed.settings, array[posts, users], 2, '{[7]}', true)",
+    "join_parents_sql(reading, posts, 2, null)",
     "key_values_sql(users, '$1')",
     "row_alive_sql(tags)",
     "row_key_columns_sql(users)",

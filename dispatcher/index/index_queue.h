@@ -26,6 +26,7 @@ struct index_queue {
     struct index_io *io;              // borrows; NULL after the sink has closed
     struct index_item *rows, *tables; // waiting for a batch and for a walk, in order of arrival
     struct index_pull *pull;          // owned; waiting for the session
+    int pull_most;                    // jobs, after a pull whose turn was too short for its batch; 0: no limit
     bool batch_is_reading;            // its statement is in flight
     bool write_locked;
     bool walk_wrote_last; // the write lock goes to the walk and to batches in turns

@@ -4,14 +4,15 @@
 -- Locks and returns the next jobs of a builder, by the order of jobs/queue_rules.sql. Returns none if some need a
 -- claim. Raises 55P03 if another dispatcher has them. `lowest` is as in job_claim_ordered.sql.
 --   is_well  a success of the last second is noted, and no failure
+--   is_held  further jobs are behind an event that waits for a relay
 create or replace function rowbell.builder_take(
   builder int, most int, lowest bigint,
-  out seqs bigint[], out needs_claim boolean, out is_well boolean, out is_tracker boolean)
+  out seqs bigint[], out needs_claim boolean, out is_well boolean, out is_tracker boolean, out is_held boolean)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   select case when p.seq is null then t.seqs else t.seqs[:width_bucket(p.seq, t.seqs)] end, t.needs_claim,
-         q.is_well, (select true from rowbell.trackers k where k.subscription_id = builder)
-    into seqs, needs_claim, is_well, is_tracker
+         q.is_well, (select true from rowbell.trackers k where k.subscription_id = builder), p.seq is not null
+    into seqs, needs_claim, is_well, is_tracker, is_held
     from (select case when h.subscription_id is null then 0 else coalesce(rowbell.order_start(h), 0) end as mark,
                  coalesce(h.failing_since, h.refused_since) is null
                    and h.last_success_at >= now() - interval '1 s' as is_well,
@@ -79,11 +80,12 @@ end $$;
 --   busy      why they must wait for a lock or a relay
 --   entries   the entries of indexes that finding them has read, by queue_entries_read
 --   hints     for build_announce; NULL if there are none
+--   is_cut    some did not fit into a builder's turn. A tracker keeps what it has found.
 --   due_ms    until a tracker's tick is due, if that waits
 create or replace function rowbell.build_next(
   builder int, most int, lowest bigint,
   out built int, out has_more boolean, out needs_claim boolean, out busy text, out entries bigint, out hints text[],
-  out due_ms int)
+  out due_ms int, out is_cut boolean)
 language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 declare
   before  constant bigint := rowbell.queue_entries_read();
@@ -96,7 +98,8 @@ declare
 begin
   entries := rowbell.queue_entries_read() - before;
   needs_claim := taken.needs_claim is true;
-  ahead := case when cardinality(taken.seqs) = most then rowbell.builder_overtakers(builder, taken.seqs) end;
+  ahead := case when cardinality(taken.seqs) = most or taken.is_held and not needs_claim
+                then rowbell.builder_overtakers(builder, most, taken.seqs) end;
   done := coalesce(ahead, taken.seqs, '{}');
   has_more := ahead is not null;
   if done <> '{}' then
@@ -104,13 +107,14 @@ begin
     for job in select * from rowbell.build_batch(builder, coalesce(ahead, taken.seqs), fans_out => true) loop
       done := array_remove(done, job.seq);
       has_more := has_more or job.state in ('later', '55006');
+      is_cut := is_cut or job.state = 'later' and taken.is_tracker is null;
       failed := failed || case when job.state not in ('later', '55006') then array[job.seq] end;
       busy := case when job.state = '55006' then job.problem end;
     end loop;
     if ahead is null then
       needs_claim := failed is not null;
     elsif failed is not null then
-      ignored := rowbell.builder_overtakers(builder, taken.seqs, failed);
+      ignored := rowbell.builder_overtakers(builder, most, taken.seqs, failed);
     end if;
     if needs_claim and rowbell.timeout_is_used(1) then
       perform rowbell.builder_note_overrun(builder);

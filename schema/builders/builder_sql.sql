@@ -166,7 +166,8 @@ begin
     changes := rowbell.builder_loop_sql(changes, clauses);
   end if;
   if exists (select from unnest(plans) p where (p.declared).settings #> '{computed,tables}' <> '[]') then
-    changes := format('rowbell.builder_confirmed(%L, %s)', plans, changes);   -- these are locked only while it computes
+    -- These are locked only while it computes. The call runs this statement again, without jobs.
+    changes := format('case when $1 is not null then rowbell.builder_confirmed(%L, %s) end', plans, changes);
   end if;
   return format('select * from rowbell.%s(%L, $1, %s, pg_current_snapshot(), $2)',
                 case when is_known then 'builder_store' else 'objects_store' end, plans, changes);

@@ -17,8 +17,8 @@ begin
         left join rowbell.rewrites w on w.event_seq = e.seq
        where e.key is null order by e.seq loop
     if event.name <> root.name or declared.settings ? 'scope_node' then
-      perform rowbell.object_stream(declared,
-                                    rowbell.object_change_of(null, event.seq, scope => scope, of_child => true));
+      perform rowbell.object_stream(
+        declared, array[rowbell.object_change_of(null, event.seq, scope => scope, of_child => true)]);
     end if;
     continue when event.columns is not null or event.quiet_writer is not null
                or event.name <> root.name and not rowbell.object_follows_children(declared);
@@ -48,6 +48,7 @@ declare
   sources   jsonb[];   -- for each plan
   change    rowbell.object_change;
   failed    rowbell.object_change[];
+  streamed  rowbell.object_change[];
   object    rowbell.built_object;
   objects   rowbell.built_object[];
   ignored   text;
@@ -79,7 +80,7 @@ begin
     elsif not change.is_wanted and change.problem is not null then   -- its tenant is in doubt
       perform rowbell.strand(builder, array[change.seq], needs_reset => true);
     elsif not change.is_wanted then
-      perform rowbell.object_stream(plan.declared, change);
+      streamed := array_append(streamed, change);
     elsif coalesce(change.problem, plan.privacy_fault) is not null then
       perform rowbell.object_note(builder, (plan.declared).type_id, change.seq,
                                   'poison ' || rowbell.object_change_name(change), nextval('rowbell.events_seq_seq'))
@@ -94,10 +95,12 @@ begin
       sources[plan.place] := coalesce(sources[plan.place], rowbell.sources_note(plan.sources));
       change.object := rowbell.object_zoned(plan.declared, rowbell.object_known(plan.declared, change.object));
       object := rowbell.object_built(plan.declared, change, plan.members, sources[plan.place], most);
-      object.context_seq := case when not change.of_child then change.seq else rowbell.object_context(
-        plan.declared, change.scope, change.seq, null, not exists (
+      object.context_seq := change.seq;
+      if change.of_child then
+        object.context_seq := rowbell.object_context(plan.declared, change.scope, change.seq, null, not exists (
           select from rowbell.events e cross join rowbell.departures(plan.root, change.key, e) d
-           where e.seq = change.seq and (d.fanned_out_at < e.occurred_at and d.seq < e.seq) is not true)) end;
+           where e.seq = change.seq and (d.fanned_out_at < e.occurred_at and d.seq < e.seq) is not true));
+      end if;
       object.note := case when not change.of_child then rowbell.object_change_name(change) end;
       objects := array_append(objects, object);
       if change.is_rewound then
@@ -105,6 +108,7 @@ begin
       end if;
     end if;
   end loop;
+  ignored := rowbell.object_stream((plans[1]).declared, streamed);
   ignored := rowbell.objects_record(builder, objects, fans_out);
   if failed is not null or postponed is not null then
     return query select f.seq, '55000', string_agg(distinct f.problem, '; ') from unnest(failed) f group by f.seq

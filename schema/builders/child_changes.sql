@@ -6,7 +6,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return exists (select from rowbell.join_nodes((plan.declared).settings) n
                   where (plan.declared).settings -> 'children' @> to_jsonb(n.id)
-                    and not (n.parent = 1 and rowbell.link_is_key(plan.root, n.ours)));
+                    and not rowbell.link_is_key(plan.root, (plan.declared).settings, n.id));
 end $$;
 
 -- Returns the links that lead from changed children to their roots, once for each transaction. Or else it returns
@@ -22,7 +22,7 @@ declare
   child    record;
 begin
   for child in
-      select n.id, n.theirs, n.type, n.parent = 1 and rowbell.link_is_key(root, n.ours) as has_key,
+      select n.id, n.theirs, n.type, rowbell.link_is_key(root, declared.settings, n.id) as has_key,
              t.published_id, (select p from rowbell.published p where p.id = t.published_id) as source
         -- A type outlives its table's name.
         from rowbell.join_nodes(declared.settings) n join rowbell.event_types t on t.type = n.name || '.update'
@@ -56,6 +56,23 @@ begin
   return query select * from rowbell.job_links(plan, seqs, of_children);
 end $$;
 
+-- Returns the member `roots` of object_lookups for the links of a node. One search finds them, unless it fails.
+create or replace function rowbell.roots_of_links(plan rowbell.object_plan, node int, links jsonb[]) returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  found constant record := rowbell.join_parents(plan.reading, plan.root, node, links, null, null);
+begin
+  if (found.keys is null or found.more) and cardinality(links) > 1 then
+    return rowbell.roots_of_links(plan, node, links[:cardinality(links) / 2])
+           || rowbell.roots_of_links(plan, node, links[cardinality(links) / 2 + 1:]);
+  end if;
+  return (select jsonb_object_agg(concat(node, l.link), case when found.keys is null then '[null]'
+                                                             else coalesce(k.keys, '[]') end)
+            from unnest(links) with ordinality as l (link, place)
+            left join (select f.place, jsonb_agg(f.key) as keys from unnest(found.keys, found.places) as f (key, place)
+                        group by f.place) k using (place));
+end $$;
+
 -- Returns what builder_changes needs to know of the application's tables for a type, as an object with these members:
 --   roots    the keys that each link of a changed child leads to, if it must be searched
 --   parents  the present scope of each parent, for parent_scope
@@ -65,16 +82,14 @@ returns jsonb
 language plpgsql strict set search_path = pg_catalog, pg_temp as $$
 declare
   linked  record;
-  sources rowbell.published[];
   roots   jsonb := '{}'::jsonb;
   parents record;
 begin
   if (streams or rowbell.object_follows_children(plan.declared)) and rowbell.object_needs_search(plan) then
-    for linked in select distinct l.node, l.link from rowbell.object_links(plan, seqs, of_children => true) l
-                   where l.key is null and l.link is not null loop
-      sources := coalesce(sources, rowbell.join_lock(plan.reading, plan.root));
-      roots := roots || jsonb_build_object(concat(linked.node, linked.link), coalesce(to_jsonb((rowbell.join_parents(
-        (plan.reading).tree, sources, linked.node, array[linked.link], null, null)).keys), '[null]'));
+    for linked in select l.node, array_agg(distinct l.link) as links
+                    from rowbell.object_links(plan, seqs, of_children => true) l
+                   where l.key is null and l.link is not null group by l.node loop
+      roots := roots || rowbell.roots_of_links(plan, linked.node, linked.links);
     end loop;
   end if;
   if (plan.reading).scope_node is null then

@@ -320,7 +320,8 @@ begin
   perform rowbell.track_edit_check(
     called, rowbell.track_source_edit(declared.type, was.source, coalesce(leader.source, source)));
   wanted.type_id := declared.id;
-  if source ? 'scope' and (not was.source ? 'scope' or was.source ? 'track') then   -- the parent may have had no net
+  -- The parent may have had no net.
+  if source ? 'scope' and not source ? 'track' and (not was.source ? 'scope' or was.source ? 'track') then
     wanted.doubts_until := clock_timestamp();
   end if;
   if source ? 'of' then

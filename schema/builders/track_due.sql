@@ -65,9 +65,10 @@ begin
   end if;
   for linked in
       select n.id as node, l.link, min(e.seq) as first_seq, max(e.seq) as last_seq,
-             case when n.parent = 1 and rowbell.link_is_key(plan.root, n.ours)
+             case when n.has_key
                   then rowbell.link_key(rowbell.link_of_type(l.link, n.type)) end as key
-        from rowbell.join_nodes((plan.declared).settings) n
+        from (select k.*, k.parent = 1 and rowbell.link_is_key(plan.root, (plan.declared).settings, k.id) as has_key
+                from rowbell.join_nodes((plan.declared).settings) k offset 0) n
        cross join lateral (select p from rowbell.published p
                             where p.name = n.name and p.tenant is null offset 0) as s (source)
         join unnest(joined) e
@@ -76,7 +77,7 @@ begin
                            union all
                            select rowbell.deleted_rows_links(e.seq, s.source, n.theirs) where e.op is null) as l (link)
        where (case when n.child then rowbell.link_of_type(l.link, n.type) else l.link end @> '[null]') is not true
-       group by n.id, n.parent, n.ours, n.type, l.link loop
+       group by n.id, n.has_key, n.type, l.link loop
     if linked.link is null then
       walk_seq := least(walk_seq, linked.first_seq);
     elsif linked.key is not null then

@@ -24,7 +24,7 @@ begin
     perform rowbell.strand((plan.declared).subscription_id, array[root.last_seq], needs_reset => true);
   elsif present.scope is not null or (plan.root).scope is null and not (plan.declared).settings ? 'scope_node' then
     perform rowbell.object_stream(
-      plan.declared, rowbell.object_change_of(null, root.last_seq, root.key, scope => present.scope), false);
+      plan.declared, array[rowbell.object_change_of(null, root.last_seq, root.key, scope => present.scope)], false);
   end if;
 end $$;
 
@@ -78,6 +78,7 @@ declare
   copy    rowbell.tracked_copies;
   sent    record;
   events  rowbell.built_object[];
+  told    rowbell.object_change[];
   failed  bigint[];
   same    rowbell.due_roots[];
 begin
@@ -108,6 +109,7 @@ begin
       types := coalesce(types, rowbell.track_types(tracker));
       sent := rowbell.track_send(plan, types, root, copy, present);
       events := events || sent.events;
+      told := told || sent.streamed;
       present.problem := sent.problem;
     end if;
     if present.problem is not null then
@@ -145,5 +147,6 @@ begin
   if same is not null then
     perform rowbell.serializers_repeat(plan, same);
   end if;
+  perform rowbell.object_stream(plan.declared, told, is_noted => false) where told is not null;
   perform rowbell.objects_record(tracker, events, fans_out);
 end $$;

@@ -177,6 +177,7 @@ begin
     select i.place, t.names[cardinality(t.names)]::text, null, null
       from terms t join conditions c on c.place = t.clause
       join items i on i.query = c.query and i.place between c.limits_from and c.place
-                  and (cardinality(t.names) = 1 or i.alias = t.names[1]) and t.names[cardinality(t.names)] = any (i.columns)
+                  and (cardinality(t.names) = 1 or i.alias = t.names[1])
+                  and t.names[cardinality(t.names)] = any (i.columns)
      where t.form ~ '^((n[.])?n(ISNULL|ISFALSE|ISNOTTRUE|=FALSE)|NOT(n[.])?n)$' and not t.is_bound;
 end $$;

@@ -142,19 +142,20 @@ return rowbell.stamp_sql((publication).name || array(select n.name from rowbell.
 
 -- Returns the rows of the query `around` documents_sql, which stands there as %s. `links` is its third parameter: see
 -- former_document_sql. A dispatcher keeps the query, but a large batch is planned for the tables as they are now.
+-- With a `node`, it is the search for the parents of the links `keys` instead (join_search.sql).
 -- A kept query locks its tables only when it runs, so this waits no longer than table_open.
 -- With `room`, the timeout is no error. The rows before it stay in the result, and so tell which key was slow. A last
 -- row then has no place, and the slow computed member or '' as its problem.
 create or replace function rowbell.documents_query(
   reading rowbell.reading, publication rowbell.published, around text, keys text[], scope text, links jsonb,
-  room int default null)
+  room int default null, node int default null)
 returns setof record
 language plpgsql rows 10 set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan
 set lock_timeout = '1ms' as $$
 declare
   most_keys constant int := 50;
   kept      constant text := case when cardinality(keys) <= most_keys
-                                  then rowbell.kept_name(row(reading, publication, room)::text || around) end;
+                                  then rowbell.kept_name(row(reading, publication, room, node)::text || around) end;
   ignored   constant text := rowbell.table_settings();
   begun     text[];
   query     text;
@@ -172,7 +173,8 @@ begin
       end if;
     end;
   end if;
-  query := format(around, rowbell.documents_sql(reading, publication, room));
+  query := format(around, case when node is null then rowbell.documents_sql(reading, publication, room)
+                               else rowbell.join_parents_sql(reading, publication, node, null) end);
   if begun is not null then
     perform rowbell.keep_query(kept, begun, rowbell.reading_stamp(reading, publication), '{text[],text,jsonb}', query);
   end if;

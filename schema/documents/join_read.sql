@@ -181,6 +181,11 @@ begin
   return true;
 end $$;
 
+-- Writes that call, which is made only for a document that is too large.
+create or replace function rowbell.join_fits_sql(bytes text) returns text
+language sql stable
+return format('(%1$s <= %2$s or rowbell.join_fits(%1$s))', bytes, rowbell.index_document_max_bytes());
+
 -- INTERNAL for dispatcher, operator.
 -- Returns a comma-separated list with an item for each column. In the template, {name} is the column's name and {place}
 -- its place. For the columns {a,b}, the template `r.{name} as l{place}` gives `r.a as l1, r.b as l2`.
@@ -226,9 +231,11 @@ end $$;
 
 -- Writes the rows that a join had at an earlier commit: the `present` ones that have not changed, and the former ones
 -- that the tree's `call` returns, unless its `guard` is false (builders/object_rewind.sql). Its `ways` has the node of
--- each way of the plan. Only a key and links get their types, which are built in.
+-- each way of the plan. Only a key and links get their types, which are built in. is_restored: the parent is a former
+-- row, whose key another may have got (rewind/child_notes.sql).
 create or replace function rowbell.join_former_sql(
-  reading rowbell.reading, sources rowbell.published[], node int, matches text, present text)
+  reading rowbell.reading, sources rowbell.published[], node int, matches text, alive text, present text,
+  is_restored boolean)
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -239,15 +246,15 @@ declare
   ways   constant int[] := array_positions(rowbell.call_texts(reading.tree, 'ways'), node::text);
   way    constant text := format(case when node = any (rowbell.join_children(reading.tree)) then '"rowbell$d".ways[%s]'
                                       else '"rowbell$d".ways[case "rowbell$d".root when ''left'' then %s else %s end]'
-                                 end, ways[1], coalesce(ways[2], 0)) || ', "rowbell$d".point';
+                                 end, ways[1], coalesce(ways[2], 0));
   links  constant text[] := array(
     select unnest(rowbell.columns_to_read(source, case node when n.id then n.theirs when n.parent then n.ours end))
       from rowbell.join_nodes(reading.tree) n
     except select unnest(source.key::text[]));
 begin
   return rowbell.fill($sql$(select c.* from (select) as one left join (
-          select * from {call}("rowbell$d".plan, {way}, "rowbell$d".scope, {link},
-                               array(select {key} from {table} as "rowbell$r" where {matches})){guard}
+          select * from {call}("rowbell$d".plan, {way}, "rowbell$d".point, "rowbell$d".scope, {link},
+                               array(select {key} from {table} as "rowbell$r" where {matches} and {alive})){guard}
         ) as c on true offset 0) as "rowbell$f" cross join lateral (
         select {mark}::jsonb{no key} where "rowbell$f".is_unknown
         union all ({present})
@@ -258,10 +265,12 @@ begin
     'call', reading.tree ->> 'call',
     'way', way,
     'link', link,
-    'guard', ' where ' || (reading.tree ->> 'guard') || format('(%s, %s)', way, link),
+    'guard', concat(format(' where (%L or (%s).id = any (("rowbell$d".point).ways))', is_restored, way),
+                    ' and ' || (reading.tree ->> 'guard') || format('(%s, "rowbell$d".point, %s)', way, link)),
     'key', rowbell.capture_key_sql(source.relation, source.key, '"rowbell$r"'),
     'table', source.relation::text,
     'matches', matches,
+    'alive', alive,
     'mark', quote_literal(rowbell.unknown_mark()),
     'no key', repeat(', null', cardinality(source.key)),
     'present', present,
@@ -293,6 +302,7 @@ declare
   child   record;
   source  rowbell.published;
   matches text;
+  alive   text;
   rows    text;
   value   text;
   is_ours text;
@@ -340,26 +350,29 @@ begin
     end if;
     matches := rowbell.join_match_sql(rowbell.columns_to_read(source, child.theirs), '"rowbell$p"', child.ours,
                                       child.type);
+    alive := rowbell.row_alive_sql(source, rowbell.columns_to_read(source, child.theirs));
     -- `offset 0` keeps the child's subquery a lookup by the link of one parent.
     rows := format(
       'select %s, %s from %s as "rowbell$r" where %s and %s and %s %s',
       value, rowbell.row_key_columns_sql(source), source.relation, matches,
-      rowbell.row_alive_sql(source) || case when reading.links_given then format(
+      alive || case when reading.links_given then format(
         ' and %s not in (select unnest("rowbell$f".keys))',
         rowbell.capture_key_sql(source.relation, source.key, '"rowbell$r"')) else '' end,
       is_ours, case when child.many then 'offset 0' when rule is null then 'limit 1'
                     else format('order by %s is null limit 1', rowbell.row_scope_sql(source)) end);
     rows := format(
       '(select %s) as "rowbell$p" cross join lateral %s as o (value, %s)',
-      rowbell.join_links_given_sql(sources[node], child.ours, node = 1 and reading.links_given),
-      case when reading.links_given then rowbell.join_former_sql(reading, sources, child.id, matches, rows)
+      rowbell.join_links_given_sql(sources[node], child.ours, node = 1 and reading.links_given)
+        || case when reading.links_given then ' offset 0' else '' end,   -- so that it is decoded once
+      case when reading.links_given then rowbell.join_former_sql(reading, sources, child.id, matches, alive, rows,
+                                                                     is_former)
            else '(' || rows || ')' end,
       rowbell.join_list_sql('k{place}', source.key));
     value := case when not child.many then format('(select o.value from %s)', rows) else format(
       '(select coalesce(jsonb_agg(w.value order by %s), ''[]'') '
       'from (select o.*, sum(octet_length(o.value::text)) over (rows unbounded preceding) as bytes from %s) as w '
-      'where rowbell.join_fits(w.bytes) and w.value is not null)',
-      rowbell.join_list_sql('w.k{place}', source.key), rows) end;
+      'where %s and w.value is not null)',
+      rowbell.join_list_sql('w.k{place}', source.key), rows, rowbell.join_fits_sql('w.bytes')) end;
     if reading.tree -> 'joined' -> (node - 1) -> 'through' = 'true' then
       return value;
     end if;
@@ -367,7 +380,7 @@ begin
   end loop;
   value := rowbell.json_object_sql(members);
   return case when bytes is null then value
-              else format('case when rowbell.join_fits(%s) then %s end', bytes, value) end;
+              else format('case when %s then %s end', rowbell.join_fits_sql(bytes), value) end;
 end $$;
 
 -- Writes the scope that an object has: as in an event of its root, or of its last parent.

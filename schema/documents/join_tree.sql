@@ -108,21 +108,26 @@ begin
   return tree;
 end $$;
 
--- Warns of the links whose columns have no PostgreSQL index. Both ends of a link need one: documents are read in one
--- direction, and parents are found in the other.
+-- Returns the statement for each PostgreSQL index that a link lacks. Both ends of a link need one: documents are read
+-- in one direction, and parents are found in the other.
+create or replace function rowbell.join_missing_indexes(root rowbell.published, settings jsonb)
+returns table (relation oid, node int, is_read boolean, statement text)
+language sql stable
+begin atomic
+  select (j.source).relation, n.id, j.node = n.id,
+         format('create index on %s (%s)', (j.source).relation, rowbell.join_list_sql('{name}', l.columns))
+    from rowbell.join_sources(root, settings) j join rowbell.join_nodes(settings) n on j.node in (n.id, n.parent)
+   cross join rowbell.columns_to_read(j.source, case j.node when n.id then n.theirs else n.ours end) as l (columns)
+   where (j.source).relation is not null and rowbell.link_index(j.source, l.columns) is null;
+end;
+
+-- Warns of them.
 create or replace function rowbell.join_warn(called text, root rowbell.published, settings jsonb) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   remedy text;
 begin
-  for remedy in
-      select distinct format('create index on %s (%s)', (j.source).relation, rowbell.join_list_sql('{name}', l.columns))
-        from rowbell.join_sources(root, settings) j join rowbell.join_nodes(settings) n on j.node in (n.id, n.parent)
-       cross join rowbell.columns_to_read(j.source, case j.node when n.id then n.theirs else n.ours end) as l (columns)
-       where (j.source).relation is not null and not exists (
-               select from pg_index x join pg_attribute a on a.attrelid = x.indrelid and a.attnum = x.indkey[0]
-                where x.indrelid = (j.source).relation and x.indisvalid and x.indpred is null
-                  and a.attname = any (l.columns)) loop
+  for remedy in select distinct m.statement from rowbell.join_missing_indexes(root, settings) m loop
     raise warning 'rowbell.%: a join reads a whole table for each change: %', called, remedy;
   end loop;
 end $$;

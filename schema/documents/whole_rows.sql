@@ -52,7 +52,7 @@ begin
       'table', source.relation::text,
       'matches', rowbell.join_match_sql(rowbell.columns_to_read(source, child.theirs), '"rowbell$p"', child.ours,
                                         child.type),
-      'alive', rowbell.row_alive_sql(source),
+      'alive', rowbell.row_alive_sql(source, rowbell.columns_to_read(source, child.theirs)),
       'tenant', case when source.scope is not null then format(
         $sql$ and (%s <> coalesce(split_part("rowbell$d".scope, chr(31), 1), '')) is not true$sql$,
         rowbell.row_scope_sql(source)) end);

@@ -41,6 +41,8 @@ begin
     way.type_ids := rowbell.table_type_ids(source.name);
     way.reused_seq := coalesce(source.reused_seq, 0);
     way.node := node.id;
+    way.reads := rowbell.join_reads(tree, node.id);
+    way.narrowed := rowbell.narrowing_column(rowbell.published_to_read(source), rowbell.object_scope_table(declared));
     way.if_left := case when node.id <> all (rowbell.join_children(tree)) then true end;
     way.parent := case when way.if_left is null and node.ours = parent.key::text[]
                             and cardinality(way.places) = cardinality(node.ours) then parent.name end;
@@ -111,7 +113,8 @@ begin atomic
                    way, (event).key, v.columns, rowbell.values_old(v.old, v.new, v.unchanged))) end as old,
                  case when not k.is_known then (way).id
                       when (event).op <> 'delete'
-                        then rowbell.link_hash((way).id, rowbell.child_link(way, (event).key, v.columns, v.new)) end as new
+                        then rowbell.link_hash((way).id, rowbell.child_link(way, (event).key, v.columns, v.new))
+                 end as new
             from (select) as one left join lateral (
               select * from rowbell.event_values x
                where x.event_seq = (event).seq and x.subscription_id = 0 offset 0) v on true
@@ -160,9 +163,13 @@ end;
 create or replace function rowbell.unwritten_notes(way rowbell.child_way, after_seq bigint)
 returns setof rowbell.child_notes
 language plpgsql stable rows 10 as $$
+declare
+  events constant rowbell.events[] := array(
+    select e from rowbell.events_within(rowbell.unnoted_seqs(way, after_seq)) e where e.type_id = any (way.type_ids));
 begin
-  return query select n.* from rowbell.events_within(rowbell.unnoted_seqs(way, after_seq)) e
-                cross join rowbell.child_event_notes(way, e) n where e.type_id = any (way.type_ids);
+  if events <> '{}' then
+    return query select n.* from unnest(events) e cross join rowbell.child_event_notes(way, e) n;
+  end if;
 end $$;
 
 -- INTERNAL for dispatcher, operator.
@@ -187,9 +194,11 @@ declare
     and not exists (select from rowbell.departures(root, null, null::rowbell.events));
   read    record;
 begin
-  with looked as materialized (select e as event, e.* from rowbell.events_within(unnoted) e limit most),
+  with looked as materialized (
+    select e.seq, e.xact, e.type_id, e.op, e.key, e.subject, e.occurred_at
+      from rowbell.events_within(unnoted) e limit most),
   families as (
-    select l.xact, array_agg(l.event) as events, case when l.op = 'create' and l.seq > way.reused_seq
+    select l.xact, array_agg(l.seq) as seqs, case when l.op = 'create' and l.seq > way.reused_seq
              and way.parent is not null then (select rowbell.child_link(way, l.key, v.columns, v.new)
                from (select) as one left join rowbell.event_values v
                  on v.event_seq = l.seq and v.subscription_id = 0) end as link
@@ -197,17 +206,19 @@ begin
   notes as materialized (
     select n.*, (f.xact, p.subject) in (select l.xact, l.subject from looked l where l.op = 'create') as is_born
       from families f cross join lateral (
-        select way.parent || '/' || rowbell.link_key(to_jsonb(f.link)) as subject offset 0) p
-     cross join lateral (select * from (select unnest(f.events) as event offset 0) e where (
+        select way.parent || '/' || case cardinality(f.link) when 1 then rowbell.percent_encode(f.link[1])
+                                         else rowbell.link_key(to_jsonb(f.link)) end as subject offset 0) p
+     cross join lateral (select * from rowbell.events x where x.seq = any (f.seqs) and (
        is_new and (select true from rowbell.steps s
                     where s.xact = f.xact and s.subject = p.subject and s.op || '' = 'create' limit 1)
               and (select true from rowbell.steps s where s.op = 'delete' and s.subject = p.subject limit 1) is null
        ) is not true offset 0) e
-     cross join rowbell.child_event_notes(way, e.event) n),
+     cross join rowbell.child_event_notes(way, e) n),
   written as (
     insert into rowbell.child_notes
       select max(n.event_seq), rowbell.any_link(way), rowbell.any_link(way), n.xact, null from notes n
-       where n.since is not null or way.if_left is null and (n.is_born and way.parent <> root.name) is not true
+       where n.since is not null or n.link = way.id or way.if_left
+          or way.if_left is null and (n.is_born and way.parent <> root.name) is not true
        group by n.xact
       union all
       select n.event_seq, n.link, n.key, n.xact, case when n.since is not null then coalesce(

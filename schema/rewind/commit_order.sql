@@ -48,7 +48,8 @@ begin
                     or e.occurred_at < e.fanned_out_at and e.fanned_out_at < event.occurred_at
                        and age(e.xmin) > age(xid(transaction_start.xact)))
              order by e.seq desc limit 1)), 0) from unnest(seqs) as part
-          having (select age(e.xmin) <= age(xid(e.xact)) from rowbell.events e where e.seq = event.seq));
+          having (select age(e.xmin) <= age(xid(e.xact)) or e.fanned_out_at < e.occurred_at   -- its relay began first
+                    from rowbell.events e where e.seq = event.seq));
 end $$;
 
 -- Returns the events by which a row may have left a scope: its deletes, which a table with net changes has in
@@ -78,7 +79,8 @@ end $$;
 -- INTERNAL for dispatcher, operator.
 -- Returns the quiet transactions that have written after a seq. Their one event has the seq of their first statement.
 create or replace function rowbell.quiet_after(seq bigint) returns bigint[]
-language plpgsql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off as $$
 begin
   return array(select w.event_seq from rowbell.rewrites w where w.last_seq >= seq);
 end $$;

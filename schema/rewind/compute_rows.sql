@@ -42,7 +42,8 @@ return (select jsonb_build_object('id', jsonb_array_length(tree) + 1, 'parent', 
           from jsonb_build_object('joined', tree) as settings cross join rowbell.join_nodes(settings) above
          cross join rowbell.join_links((rowbell.published_planned(above.name, planned)).relation) l
          cross join rowbell.published_planned(coalesce(
-           (select min(p.name) from unnest(planned) p where p.relation = l.other), (rowbell.published_of(l.other)).name),
+           (select min(p.name) from unnest(planned) p where p.relation = l.other),
+           (rowbell.published_of(l.other)).name),
            planned) goal
          where above.id = any (1 || rowbell.join_children(settings)) and not l.outward and goal.key <> '{}'
            and l.other in (select i.relation from rowbell.compute_items(member) i)
@@ -77,7 +78,8 @@ begin
     for read in
         with recursive items as (
           select i.relation, min(i.node) filter (where p.soft_delete is null or exists (
-                   select from rowbell.compute_equalities(member, root, planned) e where e.item = i.item and e.other is null
+                   select from rowbell.compute_equalities(member, root, planned) e
+                    where e.item = i.item and e.other is null
                       and e.theirs = rowbell.column_to_read(p, p.soft_delete))) as node
             from rowbell.track_item_nodes(member, tree, root, planned) i
             left join rowbell.published_planned(tree -> (i.node - 1) ->> 'name', planned) p on true

@@ -96,10 +96,12 @@ declare
     way.id, rowbell.link_hash(way.id, array(select parent[place] from unnest(way.places) as place))];
 begin
   return point.since is null or rowbell.timeout_is_used(0.5)
-      or exists (select from unnest(links) as link cross join rowbell.notes_of_link(link, point.since))
+      or exists (select from unnest(links) as link cross join rowbell.notes_of_link(link, point.since) n
+                  where rowbell.note_is_later(n, point))
       or exists (select from rowbell.pruning p where p.child_seq > point.since)
       or rowbell.quiet_after(point.seq) <> '{}'
-      or exists (select from rowbell.unwritten_notes(way, point.since) n where n.link = any (links));
+      or exists (select from rowbell.unwritten_notes(way, point.since) n
+                  where n.link = any (links) and rowbell.note_is_later(n, point));
 end $$;
 
 -- Returns how the rows of a join differ for one parent.
@@ -120,8 +122,9 @@ declare
   link       constant bigint := rowbell.link_hash(way.id, array(select parent[place] from unnest(way.places) as place));
   source     constant rowbell.published := rowbell.published_to_read(rowbell.published_named(
     rowbell.object_tree((plan.declared).settings) -> 'joined' -> (way.node - 1) ->> 'name'));
-  narrowed   constant text := rowbell.narrowing_column(source, rowbell.object_scope_table(plan.declared));
-  given      constant text[] := array_remove(rowbell.join_reads(tree, way.node) || narrowed, null);
+  narrowed   constant text := way.narrowed;
+  given      constant text[] := array_remove(way.reads || narrowed, null);
+  hidden     constant text := case when narrowed <> all (rowbell.columns_to_read(source, way.reads)) then narrowed end;
   columns    text[] := rowbell.columns_to_read(source, given);
   unwritten  constant rowbell.child_notes[] := array(
     select n from rowbell.unwritten_notes(way, coalesce(point.since, point.seq)) n where n.link in (link, way.id));
@@ -133,7 +136,7 @@ declare
   were_cells jsonb[];
   bytes      bigint := 0;
 begin
-  is_unknown := rowbell.table_denied((plan.reading).owner, source, array_remove(columns, narrowed)) is not null
+  is_unknown := rowbell.table_denied((plan.reading).owner, source, array_remove(columns, hidden)) is not null
     -- The shared row that a root still has is in no doubt without a change of its own.
     or (way.if_left is not false or present = '{}') and link is not null and (
       point.since is null or rowbell.changes_are_lost(way.type_ids, point.occurred_at, only_departures => false)
@@ -174,7 +177,7 @@ begin
     is_unknown := is_unknown is true or not former.cells ?& columns or bytes > rowbell.builder_room();
     exit when is_unknown;
     were_keys := array_append(were_keys, former.key);
-    were_cells := array_append(were_cells, former.cells);
+    were_cells := array_append(were_cells, former.cells - coalesce(hidden, ''));
   end loop;
   select jsonb_object_agg(w.key, w.cells) into rows from unnest(were_keys, were_cells) as w (key, cells);
 end $$;

@@ -65,7 +65,8 @@ declare
   declared constant rowbell.object_types := plan.declared;
   root     constant rowbell.events := (
     select e from rowbell.object_causes(declared, (plan.root).id, array[change.seq]) e);
-  point    rowbell.rewind_point := row(change.seq, root.xact, root.occurred_at, root.seq, null, null, null);
+  point    rowbell.rewind_point := row(change.seq, root.xact, root.occurred_at, root.seq, null, null, null, null);
+  ways     rowbell.child_way[];
   way      rowbell.child_way;
   since    bigint;
 begin
@@ -74,7 +75,9 @@ begin
    where not pg_visible_in_snapshot(root.xact, m.seen);
   select array_agg(d.xact) || case change.op when 'delete' then array[root.xact] end, bool_or(d.has_left) is true
     into point.undone, point.has_left from rowbell.root_departures(plan, change, root) d;
-  foreach way in array plan.ways loop
+  ways := array(select w from unnest(plan.ways) w where w.if_left is not true or point.undone is not null
+                                                    or change.root_state is distinct from 'present');
+  foreach way in array ways loop
     since := case when cardinality(point.undone) > 0 then rowbell.transaction_start(
       (select x from unnest(point.undone) as x order by x limit 1), root, rowbell.unnoted_seqs(way, 0))
       else root.seq end;
@@ -84,6 +87,13 @@ begin
       return null;
     end if;
   end loop;
+  point.ways := array(
+    select w.id from unnest(ways) w
+     where (select point.since is null or point.undone is not null or rowbell.quiet_after(point.seq) <> '{}'
+                   or exists (select from rowbell.pruning p where p.child_seq > point.since))
+        or not w.if_left and (plan.reading).tree #> '{rewound,joined}' -> (w.node - 1) -> 'parent' = '1'
+        or exists (select from rowbell.notes_of_link(rowbell.any_link(w), point.since) n where n.xact <> point.xact)
+        or exists (select from rowbell.unwritten_notes(w, point.since) n where n.xact <> point.xact));
   return point;
 end $$;
 

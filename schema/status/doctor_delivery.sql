@@ -211,6 +211,16 @@ begin atomic
     from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_type_flaws(null, o) f
    where f.problem in ('column is not watched', 'condition cannot match')
   union all
+  select distinct 'join has no index', 'type', r.name,
+         format('its changes read all of table %s, with about %s rows', m.relation::regclass, s.rows),
+         rowbell.remedy_of(sql => replace(m.statement, 'index on', 'index concurrently on'))
+    from rowbell.object_types o cross join rowbell.object_head(o) r
+   cross join rowbell.join_missing_indexes(rowbell.published_named(o.source ->> 'from'), rowbell.object_tree(o.settings)) m
+   cross join lateral (select sum(greatest(c.reltuples::bigint, pg_stat_get_live_tuples(c.oid))) as rows
+                         from rowbell.table_tree(m.relation) as part join pg_class c on c.oid = part
+                        where c.relkind <> 'p') s
+   where s.rows >= 5000 and not o.source ? 'of' and (m.is_read or o.source ? 'track')
+  union all
   select 'object type lacks values', 'type', r.name, detail, rowbell.remedy_of(command => '{apply}')
     from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_unmet_needs(o) as detail
   union all

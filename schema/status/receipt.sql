@@ -109,7 +109,7 @@ begin
     return false;
   end if;
   with joined as materialized (
-    select (rowbell.published_named(n.name)).id, bool_and(n.parent = 1 and rowbell.link_is_key(root, n.ours)) as has_key
+    select (rowbell.published_named(n.name)).id, bool_and(rowbell.link_is_key(root, declared.settings, n.id)) as has_key
       from rowbell.join_nodes(declared.settings) n where n.id > 1 group by n.name)
   select min(e.seq) as first_seq, max(e.seq) as last_seq, bool_or(e.key is null) as has_bulk,
          bool_or(not j.has_key) as has_search, count(j.id) > 0 as has_joined, array_agg(e.key) as keys

@@ -69,12 +69,13 @@ begin
               else 'change' end;
 end $$;
 
--- Returns the events for the difference between a copy and its root's present object, and tells live pages what the
--- root's own events do not. A root that changes its scope is a delete and a create. With a `problem`, it has done
--- nothing.
+-- Returns the events for the difference between a copy and its root's present object, and what live pages must learn
+-- besides the root's own events. A root that changes its scope is a delete and a create. With a `problem`, there are
+-- none.
 create or replace function rowbell.track_send(
   plan rowbell.object_plan, types rowbell.object_types[], root rowbell.due_roots, copy rowbell.tracked_copies,
-  present rowbell.object_change, out events rowbell.built_object[], out problem text)
+  present rowbell.object_change, out events rowbell.built_object[], out streamed rowbell.object_change[],
+  out problem text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   stays    constant boolean :=
@@ -129,7 +130,7 @@ begin
   foreach side in array sides loop
     if (plan.declared).settings ? 'scope_node' or in_rows and (plan.declared).settings @? '$.joined[1 to last].whole'
        or side.op = 'update' and not (plan.declared).settings -> 'fields' ?& former.changed then
-      perform rowbell.object_stream(plan.declared, side, is_noted => false);
+      streamed := array_append(streamed, side);
     end if;
   end loop;
 end $$;

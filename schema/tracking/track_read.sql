@@ -129,28 +129,26 @@ begin
 end $$;
 
 -- Returns the roots that the `searches` of track_open lead to. If they are too many, or cannot be found, `walk_seq` has
--- the job that needs a walk. A few links are searched one by one, so that each root gets its own cause.
+-- the job that needs a walk.
 create or replace function rowbell.track_search(
   plan rowbell.object_plan, searches jsonb, out roots rowbell.due_roots[], out walk_seq bigint)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  few     constant int := 8;
-  sources rowbell.published[];
   search  record;
   parents record;
 begin
-  sources := rowbell.join_lock(plan.reading, plan.root);
   for search in
-      select s.node, array_agg(s.link) as links, min(s.first_seq) as first_seq,
-             case count(*) when 1 then max(s.last_seq) else 0 end as last_seq
+      select s.node, array_agg(s.link) as links, array_agg(s.first_seq) as firsts, array_agg(s.last_seq) as lasts,
+             min(s.first_seq) as first_seq
         from jsonb_to_recordset(searches) as s (node int, link jsonb, first_seq bigint, last_seq bigint)
-       group by s.node, case when jsonb_array_length(searches) <= few then s.link end loop
-    parents := rowbell.join_parents((plan.reading).tree, sources, search.node, search.links, null, null);
+       group by s.node loop
+    parents := rowbell.join_parents(plan.reading, plan.root, search.node, search.links, null, null);
     if parents.keys is null or parents.more or cardinality(roots) > rowbell.join_search_rows() then
       walk_seq := least(walk_seq, search.first_seq);
     else
-      roots := roots || array(select rowbell.due_root(k, search.first_seq, search.last_seq)
-                                from unnest(parents.keys) as k where octet_length(k) <= 1024);
+      roots := roots || array(
+        select rowbell.due_root(f.key, search.firsts[f.place], search.lasts[f.place])
+          from unnest(parents.keys, parents.places) as f (key, place) where octet_length(f.key) <= 1024);
     end if;
   end loop;
 exception when others or query_canceled then

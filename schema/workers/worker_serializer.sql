@@ -105,10 +105,15 @@ create or replace function rowbell.serializer_saw_move(type_id int, subject text
 returns boolean
 language plpgsql stable as $$
 declare
-  declared constant rowbell.object_types := (
-    select o from rowbell.object_types o where o.type_id = serializer_saw_move.type_id);
-  scoped   constant int[] := rowbell.table_type_ids(rowbell.object_scope_table(declared));
+  declared rowbell.object_types;
+  scoped   int[];
 begin
+  if not exists (select from rowbell.events e where e.seq > since and e.op is not null
+                    and (e.key is null or e.op = 'create' and rowbell.scope_tenant(e.scope) = tenant)) then
+    return false;
+  end if;
+  select * into declared from rowbell.object_types o where o.type_id = serializer_saw_move.type_id;
+  scoped := rowbell.table_type_ids(rowbell.object_scope_table(declared));
   return exists (
     select from (
       select e.subject, min(e.seq) as seq, bool_or(e.key is null) as in_bulk from rowbell.events e

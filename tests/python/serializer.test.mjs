@@ -414,7 +414,7 @@ for (const language of ['Node', 'Python']) {
     await expect('1 order.updated 1 after');
 
     // The moves of other rows are no reason to read again. After three reads, the job waits.
-    const attempts = `select coalesce(string_agg(a.error, ''), '') from rowbell.attempts a where a.error ~ 'keeps changing'`;
+    const postponed = `select exists (select from rowbell.attempts_stored a where a.code = 'postponed')`;
     await commit(`insert into shop_order values (2, 3, 'open')`);
     for (const id of [2, 1]) {
       await shop.closeGate();
@@ -426,7 +426,7 @@ for (const language of ['Node', 'Python']) {
         for (const account of [3, 1, ...id === 2 ? [3] : []]) shop.sql(`update shop_order set account_id = ${account} where id = ${id}`);
         await shop.passGate();
       }
-      await shop.untilIs(id === 1 ? `select (${attempts}) <> ''` : `select not exists (select from rowbell.job_states where ${OF_WORKER})`, true);
+      await shop.untilIs(id === 1 ? postponed : `select not exists (select from rowbell.job_states where ${OF_WORKER})`, true);
       await shop.openGate();
       await shop.run('rowbell subscription resume tracked.orders');
       await commit('select');

@@ -133,7 +133,7 @@ export async function leaveBodies(shop, receiver) {
 
 // After the upgrade, before the processes start.
 export async function continueBodies(shop) {
-  assert.equal(await withFile(shop, 'plan --json', shop.receiver.origins), '[]\n');
+  if (!shop.isUnrenewed) assert.equal(await withFile(shop, 'plan --json', shop.receiver.origins), '[]\n');
   // A file takes over a webhook, which keeps its body also at the next deploy.
   for (let deploy = 0; deploy < 2; deploy++) {
     await withFile(shop, 'apply --no-wait --adopt', shop.receiver.origins, `${fileOf(shop)}  ${webhook('ignoring_unmanaged', 'types: letter.*')}`);

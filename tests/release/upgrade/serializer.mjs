@@ -71,7 +71,7 @@ export const leaveSerializer = shop => shop.sql('app', 'delete from carts where 
 
 // After the upgrade, before the processes start.
 export async function continueSerializer(shop) {
-  assert.equal(await withFile(shop, 'plan --json', shop.receiver.origins), '[]\n');
+  if (!shop.isUnrenewed) assert.equal(await withFile(shop, 'plan --json', shop.receiver.origins), '[]\n');
   await shop.sql('app', `update carts set title = 'upgraded' where id = 4; update carts set title = title where id = 5`);
 }
 

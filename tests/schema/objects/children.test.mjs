@@ -15,7 +15,6 @@ const place = id => `insert into orders values (${id}, 'a', 'paid', 1); insert i
 const skus = job => job.omitted?.includes('lines') ? 'omitted' : job.object.lines.map(line => line.sku).join(' ');
 // More events than a builder reads without notes.
 const BACKLOG = `select rowbell.declare_type('other'); select rowbell.record('other', 'x', '{}') from generate_series(1, 400)`;
-const notes = p => Number(p.sql('select count(*) from rowbell.child_notes'));
 
 test('an order has the lines of its payment', HANG, async t => {
   const p = await shop(t);
@@ -133,7 +132,7 @@ test('a root with the scope of its parent and a padded key gets its former child
   p.start();
   assert.deepEqual((await p.got()).map(skus), ['first', 'omitted']);
   assert.equal(p.sql(`select count(distinct link) from rowbell.child_notes n join rowbell.events e on e.seq = n.event_seq
-    where e.subject ^@ 'lines/'`), '2');
+    where e.subject ^@ 'lines/' and n.key <> n.link`), '2');
 });
 
 test('an order keeps its own lines if a writer that does not lock it comes in between', HANG, async t => {
@@ -159,7 +158,7 @@ test('a change that commits after its neighbours were noted is undone too', HANG
   await holder.query("begin; select from rowbell.events where subject = 'orders/2' for update"); // relays pass it by
   p.start();
   await until('the first order is built', () => p.sql("select count(*) from rowbell.events where data ->> 'key' = '1'") === '1');
-  assert.ok(notes(p) > 0);
+  assert.equal(p.sql('select count(*) > 0 from rowbell.noted_ranges'), 't');
   await session.query('commit');
   await Promise.all([session.end(), holder.end()]);
   assert.deepEqual((await p.got()).map(skus), ['anvil rope', 'anvil rope']);

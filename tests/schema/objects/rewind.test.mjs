@@ -143,6 +143,18 @@ test('a delete has the object from before its transaction, and an erasure reache
   assert.doesNotMatch(JSON.stringify(await p.got()), /harp/);
 });
 
+test('a delete keeps its lines if its relay had begun before its transaction', HANG, async t => {
+  const p = await shop(t, { becomes: undefined, operations: ['delete'] }), relay = new pg.Client(p.env.DATABASE_URL);
+  await relay.connect();
+  p.sql(PLACE.replaceAll('#', 1));
+  await relay.query('begin; select pg_current_xact_id()');
+  p.sql('delete from orders');
+  p.sh('rowbell-relay --once');
+  await relay.query(`update rowbell.events set fanned_out_at = now() where op = 'delete'; commit`);
+  await relay.end();
+  await assertStories(p, [[[], 'a anvil old']]);
+});
+
 test('an expression sees the children of the commit, or its field is omitted', HANG, async t => {
   const p = await shop(t, { join: undefined, compute: { sum: 'select sum(cents) from marks where order_id = new.id',
     rows: 'select jsonb_agg(l) from lines l where order_id = new.id' } });

@@ -33,7 +33,7 @@ for (const track of [false, true]) {
       `insert into orders select n, 'c' from generate_series(7001, 8000) n`);
     assert.equal(events.length, 6002);
     assert.ok(places('b')[1] < (track ? 10 : 203), `${places('b')}`);
-    assert.ok(places('c')[999] < 2600, 'two backlogs alternate');
+    assert.ok(places('c')[999] < 2600, `two backlogs alternate: ${places('c').filter((_, nth) => nth % 111 === 0)}`);
   });
 }
 
@@ -93,7 +93,7 @@ test(`G7: behind 5,000 changes of one tenant, a serializer sends another's webho
 async function byHand(t, keys, tables = TABLES) {
   const shop = await openTables(t, `${tables}; select rowbell.declare_type('order.saved');
     select rowbell.set_type_source('order.saved', '${JSON.stringify({ from: 'orders', columns: ['total'], ...keys })}')`);
-  shop.start('relay');
+  const stopRelay = shop.start('relay');
   const write = async (...transactions) => {
     for (const transaction of transactions) await shop.sql(transaction);
     await shop.untilNone('the relay is done', 'select from rowbell.events where fanned_out_at is null');
@@ -105,7 +105,7 @@ async function byHand(t, keys, tables = TABLES) {
       from rowbell.events e join rowbell.event_values v on v.event_seq = e.seq
       where e.subject = 'orders/${key}' and e.data is not null order by v.new[1] ->> 'version'`)).map(({ line }) => line);
   };
-  return { ...shop, write, build, finish };
+  return { ...shop, write, build, finish, stopRelay };
 }
 
 test('a job overtakes no earlier one of its root that has committed late', async t => {
@@ -118,6 +118,43 @@ test('a job overtakes no earlier one of its root that has committed late', async
   await late('commit');
   await shop.write('update orders set total = 2 where id = 6000');
   assert.deepEqual(await shop.finish(6000), ['create 1', 'update 2']);
+});
+
+test('G7: a root waits only for those events of an import that are its own', async t => {
+  const shop = await byHand(t), held = await shop.connect();
+  await shop.write(`insert into orders values (1, 'a'), (2, 'a')`);
+  await shop.build();
+  await shop.stopRelay();
+  await shop.sql(`update orders set total = 2 where id = 1; insert into orders select n, 'a' from generate_series(100, 400) n`);
+  await held('begin; select from rowbell.events where fanned_out_at is null for update');
+  shop.start('relay');
+  for (const write of ['update orders set total = 3 where id = 1', 'update orders set total = 3 where id = 2', `insert into orders values (6000, 'b')`]) await shop.sql(write);
+  await shop.untilNone('the relay has the later events', `select from rowbell.jobs j join rowbell.object_types o using (subscription_id) having count(*) < 3`);
+  await shop.untilNone('two are built', `select from rowbell.object_types o, rowbell.build_next(o.subscription_id, 100, 0)
+    where (select count(*) from rowbell.jobs j where j.subscription_id = o.subscription_id) > 1`);
+  assert.deepEqual([await shop.finish(1), await shop.finish(2), await shop.finish(6000)], [['create 1'], ['create 1', 'update 3'], ['create 1']]);
+  await held('commit');
+  await shop.write();
+  assert.deepEqual(await shop.finish(1), ['create 1', 'update 2', 'update 3']);
+});
+
+test("G7: another tenant's object does not wait until the relay has finished an import", async t => {
+  const shop = await openTables(t, `${TABLES}; select rowbell.declare_type('order.saved');
+    select rowbell.set_type_source('order.saved', '{"from": "orders", "columns": ["total"]}')`);
+  await shop.sql(IMPORT.replace('5000', '40000'));
+  await shop.sql(`insert into orders values (60000, 'b')`);
+  shop.start('dispatcher');
+  shop.start('relay');
+  const theirs = `from rowbell.events where scope = 'b' and op is null`;
+  await shop.untilNone('the object is built', `select ${theirs} having count(*) = 0`);
+  assert.deepEqual(await shop.sql(`select count(*) < 30000 as overtook from rowbell.events
+    where scope = 'a' and op is not null and fanned_out_at < (select occurred_at ${theirs})`), [{ overtook: true }]);
+});
+
+test('a backlog of one tenant gets no turns', async t => {
+  const shop = await byHand(t);
+  await shop.write(IMPORT.replace('5000', '1000'));
+  assert.deepEqual([await shop.build(), await shop.build(), await shop.sql('select from rowbell.turns')], [100, 100, []]);
 });
 
 test('a child with a scope overtakes no change of its root', async t => {
