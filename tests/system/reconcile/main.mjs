@@ -9,7 +9,7 @@ import { faultsNamed } from './faults/table.mjs';
 import { commitTimes, committed, committedOrders, longestWait, openWork } from './ledger.mjs';
 import { keepWriting, LEASE_MS, pgbenchRun, recorderRun } from './load.mjs';
 import { Pace } from './pace.mjs';
-import { account, exitCode, lastLine, percentile, table } from './report.mjs';
+import { account, exitCode, lastLine, percentile, table, withWaiting } from './report.mjs';
 import { Schedule } from './schedule.mjs';
 import { withSession } from './servers.mjs';
 import { accountOrders, withOrders } from './shop_report.mjs';
@@ -109,7 +109,7 @@ async function reconcile() {
     }
     problems.push(...fleet.problems, ...world.subscribers.flatMap((subscriber) => subscriber.problems));
     for (const problem of problems) console.log(`problem: ${problem}`);
-    console.log(lastLine(report));
+    console.log(lastLine(withWaiting(report, open.events + open.jobs + open.waiting)));
     return exitCode(report) || (problems.length ? 1 : 0);
 }
 

@@ -161,8 +161,8 @@ const sum = (numbers) => [...numbers].reduce((total, number) => total + number, 
 
 // ---- text ----------------------------------------------------------------------------------------------------------
 
-// Only a run with --objects counts the last two.
-const FAULTS = ['lost', 'foreign', 'false_resets', 'never_committed', 'repeated'];
+// Only a run with --objects counts never_committed and repeated.
+const FAULTS = ['lost', 'foreign', 'false_resets', 'never_committed', 'repeated', 'waiting'];
 
 export function lastLine(report) {
     return ['committed', 'webhook_delivered', 'sse_delivered', 'duplicates', 'resets', ...FAULTS]
@@ -170,6 +170,9 @@ export function lastLine(report) {
 }
 
 export const exitCode = (report) => (FAULTS.some((name) => report[name]) ? 1 : 0);
+
+// Work that is still in the queue may deliver what is missing, so that counts as waiting, and not as lost.
+export const withWaiting = (report, open) => (open > 0 && report.lost > 0 ? { ...report, lost: 0, waiting: report.lost } : report);
 
 export function table(report) {
     const cell = (value) => (value === null ? '-' : String(value));

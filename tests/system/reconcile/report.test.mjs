@@ -1,7 +1,7 @@
 // The accounting of dev/reconcile must see what it is there for: a loss, a stranger, a duplicate, a reset.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { account, Channel, changeOf, delayMs, exitCode, lastLine, percentile, table } from './report.mjs';
+import { account, Channel, changeOf, delayMs, exitCode, lastLine, percentile, table, withWaiting } from './report.mjs';
 
 const update = changeOf('accounts', '7', 'update');
 const create = changeOf('history', null, 'create');
@@ -36,6 +36,14 @@ test('one webhook that did not come is lost', () => {
     assert.equal(lastLine(report()), 'committed 4 webhook_delivered 3 sse_delivered 3 duplicates 0 resets 0 lost 1 foreign 0 false_resets 0');
     assert.equal(exitCode(report()), 1);
     assert.match(report().details.join(), /webhook: lost: .*accounts.* was committed 2 times, 1 came/);
+});
+
+test('what is missing while work is left waits, and fails the run too', () => {
+    const { webhook, report } = run();
+    webhook.deliveries.delete('w2');
+    assert.match(lastLine(withWaiting(report(), 0)), / lost 1 foreign 0 false_resets 0$/);
+    assert.match(lastLine(withWaiting(report(), 5)), / lost 0 foreign 0 false_resets 0 waiting 1$/);
+    assert.equal(exitCode(withWaiting(report(), 5)), 1);
 });
 
 test('a domain event that did not come is lost', () => {

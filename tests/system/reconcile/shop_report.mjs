@@ -82,19 +82,18 @@ function eventsOfCommit(before, since) {
     const [after] = since;
     if (equal(before, after)) return [];
     if (before?.total === after?.total) return [eventOfLines(since)];
-    if (before?.tenant === after?.tenant) return [...eventsOfOrder('update', before, after, since), ...restoring(since)];
+    if (before?.tenant === after?.tenant) return [...eventsOfOrder('update', before, after), ...restoring(since)];
     return [
-        ...(before ? eventsOfOrder('delete', before, null, [null]) : []),
-        ...(after ? [...eventsOfOrder('create', null, after, since), ...restoring(since)] : []),
+        ...(before ? eventsOfOrder('delete', before, null) : []),
+        ...(after ? [...eventsOfOrder('create', null, after), ...restoring(since)] : []),
     ];
 }
 
-function eventsOfOrder(op, before, after, since) {
+function eventsOfOrder(op, before, after) {
     const own = after ?? before;
     const fitsRow = (data) => equal([valuesOf(data.old), valuesOf(data.new)], [valuesOf(before), valuesOf(after)]);
-    const hasLeft = since.some((state) => state?.tenant !== own.tenant);
-    const fitsObject = ({ op: given, object, omitted }) => given === op && equal(valuesOf(object), valuesOf(own)) &&
-        (object.lines ? after !== null && hasLinesOf(after, object) : hasLeft && equal(omitted, ['lines']));
+    const fitsObject = ({ op: given, object }) => given === op && equal(valuesOf(object), valuesOf(own)) &&
+        Boolean(object.lines) && hasLinesOf(own, object);
     const checks = { [`orders.${op}`]: fitsRow, 'order.changed': fitsObject };
     if (after?.status === 'paid' && before?.status !== 'paid') checks['order.paid'] = fitsObject;
     return Object.entries(checks).map(([type, fits]) => ({ type, tenant: own.tenant, isDue: true, fits }));

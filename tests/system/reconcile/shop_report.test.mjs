@@ -20,7 +20,7 @@ const RIGHT = {
     paid: event('a', 'placed', 'order.paid', { op: 'create', object: order(PAID, 'anvil') }),
     extended: event('a', 'extended', 'order.changed', { op: 'update', object: order(PAID, 'anvil', 'rope') }),
     rowLeft: event('a', 'moved', 'orders.delete', { old: PAID }),
-    left: event('a', 'moved', 'order.changed', { op: 'delete', object: PAID, omitted: ['lines'] }),
+    left: event('a', 'moved', 'order.changed', { op: 'delete', object: order(PAID, 'anvil', 'rope') }),
     rowCame: event('b', 'moved', 'orders.create', { new: OPEN }),
     came: event('b', 'moved', 'order.changed', { op: 'create', object: order(OPEN, 'nail') }),
 };
@@ -38,10 +38,10 @@ function expectFaults(changes, faults, ledger = LEDGER) {
     assert.equal(exitCode(report), faults ? 1 : 0);
 }
 
-test('an order has the lines of its commit, or omits them if it has moved since', () => {
+test('an order has the lines of its commit, also if it has moved since', () => {
     expectFaults({}, '');
     expectFaults({ paid: { object: order(PAID, 'anvil', 'rope') } }, 'never_committed 1');
-    expectFaults({ paid: { object: PAID, omitted: ['lines'] } }, '');
+    expectFaults({ paid: { object: PAID, omitted: ['lines'] } }, 'never_committed 1');
 });
 
 test('a change of lines may reach a later tenant, but not with its context', () => {
@@ -85,6 +85,7 @@ test('the present lines may follow an order, but not stand for it, and must have
 test('changes of lines may share an event only if it has them all', () => {
     const again = { transaction: 'again', key: '7', state: { tenant: 'a', ...PAID, skus: ['rope'] } };
     const ledger = [...LEDGER.slice(0, 2), again, LEDGER[2]];
-    expectFaults({ extended: { object: order(PAID, 'rope') } }, '', ledger);
-    expectFaults({}, 'lost 1', ledger);
+    const left = { object: order(PAID, 'rope') };
+    expectFaults({ extended: left, left }, '', ledger);
+    expectFaults({ left }, 'lost 1', ledger);
 });
