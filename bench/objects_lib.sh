@@ -26,7 +26,7 @@ drain() {
     sql "do \$\$ begin
            set enable_seqscan = off;
            set enable_bitmapscan = off;
-           while exists (select from rowbell.events where fanned_out_at is null)
+           while exists (select from rowbell.first_pending(0)) or exists (select from rowbell.events_set_aside)
                  or exists (select from rowbell.subscriptions s where s.kind <> 'worker' and (
                               select true from rowbell.jobs j where j.subscription_id = s.id order by j.event_seq limit 1))
                  or exists (select from rowbell.jobs_waiting where state = 'waiting') loop
