@@ -35,8 +35,7 @@ create type rowbell.rewind_point as (
   since       bigint,
   undone      xid8[],
   sent        pg_snapshot,
-  has_left    boolean,
-  ways        bigint[]
+  has_left    boolean
 );
 alter type rowbell.child_way add attribute node int, add attribute if_left boolean,
   add attribute parent text, add attribute reads text[], add attribute narrowed text;

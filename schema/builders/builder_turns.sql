@@ -52,21 +52,33 @@ begin
 end $$;
 
 -- Returns those of these jobs whose subjects have an earlier event that waits for a relay, from `pending` on. No index
--- has these subjects, so it reads the events. Returns NULL if they are too many.
+-- has these subjects, so it reads the events. Returns NULL if that takes a fifth of the timeout.
 create or replace function rowbell.builder_jobs_held(seqs bigint[], pending bigint) returns bigint[]
 language plpgsql stable as $$
 declare
-  most_events constant int := 10000000;
-  highest     constant bigint := (select max(job) from unnest(seqs) as job);
+  most constant int := 50000;
+  held bigint[] := '{}'::bigint[];
+  step record;
 begin
-  return case when highest - pending < most_events then array(
+  while not rowbell.timeout_is_used(0.2) loop
     with jobs as materialized (
       select job as seq, (select x.subject from rowbell.events x where x.seq = job) from unnest(seqs) as job),
     waiting as materialized (
-      select e.subject, e.seq from rowbell.events e
-       where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
-         and e.seq between pending and highest and (e.subject in (select k.subject from jobs k)) is true)
-    select k.seq from jobs k join waiting w on w.subject = k.subject and w.seq < k.seq) end;
+      select count(*) as events, max(w.seq) as last, array_agg(w.seq) filter (where w.is_ours) as ours
+        from (select e.seq, e.subject in (select k.subject from jobs k) as is_ours from rowbell.events e
+               where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+                 and e.seq between pending and (select max(k.seq) from jobs k) order by e.seq limit most) w)
+    select w.events, w.last, array(
+             select distinct k.seq from unnest(w.ours) as earlier join jobs k on k.seq > earlier
+                and k.subject = (select x.subject from rowbell.events x where x.seq = earlier)) as held
+      into step from waiting w;
+    held := held || step.held;
+    if step.events < most then
+      return held;
+    end if;
+    pending := step.last + 1;
+  end loop;
+  return null;
 end $$;
 
 -- Lets these jobs wait until they are the oldest. Their turns go below each first_lap, and only keep their subjects.
@@ -110,6 +122,7 @@ declare
   queue      rowbell.fair_queues;
   front      record;
   began      timestamptz;
+  may_search boolean;
   jobs       record;
 begin
   if (select s.kind in ('builder', 'tracker') from rowbell.subscriptions s where s.id = builder) is not true then
@@ -146,10 +159,10 @@ begin
     return null;
   end if;
   began := clock_timestamp();
+  may_search := (queue.rests_until between began and began + '1 min') is not true;
   with held (seqs, pending) as materialized (   -- in the snapshot of the other checks
     select case when p.seq > all (front.seqs) then '{}'
-                when (queue.rests_until between began and began + '1 min') is not true
-                then rowbell.builder_jobs_held(front.seqs, p.seq) end, p.seq
+                when may_search then rowbell.builder_jobs_held(front.seqs, p.seq) end, p.seq
       from rowbell.builder_pending(builder) as p (seq)),
   ahead as materialized (
     select seq, (select t.subject from rowbell.turns_of_job(builder, seq) t limit 1) as subject
@@ -170,7 +183,7 @@ begin
       from (select a.subject, array_agg(a.seq) as seqs from ahead a group by a.subject) s)
   select array_agg(seq order by seq) filter (where (seq >= s.barrier) is not true) as taken,
          array_agg(seq) filter (where seq >= s.barrier) as hindered,
-         bool_or(seq > (select h.pending from held h)) as has_searched
+         (select may_search and h.pending < any (front.seqs) from held h) as has_searched
     into jobs from subjects s cross join unnest(s.seqs) as seq;
   perform rowbell.builder_forfeit_turns(builder, jobs.hindered);
   update rowbell.fair_queues q   -- that search gets a tenth of the time

@@ -69,9 +69,9 @@ begin
                     select from unnest(n.ours) as c where c = any ((plan.reading).links) and not given ? c));
   given := given || jsonb_build_object('rowbell_plan', plan::text, 'rowbell_point', point::text,
                                        'rowbell_scope', change.scope, 'rowbell_key', change.key);
-  plan.reading.tree := (plan.reading).tree - 'rewound' || tree || jsonb_build_object(
-    'call', 'rowbell.former_rows',
-    'guard', case when has_function_privilege(guard::regproc::oid, 'execute') then guard end);
+  plan.reading.tree := (plan.reading).tree - 'rewound' || tree || '{"call": "rowbell.former_rows"}'
+    || case when has_function_privilege(guard::regproc::oid, 'execute')
+            then jsonb_build_object('guard', guard, 'changed', 'rowbell.changed_ways') else '{}' end;
   former := rowbell.object_read_members(plan, change.key, fields, given);
   if former.is_large then
     former := rowbell.object_read_apart(plan, change.key, fields, given);

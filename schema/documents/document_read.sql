@@ -81,7 +81,8 @@ begin
   return rowbell.fill($sql$
         select "rowbell$d".scope, 0::bigint as bytes,
                {joins} || jsonb_build_object('rowbell_root', "rowbell$d".root) as document
-          from (select g.*, (g.plan).ways, case when (g.point).has_left then 'left' else coalesce((
+          from (select g.*, (g.plan).ways, {changed} as changed,
+                       case when (g.point).has_left then 'left' else coalesce((
                          select case when {scope} is distinct from g.scope then 'left' when {alive} then 'again'
                                      else 'hidden' end
                            from {table} as "rowbell$r" where ({key columns}) = ({key values})), '{missing}') end as root
@@ -90,6 +91,7 @@ begin
                                ($3::jsonb ->> 'rowbell_point')::rowbell.rewind_point as point offset 0) g
                 offset 0) as "rowbell$d"$sql$,
     'joins', rowbell.join_object_sql(reading, sources, 1),
+    'changed', coalesce(reading.tree ->> 'changed' || '((g.plan).ways, g.point)', 'null'),
     'scope', coalesce(rowbell.join_scope_sql(reading, sources[1], sources), rowbell.row_scope_sql(sources[1])),
     'alive', rowbell.row_alive_sql(sources[1]),
     'table', publication.relation::text,

@@ -265,8 +265,9 @@ begin
     'call', reading.tree ->> 'call',
     'way', way,
     'link', link,
-    'guard', concat(format(' where (%L or (%s).id = any (("rowbell$d".point).ways))', is_restored, way),
-                    ' and ' || (reading.tree ->> 'guard') || format('(%s, "rowbell$d".point, %s)', way, link)),
+    'guard', format(' where (%L or (%s).id = any ("rowbell$d".changed)) and ',
+                    is_restored or joined -> 'parent' = '1' and not joined ? 'child', way)
+             || (reading.tree ->> 'guard') || format('(%s, "rowbell$d".point, %s)', way, link),
     'key', rowbell.capture_key_sql(source.relation, source.key, '"rowbell$r"'),
     'table', source.relation::text,
     'matches', matches,

@@ -43,10 +43,11 @@ begin
         or exists (select from rowbell.steps s where s.op = 'delete' and s.seq > r.seq and s.subject in (
                      e.subject, rowbell.object_scope_table(plan.declared), rowbell.object_scope_table(plan.declared)
                        || '/' || rowbell.link_key(rowbell.parent_link(plan.declared, plan.root, e, 'create'))))
-        or exists (select from rowbell.events x
-                    where left(x.subject, 100) collate "C" = left(e.subject, 100) and x.fanned_out_at is not null
-                      and x.subject is not null and (x.seq > r.seq and x.op = 'update' and x.xact <> e.xact) is true
-                   offset 1)
+        or not (select rowbell.has_subject_index())
+        or (select count(*) = 200 or count(*) filter (where h.seq > r.seq and h.op = 'update' and h.xact <> e.xact) > 1
+              from (select x.seq, x.op, x.xact from rowbell.events x
+                     where left(x.subject, 100) collate "C" = left(e.subject, 100) and x.fanned_out_at is not null
+                       and x.subject is not null limit 200) h)
         or e.subject in (select x.subject from rowbell.events x
                           where x.fanned_out_at is null and x.poisoned_at is null and x.retry_at is null
                             and x.seq > roots[1].seq order by x.seq limit 20000));

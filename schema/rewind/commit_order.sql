@@ -9,7 +9,11 @@ return nullif(current_setting('rowbell.makes_jobs', true), '')::bigint;
 create or replace function rowbell.row_events(subject text) returns setof rowbell.events
 language sql stable
 begin atomic
-  select e.* from unnest(rowbell.subject_seqs(subject)) as found
+  select e.* from unnest(coalesce(rowbell.subject_seqs(subject), case when rowbell.has_subject_index() then array(
+           select k.seq from (select x.seq, x.subject from rowbell.events x
+                               where left(x.subject, 100) collate "C" = left(row_events.subject, 100)
+                                 and x.fanned_out_at is not null and x.subject is not null limit 1000) k
+            where k.subject = row_events.subject) end)) as found
    cross join lateral (select * from rowbell.events x where x.seq = found and x.op is not null offset 0) e;
 end;
 

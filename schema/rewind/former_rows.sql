@@ -84,6 +84,22 @@ begin
 end $$;
 
 -- INTERNAL for dispatcher.
+-- Returns the ids of those ways that may have changes to undo, for any parent.
+create or replace function rowbell.changed_ways(ways rowbell.child_way[], point rowbell.rewind_point) returns bigint[]
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
+set plan_cache_mode = force_generic_plan as $$
+begin
+  return array(
+    select w.id from unnest(ways) w where case when w.if_left or (
+             select point.since is null or point.undone is not null or rowbell.quiet_after(point.seq) <> '{}'
+                    or exists (select from rowbell.pruning p where p.child_seq > point.since)) then true
+           else exists (select from rowbell.notes_of_link(rowbell.any_link(w), point.since) n
+                         where n.xact <> point.xact)
+             or exists (select from rowbell.unwritten_notes(w, point.since) n where n.xact <> point.xact) end);
+end $$;
+
+-- INTERNAL for dispatcher.
 -- False if former_rows would find nothing for a parent. It is much cheaper, which counts for the many lines of an
 -- order that have joins of their own.
 create or replace function rowbell.child_has_changes(way rowbell.child_way, point rowbell.rewind_point, parent text[])

@@ -37,18 +37,26 @@ returns table (xact xid8, has_left boolean)
 language plpgsql stable rows 1 as $$
 declare
   declared constant rowbell.object_types := plan.declared;
+  seqs     bigint[];   -- NULL if they cannot be found quickly
 begin
   return query select d.xact, d.key is null or d.scope is distinct from root.scope
                  from rowbell.later_departures(plan.root, root.key, root) d;
   if declared.settings ? 'scope_node' then
+    seqs := case when change.op = 'delete' then '{}'
+                 when pg_sequence_last_value('rowbell.events_seq_seq') > root.seq + 5000
+                   then rowbell.subject_seqs(root.subject)
+                 else array(select e.seq from rowbell.events e
+                             where e.seq > root.seq and (e.subject = root.subject) is true) end;
     return query
       with moves as materialized (
-        select e.xact from rowbell.row_events(root.subject) e
-         where change.op <> 'delete' and e.op = 'update' and e.seq > root.seq and e.xact <> root.xact
+        select e.xact from rowbell.events e
+         where e.seq = any (seqs) and e.op = 'update' and e.seq > root.seq and e.xact <> root.xact
            and rowbell.parent_link(declared, plan.root, e, 'create')
                is distinct from rowbell.parent_link(declared, plan.root, e, 'delete'))
       select m.xact, exists (table moves offset 1) from moves m
        where change.root_state is distinct from 'present' or exists (table moves offset 1)
+      union all
+      select null, true where seqs is null
       union all
       select d.xact, change.root_state = 'present' from rowbell.later_departures(
         rowbell.object_parent(declared), rowbell.link_key(rowbell.parent_link(
@@ -65,19 +73,18 @@ declare
   declared constant rowbell.object_types := plan.declared;
   root     constant rowbell.events := (
     select e from rowbell.object_causes(declared, (plan.root).id, array[change.seq]) e);
-  point    rowbell.rewind_point := row(change.seq, root.xact, root.occurred_at, root.seq, null, null, null, null);
-  ways     rowbell.child_way[];
+  point    rowbell.rewind_point := row(change.seq, root.xact, root.occurred_at, root.seq, null, null, null);
   way      rowbell.child_way;
   since    bigint;
 begin
   -- Changes of children alone that were sent before the root's commit must stay.
   select m.seen into point.sent from rowbell.children_last_read(declared, root.key) m
    where not pg_visible_in_snapshot(root.xact, m.seen);
-  select array_agg(d.xact) || case change.op when 'delete' then array[root.xact] end, bool_or(d.has_left) is true
+  select case when count(*) > 0 then array_remove(array_agg(d.xact), null) end
+         || case change.op when 'delete' then array[root.xact] end, bool_or(d.has_left) is true
     into point.undone, point.has_left from rowbell.root_departures(plan, change, root) d;
-  ways := array(select w from unnest(plan.ways) w where w.if_left is not true or point.undone is not null
-                                                    or change.root_state is distinct from 'present');
-  foreach way in array ways loop
+  foreach way in array plan.ways loop
+    continue when way.if_left and point.undone is null and change.root_state = 'present';
     since := case when cardinality(point.undone) > 0 then rowbell.transaction_start(
       (select x from unnest(point.undone) as x order by x limit 1), root, rowbell.unnoted_seqs(way, 0))
       else root.seq end;
@@ -87,13 +94,6 @@ begin
       return null;
     end if;
   end loop;
-  point.ways := array(
-    select w.id from unnest(ways) w
-     where (select point.since is null or point.undone is not null or rowbell.quiet_after(point.seq) <> '{}'
-                   or exists (select from rowbell.pruning p where p.child_seq > point.since))
-        or not w.if_left and (plan.reading).tree #> '{rewound,joined}' -> (w.node - 1) -> 'parent' = '1'
-        or exists (select from rowbell.notes_of_link(rowbell.any_link(w), point.since) n where n.xact <> point.xact)
-        or exists (select from rowbell.unwritten_notes(w, point.since) n where n.xact <> point.xact));
   return point;
 end $$;
 

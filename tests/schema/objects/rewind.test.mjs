@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import pg from 'pg';
 import { HANG } from '../../cli/apply/project.mjs';
+import { until } from '../../support/world.mjs';
 import { open } from './orders.mjs';
 
 const TABLES = `create table stores (id int primary key, tenant text, note text); insert into stores select n, 'a' from generate_series(1, 20) n;
@@ -141,6 +142,26 @@ test('a delete has the object from before its transaction, and an erasure reache
   p.sql("delete from rowbell.jobs_waiting where state = 'cancelled'");
   p.start();
   assert.doesNotMatch(JSON.stringify(await p.got()), /harp/);
+});
+
+test('a change that commits just before the rows are read again is undone too', HANG, async t => {
+  const p = await shop(t, { join: ['lines.sku', 'marks[order_id].cents'] }), holder = new pg.Client(p.env.DATABASE_URL);
+  await holder.connect();
+  await holder.query('select pg_advisory_lock(1)');
+  p.sql(`do $$ begin execute replace(pg_get_functiondef('rowbell.rewind_point_of'::regproc), 'return point;',
+    'set local lock_timeout = 0; perform pg_advisory_xact_lock_shared(1); return point;'); end $$`);
+  p.sql(PLACE.replaceAll('#', 1));
+  p.sql('update marks set cents = 6');
+  p.sh('rowbell-relay --once');
+  const builder = new pg.Client(p.env.DATABASE_URL);
+  await builder.connect();
+  const built = builder.query("set rowbell.index_turn = '1 h'; select rowbell.build_next(subscription_id, 100, 0) from rowbell.object_types");
+  await until('the builder waits', () => p.sql(`select count(*) from pg_locks where pid = ${builder.processID} and not granted`) === '1');
+  p.sql("update orders set tenant = 'b'; insert into lines values (12, 1, 'secret')");
+  await holder.end();
+  await built;
+  await builder.end();
+  await assertStories(p, [[[], 'a anvil']]);
 });
 
 test('a delete keeps its lines if its relay had begun before its transaction', HANG, async t => {

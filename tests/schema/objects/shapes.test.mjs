@@ -54,6 +54,8 @@ test('doctor names the index that a large table lacks, and not one that is parti
   const found = () => p.sql(`select string_agg(detail, ';') from rowbell.doctor() where problem = 'join has no index'`);
   assert.match(found(), /^[^;]*all of table public.lines, with about 5000 rows[^;]*$/);
   assert.match((await p.run('doctor')).out, /create index concurrently on public.lines \(order_id\)/);
+  p.sql('create index on lines (order_id) where deleted is not null');
+  assert.notEqual(found(), '');
   p.sql('create index on lines (order_id)');
   assert.equal(found(), '');
 });
