@@ -1,7 +1,8 @@
 -- Finds which rows and columns of its tables an expression can depend on. It goes by the text, as compute_text.sql
 -- does, and knows only forms that it can prove. Any other form counts as reading all rows, or all columns.
 --
--- An *item* is a table in a FROM clause. `member` is a result of compute_parse.
+-- An *item* is a table in a FROM clause. `member` is a result of compute_parse. A caller that asks often adds its
+-- `items` and `equalities`, because a long text takes a while to read.
 
 -- Returns the tokens of an expression with their surroundings. The numbers are places of tokens.
 --   word     the token in lower case, unless it cannot be a key word there
@@ -44,6 +45,11 @@ returns table (place bigint, relation oid, alias name, named_at bigint, query bi
 language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_column
 begin
+  if member ? 'items' then
+    return query select * from jsonb_to_recordset(member -> 'items')
+      as i (place bigint, relation oid, alias name, named_at bigint, query bigint, is_plain boolean);
+    return;
+  end if;
   return query
     with words as materialized (select * from rowbell.compute_words(member ->> 'text')),
     -- PostgreSQL splits U&"a", 1or and 1. or at other places than compute_tokens does.
@@ -105,6 +111,11 @@ language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp
 set enable_nestloop = off set jit = off as $$   -- the planner cannot know that an expression is long
 #variable_conflict use_column
 begin
+  if member ? 'equalities' then
+    return query select * from jsonb_to_recordset(member -> 'equalities')
+      as e (item bigint, theirs text, other bigint, ours text);
+    return;
+  end if;
   return query
     with words as materialized (select * from rowbell.compute_words(member ->> 'text')),
     items as materialized (

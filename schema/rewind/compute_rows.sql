@@ -66,6 +66,12 @@ declare
   id      int;
 begin
   for member in select jsonb_path_query(settings, '$.computed.members[*] ? (@.tables.size() > 0)') loop
+    continue when not exists (
+      select from jsonb_array_elements(member -> 'tables') as t cross join rowbell.compute_relation(t) as r
+       where (rowbell.published_of(r)).id is not null or r in (select p.relation::oid from unnest(planned) p));
+    member := member || jsonb_build_object('items', array(select to_jsonb(i) from rowbell.compute_items(member) i));
+    member := member || jsonb_build_object('equalities', array(
+      select to_jsonb(e) from rowbell.compute_equalities(member, root, planned) e));
     tree := (select jsonb_agg(n || '{"derived": true}') from jsonb_array_elements(settings -> 'joined') as n);
     loop
       node := coalesce(rowbell.track_next_link(member, tree, root, planned),

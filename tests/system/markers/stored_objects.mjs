@@ -95,7 +95,7 @@ export const OBJECT_CASES = {
     await as('admin', WORK);
     const seq = await seqOf(as), [{ id }] = await as('hr', 'select id from bonus');
     const [{ name }] = await as('op', "select proname as name from pg_proc where proname ^@ 'rowbell_compute_'");
-    await assert.rejects(as('op', `select ${name}('({all},{},,a)', rowbell.caller_ticket())`), { code: '42501' });
+    await assert.rejects(as('op', `select ${name}('({all},{},,a,,f)', rowbell.caller_ticket())`), { code: '42501' });
     for (const table of ['bonus', 'slips']) {
       await as('hr', `${OPEN('op')}; revoke select (secret) on ${table} from op`);
       assert.match(await shown(as, 'op', 'job_body', 'feed', seq), /"body":null/, table);
