@@ -32,8 +32,7 @@ for (const track of [false, true]) {
     const { events, places } = await behind(t, { track }, IMPORT, `insert into orders values (6000, 'b'), (6001, 'b')`,
       `insert into orders select n, 'c' from generate_series(7001, 8000) n`);
     assert.equal(events.length, 6002);
-    // The housekeeper can hold the queue for a batch or two.
-    assert.ok(places('b')[1] < (track ? 10 : 603), `${places('b')}`);
+    assert.ok(places('b')[1] < (track ? 10 : 203), `${places('b')}`);
     assert.ok(places('c')[999] < 2600, `two backlogs alternate: ${places('c').filter((_, nth) => nth % 111 === 0)}`);
   });
 }
