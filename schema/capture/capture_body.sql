@@ -288,6 +288,7 @@ begin
 end $body$, (publication).id) else ' begin return old; end ' end;
 
 -- Writes the statements that run after events were recorded: they restore lastval() and wake a relay.
+-- PERFORM would start an executor.
 create or replace function rowbell.capture_end_sql(publication rowbell.published) returns text
 language sql stable
 return concat(
@@ -295,7 +296,7 @@ return concat(
     kept := rowbell.lastval_restore(':%s:');$sql$, (publication).id) end,
   case when (select i.wake from rowbell.installation i) = 'notify' then $sql$
     if rowbell.relays_sleep() then
-      perform rowbell.wake_relay();
+      found := rowbell.wake_relay() is null;
     end if;$sql$ end);
 
 -- Writes the statements that record the events of an INSERT, UPDATE or DELETE. Of the publication `given`, they capture
@@ -320,7 +321,7 @@ begin
   return rowbell.fill($sql${label}
   <<changes>> begin
   if tg_relid <> rowbell.capture_expected({id}, {create type}, {table}, {needs})
-     or {unusual}{or accompanied} then{stranger}{overlap}
+     or current_setting('rowbell.capture', true) <> ''{or accompanied} then{stranger}{overlap}
     if {check} is null then{adapt}
     exit changes;{collection}{journal}
     end if;
@@ -332,7 +333,6 @@ begin
     'create type', rowbell.capture_type_id(given, 'create')::text,
     'table', rowbell.capture_name_sql(given.relation),
     'needs', rowbell.capture_needs_sql(given),
-    'unusual', rowbell.capture_unusual_sql(),
     'or accompanied', case when includes then ' or accompanied' end,
     'stranger', rowbell.capture_stranger_sql(given, true),
     'overlap', case when includes then rowbell.capture_overlap_sql(given, event_op) end,

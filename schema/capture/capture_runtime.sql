@@ -42,11 +42,12 @@ begin
                         and f.pronamespace = 'rowbell'::regnamespace);
 end $$;
 
--- Returns the relation's OID if the relation has this name now, whatever the snapshot. Otherwise returns NULL.
+-- Returns the relation's OID if the relation has this name now, whatever the snapshot. Otherwise returns NULL. It
+-- compares texts, because a session's first comparison of arrays reads all operator classes.
 create or replace function rowbell.oid_if_named(relation oid, table_name text, schema_name text) returns oid
 language sql immutable
-return case when (pg_identify_object_as_address('pg_class'::regclass, relation, 0)).object_names
-                 = array[schema_name, table_name]
+return case when (pg_identify_object_as_address('pg_class'::regclass, relation, 0)).object_names::text
+                 = array[schema_name, table_name]::text
             then relation end;
 
 -- Pairs the rows of two cursors over the rendered transition tables (key, scope, gone, image). An UPDATE adds old and

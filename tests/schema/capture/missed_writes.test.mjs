@@ -56,6 +56,14 @@ test('missed writes: a replica session and a new partition are captured, each wr
   assert.match(s.jobs(), /parts.create 101 b, parts.update 101 b c, .*parts.delete 100 a$/);
 });
 
+test('missed writes: in a copy, a session that has planned capture skips exactly its writes as replica', SLOW, async t => {
+  const s = await shop(t);
+  s.admin(`update rowbell.environment set home = 'elsewhere'; update rowbell.published set function_oid = 1`);
+  const writes = ['origin', 'replica', 'origin', 'replica', 'local'].map(
+    (role, i) => `set session_replication_role = ${role}; insert into orders values (${10 + i}, 'acme')`);
+  assert.equal(s.eventsOf(writes.join(';'), s.admin), 'create orders/10 acme, create orders/12 acme, create orders/14 acme');
+});
+
 test('missed writes: a new partition keeps lastval(), and outlasts migrations in the same session', SLOW, async t => {
   const s = await shop(t, { roles: true });
   s.admin(`do $$ begin create role loader; exception when duplicate_object then null; end $$`);
