@@ -139,8 +139,8 @@ begin
   end if;
   insert into rowbell.fair_queues (subscription_id)
     select builder where (select true from rowbell.fair_queues q where q.subscription_id = builder) is null;
-  select * into queue from rowbell.fair_queues q where q.subscription_id = builder for update skip locked;
-  if not found then   -- the housekeeper has it
+  select * into queue from rowbell.fair_queues q where q.subscription_id = builder for update;   -- see turns_tend
+  if not found then
     return null;
   end if;
   perform rowbell.builder_give_turns(queue, oldest[1]);

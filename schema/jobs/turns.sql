@@ -274,23 +274,25 @@ set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set j
 declare
   deadline constant timestamptz := clock_timestamp() + interval '1 s';
   queue    rowbell.fair_queues;
+  owner    record;
 begin
   for examined in 1..100 loop
     select * into queue from rowbell.fair_queues q where q.subscription_id > after_id
      order by q.subscription_id limit 1 for update skip locked;
     after_id := queue.subscription_id;
     exit when not found;
-    if (select s.takes_turns from rowbell.subscriptions s where s.id = after_id) then
+    select s.takes_turns, s.kind in ('builder', 'tracker') as builds into owner
+      from rowbell.subscriptions s where s.id = after_id;
+    if owner.takes_turns then
       perform rowbell.turns_raise_start(queue);
       perform rowbell.turns_check(queue, deadline);
-    elsif (select s.kind in ('builder', 'tracker') from rowbell.subscriptions s where s.id = after_id)
-          and exists (select from rowbell.jobs j where j.subscription_id = after_id
-                         and j.event_seq between rowbell.queue_start(after_id) and queue.checked_seq) then
+    elsif owner.builds and exists (select from rowbell.jobs j where j.subscription_id = after_id
+                                      and j.event_seq between rowbell.queue_start(after_id) and queue.checked_seq) then
       perform rowbell.turns_raise_start(queue);   -- a builder that is behind gives its turns itself
     else
       perform rowbell.turns_forget(after_id);
     end if;
-    exit when clock_timestamp() > deadline;
+    exit when owner.builds or clock_timestamp() > deadline;   -- a builder waits for its row until this step ends
   end loop;
   return after_id;
 end $$;

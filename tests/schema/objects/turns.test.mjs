@@ -151,6 +151,20 @@ test("G7: another tenant's object does not wait until the relay has finished an 
     where scope = 'a' and op is not null and fanned_out_at < (select occurred_at ${theirs})`), [{ overtook: true }]);
 });
 
+test("G7: the housekeeper's visit costs another tenant no turn", async t => {
+  const shop = await byHand(t), housekeeper = await shop.connect();
+  await shop.write(IMPORT.replace('5000', '1000'));
+  await shop.build();
+  await shop.write(`insert into orders values (6000, 'b')`);
+  await housekeeper('begin; select rowbell.turns_tend()');
+  let built;
+  const building = shop.build().then(count => { built = count; });
+  while (built === undefined && (await housekeeper('select from pg_locks where not granted and transactionid = pg_current_xact_id()::xid')).length === 0);
+  await housekeeper('commit');
+  await building;
+  assert.equal(built, 1);
+});
+
 test('a backlog of one tenant gets no turns', async t => {
   const shop = await byHand(t);
   await shop.write(IMPORT.replace('5000', '1000'));
