@@ -12,10 +12,11 @@
 -- ---- reading a group
 
 -- Returns the steps of an event's group.
-create or replace function rowbell.net_group(xact xid8, subject text, scope text) returns setof rowbell.steps
+create or replace function rowbell.net_group(xact xid8, subject text, scope text)
+returns table (row_id tid, seq bigint, op text, watched boolean)
 language sql stable
 begin atomic
-  select s.* from rowbell.steps s
+  select s.ctid, s.seq, s.op, s.watched from rowbell.steps s
    where s.xact = net_group.xact and s.subject = net_group.subject and s.scope = coalesce(net_group.scope, '');
 end;
 
@@ -48,12 +49,12 @@ end;
 -- Returns the steps of a group that are yet to be folded. An event that has had its own fan-out is not among them: in
 -- an application's test, each call of rowbell.make_jobs counts as a commit.
 create or replace function rowbell.net_members(xact xid8, subject text, scope text)
-returns table (seq bigint, op text, watched boolean, version text, unchanged text[])
+returns table (row_id tid, seq bigint, op text, watched boolean, version text, unchanged text[])
 language sql stable
 begin atomic
-  select s.seq, s.op, s.watched, coalesce(v.version, rowbell.values_version(s.seq, null)), v.unchanged
+  select s.*, rowbell.values_version(s.seq, v.stored), (v.stored).unchanged
     from rowbell.net_group(xact, subject, scope) s
-    left join lateral (select rowbell.values_version(s.seq, x) as version, x.unchanged from rowbell.event_values x
+    left join lateral (select x as stored from rowbell.event_values x
                         where x.event_seq = s.seq and x.subscription_id = 0 offset 0) v on true
    where s.op is not null and (select e.fanout is null from rowbell.events e where e.seq = s.seq);
 end;
@@ -61,16 +62,17 @@ end;
 -- Returns the net op of a group, or NULL if it amounts to nothing, and the seqs of its first and last change. These go
 -- by version, because the statement of a trigger is captured before the statement that fired it.
 create or replace function rowbell.net_change(xact xid8, subject text, scope text)
-returns table (op text, first_seq bigint, last_seq bigint)
+returns table (op text, first_seq bigint, last_seq bigint, steps tid[])
 language sql stable
 begin atomic
   select case when not g.watched then null
               when g.first[3] = 'create' then case when g.last[3] <> 'delete' then 'create' end
               when g.last[3] = 'delete' then 'delete'
               else 'update' end,
-         g.first[2]::bigint, g.last[2]::bigint
-    from (select min(k.step) as first, max(k.step) as last, bool_or(k.watched) as watched   -- needs no sort
-            from (select array[m.version, lpad(m.seq::text, 19, '0'), m.op] collate "C" as step, m.watched
+         g.first[2]::bigint, g.last[2]::bigint, g.steps
+    from (select min(k.step) as first, max(k.step) as last,   -- needs no sort
+                 bool_or(k.watched) as watched, array_agg(k.row_id) as steps
+            from (select array[m.version, lpad(m.seq::text, 19, '0'), m.op] collate "C" as step, m.watched, m.row_id
                     from rowbell.net_members(xact, subject, scope) m offset 0) k) g;
 end;
 
@@ -89,13 +91,13 @@ return rowbell.event_is_covered(event)
     or (event).poisoned_at is not null and rowbell.net_is_flagged((event).fanout_via) and rowbell.net_needs_fold(event);
 
 -- Returns the type that a row event has with another op.
-create or replace function rowbell.net_type_id(event rowbell.events, op text) returns int
-language plpgsql stable as $$
-begin
-  return coalesce((select n.id from rowbell.event_types n
-                    where n.type = (select rowbell.event_table(t.type, event.op) || '.' || op
-                                      from rowbell.event_types t where t.id = event.type_id)), event.type_id);
-end $$;
+create or replace function rowbell.net_type(type_id int, op text, net_op text) returns table (id int)
+language sql stable
+begin atomic
+  select coalesce((select n.id from rowbell.event_types n
+                    where n.type = (select rowbell.event_table(t.type, op) || '.' || net_op
+                                      from rowbell.event_types t where t.id = type_id)), type_id);
+end;
 
 -- Returns an event with the type and op that subscribers get, even before its fold. Returns NULL if they get none.
 create or replace function rowbell.net_preview(event rowbell.events) returns rowbell.events
@@ -111,7 +113,7 @@ begin
     if net_op is null then
       return null;
     end if;
-    event.type_id := rowbell.net_type_id(event, net_op);
+    event.type_id := (select * from rowbell.net_type(event.type_id, event.op, net_op));
     event.op := net_op;
   end if;
   return event;
@@ -119,18 +121,17 @@ end $$;
 
 -- ---- folding
 
--- Returns a survivor's row of event_values, from the first and the last change of its group.
-create or replace function rowbell.net_values(survivor rowbell.events, op text, first_seq bigint, last_seq bigint)
+-- Returns a survivor's row of event_values, from those of the first and the last change of its group. A write without
+-- row events may have changed the row before the first one, or after the last. The values of that side may never have
+-- been committed, so they are left out.
+create or replace function rowbell.net_values(
+  survivor rowbell.events, op text, first rowbell.event_values, net rowbell.event_values, collections bigint[])
 returns rowbell.event_values
 language plpgsql stable as $$
 declare
-  first       rowbell.event_values;
-  net         rowbell.event_values;
   old_unknown boolean;
   new_unknown boolean;
 begin
-  select * into first from rowbell.event_values v where v.event_seq = first_seq and v.subscription_id = 0;
-  select * into net from rowbell.event_values v where v.event_seq = last_seq and v.subscription_id = 0;
   net.old := rowbell.values_old(first.old, first.new, first.unchanged);
   net.unchanged := null;
   if op = 'delete' then
@@ -140,14 +141,8 @@ begin
     net.old := array(select net.old[rowbell.values_same_column(first, net, place)]
                        from generate_subscripts(net.new, 1) as place order by place);
   end if;
-
-  -- A write without row events may have changed the row before its first step, or after its last one. The values of
-  -- that side may never have been committed, so they are left out.
-  with collections as not materialized (
-    select c.seq from rowbell.net_collections(survivor.xact, survivor.subject, survivor.key, survivor.scope) c)
-  select net.old is not null and exists (select from collections c where c.seq < first_seq),
-         net.new is not null and exists (select from collections c where c.seq > least(net.mark, last_seq))
-    into old_unknown, new_unknown;
+  old_unknown := net.old is not null and first.event_seq > any (collections);
+  new_unknown := net.new is not null and least(net.mark, net.event_seq) < any (collections);
   if old_unknown or new_unknown then
     net.old := case when old_unknown then array_fill(null::jsonb, array[cardinality(net.old)]) else net.old end;
     net.new := case when new_unknown then array_fill(null::jsonb, array[cardinality(net.new)]) else net.new end;
@@ -164,41 +159,6 @@ begin
   return net;
 end $$;
 
--- Gives a survivor the net change of its group. Returns false if there is none.
-create or replace function rowbell.net_fold_group(survivor rowbell.events) returns boolean
-language plpgsql as $$
-declare
-  change record;
-  net    rowbell.event_values;
-begin
-  select * into change from rowbell.net_change(survivor.xact, survivor.subject, survivor.scope);
-  if change.op is not null then
-    net := rowbell.net_values(survivor, change.op, change.first_seq, change.last_seq);
-    update rowbell.event_values v
-       set published_id = net.published_id, columns = net.columns, old = net.old, new = net.new,
-           unchanged = net.unchanged, mark = net.mark, place = net.place, turn = coalesce(net.turn, 0),
-           context = net.context, traceparent = net.traceparent
-     where v.event_seq = survivor.seq and v.subscription_id = 0;
-  end if;
-  update rowbell.events e
-     set fanout_via = null, fanned_out_at = case when change.op is null then now() end,
-         retry_at = case when change.op is not null then e.retry_at end, op = coalesce(change.op, e.op),
-         type_id = case when change.op <> e.op then rowbell.net_type_id(survivor, change.op) else e.type_id end
-   where e.seq = survivor.seq;
-
-  -- A row that came and went keeps a step, so that its children make no object event for a later row with its key.
-  delete from rowbell.steps s
-   where (s.xact, s.subject, s.scope) = (survivor.xact, survivor.subject, coalesce(survivor.scope, ''))
-     and not (s.seq = survivor.seq and s.watched)
-     and (select rowbell.event_is_covered(e) from rowbell.events e where e.seq = s.seq);
-  -- An earlier event may still be with another relay, or set aside. A step without an op tells that it is covered.
-  update rowbell.steps s set op = case when s.seq = survivor.seq then change.op end, watched = s.seq = survivor.seq
-   where (s.xact, s.subject, s.scope) = (survivor.xact, survivor.subject, coalesce(survivor.scope, ''))
-     and case when s.seq = survivor.seq then s.op is distinct from change.op or not s.watched
-              else (select e.fanout is null from rowbell.events e where e.seq = s.seq) end;
-  return change.op is not null;
-end $$;
-
 -- INTERNAL for relay.
 -- Folds the flagged events of a batch that the caller has locked. Returns the seqs of the covered events, and of the
 -- first survivor that has changed.
@@ -206,30 +166,65 @@ create or replace function rowbell.net_fold(row_ids tid[], out covered bigint[],
 language plpgsql strict security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
+  seqs        bigint[];   -- of the events to fold
+  vias        bigint[];   -- for each, its survivor
+  ops         text[];     -- for each survivor, its net op
   survivors   rowbell.events[];
-  survivor    rowbell.events;
   has_retries boolean;
+  change      record;
+  net         rowbell.event_values;
+  heads       bigint[];   -- the survivors
+  members     tid[];      -- the steps of their groups
 begin
-  with placed as materialized (
-    select f.*, p.*
-      from (select e.ctid as row_id, e as event, e.* from rowbell.events e where e.ctid = any (row_ids) offset 0) f
-     cross join lateral (select * from rowbell.net_place(f.xact, f.subject, f.key, f.scope, f.seq) offset 0) p
-     where f.fanned_out_at is null and rowbell.net_is_flagged(f.fanout_via) and (p.is_covered or not p.is_whole)),
-  marked as (
-    update rowbell.events e set fanned_out_at = now(), retry_at = null, fanout_via = nullif(array[p.survivor], '{NULL}')
-      from placed p where e.ctid = p.row_id and p.is_covered)
-  select array_agg(p.seq) filter (where p.is_covered), array_agg(p.event) filter (where not p.is_covered),
-         bool_or(p.retry_at is not null)
-    into covered, survivors, has_retries from placed p;
+  select array_agg(e.seq), array_agg(p.survivor), array_agg(e) filter (where not p.is_covered),
+         bool_or(e.retry_at is not null)
+    into seqs, vias, survivors, has_retries
+    from rowbell.events e
+   cross join lateral (select * from rowbell.net_place(e.xact, e.subject, e.key, e.scope, e.seq) offset 0) p
+   where e.ctid = any (row_ids) and (e.fanned_out_at is null) is true and rowbell.net_is_flagged(e.fanout_via)
+     and (p.is_covered or not p.is_whole);
+  if seqs is null then
+    return;
+  end if;
 
-  foreach survivor in array coalesce(survivors, '{}') loop
-    if rowbell.net_fold_group(survivor) then
-      first_changed := least(first_changed, survivor.seq);
-    else
-      covered := covered || survivor.seq;
-    end if;
+  covered := seqs;
+  for change in
+      select e as survivor, e.seq, c.op, c.steps,
+             (select v from rowbell.event_values v where v.event_seq = c.first_seq and v.subscription_id = 0) as first,
+             (select v from rowbell.event_values v where v.event_seq = c.last_seq and v.subscription_id = 0) as last,
+             array(select * from rowbell.net_collections(e.xact, e.subject, e.key, e.scope)) as collections
+        from unnest(survivors) e cross join rowbell.net_change(e.xact, e.subject, e.scope) c loop
+    heads := array_append(heads, change.seq);
+    members := members || change.steps;
+    continue when change.op is null;
+    ops[array_position(seqs, change.seq)] := change.op;
+    covered := array_remove(covered, change.seq);
+    first_changed := least(first_changed, change.seq);
+    net := rowbell.net_values(change.survivor, change.op, change.first, change.last, change.collections);
+    update rowbell.event_values v
+       set published_id = net.published_id, columns = net.columns, old = net.old, new = net.new,
+           unchanged = net.unchanged, mark = net.mark, place = net.place, turn = coalesce(net.turn, 0),
+           context = net.context, traceparent = net.traceparent
+     where v.event_seq = change.seq and v.subscription_id = 0;
   end loop;
+  update rowbell.events e
+     set (fanned_out_at, retry_at, fanout_via, op, type_id) = (
+       select case when n.op is null then now() end, case when n.op is not null then e.retry_at end,
+              nullif(array[vias[array_position(seqs, e.seq)]], '{NULL}'), coalesce(n.op, e.op),
+              case when n.op <> e.op then (select * from rowbell.net_type(e.type_id, e.op, n.op)) else e.type_id end
+         from (select ops[array_position(seqs, e.seq)] as op offset 0) n)
+   where e.seq = any (seqs);
+
+  -- A row that came and went keeps a step, so that its children make no object event for a later row with its key.
+  delete from rowbell.steps s
+   where s.ctid = any (members) and not (s.seq = any (heads) and s.watched)
+     and (select rowbell.event_is_covered(e) from rowbell.events e where e.seq = s.seq);
+  -- An earlier event may still be with another relay, or set aside. A step without an op tells that it is covered.
+  update rowbell.steps s set op = ops[array_position(seqs, s.seq)], watched = s.seq = any (heads)
+   where s.ctid = any (members)
+     and (s.op, s.watched) is distinct from (ops[array_position(seqs, s.seq)], s.seq = any (heads));
   if has_retries then
     delete from rowbell.events_set_aside a where a.event_seq = any (covered);
   end if;
+  covered := nullif(covered, '{}');
 end $$;
