@@ -8,6 +8,10 @@ alter table rowbell.fair_queues add column rests_until timestamptz;
 alter table rowbell.rewrites add column last_seq bigint;
 create index rewrites_last on rowbell.rewrites (last_seq) where last_seq is not null;
 
+-- Each subscription now has its state from the start.
+insert into rowbell.subscription_state (subscription_id)
+  select s.id from rowbell.subscriptions s where s.kind <> 'sse' on conflict do nothing;
+
 -- The builders write the notes again, with those for whole ways.
 delete from rowbell.noted_ranges;
 

@@ -93,7 +93,8 @@ begin
     elsif not change.of_child or rowbell.object_note(builder, (plan.declared).type_id, change.seq,
                                                      rowbell.object_change_name(change), seen => seen) then
       sources[plan.place] := coalesce(sources[plan.place], rowbell.sources_note(plan.sources));
-      change.object := rowbell.object_zoned(plan.declared, rowbell.object_known(plan.declared, change.object));
+      change.object := rowbell.object_known(plan.declared, change.object);
+      change.object := rowbell.object_zoned(plan.declared, change.object);   -- a call as its argument prevents inlining
       object := rowbell.object_built(plan.declared, change, plan.members, sources[plan.place], most);
       object.context_seq := change.seq;
       if change.of_child then

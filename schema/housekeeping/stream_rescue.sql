@@ -2,6 +2,17 @@
 -- Otherwise all pages get a reset, and the failures of the next half minute share the next one.
 
 -- INTERNAL for dispatcher.
+-- Notes the server that appends to a stream. Returns whether it is another than before.
+create or replace function rowbell.stream_note_server(stream int) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  update rowbell.streams t set timeline = rowbell.timeline(), system_identifier = rowbell.cluster_id()
+   where t.id = stream and t.state = 'on'
+     and (t.timeline, t.system_identifier) <> (rowbell.timeline(), rowbell.cluster_id());
+  return found;
+end $$;
+
+-- INTERNAL for dispatcher.
 -- Appends an entry without a job, by the rules of dispatcher/stream/sql/stream_append.sql. The defaults make a
 -- `damaged` entry, which resets every client. It goes past Redis, so all gateways are woken by NOTIFY.
 create or replace function rowbell.stream_append_one(
@@ -14,11 +25,7 @@ declare
   appended  bigint;
 begin
   perform pg_advisory_xact_lock(:LOCK_STREAM_APPEND, stream);
-  update rowbell.streams t set timeline = rowbell.timeline(), system_identifier = c.system_identifier
-    from pg_control_system() c
-   where t.id = stream and t.state = 'on'
-     and (t.timeline, t.system_identifier) <> (rowbell.timeline(), c.system_identifier);
-  has_moved := found;
+  has_moved := rowbell.stream_note_server(stream);
   insert into rowbell.stream_log as l (stream_id, position, prev, event_seq, scope, name, key, op)
   select stream,
          greatest(n.position + 1, (extract(epoch from clock_timestamp()) * 1000000)::bigint)

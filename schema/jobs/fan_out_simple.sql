@@ -50,34 +50,39 @@ language sql immutable
 return (target).state = 'active' and not (target)."coalesce" and (target).condition is null
        and not (target).takes_turns;
 
--- Sends the hints for some new jobs, one for each kind, as relay/sql/enqueue.sql does. The arrays have an element for
--- each job, in the order of the seqs.
-create or replace function rowbell.jobs_wake(ids int[], kinds text[], seqs bigint[]) returns void
+-- INTERNAL for relay.
+-- Tells of new jobs for these subscriptions, none below the seq `lowest`. Each lane gets a hint with its shards, and
+-- then the subscriptions if they fit into a payload: "webhook 3 900 webhook 4 900 /67,68,131". Returns whether one of
+-- them reads the application's rows (relay/pass_clock.h).
+create or replace function rowbell.jobs_wake(subscriptions int[], lowest bigint) returns boolean
 language plpgsql strict as $$
 declare
-  woken   int[];
-  lanes   text[];   -- each is a kind and a shard
-  hinted  text[];   -- the kinds
-  hints   text[];   -- for each of them
+  one     constant int := subscriptions[1];
   lane    text;
+  ids     int[];
+  lanes   text[];   -- for each of them
+  nth     int;
+  shards  text[];   -- of one lane
+  named   int[];
   ignored text;
 begin
-  if cardinality(ids) = 1 then
-    ignored := rowbell.jobs_hint(concat(kinds[1], ' ', ids[1] % :SHARD_COUNT, ' ', seqs[1], ' /', ids[1]));
-    return;
+  if one = all (subscriptions) then
+    select rowbell.kind_lane(s.kind) into lane from rowbell.subscriptions s where s.id = one;
+    ignored := rowbell.jobs_hint(concat(lane, ' ', one % :SHARD_COUNT, ' ', lowest, ' /', one));
+    return lane = 'index';
   end if;
-  for nth in 1 .. cardinality(ids) loop
-    continue when ids[nth] = any (woken);
-    woken := array_append(woken, ids[nth]);
-    lane := concat(kinds[nth], ' ', ids[nth] % :SHARD_COUNT);
-    continue when lane = any (lanes);
-    lanes := array_append(lanes, lane);
-    hinted := case when kinds[nth] = any (hinted) then hinted else array_append(hinted, kinds[nth]) end;
-    hints[array_position(hinted, kinds[nth])] :=
-      concat_ws(' ', hints[array_position(hinted, kinds[nth])], lane, seqs[nth]);
-  end loop;
-  for nth in 1 .. cardinality(hinted) loop
+  select array_agg(s.id), array_agg(rowbell.kind_lane(s.kind)) into ids, lanes
+    from rowbell.subscriptions s where s.id = any (subscriptions);
+  for head in 1 .. coalesce(cardinality(ids), 0) loop
+    continue when array_position(lanes, lanes[head]) < head;
+    shards := null;
+    named := null;
+    foreach nth in array array_positions(lanes, lanes[head]) loop
+      shards[ids[nth] % :SHARD_COUNT] := concat(lanes[head], ' ', ids[nth] % :SHARD_COUNT, ' ', lowest);
+      named := array_append(named, ids[nth]);
+    end loop;
     ignored := rowbell.jobs_hint(concat(
-      hints[nth], case when cardinality(woken) <= 500 then ' /' || array_to_string(woken, ',') end));
+      array_to_string(shards, ' '), case when cardinality(named) <= 500 then ' /' || array_to_string(named, ',') end));
   end loop;
+  return 'index' = any (lanes);
 end $$;

@@ -7,7 +7,8 @@ create or replace function rowbell.endpoint_attempts_add() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 begin
-  if exists (select from rowbell.subscriptions s where s.customer is not null) then
+  if exists (select from changed a
+              where (select s.customer from rowbell.subscriptions s where s.id = a.subscription_id) is not null) then
     insert into rowbell.endpoint_attempts (subscription_id, failed, started_at, event_seq, attempt)
       select a.subscription_id, a.class <> 'delivered', a.started_at,
              a.event_seq + unnest(coalesce(a.batch_offsets, '{0}')), a.attempt

@@ -15,12 +15,9 @@ sized as materialized (
     left join lateral (
       select coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
              + coalesce(pg_column_size(v.key), 0)
-             + case when f.subscription_id = any (@readers::int[])
-                    then ((select z.by_seq from value_sizes z) -> v.seq::text)::int
-                    when
+             + case when f.subscription_id = any (@readers::int[]) or
 \ir job_claim_reads.sql
-                    then (rowbell.values_sizes(array[v.seq]) -> v.seq::text)::int
-                    else 0 end as bytes,
+                    then ((select z.by_seq from value_sizes z) -> v.seq::text)::int else 0 end as bytes,
 \ir job_claim_event.sql
              -- The UPDATE copies its input rows, and would read data that is too large to be delivered.
              pg_column_size(v.data) as stored,

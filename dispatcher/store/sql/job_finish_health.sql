@@ -1,34 +1,16 @@
--- The end of job_finish, job_finish_delivered and job_split. It updates the health of each subscription in `outcomes`,
--- which has columns of subscription_state, and returns the jobs in `done`.
--- A success updates last_success_at at most once a second, because this row is hot and ON CONFLICT would lock it.
+-- The end of job_finish and job_split. It updates the health of each subscription in `outcomes`, which has columns of
+-- subscription_state, and returns the jobs in `done`.
+-- A success updates last_success_at at most once a second, because this row is hot.
 -- Failures further apart than the longest retry are separate outages. An attempt that we refused neither begins
 -- an outage, nor lengthens it.
 -- A row that another transaction has locked is skipped.
-news as materialized (
-  select o.*, k.is_known
-    from outcomes o
-    left join lateral (
-      select true as is_known, coalesce(x.failing_since, x.refused_since) is null
-                               and x.last_success_at >= now() - interval '1 second' as is_fresh
-        from rowbell.subscription_state x where x.subscription_id = o.subscription_id limit 1) k on true
-   where coalesce(o.last_failure_at, o.refused_since) is not null or k.is_fresh is not true
-),
-first_news as (
-  insert into rowbell.subscription_state
-    (subscription_id, not_before, failing_since, last_success_at, last_failure_at, last_error, last_class,
-     refused_since)
-  select n.subscription_id, n.not_before, case when n.last_success_at is null then n.last_failure_at end,
-         n.last_success_at, n.last_failure_at, n.last_error, n.last_class, n.refused_since
-    from news n
-   -- This takes the lock that the foreign key needs. CASE keeps it from locking the other subscriptions too.
-   where case when n.is_known is null then (
-           select true from rowbell.subscriptions s where s.id = n.subscription_id for key share skip locked) end
-  on conflict (subscription_id) do nothing
-),
 locked as materialized (
-  select n.*, (select k.ctid from rowbell.subscription_state k
-                where k.subscription_id = n.subscription_id for update skip locked) as at
-    from news n where n.is_known
+  select o.*, (select k.ctid from rowbell.subscription_state k
+                where k.subscription_id = o.subscription_id
+                  and (coalesce(o.last_failure_at, o.refused_since, k.failing_since, k.refused_since) is null
+                       and k.last_success_at >= now() - interval '1 second') is not true
+                  for update skip locked) as at
+    from outcomes o
 ),
 health as (
   update rowbell.subscription_state h

@@ -10,14 +10,12 @@
 -- Locks: jobs rows, SKIP LOCKED; the streams row after a failover.
 -- Index: jobs_pkey, TID scan, events_pkey, stream_log_pkey.
 with stream as materialized (
-  select t.subscription_id, h.timeline, h.system_identifier,
-         (t.timeline, t.system_identifier) is distinct from (h.timeline, h.system_identifier) as moved,
+  select t.subscription_id,
+         (t.timeline, t.system_identifier) <> (rowbell.timeline(), rowbell.cluster_id()) as moved,
          coalesce((select g.position from rowbell.stream_log g
                     where g.stream_id = @stream_id::int order by g.position desc limit 1), 0) as newest,
          (date_part('epoch', clock_timestamp()) * 1000000)::bigint as now_us
     from rowbell.streams t
-   cross join (select rowbell.timeline() as timeline,
-                      (pg_control_system()).system_identifier) h
    where t.id = @stream_id::int and t.state = 'on'
      and (select s.state = 'active' from rowbell.subscriptions s where s.id = t.subscription_id)
 ),
@@ -54,16 +52,11 @@ added as (
                       greatest(s.newest + 1, s.now_us) + case when s.moved then 60000000 else 0 end as first
                  from stream s) p
   returning g.position, g.prev, g.scope, g.name, g.key, g.op, g.event_seq
-),
--- Only if there is an entry: an empty append must leave the jump to the next append.
-noted as (
-  update rowbell.streams t
-     set timeline = s.timeline, system_identifier = s.system_identifier
-    from stream s
-   where t.id = @stream_id::int and s.moved and exists (select from added)
 )
 select a.position, a.prev, a.scope, a.name, a.key, a.op, a.event_seq,
        (select rowbell.commit_awaits_standby()),
+       -- Only if there is an entry: an empty append must leave the jump to the next append.
+       (select rowbell.stream_note_server(@stream_id::int) from stream s where s.moved),
        case when @channel::text is not null and a.position = (select max(b.position) from added b)
             then rowbell.notify(@channel::text, a.position::text)::text end
   from added a
