@@ -7,7 +7,7 @@ import { format, percentile, printRatio, printTable } from '../report/table.mjs'
 import { counters, growth, means } from '../tenants/counters.mjs';
 import { admin, connect, urlOf } from '../tenants/server.mjs';
 import { KINDS, STATEMENTS, TABLES } from './shop.mjs';
-import { PEERS, peerOf, rowbell } from './systems.mjs';
+import { PEERS, rowbell } from './systems.mjs';
 import { openStreams, placeOrders } from './traffic.mjs';
 
 /** @typedef {import('./systems.mjs').System} System */
@@ -44,13 +44,15 @@ const LOADS = Object.keys(KINDS).flatMap((kind) => /** @type {Load[]} */ ([
 const { values } = parseArgs({
     options: {
         only: { type: 'string', default: 'object_lone,object,object_busy,object_writers,object_rate,row,row_writers' },
+        once: { type: 'string' },
         rounds: { type: 'string', default: '2' },
         seconds: { type: 'string' },
         alone: { type: 'boolean', default: false },
     },
 });
 const rounds = positive('rounds', values.rounds);
-const parts = values.only.split(','), allParts = new Set(LOADS.map(({ part }) => part));
+const once = values.once?.split(',') ?? [];
+const parts = [...values.only.split(','), ...once], allParts = new Set(LOADS.map(({ part }) => part));
 for (const part of parts.filter((name) => !allParts.has(name))) {
     console.error(`error: there is no part ${part}; there are: ${[...allParts].join(' ')}`);
     process.exit(2);
@@ -59,6 +61,7 @@ const loads = LOADS.filter(({ part }) => parts.includes(part))
     .map((load) => ({ ...load, seconds: positive('seconds', values.seconds ?? `${load.seconds}`) }));
 const ours = rowbell('Rowbell', given('BINARIES')), beside = rowbell('beside', given('BINARIES_BESIDE'));
 const builds = given('BINARIES_BESIDE') ? [ours, beside] : [ours];
+const peers = new Set(Object.values(PEERS).flat());
 /** @type {Sample[]} */
 const samples = [];
 
@@ -86,12 +89,13 @@ async function delayCommits(us) {
 
 /** Runs loads of one kind on a new copy of the system's database. @type {(system: System, its: Load[], round: number) => Promise<void>} */
 async function measure(system, its, round) {
+    if (its.length === 0) return;
     const [{ kind }] = its;
     if (round === 1) await prepare(system, kind);
     await admin.sql(`create database ${COPY} template ${templateOf(system, kind)} owner app`);
     await admin.sql('checkpoint'); // the copy is not written out during the loads
     const processes = system.start(appUrlOf(COPY), kind);
-    if (kind === 'stream') await openStreams();
+    const closeStreams = kind === 'stream' ? await openStreams(system.protocol) : undefined;
     const observer = await connect(COPY);
     const writers = await Promise.all(Array.from({ length: WRITERS }, () => connect(COPY, 'writer')));
     for (const writer of writers) await writer.sql(`set session authorization app; ${STATEMENTS}`);
@@ -114,6 +118,7 @@ async function measure(system, its, round) {
         console.error(`round ${round}, ${load.part}, ${system.name}: ${format(used.rate)}/s, ${format(postgres)} µs of PostgreSQL, ` +
             `median ${format(p50)} ms, writers' p99 ${format(writerP99)} ms`);
     }
+    closeStreams?.(); // a stopping gateway would take many seconds for that
     await Promise.all([...[observer, ...writers].map((session) => session.end()), ...processes.map(stop)]);
     await admin.sql(`drop database ${COPY} with (force)`);
 }
@@ -132,7 +137,7 @@ const samplesOf = (system, ...some) => samples.filter((sample) => sample.system 
 
 /** @type {(heading: string, some: Load[], columns: Record<string, string>) => void} */
 function printLoads(heading, some, columns) {
-    const rows = some.flatMap((load) => [...builds, ...PEERS].filter((system) => samplesOf(system, load).length > 0).map((system) => {
+    const rows = some.flatMap((load) => [...builds, ...peers].filter((system) => samplesOf(system, load).length > 0).map((system) => {
         const figures = figuresOf(samplesOf(system, load));
         const cells = Object.entries(columns).map(([figure, name]) => [name, figures[figure]]);
         return { [heading]: load.part, system: system.name, ...Object.fromEntries(cells) };
@@ -148,11 +153,12 @@ function compare(name, figure, other, ...some) {
 
 await admin.sql(`create role app login password '${new URL(urlOf(COPY)).password}'`);
 for (const kind of new Set(loads.map((load) => load.kind))) {
-    const its = loads.filter((load) => load.kind === kind), peers = its.filter((load) => !load.slowCommits);
     for (let round = 1; round <= rounds; round++) {
+        const its = loads.filter((load) => load.kind === kind && (round === 1 || !once.includes(load.part)));
         // Every other round goes backwards, so that a drift of the machine affects all alike.
         for (const system of round % 2 === 1 ? builds : builds.toReversed()) await measure(system, its, round);
-        if (round === 1 && !values.alone && peers.length > 0) await measure(peerOf(kind), peers, round);
+        if (round > 1 || values.alone) continue;
+        for (const peer of PEERS[kind]) await measure(peer, its.filter((load) => !load.slowCommits), round);
     }
 }
 
@@ -165,7 +171,7 @@ printLoads('with slow commits', slowLoads, {
     rate: 'orders/s', writerP50: 'writer p50 ms', writerP90: 'writer p90 ms', writerP99: 'writer p99 ms',
     p50: 'webhook p50 ms', orders: 'orders',
 });
-for (const other of [beside, ...PEERS]) {
+for (const other of [beside, ...peers]) {
     const suffix = other === beside ? '' : `_vs_${other.name}`;
     for (const load of loads) {
         for (const [name, figure] of Object.entries(load.ratios)) compare(`${load.kind}_${name}${suffix}`, figure, other, load);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer, get } from 'node:http';
+import { Agent, createServer, get } from 'node:http';
 import { createServer as createTcpServer } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,6 +11,12 @@ import { FIRST_ORDERS, TENANTS, signature, tenantOf } from './shop.mjs';
 
 /** @typedef {import('./shop.mjs').Kind} Kind */
 /** @typedef {import('../tenants/server.mjs').Session} Session */
+/**
+ * @typedef {object} Protocol how a client reads a server's streams
+ * @property {(tenant: number) => import('node:http').RequestOptions} request
+ * @property {(line: string) => boolean} isPosition the stream is open once such a line has come
+ * @property {(data: any) => string | undefined} keyOf
+ */
 
 const MOST_UNDER_WAY = 1000; // orders, when the writers go flat out
 const PATIENCE_MS = 120_000;
@@ -61,23 +67,32 @@ const placeholder = createTcpServer();
 export const STREAMS_PORT = await listen(placeholder);
 placeholder.close();
 
-/** Opens a stream for each tenant, as soon as their server has started. They end with it. */
-export async function openStreams() {
+/** @type {Protocol} */
+const GATEWAY = {
+    request: (tenant) => ({ path: '/events', headers: { 'x-rowbell-scopes': tenant } }),
+    isPosition: (line) => line.startsWith('id:'),
+    keyOf: (data) => data.key,
+};
+
+/** Opens a stream for each tenant, as soon as their server has started. Returns a function that closes them. */
+export async function openStreams(protocol = GATEWAY) {
+    const agent = new Agent();
     for (let tenant = 0; tenant < TENANTS; tenant++) {
         await until('the server of the streams answers', async () => {
-            const request = get(`http://127.0.0.1:${STREAMS_PORT}/events`, { agent: false, headers: { 'x-rowbell-scopes': tenant } });
+            const request = get({ host: '127.0.0.1', port: STREAMS_PORT, agent, ...protocol.request(tenant) });
             const [response] = await once(request.on('error', () => {}), 'response').catch(() => []);
             if (response?.statusCode !== 200) return void request.destroy();
             // A gateway that cannot serve yet answers with 200 too, and ends the stream before it has sent a position.
             return new Promise((resolve) => {
                 createInterface(response).on('error', () => {}).on('close', () => resolve(false)).on('line', (line) => {
-                    if (line.startsWith('id:')) resolve(true);
-                    const key = line.startsWith('data:') && JSON.parse(line.slice('data:'.length)).key;
+                    if (protocol.isPosition(line)) resolve(true);
+                    const key = line.startsWith('data:') && protocol.keyOf(JSON.parse(line.slice('data:'.length)));
                     if (key) arrive(Number(key), `${tenant}`);
                 });
             });
         });
     }
+    return () => agent.destroy();
 }
 
 /** Sorted random fractions, by the generator of Park and Miller. @type {(count: number, seed: number) => number[]} */

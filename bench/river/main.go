@@ -1,4 +1,6 @@
-// River, for worker.sh: river fill|run DATABASE_URL --jobs N --batch N. It prints what queues.mjs prints.
+// River, for two benchmarks.
+// worker.sh: river fill|run DATABASE_URL --jobs N --batch N. It prints what queues.mjs prints.
+// quiet.sh: river migrate|report DATABASE_URL --port N. It reports each job as quiet/worker.mjs does.
 package main
 
 import (
@@ -7,11 +9,13 @@ import (
 	"fmt"
 	"log"
 	"log/slog"
+	"net"
 	"os"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/riverqueue/river"
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
@@ -23,6 +27,13 @@ type task struct {
 }
 
 func (task) Kind() string { return "task" }
+
+type order struct {
+	Key    int64  `json:"key"`
+	Tenant string `json:"tenant"`
+}
+
+func (order) Kind() string { return "order" }
 
 func check(err error) {
 	if err != nil {
@@ -41,14 +52,27 @@ func cpuSeconds() float64 {
 	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
 }
 
+func migrate(ctx context.Context, pool *pgxpool.Pool) {
+	must(must(rivermigrate.New(riverpgxv5.New(pool), nil)).Migrate(ctx, rivermigrate.DirectionUp, nil))
+}
+
+func start(ctx context.Context, pool *pgxpool.Pool, workers *river.Workers, queue river.QueueConfig) *river.Client[pgx.Tx] {
+	client := must(river.NewClient(riverpgxv5.New(pool), &river.Config{
+		Logger:  slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
+		Queues:  map[string]river.QueueConfig{river.QueueDefault: queue},
+		Workers: workers,
+	}))
+	check(client.Start(ctx))
+	return client
+}
+
 func fill(ctx context.Context, pool *pgxpool.Pool, jobs int) {
-	driver := riverpgxv5.New(pool)
-	must(must(rivermigrate.New(driver, nil)).Migrate(ctx, rivermigrate.DirectionUp, nil))
+	migrate(ctx, pool)
 	tasks := make([]river.InsertManyParams, jobs)
 	for n := range tasks {
 		tasks[n].Args = task{N: n}
 	}
-	must(must(river.NewClient(driver, &river.Config{})).InsertManyFast(ctx, tasks))
+	must(must(river.NewClient(riverpgxv5.New(pool), &river.Config{})).InsertManyFast(ctx, tasks))
 	must(pool.Exec(ctx, "vacuum analyze"))
 }
 
@@ -76,24 +100,30 @@ func run(ctx context.Context, pool *pgxpool.Pool, jobs, batch int) {
 	if batch == 1 { // with few workers, the cooldown between fetches is the limit
 		maxWorkers, cooldown, poll = 4, river.FetchCooldownMin, river.FetchPollIntervalMin
 	}
-	client := must(river.NewClient(riverpgxv5.New(pool), &river.Config{
-		FetchCooldown:     cooldown,
-		FetchPollInterval: poll,
-		Logger:            slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
-		Queues:            map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: maxWorkers}},
-		Workers:           workers,
-	}))
-	check(client.Start(ctx))
-	start, end := <-first, <-last
+	client := start(ctx, pool, workers, river.QueueConfig{MaxWorkers: maxWorkers, FetchCooldown: cooldown, FetchPollInterval: poll})
+	begin, end := <-first, <-last
 	check(client.Stop(ctx)) // flushes batched completions
-	fmt.Printf("%.0f %.2f %.3f\n", float64(jobs)/end.Sub(start.at).Seconds(), cpuSeconds(), cpuSeconds()-start.cpu)
+	fmt.Printf("%.0f %.2f %.3f\n", float64(jobs)/end.Sub(begin.at).Seconds(), cpuSeconds(), cpuSeconds()-begin.cpu)
+}
+
+// report works until a signal ends the process. quiet/README.md explains its settings.
+func report(ctx context.Context, pool *pgxpool.Pool, port int) {
+	reports := must(net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port)))
+	workers := river.NewWorkers()
+	river.AddWorker(workers, river.WorkFunc(func(_ context.Context, job *river.Job[order]) error {
+		_, err := fmt.Fprintln(reports, job.Args.Key, job.Args.Tenant)
+		return err
+	}))
+	<-start(ctx, pool, workers, river.QueueConfig{MaxWorkers: 100, FetchCooldown: river.FetchCooldownMin}).Stopped()
 }
 
 func main() {
+	const usage = "usage: river fill|run|migrate|report DATABASE_URL [--jobs N] [--batch N] [--port N]"
 	flags := flag.NewFlagSet("river", flag.ExitOnError)
 	jobs, batch := flags.Int("jobs", 100000, "how many jobs"), flags.Int("batch", 500, "1 for single jobs")
-	if len(os.Args) < 3 || (os.Args[1] != "fill" && os.Args[1] != "run") {
-		log.Fatal("usage: river fill|run DATABASE_URL [--jobs N] [--batch N]")
+	port := flags.Int("port", 0, "where to report each job")
+	if len(os.Args) < 3 {
+		log.Fatal(usage)
 	}
 	check(flags.Parse(os.Args[3:]))
 	ctx := context.Background()
@@ -101,9 +131,16 @@ func main() {
 	config.MaxConns = 10
 	pool := must(pgxpool.NewWithConfig(ctx, config))
 	defer pool.Close()
-	if os.Args[1] == "fill" {
+	switch os.Args[1] {
+	case "fill":
 		fill(ctx, pool, *jobs)
-	} else {
+	case "run":
 		run(ctx, pool, *jobs, *batch)
+	case "migrate":
+		migrate(ctx, pool)
+	case "report":
+		report(ctx, pool, *port)
+	default:
+		log.Fatal(usage)
 	}
 }
