@@ -39,7 +39,9 @@ function versions() {
     const system = outputOf('dpkg-query', '-W', '-f', '${source:Package} ${source:Upstream-Version}\n', ...SYSTEM_PACKAGES);
     const npm = ['bench', 'bench/sse'].flatMap((folder) => Object.entries(readJson(`${root}${folder}/package.json`).dependencies));
     const river = /river v(\S+)/.exec(readFileSync(`${root}bench/river/go.mod`, 'utf8'))[1];
-    return [`Node ${process.versions.node}`, ...system.split('\n'), ...npm.map((entry) => entry.join(' ')), `River ${river}`].join(', ');
+    const centrifugo = /^centrifugo_version=v(\S+)/m.exec(readFileSync(`${root}bench/sse/servers.sh`, 'utf8'))[1];
+    return [`Node ${process.versions.node}`, ...system.split('\n'), ...npm.map((entry) => entry.join(' ')), `River ${river}`,
+        `Centrifugo ${centrifugo}`].join(', ');
 }
 
 // The last run's servers may still be ending.

@@ -30,8 +30,8 @@ function machines(results) {
     const setting = (run) => `Rowbell ${results[run].version} on ${machineOf(results[run])}`;
     const [main, ...others] = new Set(runs.map(setting));
     const exceptions = others.map((other) => `- ${runs.filter((run) => setting(run) === other).map((run) => `\`${run}\``).join(', ')}: ${other}.`);
-    // Only a run that needs a peer installs it, so the longest list is the whole one.
-    const [software] = runs.map((run) => results[run].versions).sort((a, b) => b.length - a.length);
+    // Only a run that needs a peer installs it, so no single list need be the whole one.
+    const software = [...new Set(runs.flatMap((run) => results[run].versions.split(', ')))].sort(new Intl.Collator('en').compare).join(', ');
     return [`- ${main}.`, ...exceptions, `- Other software: ${software}.`].join('\n');
 }
 

@@ -2,9 +2,12 @@
 
 // `command` is given to dev/bench; `smoke` is appended for a tiny run.
 export const RUNS = {
-    quiet: { command: 'quiet --only object_lone,object,object_busy,object_rate,row,row_busy,row_rate --seconds 15', smoke: '--rounds 1 --seconds 1' },
-    jobs: { command: 'quiet --only job,job_busy,job_rate --seconds 15', smoke: '--rounds 1 --seconds 1' },
-    streams: { command: 'quiet --only stream,stream_busy,stream_rate --seconds 15', smoke: '--rounds 1 --seconds 1' },
+    quiet: {
+        command: 'quiet --only object_busy,object_rate,row_busy,row_rate --once object_lone,object,row --rounds 4 --beside release',
+        smoke: '--rounds 1 --seconds 1',
+    },
+    jobs: { command: 'quiet --only job_busy,job_rate --once job --rounds 4 --beside release', smoke: '--rounds 1 --seconds 1' },
+    streams: { command: 'quiet --only stream_busy,stream_rate --once stream --rounds 4 --beside release', smoke: '--rounds 1 --seconds 1' },
     tenants: { command: 'tenants --quiet-seconds 0', smoke: '--seconds 1 --rounds 1 --idle-seconds 1' },
     pace: {
         command: 'tenants --endpoints 1000 --paces 0ms,20ms,50ms,100ms,200ms --idle-seconds 0 --quiet-seconds 0',
