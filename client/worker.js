@@ -25,6 +25,7 @@ const DAY_MS = 86_400_000;
 const FETCH_MAX = 500; // a larger batch is no cheaper
 const BORROWED_MAX = 3; // clients of the pool that rounds use during a backlog
 const HINT_MS = 20; // between fetches for notifications that bring no jobs, because any login can send those
+const OTHERS_HINT_MS = 1000; // the same for those of other subscriptions; ours may have been added anew, with another id
 const USUAL_MISSES = 2; // empty fetches after a job: with its result, and for a notification whose jobs came early
 const SLICE_MS = 10; // handlers that never wait must leave time for the rounds
 const ABORT_MS = 5000; // how long a stop waits for aborted handlers
@@ -85,6 +86,8 @@ class Worker {
   fetchAt = 0;
   fetchedAt = 0;
   misses = 0; // empty fetches in a row
+  /** @type {string | undefined} */
+  subscriptionId;
   retryAt = 0;
   retryMs = RETRY_FIRST_MS;
   sliceEnd = 0;
@@ -114,7 +117,7 @@ class Worker {
     this.connection = new database.OwnConnection(
       pool,
       options.directUrl,
-      () => this.fetchSoon(),
+      (ids) => this.fetchSoon(ids),
       (error) => {
         if (!this.ownRound) this.report(error); // otherwise the round fails with it
         this.fetchSoon();
@@ -212,7 +215,7 @@ class Worker {
     }
     this.running.delete(task);
     if (task === this.suspect) this.suspect = undefined;
-    this.fetchAt = 0; // its end may unblock another job
+    if (task.fetchesAtEnd) this.fetchAt = 0;
     this.startHandlers();
     this.wake();
   }
@@ -302,8 +305,11 @@ class Worker {
     return allowed && this.backlog && this.freePlaces() === this.fetchMost;
   }
 
-  fetchSoon() {
-    this.fetchAt = Math.min(this.fetchAt, this.fetchedAt + (this.misses > USUAL_MISSES ? HINT_MS : 0));
+  /** @param {string[]} [ids] the subscriptions that a notification names */
+  fetchSoon(ids) {
+    const isForOthers = ids && this.subscriptionId && !ids.includes(this.subscriptionId);
+    const waitMs = isForOthers ? OTHERS_HINT_MS : this.misses > USUAL_MISSES ? HINT_MS : 0;
+    this.fetchAt = Math.min(this.fetchAt, this.fetchedAt + waitMs);
     this.wake();
   }
 
@@ -311,9 +317,11 @@ class Worker {
   async completeAndFetch(session, done, most) {
     const sentAt = (this.fetchedAt = performance.now());
     this.fetchAt = sentAt + this.options.pollMs;
-    const rows = await database.next(session, this.subscription, done, most, this.options.leaseMs);
+    const { rows, hasMore, subscriptionId } = await database.next(session, this.subscription, done, most, this.options.leaseMs);
+    this.subscriptionId = subscriptionId;
     for (const row of rows) {
       const task = new Task(row, sentAt + this.options.leaseMs);
+      task.fetchesAtEnd = hasMore || !this.connection.listens;
       if (task.alone && this.suspect) {
         this.results.released.push(task.token); // two rounds have each fetched one
         continue;
@@ -323,13 +331,14 @@ class Worker {
     }
     this.backlog = rows.length === most;
     this.misses = rows.length > 0 ? 0 : this.misses + 1;
-    if (rows.length > 0) this.fetchAt = 0; // only an empty fetch means an empty queue
+    if (hasMore) this.fetchAt = 0;
   }
 
   /** @param {boolean} borrowed it uses a client of the pool, and not the worker's own connection */
   async round(borrowed) {
     const results = this.results;
-    const most = this.freePlaces();
+    const isDue = borrowed || results.released.length > 0 || this.fetchAt <= performance.now();
+    const most = isDue ? this.freePlaces() : 0;
     this.results = { done: [], released: [], failed: [] };
     this.asked += most;
     if (borrowed) this.borrowedRounds++;
@@ -503,7 +512,7 @@ export async function runJobs(client, subscription, handlers, { committed = fals
   const jobs = [];
   for (;;) {
     await database.makeJobs(client, name ?? null, committed || !isOpen);
-    const [row] = await database.next(client, subscription, [], 1, DAY_MS);
+    const [row] = (await database.next(client, subscription, [], 1, DAY_MS)).rows;
     if (!row) return jobs;
     const task = new Task(row, Infinity);
     const job = new Job(task, (work) => inTestTransaction(client, isOpen, work));

@@ -3,8 +3,8 @@
 // The worker has one connection outside the pool. In the pool it could be starved by handlers that hold every client,
 // and lose their leases; and a LISTEN would take a client from them for good.
 //
-// Statements have no names, because a transaction pooler may send each to another session. The exception is the fetch on a
-// session that is certainly the worker's alone.
+// Statements have no names, because a transaction pooler may send each to another session. The exceptions are the fetch and the
+// completion on a session that is certainly the worker's alone.
 
 import { clearTimeout, setTimeout } from "node:timers";
 
@@ -13,7 +13,7 @@ import { clearTimeout, setTimeout } from "node:timers";
 /** @typedef {{ token: string, error: string, delayMs: number | null, final: boolean }} Failure */
 /**
  * @typedef {[token: string, id: string, type: string, subject: string, scope: string | null, json: string, attempt: string,
- *   alone: "true" | "false" | null, isLast: "true" | "false"]} Fetched
+ *   alone: "true" | "false", isLast: "true" | "false", hasMore: "true" | "false", subscriptionId: string]} Fetched
  */
 
 const ANSWER_MS = 15_000; // then the connection counts as dead
@@ -31,11 +31,8 @@ const CHECK_CLIENT = "set local client_connection_check_interval = 250";
 const SERVER = `select pg_backend_pid(), version() ~ 'linux' or version() ~ 'darwin|bsd' and current_setting('server_version_num')::int >= 150000,
   current_setting('idle_in_transaction_session_timeout') <> '0', current_setting('default_transaction_isolation') ~ 'repeatable|serial'`;
 const LISTEN = "listen rowbell_jobs";
-// All first attempts are alike in being the last or not, so one is asked.
-const NEXT = `with job as materialized (select * from rowbell.worker_next($1, $2, $3, $4))
-  select token::text, id::text, type, subject, scope, data::text, attempt::text, (case when attempt > 3 then rowbell.worker_alone(token) end)::text,
-         (case when attempt > 1 then rowbell.worker_is_last_attempt(token)
-               else (select rowbell.worker_is_last_attempt(token) from job where attempt = 1 limit 1) end)::text from job`;
+const NEXT = `select token::text, id::text, type, subject, scope, data::text, attempt::text, alone::text, is_last_attempt::text,
+  has_more::text, subscription_id::text from rowbell.worker_round($1, $2, $3, $4)`;
 const OWN_NEXT = NEXT.replace("$4)", "$4, kept => null)"); // nobody reads lastval() there
 /** @type {WeakSet<Session>} */
 const ownSessions = new WeakSet();
@@ -78,21 +75,25 @@ const uuids = (tokens) => `{${tokens.join()}}`;
 export const sqlState = (error) => (error?.severity && error.code) || "";
 
 /**
- * Completes `done`, and fetches.
+ * Completes `done`, and fetches. `hasMore` says that the next fetch may find jobs at once.
  * @param {Session} session
  * @param {string} subscription
  * @param {string[]} done
  * @param {number} most
  * @param {number} leaseMs
- * @returns {Promise<Fetched[]>}
+ * @returns {Promise<{ rows: Fetched[], hasMore: boolean, subscriptionId?: string }>}
  */
-export function next(session, subscription, done, most, leaseMs) {
+export async function next(session, subscription, done, most, leaseMs) {
   const values = [subscription, uuids(done), most, `${leaseMs} ms`];
-  return ownSessions.has(session) ? query(session, OWN_NEXT, values, "rowbell_next") : query(session, NEXT, values);
+  /** @type {Fetched[]} */
+  const rows = await (ownSessions.has(session) ? query(session, OWN_NEXT, values, "rowbell_next") : query(session, NEXT, values));
+  const last = rows.at(-1);
+  return { rows: last?.[0] ? rows : [], hasMore: last?.[9] === "true", subscriptionId: last?.[10] };
 }
 
 /** @type {(session: Session, tokens: string[]) => Promise<unknown>} */
-export const complete = (session, tokens) => query(session, "select rowbell.worker_complete($1, strict => false)", [uuids(tokens)]);
+export const complete = (session, tokens) =>
+  query(session, "select rowbell.worker_complete($1, strict => false)", [uuids(tokens)], ownSessions.has(session) ? "rowbell_complete" : undefined);
 
 /** @type {(session: Session, tokens: string[]) => Promise<unknown>} */
 export const release = (session, tokens) => query(session, "select rowbell.worker_release($1)", [uuids(tokens)]);
@@ -212,6 +213,7 @@ export class OwnConnection {
   /** @type {Client | undefined} */
   client;
   hasConnected = false;
+  listens = false;
   canCheckClient = false; // it depends on the server's platform
   hasIdleLimit = false;
   isStrict = false; // the default isolation level is above READ COMMITTED
@@ -219,7 +221,7 @@ export class OwnConnection {
   /**
    * @param {Pool} pool
    * @param {string | undefined} directUrl
-   * @param {() => void} onHint there may be new jobs
+   * @param {(ids?: string[]) => void} onHint there may be new jobs, for these subscriptions or for any
    * @param {(error: Error) => void} onLost
    */
   constructor(pool, directUrl, onHint, onLost) {
@@ -238,7 +240,7 @@ export class OwnConnection {
       this.close();
       this.onLost(error);
     });
-    client.on("notification", ({ payload }) => payload?.startsWith("worker ") && this.onHint());
+    client.on("notification", ({ payload }) => payload?.startsWith("worker ") && this.onHint(payload.split("/")[1]?.split(",")));
     await client.connect();
     this.hasConnected = true;
 
@@ -257,6 +259,7 @@ export class OwnConnection {
     if (Number(pid) === client.processID) ownSessions.add(client);
     if (ownSessions.has(client)) await query(client, `${SET_UP}; ${LISTEN}`);
     else if (this.directUrl) await query(client, LISTEN);
+    this.listens = ownSessions.has(client) || Boolean(this.directUrl);
     return client;
   }
 

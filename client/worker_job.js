@@ -28,6 +28,7 @@ export class Task {
   completing = false; // its transaction has locked the job, or has committed
   needsRelease = false; // see schema/workers/worker_commit.sql
   begin = "begin";
+  fetchesAtEnd = true; // its end may unblock another job, or the worker may not hear of new ones
 
   /**
    * @param {Fetched} row
@@ -100,6 +101,7 @@ function transact(task, inTransaction, work) {
     try {
       task.throwIfAborted();
       const result = await work(guard.client);
+      if (task.completing && !guard.doom) return result; // a serializer has completed the job
       task.throwIfAborted(); // `work` may have left early
       if (guard.doom) throw guard.doom;
       task.completing = true;

@@ -7,6 +7,7 @@ import { Job } from "./worker_job.js";
 
 const MOST_READS = 3; // then the job waits, and frees its slot
 const WAIT_MS = 5000;
+const END = "select rowbell.serializer_end($1, $2, $3, completes => true)::text";
 
 /** @type {typeof api.serializer} */
 export function serializer(load, serialize) {
@@ -27,8 +28,11 @@ export function serializer(load, serialize) {
           // If the row has left the tenant meanwhile, the body may have data of the next one.
           if (await load(client, key, tenant)) json = typeof body === "string" ? body : JSON.stringify(body);
         }
-        const [[isDone]] = await query(client, "select rowbell.serializer_end($1, $2, $3)::text", [task.token, since, json]);
+        task.throwIfAborted();
+        task.completing = true;
+        const [[isDone]] = await query(client, END, [task.token, since, json]);
         if (isDone === "true") return;
+        task.completing = false;
       }
       throw new Postpone(WAIT_MS, "its row or a parent keeps changing its tenant");
     });

@@ -36,14 +36,10 @@ SERVER = """select pg_backend_pid(), version() ~ 'linux' or version() ~ 'darwin|
        current_setting('idle_in_transaction_session_timeout') <> '0',
        current_setting('default_transaction_isolation') ~ 'repeatable|serial'"""
 # As text, because drivers differ in how they parse uuid and jsonb.
-# All first attempts are alike in being the last or not, so one is asked.
-NEXT = """with job as materialized (
-    select * from rowbell.worker_next(%(subscription)s, cast(cast(%(done)s as text) as uuid[]), %(most)s,
-                                      make_interval(secs => %(lease)s)))
-  select token::text, id::text, type, subject, scope, data::text, attempt,
-         case when attempt > 3 then rowbell.worker_alone(token) end,
-         case when attempt > 1 then rowbell.worker_is_last_attempt(token)
-              else (select rowbell.worker_is_last_attempt(token) from job where attempt = 1 limit 1) end from job"""
+NEXT = """select token::text, id::text, type, subject, scope, data::text, attempt, alone, is_last_attempt, has_more,
+         subscription_id
+    from rowbell.worker_round(%(subscription)s, cast(cast(%(done)s as text) as uuid[]), %(most)s,
+                              make_interval(secs => %(lease)s))"""
 FAIL = "select rowbell.worker_fail(cast(%(token)s as uuid), %(error)s, make_interval(secs => %(delay)s), %(final)s)"
 FAIL_ALL = """select rowbell.worker_fail(f.token, f.error, make_interval(secs => f.delay), f.final)
     from unnest(%s::uuid[], %s::text[], %s::float8[], %s::boolean[]) as f (token, error, delay, final)"""
@@ -130,10 +126,12 @@ class OwnConnection:
         self.url = url
         self.is_direct = is_direct
         self.role = role
-        self.on_hint: Callable[[], None] = lambda: None  # there may be new jobs
+        self.on_hint: Callable[[bool], None] = lambda is_for_others: None  # there may be new jobs
+        self.subscription_id: int | None = None
         self.db: psycopg.Connection[Row] | None = None
         self.socket: socket.socket | None = None  # a second handle of its socket
         self.has_connected = False
+        self.listens = False
         self.answer_due = math.inf
         self.can_check_client = False  # it depends on the server's platform
         self.has_idle_limit = False
@@ -168,6 +166,7 @@ class OwnConnection:
             db.prepare_threshold = 1
         elif self.is_direct:
             self._query("listen rowbell_jobs")
+        self.listens = pid == db.info.backend_pid or self.is_direct
         self.needs_transactions = is_strict and pid != db.info.backend_pid
         db.isolation_level = psycopg.IsolationLevel.READ_COMMITTED
         return db
@@ -194,7 +193,8 @@ class OwnConnection:
 
     def _notice(self, notification: pq.PGnotify) -> None:
         if notification.extra.startswith(b"worker "):
-            self.on_hint()
+            ids, own = notification.extra.partition(b"/")[2], self.subscription_id
+            self.on_hint(bool(ids) and own is not None and b"%d" % own not in ids.split(b","))
 
     def wait(self, alarm: socket.socket, seconds: float) -> None:
         """Returns after that time, when a notification has come, or when `alarm` is readable."""
@@ -221,7 +221,9 @@ class OwnConnection:
 
     def next(self, subscription: str, done: list[str], most: int, lease: float) -> list[Row]:
         """Completes `done`, and fetches."""
-        return self._query(NEXT, {"subscription": subscription, "done": _uuids(done), "most": most, "lease": lease})
+        rows = self._query(NEXT, {"subscription": subscription, "done": _uuids(done), "most": most, "lease": lease})
+        self.subscription_id = rows[0][10] if rows else None
+        return rows if rows and rows[0][0] else []
 
     def complete(self, tokens: list[str]) -> None:
         self._query("select rowbell.worker_complete(%s::uuid[], strict => false)", [_uuids(tokens)])

@@ -43,6 +43,7 @@ class Task:
     ) -> None:
         self.token: str = row[0]
         self.alone = bool(row[7])  # it may have crashed earlier workers
+        self.fetches_at_end = True  # its end may unblock another job, or the worker may not hear of new ones
         self.lease_end = lease_end  # never later than in the database
         self.deadline = math.inf
         self.db = db  # for a transaction that names no connection: a Pool, or a connection
@@ -190,7 +191,9 @@ class Job[Data]:
             sessions.run(connection, task.limits)
             with task.running_block(Layers(connection), until_commit, is_ours=isinstance(db, Pool)):
                 yield connection
-            [(task.needs_release,)] = sessions.execute(connection, COMMIT, token=task.token)
+                is_completed = task.completing  # by a serializer
+            if not is_completed:
+                [(task.needs_release,)] = sessions.execute(connection, COMMIT, token=task.token)
             if task.rehearsal:
                 sessions.run(connection, CHECK_DEFERRED)
 

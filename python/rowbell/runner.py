@@ -36,6 +36,7 @@ from .job import Job, Task
 FETCH_MOST = 500  # a larger batch is no cheaper
 GATHER_SECONDS = 0.001  # how long a round waits for more results, while handlers run
 HINT_SECONDS = 0.02  # between fetches for notifications that bring no jobs, because any login can send those
+OTHERS_HINT_SECONDS = 1  # the same for those of other subscriptions; ours may have been added anew, with another id
 USUAL_MISSES = 2  # empty fetches after a job: with its result, and for a notification whose jobs came early
 ABORT_SECONDS = 5  # how long a stop waits for aborted handlers
 ABANDON_SECONDS = 0.25  # a handler that ends this soon after its abort keeps its connection
@@ -293,7 +294,8 @@ class Runner:
     def free_place(self, task: Task) -> None:
         if task is self.suspect:
             self.suspect = None
-        self.fetch_at = 0  # its end may unblock another job
+        if task.fetches_at_end:
+            self.fetch_at = 0
         if not self.waiting and not self.running:
             self.has_drained.notify()
         self.wake_rounds()
@@ -305,9 +307,10 @@ class Runner:
             return 0
         return min(FETCH_MOST, self.worker.concurrency + self.worker.prefetch - len(self.running) - len(self.waiting))
 
-    def fetch_soon(self) -> None:
+    def fetch_soon(self, is_for_others: bool) -> None:
         with self.lock:
-            self.fetch_at = min(self.fetch_at, self.fetched_at + (HINT_SECONDS if self.misses > USUAL_MISSES else 0))
+            wait = OTHERS_HINT_SECONDS if is_for_others else HINT_SECONDS if self.misses > USUAL_MISSES else 0
+            self.fetch_at = min(self.fetch_at, self.fetched_at + wait)
 
     def run_rounds(self) -> None:
         pause = RETRY_FIRST_SECONDS
@@ -351,10 +354,11 @@ class Runner:
             self.extend_leases()
         with self.lock:
             done, released, failed = self.done[:], self.released[:], self.failed[:]
-            most = self.free_places()
+            sent_at = monotonic()
+            most = self.free_places() if released or self.fetch_at <= sent_at else 0
             self.fetching = most > 0
-            sent_at = self.fetched_at = monotonic()
-            self.fetch_at = sent_at + self.worker.poll
+            if self.fetching:
+                self.fetched_at, self.fetch_at = sent_at, sent_at + self.worker.poll
         if failed:
             self.connection.fail(failed)
         if released:
@@ -368,15 +372,18 @@ class Runner:
             if self.stopping or self.stalled_since:
                 self.released += [task.token for task in tasks]
             elif tasks:
-                self.hand_out(tasks)
+                self.hand_out(tasks, has_more=rows[-1][9])
             del self.done[: len(done)], self.released[: len(released)], self.failed[: len(failed)]
             self.misses = 0 if rows else self.misses + (most > 0)
             self.fetching = False
 
-    def hand_out(self, tasks: list[Task]) -> None:
+    def hand_out(self, tasks: list[Task], has_more: bool) -> None:
+        for task in tasks:
+            task.fetches_at_end = has_more or not self.connection.listens
         self.waiting += tasks
         self.suspect = next((task for task in tasks if task.alone), None)
-        self.fetch_at = 0  # only an empty fetch means an empty queue
+        if has_more:
+            self.fetch_at = 0
         self.has_waiting.notify(len(tasks))
         self.start_threads()
 

@@ -16,7 +16,7 @@ MOST_READS = 3  # then the job waits, and frees its slot
 WAIT_SECONDS = 5
 BEGIN = "select rowbell.serializer_begin(cast(%(token)s as uuid))"
 END = """select rowbell.serializer_end(cast(%(token)s as uuid), cast(cast(%(since)s as text) as bigint),
-                                     cast(cast(%(body)s as text) as jsonb))"""
+                                     cast(cast(%(body)s as text) as jsonb), completes => true)"""
 
 
 def _as_json(body: object) -> str:
@@ -46,8 +46,10 @@ def serializing(load: Load, serialize: Serialize) -> Callable[[Job[Any]], None]:
                 body = _as_json(serialize(db, row)) if (row := load(db, key, tenant)) else None
                 if body and not load(db, key, tenant):
                     body = None  # the row has left the tenant meanwhile, so the body may have data of the next one
-                [(is_done,)] = sessions.execute(db, END, token=task.token, since=since, body=body)
-                if is_done:
+                task.raise_if_aborted()
+                task.completing = True
+                [(task.completing,)] = sessions.execute(db, END, token=task.token, since=since, body=body)
+                if task.completing:
                     return
             raise Postpone(WAIT_SECONDS, "its row or a parent keeps changing its tenant")
 

@@ -219,7 +219,7 @@ class Worker:
         while True:
             execute("select rowbell.make_jobs(%(database)s, %(committed)s)", database=database, committed=committed)
             rows = execute(NEXT, subscription=self.subscription, done="{}", most=1, lease=DAY)
-            if not rows:
+            if not rows or rows[0][0] is None:
                 return jobs
             rehearsal = Rehearsal(Layers(db))
             task = Task(rows[0], math.inf, rehearsal.default_db(db), [], rehearsal)

@@ -73,12 +73,8 @@ create or replace view rowbell.caller as
 create or replace function rowbell.caller_ticket() returns text
 language plpgsql as $$
 begin
-  -- table_admit forbids views, which PostgreSQL checks whenever it makes a plan again. This does what the view does.
-  if pg_catalog.current_setting('restrict_nonsystem_relation_kind', true) operator(pg_catalog.<>) '' then
-    lock rowbell.caller in access share mode;
-    return rowbell.ticket_of(current_user);
-  end if;
-  return (select pg_catalog.concat(c.ticket, c.name) from rowbell.caller c);
+  lock rowbell.caller in access share mode;   -- reading it costs more, and table_admit forbids that
+  return rowbell.ticket_of(current_user);
 end $$;
 
 -- Uses a ticket up, and returns its role. Raises an error if it is forged, used, or from another transaction.

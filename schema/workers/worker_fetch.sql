@@ -97,7 +97,8 @@ returns table (token uuid, id uuid, type text, subject text, scope text, data js
                occurred_at timestamptz)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-  return query select * from rowbell.worker_next(subscription, '{}', qty, lease, ticket, kept);
+  return query select j.token, j.id, j.type, j.subject, j.scope, j.data, j.attempt, j.lease_until, j.occurred_at
+                 from rowbell.worker_round(subscription, '{}', qty, lease, ticket, kept) j where j.token is not null;
 end $$;
 
 -- PUBLIC for subscribe, operator.

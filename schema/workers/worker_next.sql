@@ -4,21 +4,18 @@
 -- `ticket` proves who is calling (access/caller.sql), and `kept` is the caller's lastval() (base/lastval.sql).
 
 -- Finds the caller's worker subscription, or raises an error.
---   has_held      it has jobs that were held during a pause
---   takes_values  its jobs carry row values or the context
---   takes_turns   it has the option fair
+--   has_held     it has jobs that were held during a pause
+--   takes_turns  it has the option fair
 create or replace function rowbell.worker_find(
-  caller name, subscription text, out id int, out active boolean, out ordered boolean, out max_in_flight int,
-  out has_held boolean, out takes_values boolean, out takes_turns boolean, out rate float8)
+  caller name, subscription text, out id int, out active boolean, out ordered boolean, out takes_turns boolean,
+  out settings jsonb, out has_held boolean)
 language plpgsql as $$
 begin
-  select s.id, s.state = 'active' and exists (select from rowbell.original()), s.ordered,
-         (s.settings -> 'max_in_flight')::int, s.settings ?| '{include,context}', s.takes_turns,
-         (s.settings -> 'rate')::float8,
+  select s.id, s.state = 'active' and exists (select from rowbell.original()), s.ordered, s.takes_turns, s.settings,
          (select true from rowbell.jobs_waiting w   -- held.sql explains this form
            where w.subscription_id between s.id and s.id and w.state = 'held' and not w.blocked
            order by w.subscription_id, w.event_seq limit 1)
-    into id, active, ordered, max_in_flight, takes_values, takes_turns, rate, has_held
+    into id, active, ordered, takes_turns, settings, has_held
     from rowbell.subscriptions s
    where s.name = subscription and s.kind in ('worker', 'pull')
      and (s.owner = caller or rowbell.may_manage(caller, s.owner));
@@ -44,23 +41,6 @@ begin
                                   format('subscription %s reads row values', reader.name));
   end if;
   return reader;
-end $$;
-
--- Ends the jobs of these tokens as done, and ignores stale tokens. The usual case is one token of the subscription that
--- worker_find has checked. It needs no grouping, and no second check of the caller's rights.
-create or replace function rowbell.worker_end_previous(caller name, worker_id int, ordered boolean, done uuid[])
-returns void
-language plpgsql as $$
-declare
-  bits constant varbit := ('x' || encode(uuid_send(done[1]), 'hex'))::varbit;   -- see worker_token
-  seq  constant bigint := (bits << 32)::bit(64)::bigint;
-  ignored text;   -- an assignment starts no statement, unlike PERFORM
-begin
-  if cardinality(done) = 1 and bits::bit(32)::int = worker_id then
-    ignored := rowbell.worker_end_jobs(worker_id, ordered, (bits << 96)::bit(32), array[seq], seq, seq);
-  else
-    ignored := rowbell.worker_end(caller, done);
-  end if;
 end $$;
 
 -- Returns the share of one fetch that a job fills, where 1 is all of it: 1 MiB of data. A job that was lost too often
@@ -144,13 +124,14 @@ begin
 end $$;
 
 -- PUBLIC for subscribe, operator.
--- Completes jobs and leases the next ones in one call.
--- It does what worker_complete(done, strict => false) and then worker_fetch do. Stale tokens are ignored.
-create or replace function rowbell.worker_next(
+-- Does what worker_next does, and also returns what a worker's loop would have to ask for.
+-- If no job is ready, it returns one row whose token is NULL.
+create or replace function rowbell.worker_round(
   subscription text, done uuid[], qty int default 1, lease interval default '1 minute',
   ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
 returns table (token uuid, id uuid, type text, subject text, scope text, data jsonb, attempt int,
-               lease_until timestamptz, occurred_at timestamptz)
+               lease_until timestamptz, occurred_at timestamptz, alone boolean, is_last_attempt boolean,
+               has_more boolean, subscription_id int)
 language plpgsql security definer set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan
 set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
 declare
@@ -159,12 +140,14 @@ declare
   reader  rowbell.subscriptions;
   clock   timestamptz;
   stamp   bigint;     -- identifies this fetch, in jobs.lease_token and in the tokens
+  chooses boolean;    -- it does not just take the oldest jobs
   slots   tid[];      -- NULL without max_in_flight
+  rate    float8;
   permits record;     -- from permits_lock
   turns   tid[];      -- from worker_lock_turns
-  heads   bigint[];   -- the jobs that order or turns have chosen and locked; NULL for the oldest
-  taken   tid[] := '{}'::tid[];
-  filled  float8 := 0;
+  heads   bigint[];   -- the jobs that it has locked, in their order
+  taken   tid[];
+  filled  float8;
   job     tid;
   lost    int;        -- the job's attempts that were lost in a row
   seq     bigint;
@@ -174,80 +157,95 @@ declare
   denied  text;
   ignored text;
   may_have_document boolean;
-  reads_documents   boolean := false;   -- the fetch has met one, and the caller may have it
+  reads_documents   boolean;   -- the fetch has met one, and the caller may have it
 begin
   if (qty between 1 and 1000) is not true then
     raise exception 'rowbell: qty must be 1 to 1000, not %', qty using errcode = 'invalid_parameter_value';
   end if;
   worker := rowbell.worker_find(caller, subscription);
-  reader := case when worker.takes_values then rowbell.worker_reader(caller, worker.id) end;
+  subscription_id := worker.id;
+  if worker.settings ?| '{include,context}' then
+    reader := rowbell.worker_reader(caller, worker.id);
+  end if;
   if done <> '{}' then
-    ignored := rowbell.worker_end_previous(caller, worker.id, worker.ordered, done);
+    ignored := rowbell.worker_end(caller, done, worker.id, worker.ordered);
   end if;
   clock := clock_timestamp();
-  stamp := date_part('epoch', clock) * 1e6;
   lease_until := rowbell.worker_lease_end(lease);
+
+  -- Decide how many jobs may run, and lock them.
   if not worker.active then
+    heads := '{}';
+  elsif worker.has_held or worker.ordered or worker.takes_turns or worker.settings ?| '{max_in_flight,rate}' then
+    chooses := true;
+    rate := (worker.settings -> 'rate')::float8;
+    if worker.has_held then
+      if not worker.takes_turns or not rowbell.worker_release_turns(worker.id, worker.ordered, qty, clock)
+         or worker.ordered then
+        perform rowbell.release_held(worker.id, 0, case when worker.ordered then 1000 else qty end);
+      end if;
+    end if;
+    if worker.settings ? 'max_in_flight' then
+      slots := rowbell.worker_lock_slots(worker.id, (worker.settings -> 'max_in_flight')::int, qty, clock);
+      qty := cardinality(slots);
+    end if;
+    if rate is not null then
+      permits := rowbell.permits_lock(worker.id, rate, qty, clock);
+      if rowbell.test_commit_seq() is null then   -- a test does not wait
+        qty := cardinality(permits.places);
+      end if;
+    end if;
+    if worker.ordered and qty > 0 then
+      heads := case when worker.takes_turns then rowbell.worker_lock_first_turns(worker.id, qty, clock) else '{}' end;
+      heads := case heads when '{}' then rowbell.worker_lock_first(worker.id, qty, clock) else heads end;
+    elsif worker.takes_turns and qty > 0 then
+      select t.seqs, t.turns into heads, turns from rowbell.worker_lock_turns(worker.id, qty, clock) t;
+    end if;
+  end if;
+  if heads is null then
+    heads := array(
+      select k.event_seq from rowbell.jobs k
+       where k.subscription_id = worker.id and (k.lease_until is null or k.lease_until < clock)
+         and k.event_seq >= coalesce(   -- queue_start, without the cost of its call
+               (select rowbell.order_start(h) from rowbell.subscription_state h
+                 where h.subscription_id = worker.id and h.order_top > 0), 0)
+       order by k.event_seq limit qty for update skip locked);
+  end if;
+  if heads = '{}' then   -- starting the next statement would cost more than all of this call so far
+    return next;
     return;
   end if;
 
-  -- Decide how many jobs may run, and which.
-  if worker.has_held then
-    if not worker.takes_turns or not rowbell.worker_release_turns(worker.id, worker.ordered, qty, clock)
-       or worker.ordered then
-      perform rowbell.release_held(worker.id, 0, case when worker.ordered then 1000 else qty end);
-    end if;
-  end if;
-  if worker.max_in_flight is not null then
-    slots := rowbell.worker_lock_slots(worker.id, worker.max_in_flight, qty, clock);
-    qty := cardinality(slots);
-  end if;
-  if worker.rate is not null then
-    permits := rowbell.permits_lock(worker.id, worker.rate, qty, clock);
-    if rowbell.test_commit_seq() is null then   -- a test does not wait
-      qty := cardinality(permits.places);
-    end if;
-  end if;
-  if worker.ordered and qty > 0 then
-    heads := case when worker.takes_turns then rowbell.worker_lock_first_turns(worker.id, qty, clock) else '{}' end;
-    heads := case heads when '{}' then rowbell.worker_lock_first(worker.id, qty, clock) else heads end;
-    qty := cardinality(heads);
-  elsif worker.takes_turns and qty > 0 then
-    select t.seqs, t.turns into heads, turns from rowbell.worker_lock_turns(worker.id, qty, clock) t;
-  end if;
-
-  -- Lock the oldest jobs, or find the chosen ones. The loop reads each event straight into the columns of the result.
-  for job, seq, lost, token, attempt, id, type, subject, scope, data, occurred_at, may_have_document in
-      select j.ctid, j.event_seq, j.lost + j.expired::int, rowbell.worker_token(worker.id, j.event_seq, stamp),
-             rowbell.job_next_attempt(j.attempts), rowbell.event_id(e.occurred_at, j.event_seq),
-             e.type, e.subject, e.scope, coalesce(e.data, rowbell.event_address(e.type, e.key, e.op)), e.event_time,
-             e.is_object
-        from (select * from (
-                select k.ctid, k.event_seq, k.lease_until is not null as expired, k.lost, k.attempts from rowbell.jobs k
-                 where k.subscription_id = worker.id and (k.lease_until is null or k.lease_until < clock)
-                   and k.event_seq >= coalesce(   -- queue_start, without the cost of its call
-                         (select rowbell.order_start(h) from rowbell.subscription_state h
-                           where h.subscription_id = worker.id and h.order_top > 0), 0)
-                 order by k.event_seq limit qty for update skip locked) oldest
-               where heads is null
-              union all
-              select chosen.* from (select unnest(heads)) as head (seq) cross join lateral (
-                select k.ctid, k.event_seq, k.lease_until is not null, k.lost, k.attempts from rowbell.jobs k
-                 where k.subscription_id = worker.id and k.event_seq = head.seq offset 0) chosen) j
-        left join lateral (select v.subject, v.scope, v.data, v.key, v.op, v.occurred_at, rowbell.event_time(v),
+  -- The loop reads each event straight into the columns of the result.
+  stamp := date_part('epoch', clock) * 1e6;
+  filled := 0;
+  for job, seq, lost, token, attempt, is_last_attempt, id, type, subject, scope, data, occurred_at, may_have_document in
+      select j.ctid, head.seq, j.lost + j.expired::int, rowbell.worker_token(worker.id, head.seq, stamp),
+             rowbell.job_next_attempt(j.attempts),
+             rowbell.worker_retry_ms(worker.settings, j.attempts + 1, j.uncounted + j.expired::int) is null,
+             rowbell.event_id(e.occurred_at, head.seq), e.type, e.subject, e.scope,
+             coalesce(e.data, rowbell.event_address(e.type, e.key, e.op)), e.occurred_at, e.is_object
+        from (select unnest(heads)) as head (seq)
+       cross join lateral (select k.ctid, k.lease_until is not null as expired, k.lost, k.attempts, k.uncounted
+                             from rowbell.jobs k
+                            where k.subscription_id = worker.id and k.event_seq = head.seq offset 0) j
+        left join lateral (select v.subject, v.scope, v.data, v.key, v.op, v.occurred_at,
                                   rowbell.may_have_document(v) as is_object,
                                   (select t.type from rowbell.event_types t where t.id = v.type_id)
-                             from rowbell.events v where v.seq = j.event_seq offset 0) e on true loop
-    if may_have_document and not reads_documents then
-      reads_documents := exists (select from rowbell.event_sources(seq));
-      reader := case when reads_documents then rowbell.worker_reader(caller, worker.id, true) else reader end;
+                             from rowbell.events v where v.seq = head.seq offset 0) e on true loop
+    if may_have_document then
+      occurred_at := coalesce(rowbell.cause_time(seq), occurred_at);   -- as in event_time
+      if reads_documents is not true then
+        reads_documents := exists (select from rowbell.event_sources(seq));
+        reader := case when reads_documents then rowbell.worker_reader(caller, worker.id, true) else reader end;
+      end if;
     end if;
     begin   -- this block only reads, so it takes no transaction id
       if reader.id is not null and id is not null then
         if array_position(known, seq) is null then
-          more := rowbell.worker_lookahead(qty, cardinality(taken), filled);
+          more := rowbell.worker_lookahead(cardinality(heads), coalesce(cardinality(taken), 0), filled);
           batch := rowbell.worker_read(reader, seq, case when more = 0 then '{}'
-                                       else rowbell.worker_upcoming(worker.id, seq, more, heads, clock) end);
+                                                         else rowbell.worker_upcoming(seq, more, heads) end);
           known := batch.seqs;
         end if;
         data := batch.payloads[array_position(known, seq)];
@@ -258,20 +256,36 @@ begin
       continue when rowbell.worker_blame(job, reader, sqlstate, sqlerrm, kept);
       raise;
     end;
-    exit when filled > 1 and taken <> '{}';   -- the first job always fits
+    exit when filled > 1 and taken is not null;   -- the first job always fits
     if lost > 0 or id is null or denied is not null then
       continue when rowbell.worker_give_up(job, lost, id is not null, denied, stamp, kept);
     end if;
-    taken := taken || job;
+    taken := array_append(taken, job);
+    alone := lost >= :JOB_MOST_LOST;
+    has_more := chooses is true or cardinality(heads) = qty or seq <> heads[cardinality(heads)];
     return next;
   end loop;
-  if taken <> '{}' then
+  if taken is not null then
     ignored := rowbell.worker_lease(taken, slots, lease_until, stamp);
-  end if;
-  if worker.rate is not null or turns is not null then   -- other fetches pay for only one test
-    perform rowbell.worker_use_turns(turns, cardinality(taken));
-    if worker.rate is not null then
-      perform rowbell.permits_use(permits.places, permits.numbers, cardinality(taken), clock);
+    if chooses then
+      ignored := rowbell.worker_use_turns(turns, cardinality(taken));
+      if rate is not null then
+        perform rowbell.permits_use(permits.places, permits.numbers, cardinality(taken), clock);
+      end if;
     end if;
   end if;
+end $$;
+
+-- PUBLIC for subscribe, operator.
+-- Completes jobs and leases the next ones in one call.
+-- It does what worker_complete(done, strict => false) and then worker_fetch do. Stale tokens are ignored.
+create or replace function rowbell.worker_next(
+  subscription text, done uuid[], qty int default 1, lease interval default '1 minute',
+  ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+returns table (token uuid, id uuid, type text, subject text, scope text, data jsonb, attempt int,
+               lease_until timestamptz, occurred_at timestamptz)
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return query select j.token, j.id, j.type, j.subject, j.scope, j.data, j.attempt, j.lease_until, j.occurred_at
+                 from rowbell.worker_round(subscription, done, qty, lease, ticket, kept) j where j.token is not null;
 end $$;

@@ -6,46 +6,46 @@
 -- Describes the job of a token. Raises an error unless it is a serializer's.
 --   op           create, update or delete; a read counts as an update, and so does a delete that is sent again by
 --                hand after its row has returned
---   type         of the event to record; NULL if no receiver wants it
+--   type         of the event to record; NULL in the backfill of a receiver that does not want it
 --   receiver_id  the only receiver, in its backfill
 create or replace function rowbell.serializer_job(
-  caller name, token uuid, out worker_id int, out tracker_id int, out type_id int, out root text,
+  caller name, token uuid, out worker_id int, out ordered boolean, out tracker_id int, out type_id int, out root text,
   out subject text, out key text, out tenant text, out op text, out type text, out receiver_id int)
 language plpgsql as $$
 declare
-  job     constant rowbell.jobs := rowbell.worker_job(caller, token);
+  bits    constant varbit := rowbell.worker_token_bits(token);
+  job_seq constant bigint := (bits << 32)::bit(64)::bigint;
   tracked text;
   is_fit  boolean;
+  by_hand boolean;
 begin
-  if job.event_seq is null then
+  worker_id := bits::bit(32)::int;
+  select s.ordered, j.uncounted > j.lost, o.subscription_id, e.type_id, o.source ->> 'from', e.subject,
+         e.data ->> 'key', rowbell.scope_tenant(e.scope), replace(e.data ->> 'op', 'read', 'update'),
+         (e.data -> 'for')::int, (select t.type from rowbell.event_types t where t.id = e.type_id and not t.webhook),
+         s.settings -> 'serializer' = 'true' and o.source ? 'track'
+    into ordered, by_hand, tracker_id, type_id, root, subject, key, tenant, op, receiver_id, tracked, is_fit
+    from rowbell.worker_managed(caller, worker_id) s, rowbell.jobs j
+    left join lateral (select k.type_id, k.subject, k.scope, k.data from rowbell.events k
+                        where k.seq = job_seq offset 0) e on true
+    left join lateral (select k.subscription_id, k.source from rowbell.object_types k
+                        where k.type_id = e.type_id offset 0) o on true
+   where s.kind = 'worker' and j.subscription_id = worker_id and j.event_seq = job_seq
+     and j.lease_token::bit(32) = (bits << 96)::bit(32);
+  if not found then
     perform rowbell.worker_refuse_stale(array[token]);
-  end if;
-  select s.id, o.subscription_id, e.type_id, o.source ->> 'from', e.subject, e.data ->> 'key',
-         rowbell.scope_tenant(e.scope), replace(e.data ->> 'op', 'read', 'update'), (e.data -> 'for')::int, t.type,
-         s.settings -> 'serializer' = 'true' and o.source ? 'track' and not t.webhook
-    into worker_id, tracker_id, type_id, root, subject, key, tenant, op, receiver_id, tracked, is_fit
-    from rowbell.subscriptions s, rowbell.events e
-   cross join lateral (select k.type, k.webhook from rowbell.event_types k where k.id = e.type_id offset 0) t
-   cross join lateral (select k.* from rowbell.object_types k where k.type_id = e.type_id offset 0) o
-   where s.id = job.subscription_id and e.seq = job.event_seq;
-  if is_fit is not true then
+  elsif is_fit is not true or tracked is null then
     raise exception 'rowbell: a serializer needs a private tracked type, and a worker with the option serializer'
       using errcode = 'object_not_in_prerequisite_state';
   elsif receiver_id is not null then
     type := rowbell.backfill_serialized_type(receiver_id, tracked, tenant);
     return;
-  elsif op = 'delete' and job.uncounted > job.lost then
+  elsif op = 'delete' and by_hand then
     op := coalesce((select 'update' from rowbell.tracked_copies c
                      where c.subscription_id = tracker_id and c.key = serializer_job.key and c.object is not null
                        and rowbell.scope_tenant(c.scope) is not distinct from tenant), op);
   end if;
   type := rowbell.serialized_type(tracked, op);
-  -- The stream wants every type. A type that is not declared goes on to rowbell.record, which says so.
-  if (select not exists (select from rowbell.routes_matching(t.id, tenant) r
-                          where (select s.kind <> 'sse' from rowbell.subscriptions s where s.id = r.subscription_id))
-        from rowbell.event_types t where t.type = serializer_job.type) then
-    type := null;
-  end if;
 end $$;
 
 -- PUBLIC for record.
@@ -57,11 +57,23 @@ returns text
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  job   constant record := rowbell.serializer_job(rowbell.caller_of(ticket), token);
-  parts constant text[] := array(select rowbell.percent_decode(p) from string_to_table(job.key, '/') as p);
+  job     record := rowbell.serializer_job(rowbell.caller_of(ticket), token);
+  parts   text[] := string_to_array(job.key, '/');
+  ignored boolean;
 begin
+  if strpos(job.key, '%') > 0 then
+    parts := array(select rowbell.percent_decode(p) from unnest(parts) as p);
+  end if;
+  -- The stream wants every type. A type that is not declared goes on to rowbell.record, which says so.
+  perform from rowbell.event_types t
+    where t.type = job.type and job.receiver_id is null and not exists (
+            select from rowbell.routes_matching(t.id, job.tenant) r
+             where (select s.kind <> 'sse' from rowbell.subscriptions s where s.id = r.subscription_id));
+  if found then
+    job.type := null;
+  end if;
   if job.type is not null and job.op <> 'delete' then
-    perform pg_try_advisory_xact_lock_shared(:LOCK_SERIALIZING, rowbell.serializer_lock_key(job.worker_id, job.key));
+    ignored := pg_try_advisory_xact_lock_shared(:LOCK_SERIALIZING, rowbell.serializer_lock_key(job.worker_id, job.key));
     return jsonb_build_array(case cardinality(parts) when 1 then to_jsonb(parts[1]) else to_jsonb(parts) end,
                              job.tenant, pg_sequence_last_value('rowbell.events_seq_seq')::text);
   elsif job.receiver_id is null then   -- the last body no longer says what the tenant has
@@ -131,53 +143,61 @@ end $$;
 
 -- PUBLIC for record.
 -- Records a serializer's body, unless it equals the last one. `body` is NULL if the tenant does not have the row.
--- Returns false, and does nothing, if the row must be read again from serializer_begin on.
+-- Returns false, and does nothing, if the row must be read again from serializer_begin on. Otherwise, with `completes`,
+-- it also does what worker_complete does.
 create or replace function rowbell.serializer_end(
-  token uuid, since bigint, body jsonb,
-  ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+  token uuid, since bigint, body jsonb, ticket text default rowbell.caller_ticket(),
+  kept bigint default rowbell.lastval_kept(), completes boolean default false)
 returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  job     constant record := rowbell.serializer_job(rowbell.caller_of(ticket), token);
+  caller  constant name := rowbell.caller_of(ticket);
+  job     constant record := rowbell.serializer_job(caller, token);
   present bytea;
   former  record;
   shared  bytea;   -- the digest of the body that all receivers of the tenant then have
+  ignored text;
 begin
-  if job.type is not null and body is not null then
-    if rowbell.serializer_saw_move(job.type_id, job.subject, job.tenant, since) then
-      return false;
-    end if;
-    perform rowbell.record_check('rowbell.record', job.type, job.subject, body);   -- before the body becomes text
-    present := (select sha256(uuid_send(t.digest_key) || convert_to(jsonb_build_array(job.tenant, body)::text, 'UTF8'))
-                  from rowbell.trackers t where t.subscription_id = job.tracker_id);
+  if job.type is null or body is null then
+    body := null;
+  elsif rowbell.serializer_saw_move(job.type_id, job.subject, job.tenant, since) then
+    return false;
+  elsif job.receiver_id is not null or not rowbell.value_is_small(body) then
+    ignored := rowbell.record_check('rowbell.record', job.type, job.subject, body);   -- before the body becomes text
   end if;
-  select rowbell.scope_tenant(c.scope) as tenant,
+  select c.scope, (select t.digest_key from rowbell.trackers t where t.subscription_id = job.tracker_id),
          (select s.digest from rowbell.serialized s
            where (s.tracker_id, s.key, s.worker_id, s.type_id) = (job.tracker_id, job.key, job.worker_id, job.type_id))
     into former from rowbell.tracked_copies c where c.subscription_id = job.tracker_id and c.key = job.key
      for key share;
-  if not found then
-    return true;   -- the row is gone, and the job of its delete follows
-  end if;
-  shared := case
-    when job.receiver_id is null then coalesce(present, former.digest)
-    when former.tenant is distinct from job.tenant or job.type is null then former.digest   -- nothing is sent
+  if found then   -- or else the row is gone, and the job of its delete follows
+    if body is not null then
+      present := sha256(uuid_send(former.digest_key) || convert_to(jsonb_build_array(job.tenant, body)::text, 'UTF8'));
+    end if;
+    if job.receiver_id is null then
+      shared := coalesce(present, former.digest);
+    elsif rowbell.scope_tenant(former.scope) is distinct from job.tenant or job.type is null then
+      shared := former.digest;
+      present := null;   -- nothing is sent, because no delete would follow
     -- After a backfill of another body, or of none because the row was briefly away, the receivers differ.
-    when present = former.digest then present
-    when former.digest is null and not rowbell.serializer_has_others(job.type, job.tenant, job.receiver_id) then present
-    end;
-  insert into rowbell.serialized (tracker_id, key, worker_id, type_id, read_seq, digest)
-    values (job.tracker_id, job.key, job.worker_id, job.type_id,
-            pg_sequence_last_value('rowbell.events_seq_seq'), shared)
-    on conflict on constraint serialized_pkey do update set read_seq = excluded.read_seq, digest = excluded.digest;
-  if present is null then
-    return true;
-  elsif job.receiver_id is null then
-    perform rowbell.record(job.type, job.subject, body, job.tenant, kept) where present is distinct from former.digest;
-  elsif former.tenant is not distinct from job.tenant then   -- or else no delete would follow
+    elsif present = former.digest
+          or former.digest is null and not rowbell.serializer_has_others(job.type, job.tenant, job.receiver_id) then
+      shared := present;
+    end if;
+    insert into rowbell.serialized (tracker_id, key, worker_id, type_id, read_seq, digest)
+      values (job.tracker_id, job.key, job.worker_id, job.type_id,
+              pg_sequence_last_value('rowbell.events_seq_seq'), shared)
+      on conflict on constraint serialized_pkey do update set read_seq = excluded.read_seq, digest = excluded.digest;
+  end if;
+  if present is not null and job.receiver_id is not null then
     perform rowbell.backfill_send_body(job.receiver_id, job.type, job.subject, job.key, job.tenant, body);
     perform rowbell.lastval_put(kept);
+  elsif present is not null and present is distinct from former.digest then
+    ignored := rowbell.record(job.type, job.subject, body, job.tenant, kept);
+  end if;
+  if completes then
+    ignored := rowbell.worker_refuse_stale(rowbell.worker_end(caller, array[token], job.worker_id, job.ordered));
   end if;
   return true;
 end $$;

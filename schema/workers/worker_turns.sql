@@ -121,7 +121,7 @@ end $$;
 create or replace function rowbell.worker_use_turns(turns tid[], taken int) returns void
 language plpgsql as $$
 begin
-  if taken > 100 then
+  if taken > 100 and turns is not null then
     perform rowbell.turns_delete(turns[:taken - 1]);   -- the last one marks the lap
   end if;
 end $$;

@@ -4,21 +4,14 @@
 -- follows from the jobs that it has taken, and from the share that they have filled.
 create or replace function rowbell.worker_lookahead(qty int, taken int, filled float8) returns int
 language sql immutable
-return greatest(least(qty - taken - 1, 16 * taken, 100, floor(taken * (1 - filled) / nullif(filled, 0))), 0);
+return greatest(least(qty - taken - 1, 16 * greatest(taken, 1), 100,
+                      floor(taken * (1 - filled) / nullif(filled, 0))), 0);
 
--- Returns up to `more` jobs that a fetch is likely to take after `first`, with at most 1 MiB of stored data. It locks
--- none. `heads` has all jobs of an ordered or fair fetch.
-create or replace function rowbell.worker_upcoming(
-  worker_id int, first bigint, more int, heads bigint[], clock timestamptz)
-returns bigint[]
+-- Returns up to `more` of the `heads` that follow `first`, with at most 1 MiB of stored data.
+create or replace function rowbell.worker_upcoming(first bigint, more int, heads bigint[]) returns bigint[]
 language plpgsql stable as $$
 declare
-  seqs  constant bigint[] := coalesce(
-    (heads[array_position(heads, first) + 1:])[:more],
-    array(select k.event_seq from rowbell.jobs k
-           where k.subscription_id = worker_id and k.event_seq > first
-             and (k.lease_until is null or k.lease_until < clock)
-           order by k.event_seq limit more));
+  seqs  constant bigint[] := (heads[array_position(heads, first) + 1:])[:more];
   sizes constant jsonb := rowbell.values_sizes(seqs);
 begin
   return array(

@@ -19,7 +19,7 @@ const STYLES = isPython ? [{}, { async: true }] : [{}]; // of handlers
 const SLOW = { ...HANG, ...LONG };
 const HOUR_MS = 3_600_000;
 const LEASE_MS = 30_000; // it is extended after 10 s, and over after 25 s
-const LISTENERS = `select count(*)::int from pg_stat_activity where datname = current_database() and state = 'idle' and query ~ 'worker_next'`;
+const LISTENERS = `select count(*)::int from pg_stat_activity where datname = current_database() and state = 'idle' and query ~ 'worker_(round|complete)'`;
 const GREETINGS = 'select count(*)::int from greetings';
 const LEASED = 'select count(lease_until)::int from rowbell.jobs';
 const LOCKS = `select count(*)::int from pg_locks join pg_database d on d.oid = database
@@ -31,6 +31,10 @@ const EXPIRE = `update rowbell.jobs set lease_until = now()
                  where ctid = any (array(select ctid from rowbell.jobs where lease_until is not null for update skip locked))`;
 
 const subjects = (way, count) => numbers(count).map(n => `${way} ${n}`);
+
+const countFetches = q => q.rows(`do $$ begin create sequence fetches; grant usage on fetches to public;
+  execute replace(pg_get_functiondef('rowbell.worker_find'::regproc),
+  E'\\nbegin\\n', E'\\nbegin perform nextval(''public.fetches'');\\n'); end $$`);
 
 function work(q, options = {}) {
   const given = JSON.stringify({ url: q.url, types: ['mail'], ...options });
@@ -72,9 +76,7 @@ test('scenario: a handler gets the event of its type, and its ending decides wha
 test('scenario: hints are followed at once while they bring jobs, and otherwise 50 times a second', SLOW, async t => {
   const HINT_MS = 20, FETCHES = 'select last_value::int from fetches';
   const q = await queue(t);
-  await q.rows(`do $$ begin create sequence fetches; grant usage on fetches to public;
-    execute replace(pg_get_functiondef('rowbell.worker_find'::regproc),
-    E'\\nbegin\\n', E'\\nbegin perform nextval(''public.fetches'');\\n'); end $$`);
+  await countFetches(q);
   const worker = work(q);
   q.start('rowbell-relay', ['--pace', '0s']);
   await q.untilIs(LISTENERS, 1);
@@ -93,6 +95,27 @@ test('scenario: hints are followed at once while they bring jobs, and otherwise 
     from rowbell.subscriptions where name = 'w'`);
   const fetches = await q.value(FETCHES) - before;
   assert.ok(fetches > 0 && fetches <= (performance.now() - began) / HINT_MS + 5, `${fetches} fetches`);
+  await worker.stop();
+});
+
+test('scenario: it fetches neither for the hints of other subscriptions, nor again after a short batch', SLOW, async t => {
+  const FETCHES = 'select last_value::int from fetches';
+  const q = await queue(t);
+  await countFetches(q);
+  const worker = work(q, { concurrency: 5, pollMs: HOUR_MS, leaseMs: HOUR_MS });
+  await q.untilIs(LISTENERS, 1);
+  await q.add(['hold']);
+  await worker.holds(1);
+  worker.tell('open');
+  await q.untilIs(ATTEMPTS, 'delivered');
+  assert.equal(await q.value(FETCHES), 2);
+
+  // Such hints still cause a fetch each second, which finds a subscription that was added anew.
+  const began = performance.now();
+  while (await q.value(FETCHES) < 5) {
+    await q.rows(`select rowbell.jobs_hint(format('worker 0 0 /1%s,%s1', id, id)) from rowbell.subscriptions where name = 'w'`);
+  }
+  assert.ok(performance.now() - began > 1900, 'it has followed the hints');
   await worker.stop();
 });
 
