@@ -28,6 +28,7 @@ void readers_init(struct readers *readers, uv_loop_t *loop, const struct config_
                                       .application_name = "rowbell-gateway reads",
                                       .on_demand = true,
                                       .yields = true,
+                                      .avoids_sorts = true,
                                       .arg = readers,
                                       .on_down = on_down};
     *readers = (struct readers){.other = readers_count(config).other ? db_conn_new(loop, &options) : nullptr};

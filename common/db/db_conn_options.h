@@ -24,6 +24,7 @@ struct db_conn_options {
                                   // with that error: for a process with --once
     bool on_demand;               // it rests until db_conn_want
     bool yields;                  // it disconnects, and waits, while a conn without this lacks a slot
+    bool avoids_sorts;            // an index gives the order wherever one can
     bool generic_plans;           // PostgreSQL plans each statement once, whatever its parameters
     enum db_schema_check schema_check;
     unsigned statement_timeout_ms;    // 0: 30 s

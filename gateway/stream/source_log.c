@@ -88,6 +88,7 @@ static void feed_start(void *arg, const struct stream_listener *listener) {
                                                    .url = source->url,
                                                    .direct_url = source->direct_url,
                                                    .application_name = "rowbell-gateway",
+                                                   .avoids_sorts = true,
                                                    .channels = source->needs_notify ? without_redis : with_redis,
                                                    .arg = source,
                                                    .on_up = on_follow_up,

@@ -151,7 +151,7 @@ test("G7: another tenant's object does not wait until the relay has finished an 
     where scope = 'a' and op is not null and fanned_out_at < (select occurred_at ${theirs})`), [{ overtook: true }]);
 });
 
-test("G7: the housekeeper's visit costs another tenant no turn", async t => {
+test('G7: a visit of the housekeeper costs another tenant no turn', async t => {
   const shop = await byHand(t), housekeeper = await shop.connect();
   await shop.write(IMPORT.replace('5000', '1000'));
   await shop.build();

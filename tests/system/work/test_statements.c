@@ -2,12 +2,14 @@
 // it touches. cases.sql has the limits. Each case runs with three kinds of statistics and both kinds of plans.
 #include "common/base/buffer.h"
 #include "common/db/db_row.h"
+#include "common/db/db_session.h"
 #include "dispatcher/sql.h"
 #include "gateway/sql.h"
 #include "relay/sql.h"
 #include "tests/support/support.h"
 #include "tests/system/work/world.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum case_column { STATEMENT, WORK, READS, ARGUMENTS };
@@ -80,7 +82,9 @@ static const char *run_case(PGconn *conn, const PGresult *cases, int row) {
     struct buffer sql = {0};
     buffer_format(&sql, *arguments ? "execute it(%s)" : "execute it%s", arguments);
     prepare_case(conn, name);
-    const char *before = sql_text(conn, "begin; select array_agg(c) from counters() c");
+    bool avoids_sorts = strncmp(name, "gateway_", 8) == 0 || strcmp(name, "dispatcher_stream_append") == 0;
+    sql_run(conn, avoids_sorts ? "begin; set local enable_sort = off" : "begin");
+    const char *before = sql_text(conn, "select array_agg(c) from counters() c");
     PGresult *result = PQexec(conn, buffer_cstr(&sql));
     ck_assert_msg(!*PQerrorMessage(conn), "%s: %s", name, PQerrorMessage(conn));
     buffer_clear(&sql);
@@ -144,6 +148,34 @@ static void check_cases(int events, bool with_skew) {
     }
     ck_assert_msg(failures == 0, "%d cases broke their limits; they are listed above", failures);
 }
+
+// The session has seen stream_log_scope while that had one page, so it looks cheaper than the primary key.
+START_TEST(a_log_that_has_grown_is_not_read_whole) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    char *settings =
+        db_session_settings_sql(&(struct db_conn_options){.statement_timeout_ms = HANG_MS, .avoids_sorts = !_i}, false);
+    sql_run(conn, settings);
+    free(settings);
+    sql_run(conn, "set search_path = public; alter table rowbell.stream_log set (autovacuum_enabled = off)");
+    prepare_statement(conn, "lock", sql_stream_lock.sql);
+    prepare_statement(conn, "it", _i ? sql_stream_append.sql : sql_log_after.sql);
+    sql_run(conn, "truncate rowbell.stream_log; insert into rowbell.stream_log values (1, 1, 0, 0, '', '', '', '');"
+                  "analyze rowbell.stream_log");
+    sql_run(conn, "select from rowbell.stream_log where stream_id = 1 and scope = '';"
+                  "update rowbell.streams set state = 'on';"
+                  "insert into rowbell.jobs select subscription_id, 1 from rowbell.streams;"
+                  "insert into rowbell.events (type_id, op) select min(id), 'create' from rowbell.event_types");
+    sql_run(fixture_connect(), "insert into rowbell.stream_log select 1, n, n - 1, 0, n, '', '', '' "
+                               "from generate_series(2, 1000) n");
+    sql_run(conn, "set local enable_sort = off; select from rowbell.stream_log order by stream_id, position limit 1");
+    static const char reads[] = "select pg_stat_get_xact_tuples_returned('rowbell.stream_log_scope'::regclass)";
+    sql_run(conn, "begin");
+    int64_t before = sql_int(conn, reads);
+    sql_run(conn, _i ? "execute lock(1); execute it(1, 0, 9, '{}', null)" : "execute it(1, 1000, 100, 1)");
+    ck_assert_int_eq(sql_int(conn, reads), before);
+}
+END_TEST
 
 // What dispatchers run every few seconds, and the arguments.
 static const char *const periodic[][2] = {
@@ -334,6 +366,7 @@ void statements_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "statements", 600);
     tcase_add_test(tcase, every_statement_has_a_case);
     add_long_test(tcase, periodic_work_does_not_grow_with_idle_subscriptions);
+    add_long_loop_test(tcase, a_log_that_has_grown_is_not_read_whole, 0, 2);
     add_long_test(tcase, every_statement_is_bounded_in_a_small_database);
     add_long_test(tcase, a_report_reads_a_few_rows_for_each_endpoint);
     add_long_test(tcase, doctor_reads_no_more_for_a_later_tenant);
