@@ -9,17 +9,19 @@
 --   type         of the event to record; NULL in the backfill of a receiver that does not want it
 --   receiver_id  the only receiver, in its backfill
 create or replace function rowbell.serializer_job(
-  caller name, token uuid, out worker_id int, out ordered boolean, out tracker_id int, out type_id int, out root text,
-  out subject text, out key text, out tenant text, out op text, out type text, out receiver_id int)
+  caller name, token uuid, out worker_id int, out job_seq bigint, out stamp bit, out ordered boolean,
+  out tracker_id int, out type_id int, out root text, out subject text, out key text, out tenant text, out op text,
+  out type text, out receiver_id int)
 language plpgsql as $$
 declare
   bits    constant varbit := rowbell.worker_token_bits(token);
-  job_seq constant bigint := (bits << 32)::bit(64)::bigint;
   tracked text;
   is_fit  boolean;
   by_hand boolean;
 begin
   worker_id := bits::bit(32)::int;
+  job_seq := (bits << 32)::bit(64)::bigint;
+  stamp := (bits << 96)::bit(32);
   select s.ordered, j.uncounted > j.lost, o.subscription_id, e.type_id, o.source ->> 'from', e.subject,
          e.data ->> 'key', rowbell.scope_tenant(e.scope), replace(e.data ->> 'op', 'read', 'update'),
          (e.data -> 'for')::int, (select t.type from rowbell.event_types t where t.id = e.type_id and not t.webhook),
@@ -31,7 +33,7 @@ begin
     left join lateral (select k.subscription_id, k.source from rowbell.object_types k
                         where k.type_id = e.type_id offset 0) o on true
    where s.kind = 'worker' and j.subscription_id = worker_id and j.event_seq = job_seq
-     and j.lease_token::bit(32) = (bits << 96)::bit(32);
+     and j.lease_token::bit(32) = stamp;
   if not found then
     perform rowbell.worker_refuse_stale(array[token]);
   elsif is_fit is not true or tracked is null then
@@ -48,6 +50,54 @@ begin
   type := rowbell.serialized_type(tracked, op);
 end $$;
 
+-- True unless a type has no receiver in a tenant. The stream wants every type. A type that is not declared goes on to
+-- rowbell.record, which says so.
+create or replace function rowbell.serializer_is_wanted(type text, tenant text) returns boolean
+language plpgsql stable as $$
+begin
+  return (select coalesce((select true from rowbell.routes_matching(t.id, tenant) r
+                            where (select s.kind <> 'sse' from rowbell.subscriptions s where s.id = r.subscription_id)
+                            limit 1), false)
+            from rowbell.event_types t where t.type = serializer_is_wanted.type) is not false;
+end $$;
+
+-- Returns the values of a key's columns.
+create or replace function rowbell.serializer_key_parts(key text) returns text[]
+language plpgsql immutable as $$
+begin
+  if strpos(key, '%') = 0 then
+    return string_to_array(key, '/');
+  end if;
+  return array(select rowbell.percent_decode(p) from string_to_table(key, '/') as p);
+end $$;
+
+-- Tells the tracker that a serializer is at work on a root, and returns what to load.
+create or replace function rowbell.serializer_start(worker_id int, key text, tenant text) returns text
+language plpgsql as $$
+declare
+  parts   constant jsonb := to_jsonb(rowbell.serializer_key_parts(key));
+  ignored boolean;
+begin
+  ignored := pg_try_advisory_xact_lock_shared(:LOCK_SERIALIZING, rowbell.serializer_lock_key(worker_id, key));
+  return jsonb_build_array(case jsonb_array_length(parts) when 1 then parts -> 0 else parts end, tenant,
+                           pg_sequence_last_value('rowbell.events_seq_seq')::text);
+end $$;
+
+-- PUBLIC for record.
+-- Begins a serializer's job that needs a body, from the values that its fetch has returned. Returns NULL for other
+-- jobs, which need serializer_begin. It changes nothing, so the job and the caller are checked only by serializer_end.
+create or replace function rowbell.serializer_open(token uuid, type text, scope text, data jsonb) returns text
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  tenant constant text := rowbell.scope_tenant(scope);
+  op     constant text := replace(data ->> 'op', 'read', 'update');
+begin
+  return case when op <> 'delete' and not data ? 'for'
+                   and rowbell.serializer_is_wanted(rowbell.serialized_type(type, op), tenant)
+              then rowbell.serializer_start(rowbell.worker_token_bits(token)::bit(32)::int, data ->> 'key', tenant) end;
+end $$;
+
 -- PUBLIC for record.
 -- Begins a serializer's job. Returns what to load, as the JSON of a key, a tenant and the argument `since` of
 -- serializer_end, or NULL if the job needs no body. It records a delete itself. A key of several columns is a list.
@@ -57,37 +107,25 @@ returns text
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  job     record := rowbell.serializer_job(rowbell.caller_of(ticket), token);
-  parts   text[] := string_to_array(job.key, '/');
-  ignored boolean;
+  job record := rowbell.serializer_job(rowbell.caller_of(ticket), token);
 begin
-  if strpos(job.key, '%') > 0 then
-    parts := array(select rowbell.percent_decode(p) from unnest(parts) as p);
-  end if;
-  -- The stream wants every type. A type that is not declared goes on to rowbell.record, which says so.
-  perform from rowbell.event_types t
-    where t.type = job.type and job.receiver_id is null and not exists (
-            select from rowbell.routes_matching(t.id, job.tenant) r
-             where (select s.kind <> 'sse' from rowbell.subscriptions s where s.id = r.subscription_id));
-  if found then
+  if job.receiver_id is null and not rowbell.serializer_is_wanted(job.type, job.tenant) then
     job.type := null;
   end if;
   if job.type is not null and job.op <> 'delete' then
-    ignored := pg_try_advisory_xact_lock_shared(:LOCK_SERIALIZING, rowbell.serializer_lock_key(job.worker_id, job.key));
-    return jsonb_build_array(case cardinality(parts) when 1 then to_jsonb(parts[1]) else to_jsonb(parts) end,
-                             job.tenant, pg_sequence_last_value('rowbell.events_seq_seq')::text);
+    return rowbell.serializer_start(job.worker_id, job.key, job.tenant);
   elsif job.receiver_id is null then   -- the last body no longer says what the tenant has
     delete from rowbell.serialized s
      where (s.tracker_id, s.key, s.worker_id, s.type_id) = (job.tracker_id, job.key, job.worker_id, job.type_id);
   end if;
   if job.type is not null then
-    perform rowbell.record(job.type, job.subject, rowbell.serializer_tombstone(job.root, parts), job.tenant, kept);
+    perform rowbell.record(job.type, job.subject, rowbell.serializer_tombstone(job.root, job.key), job.tenant, kept);
   end if;
   return null;
 end $$;
 
 -- Returns the body of a delete: the columns of the key, with integers as numbers.
-create or replace function rowbell.serializer_tombstone(root text, parts text[]) returns jsonb
+create or replace function rowbell.serializer_tombstone(root text, key text) returns jsonb
 language plpgsql stable as $$
 declare
   publication constant rowbell.published := rowbell.published_named(root);
@@ -95,7 +133,7 @@ begin
   return (
     select jsonb_object_agg(k.name, case when k.part ~ '^-?[0-9]+$' and a.atttypid = any ('{int2,int4,int8}'::regtype[])
                                          then to_jsonb(k.part::numeric) else to_jsonb(k.part) end)
-      from unnest(publication.key, parts) as k (name, part)
+      from unnest(publication.key, rowbell.serializer_key_parts(key)) as k (name, part)
       left join pg_attribute a on a.attrelid = publication.relation and a.attname = k.name
      where k.name is not null);
 end $$;
@@ -152,8 +190,7 @@ returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  caller  constant name := rowbell.caller_of(ticket);
-  job     constant record := rowbell.serializer_job(caller, token);
+  job     constant record := rowbell.serializer_job(rowbell.caller_of(ticket), token);
   present bytea;
   former  record;
   shared  bytea;   -- the digest of the body that all receivers of the tenant then have
@@ -196,8 +233,9 @@ begin
   elsif present is not null and present is distinct from former.digest then
     ignored := rowbell.record(job.type, job.subject, body, job.tenant, kept);
   end if;
-  if completes then
-    ignored := rowbell.worker_refuse_stale(rowbell.worker_end(caller, array[token], job.worker_id, job.ordered));
+  if completes and rowbell.worker_end_jobs(job.worker_id, job.ordered, job.stamp, array[job.job_seq], job.job_seq,
+                                           job.job_seq) = '{}' then
+    perform rowbell.worker_refuse_stale(array[token]);
   end if;
   return true;
 end $$;
