@@ -27,6 +27,7 @@ const BORROWED_MAX = 3; // clients of the pool that rounds use during a backlog
 const HINT_MS = 20; // between fetches for notifications that bring no jobs, because any login can send those
 const OTHERS_HINT_MS = 1000; // the same for those of other subscriptions; ours may have been added anew, with another id
 const USUAL_MISSES = 2; // empty fetches after a job: with its result, and for a notification whose jobs came early
+const REST_MOST_MS = 50;
 const SLICE_MS = 10; // handlers that never wait must leave time for the rounds
 const ABORT_MS = 5000; // how long a stop waits for aborted handlers
 const ABANDON_MS = 250; // a handler that ends this soon after its abort keeps its connection
@@ -85,6 +86,8 @@ class Worker {
   backlog = false; // the last fetch got all that it asked for
   fetchAt = 0;
   fetchedAt = 0;
+  restEnd = 0;
+  gathers = false; // as the last job that has ended
   misses = 0; // empty fetches in a row
   /** @type {string | undefined} */
   subscriptionId;
@@ -216,6 +219,7 @@ class Worker {
     this.running.delete(task);
     if (task === this.suspect) this.suspect = undefined;
     if (task.fetchesAtEnd) this.fetchAt = 0;
+    this.gathers = task.gathers;
     this.startHandlers();
     this.wake();
   }
@@ -299,6 +303,14 @@ class Worker {
     return Math.min(this.fetchMost, this.capacity - this.running.size - this.waiting.length - this.asked);
   }
 
+  /**
+   * A serializer's fetch costs the database as much as one of its jobs. So in a backlog, the next one waits until half
+   * of the places are free, but no longer than the last one took.
+   */
+  get restsUntil() {
+    return this.gathers && this.backlog && this.running.size + this.waiting.length > this.capacity / 2 ? this.restEnd : 0;
+  }
+
   /** Only for a whole batch. Smaller ones wait for the own connection, and grow meanwhile. */
   wantsAnotherRound() {
     const allowed = this.options.prefetch > 0 && this.ownRound && this.borrowedRounds < BORROWED_MAX && !this.extending;
@@ -329,6 +341,8 @@ class Worker {
       if (task.alone) this.suspect = task;
       this.waiting.push(task);
     }
+    const now = performance.now();
+    this.restEnd = now + Math.min(now - sentAt, REST_MOST_MS);
     this.backlog = rows.length === most;
     this.misses = rows.length > 0 ? 0 : this.misses + 1;
     if (hasMore) this.fetchAt = 0;
@@ -414,7 +428,8 @@ class Worker {
     }
     this.resumeHandlers();
 
-    if (!this.ownRound && isDue(this.retryAt) && (this.unreported > 0 || this.extendWanted || (this.freePlaces() > 0 && isDue(this.fetchAt)))) {
+    const fetchAt = Math.max(this.fetchAt, this.restsUntil);
+    if (!this.ownRound && isDue(this.retryAt) && (this.unreported > 0 || this.extendWanted || (this.freePlaces() > 0 && isDue(fetchAt)))) {
       this.round(false);
     }
     while (this.wantsAnotherRound() && database.hasSpareClient(this.pool)) this.round(true);

@@ -28,6 +28,7 @@ export class Task {
   completing = false; // its transaction has locked the job, or has committed
   needsRelease = false; // see schema/workers/worker_commit.sql
   begin = "begin";
+  gathers = false; // see Worker.restsUntil
   fetchesAtEnd = true; // its end may unblock another job, or the worker may not hear of new ones
 
   /**

@@ -15,6 +15,7 @@ export function serializer(load, serialize) {
   return (job) => {
     const task = Job.taskOf(job);
     task.begin = "begin isolation level read committed"; // the second load must see a move
+    task.gathers = true;
     const data = JSON.stringify(job.data, ["key", "op", "for"]);
     return job.transaction(async (client) => {
       for (let reads = 0; reads < MOST_READS; reads++) {

@@ -44,6 +44,7 @@ class Task:
         self.token: str = row[0]
         self.alone = bool(row[7])  # it may have crashed earlier workers
         self.fetches_at_end = True  # its end may unblock another job, or the worker may not hear of new ones
+        self.gathers = False  # see Runner.rests_until
         self.lease_end = lease_end  # never later than in the database
         self.deadline = math.inf
         self.db = db  # for a transaction that names no connection: a Pool, or a connection

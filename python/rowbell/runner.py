@@ -35,6 +35,7 @@ from .job import Job, Task
 
 FETCH_MOST = 500  # a larger batch is no cheaper
 GATHER_SECONDS = 0.001  # how long a round waits for more results, while handlers run
+REST_MOST_SECONDS = 0.05
 HINT_SECONDS = 0.02  # between fetches for notifications that bring no jobs, because any login can send those
 OTHERS_HINT_SECONDS = 1  # the same for those of other subscriptions; ours may have been added anew, with another id
 USUAL_MISSES = 2  # empty fetches after a job: with its result, and for a notification whose jobs came early
@@ -96,6 +97,8 @@ class Runner:
         self.fetching = False
         self.extend_wanted = False
         self.fetch_at = self.fetched_at = 0.0
+        self.rest_end = 0.0  # 0 without a backlog
+        self.gathers = False  # as the last job that has ended
         self.misses = 0  # empty fetches in a row
         self.asleep = False  # the rounds wait for the socket `alarm`
         self.alarm, self.alarm_button = socket.socketpair()
@@ -289,6 +292,7 @@ class Runner:
         elif task.needs_release:
             self.released.append(task.token)
         self.running.remove(task)
+        self.gathers = task.gathers
         self.free_place(task)
 
     def free_place(self, task: Task) -> None:
@@ -306,6 +310,14 @@ class Runner:
         if self.stopping or self.fatal or self.suspect or self.stalled_since:
             return 0
         return min(FETCH_MOST, self.worker.concurrency + self.worker.prefetch - len(self.running) - len(self.waiting))
+
+    def rests_until(self) -> float:
+        """A serializer's fetch costs the database as much as one of its jobs.
+
+        So in a backlog, the next one waits until half of the places are free, but no longer than the last one took.
+        """
+        is_busy = len(self.running) + len(self.waiting) > (self.worker.concurrency + self.worker.prefetch) / 2
+        return self.rest_end if self.gathers and is_busy else 0
 
     def fetch_soon(self, is_for_others: bool) -> None:
         with self.lock:
@@ -334,7 +346,7 @@ class Runner:
         with self.lock:
             if self.finished.is_set():
                 return False
-            seconds = self.fetch_at - monotonic() if self.free_places() > 0 else math.inf
+            seconds = max(self.fetch_at, self.rests_until()) - monotonic() if self.free_places() > 0 else math.inf
             if self.has_results or self.extend_wanted or seconds <= 0:
                 self.has_drained.wait_for(lambda: not self.waiting and not self.running, GATHER_SECONDS)
                 return True
@@ -375,6 +387,9 @@ class Runner:
                 self.hand_out(tasks, has_more=rows[-1][9])
             del self.done[: len(done)], self.released[: len(released)], self.failed[: len(failed)]
             self.misses = 0 if rows else self.misses + (most > 0)
+            if self.fetching:
+                now = monotonic()
+                self.rest_end = now + min(now - sent_at, REST_MOST_SECONDS) if len(rows) == most else 0
             self.fetching = False
 
     def hand_out(self, tasks: list[Task], has_more: bool) -> None:

@@ -39,6 +39,7 @@ def serializing(load: Load, serialize: Serialize) -> Callable[[Job[Any]], None]:
         task = job._task
         if not task.rehearsal:  # the second load must see a move
             task.limits = ["set transaction isolation level read committed", *task.limits]
+        task.gathers = True
         members = job.data.items() if isinstance(job.data, dict) else ()
         data = json.dumps({name: str(value) for name, value in members if name in ("key", "op", "for")})
         with job.transaction() as db:
