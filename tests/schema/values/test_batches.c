@@ -36,7 +36,7 @@ START_TEST(rights_are_checked_once_for_a_batch) {
     count_calls();
     ck_assert_int_eq(calls("columns_denied", "select from " BATCH), 1);
     ck_assert_int_eq(calls("columns_denied", "select from rowbell.condition_verdicts(" HOOK ", " SEQS ")"), 1);
-    ck_assert_int_eq(calls("columns_denied", "select from rowbell.worker_fetch('w', 100)"), 3);
+    ck_assert_int_eq(calls("columns_denied", "select from rowbell.worker_fetch('w', 100)"), 2);
     EXPECT(one, "100",
            "select count(*) from rowbell.worker_fetch('w', 100) where data #> '{new,status}' = data -> 'key'");
 }
