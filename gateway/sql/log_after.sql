@@ -7,21 +7,19 @@
 --               pruned rows)
 -- Rows: at least one; without entries its columns are NULL. newest is filled only when the position is not held.
 -- Locks: none. Index: stream_log_pkey, at most @row_limit + 1 rows.
-with head as (
-  select coalesce((select position from rowbell.stream_log
-                    where stream_id = @stream_id::int and position >= @position::bigint
-                    order by position limit 1) = @position::bigint, false) as holds
-)
-select head.holds,
-       (select position from rowbell.stream_log
-         where stream_id = @stream_id::int
-           and position >= case when head.holds then least(@floor::bigint, @position::bigint) else 0 end
-         order by position limit 1),
-       case when not head.holds
-            then (select position from rowbell.stream_log where stream_id = @stream_id::int
-                   order by position desc limit 1) end,
-       entry.position, entry.prev, entry.scope, entry.name, entry.key, entry.op
-  from head
+select head.*, entry.*
+  from (select asked.holds,
+               (select position from rowbell.stream_log
+                 where stream_id = @stream_id::int
+                   and position >= case when asked.holds then least(@floor::bigint, @position::bigint) else 0 end
+                 order by position limit 1) as oldest,
+               (select position from rowbell.stream_log where stream_id = @stream_id::int and not asked.holds
+                 order by position desc limit 1) as newest
+          from (select coalesce((select position from rowbell.stream_log
+                                  where stream_id = @stream_id::int and position >= @position::bigint
+                                  order by position limit 1) = @position::bigint, false) as holds
+                offset 0) asked
+        offset 0) head   -- both keep each search from being repeated
   left join lateral (
     select position, prev, scope, name, key, op
       from rowbell.stream_log
