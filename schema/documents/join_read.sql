@@ -92,14 +92,18 @@ create or replace function rowbell.join_unreadable(node int, source rowbell.publ
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  given   text;
-  type_id oid;
+  narrowed constant text := settings -> 'joined' -> (node - 1) ->> 'narrowed';
+  given    text;
+  type_id  oid;
 begin
   if source.relation is null then
     return format('the joined table %s is not published', source.name);
   elsif cardinality(source.key) = 0 then
     return format('the joined table %s has no key: add a primary key, or publish it with unique columns as its key',
                   source.name);
+  elsif narrowed is not null and source.scope is null and source.shared is not true
+        and rowbell.narrowing_column(source, rowbell.join_root(settings)) is null then
+    return rowbell.narrowing_lost(narrowed, source.relation);
   end if;
   -- One lookup settles the usual case.
   if cardinality(reads) = (select count(*) from pg_attribute a

@@ -47,6 +47,13 @@ begin
     limit 1);
 end $$;
 
+-- INTERNAL for dispatcher, operator.
+-- Says that a table has lost that column.
+create or replace function rowbell.narrowing_lost(name text, relation regclass) returns text
+language sql stable
+return format('column %I of table %s was its tenant''s, but is gone or no longer matches the root''s scope: '
+              'give the table a `scope`, or `shared: true`', name, relation);
+
 -- Says how to set an option of a table: in the file that manages it, or else by a command.
 create or replace function rowbell.table_option_advice(publication rowbell.published, entry text, flags text)
 returns text

@@ -27,6 +27,13 @@ begin
               hint = 'Name only the table whose rows are the documents, as in films.*.';
     end if;
     tree := rowbell.join_tree(called, roots[1], rowbell.call_texts(target.settings, 'join'), '{}');
+    -- Each node keeps its tenant's column, so that a rename cannot open its table to all tenants.
+    select jsonb_agg(n.node || jsonb_strip_nulls(jsonb_build_object('narrowed', case
+             when n.id > 1 and p.scope is null and p.shared is not true
+             then coalesce(rowbell.narrowing_column(p, roots[1].name), jsonb_path_query_first(
+               was.settings, '$.joined[*] ? (@.name == $name).narrowed', n.node) #>> '{}') end)) order by n.id)
+      into tree from jsonb_array_elements(tree) with ordinality as n (node, id)
+     cross join rowbell.published_named(n.node ->> 'name') p;
     -- A tree of 0.4.0 lacks `child`, which no index reads. It is kept, because another tree would cause a rebuild.
     if was.settings -> 'joined' = (select jsonb_agg(n - 'child') from jsonb_array_elements(tree) as n) then
       tree := was.settings -> 'joined';

@@ -84,6 +84,20 @@ test("tenant reads: a type stops if a migration renames the tenant's column of a
   assert.deepEqual(built(p, 'insert into orders values (7, 1, 1, 5, 3)'), [{ products: null }]);
 });
 
+test('tenant reads: an index stops too', OPTIONS, async t => {
+  const p = await project(t, SHOP, { roles: false }), documents = 'select document from rowbell.search where key = \'7\'';
+  await p.apply(file({ products: {} }, {}));
+  p.sh('rowbell subscription add index found --target postgres --type "orders.*" --columns id --join products.name; rowbell deliver');
+  p.sql('alter table products rename account_id to owner; insert into orders values (7, 1, 1, 5, 3)');
+  await p.run('subscription', 'set', 'found', '--join', 'products.name,products.id');
+  await p.run('deliver');
+  assert.equal(p.sql(documents), '');
+  assert.match(p.sql('select detail from rowbell.doctor()'), /column account_id of table public.products was its tenant's/);
+  await p.apply(file({ products: { scope: 'owner' } }, {}));
+  p.sh('rowbell deliver');
+  assert.equal(JSON.parse(p.sql(documents)).products, null);
+});
+
 test('tenant reads: a row without a tenant is shown where the tenant refers to it', OPTIONS, async t => {
   for (const options of [{}, { scope: 'account_id' }]) {
     const p = await project(t, `${SHOP}; insert into notes values (3, null, 5, 'orphan')`, { roles: false });
