@@ -42,6 +42,9 @@ const cell = (start, nth, show) => (output) => show(after(output, start, nth));
 const factor = (name) => cell(`ratio ${name}`, 0, times);
 /** For a ratio near 1. @type {(name: string) => Cell} */
 const exactFactor = (name) => cell(`ratio ${name}`, 0, (value) => `${value.toFixed(2)}×`);
+/** Of all ratios whose names begin so. @type {(start: string) => Cell} */
+const highest = (start) => (output) =>
+    `${Math.max(...output.filter((line) => line.startsWith(`ratio ${start}_`)).map((line) => Number(line.split(' ')[2]))).toFixed(2)}×`;
 /** @type {(name: string) => Cell} */
 const share = (name) => cell(`ratio ${name}`, 0, percent);
 
@@ -217,6 +220,8 @@ export const TABLES = {
         ['objects', 'the same for a commit that changes no field of the object', exactFactor('track_touch')],
         ['objects', "time of a tracked type's first walk over 100,000 orders", cell('long', 1, unit(' s'))],
         ['objects', 'time to write and deliver a transaction of a million rows', cell('large', 1, unit(' s'))],
+        ['shops', "an object's CPU time with text or UUID keys and partial indexes, against plain ones, at worst", highest('untracked')],
+        ['shops', 'time for ten times the backlog, if a line of each order has changed since', factor('backlog_growth')],
     ],
     parts: [
         ['https', 'webhooks over https, to 1,000 endpoints', cell('kept 1000', 0, unit('/s'))],

@@ -20,6 +20,7 @@ export const RUNS = {
         command: 'objects --only writer,compute,transaction,track_cpu,track_touch,track_walk --roots 100000',
         smoke: '--rounds 1 --updates 200 --seconds 1 --rows 1000 --roots 1000',
     },
+    shops: { command: 'shops --only shapes,growth --kinds untracked', smoke: '--rounds 1 --orders 20 --shapes store --loads import' },
     ordinary: { command: 'ordinary', smoke: '--seconds 1' },
     path: { command: 'path --replicas 1,4 --seconds 45', smoke: '--seconds 3' },
     sse_latency: { command: 'sse_latency --pause 20', smoke: '--rounds 1 --count 20' },
