@@ -68,17 +68,22 @@ static bool is_not_offered(const redisReply *reply) {
     node->replicas_unknown = is_not_offered(info);
     bool has_text = info && info->type == REDIS_REPLY_STRING;
     bool ok = has_text || node->replicas_unknown || (info && redis_refuses(&batch->fault, "INFO", info));
-    node->awaited = has_text ? redis_replicas_awaited(&node->host, info->str, clock_ms()) : 0;
+    node->awaited = has_text ? redis_replicas_awaited(&node->host, info->str) : 0;
     freeReplyObject(info);
     return ok;
 }
 
 [[nodiscard]] static bool await_acknowledgements(struct redis_node *node, struct broker_batch *batch) {
-    if (node->awaited == 0) {
+    bool counts = batch->target->counts_replicas, ok = true;
+    unsigned listed = counts ? redis_replicas_to_recount(&node->host, clock_ms()) : 0;
+    if (node->awaited == 0 && listed == 0) {
         return true;
     }
-    bool counts = batch->target->counts_replicas, ok = true;
-    redisReply *reply = wait_for(node, batch, node->awaited, REPLICAS_MS);
+    redisReply *reply =
+        wait_for(node, batch, MAX(node->awaited, listed), node->awaited > 0 ? REPLICAS_MS : COUNTING_MS);
+    if (counts && reply && reply->type == REDIS_REPLY_INTEGER) {
+        node->awaited = redis_replicas_confirmed(&node->host, (unsigned)reply->integer, clock_ms());
+    }
     if (counts && is_not_offered(reply)) {
         node->replicas_unknown = true;
         node->awaited = 0;

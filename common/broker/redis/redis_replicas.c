@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <uthash.h>
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -11,53 +12,73 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct primary {
     UT_hash_handle hh;
     char address[sizeof(struct broker_host)];
-    unsigned awaited;
-    uint64_t missed_ms; // since when some of them are not listed; 0: all are
+    unsigned listed, awaited;
+    uint64_t short_ms;   // since when WAIT falls short; 0: it does not
+    uint64_t recount_ms; // when the listed ones that do not count are asked again; 0: all count
 } *primaries;
 
-struct listing {
-    unsigned online, answering;
-};
-
-// A replica's line is "slave0:ip=10.0.0.2,port=6379,state=online,offset=42,lag=1". lag is its silence in seconds.
-static struct listing read_info(const char *info) {
-    struct listing listing = {0};
-    for (const char *at = info; (at = strstr(at, "\nslave")); at++) {
-        char line[512];
-        snprintf(line, sizeof line, "%.*s", (int)strcspn(at, "\r"), at);
-        const char *lag = strstr(line, ",lag=");
-        if (strstr(line, ",state=online")) {
-            listing.online++;
-            listing.answering += !lag || strtoll(lag + strlen(",lag="), nullptr, 10) < REDIS_REPLICA_GRACE_MS / 1000;
-        }
-    }
-    return listing;
-}
-
-static void update(struct primary *primary, struct listing listing, uint64_t now_ms) {
-    primary->missed_ms = primary->missed_ms ? primary->missed_ms : now_ms;
-    if (listing.online >= primary->awaited || now_ms >= primary->missed_ms + REDIS_REPLICA_GRACE_MS) {
-        primary->awaited = listing.answering;
-        primary->missed_ms = 0;
-    }
-}
-
-unsigned redis_replicas_awaited(const struct broker_host *primary, const char *info, uint64_t now_ms) {
-    struct primary *known, fresh = {0};
-    snprintf(fresh.address, sizeof fresh.address, "%s:%s", primary->name, primary->port);
+static struct primary *lock_primary(const struct broker_host *host) {
+    struct primary *primary, fresh = {0};
+    snprintf(fresh.address, sizeof fresh.address, "%s:%s", host->name, host->port);
     pthread_mutex_lock(&mutex);
-    HASH_FIND_STR(primaries, fresh.address, known);
-    struct primary *state = known ? known : &fresh;
-    update(state, read_info(info), now_ms);
-    unsigned awaited = state->awaited;
-    if (known && awaited == 0) {
-        HASH_DEL(primaries, known);
-        free(known);
-    } else if (!known && awaited > 0) {
-        known = memory_alloc(sizeof *known);
-        *known = fresh;
-        HASH_ADD_STR(primaries, address, known);
+    HASH_FIND_STR(primaries, fresh.address, primary);
+    if (!primary) {
+        primary = memory_alloc(sizeof *primary);
+        *primary = fresh;
+        HASH_ADD_STR(primaries, address, primary);
+    }
+    return primary;
+}
+
+// Returns how many replicas count.
+static unsigned unlock_primary(struct primary *primary) {
+    unsigned awaited = primary->awaited;
+    if (primary->listed <= awaited) {
+        primary->recount_ms = 0;
+    }
+    if (primary->listed == 0 && awaited == 0) {
+        HASH_DEL(primaries, primary);
+        free(primary);
     }
     pthread_mutex_unlock(&mutex);
     return awaited;
+}
+
+unsigned redis_replicas_awaited(const struct broker_host *host, const char *info) {
+    struct primary *primary = lock_primary(host);
+    primary->listed = 0;
+    // A replica's line is "slave0:ip=10.0.0.2,port=6379,state=online,offset=42,lag=1".
+    for (const char *at = info; (at = strstr(at, ",state=online")); at++) {
+        primary->listed++;
+    }
+    if (primary->recount_ms == 0) {
+        primary->awaited = MAX(primary->awaited, primary->listed);
+    }
+    return unlock_primary(primary);
+}
+
+unsigned redis_replicas_to_recount(const struct broker_host *host, uint64_t now_ms) {
+    struct primary *primary = lock_primary(host);
+    unsigned listed = 0;
+    if (primary->recount_ms > 0 && now_ms >= primary->recount_ms) {
+        primary->recount_ms = now_ms + REDIS_REPLICA_RECOUNT_MS;
+        listed = primary->listed;
+    }
+    unlock_primary(primary);
+    return listed;
+}
+
+unsigned redis_replicas_confirmed(const struct broker_host *host, unsigned confirmed, uint64_t now_ms) {
+    struct primary *primary = lock_primary(host);
+    if (confirmed >= primary->awaited) {
+        primary->awaited = confirmed;
+        primary->short_ms = 0;
+    } else if (primary->short_ms == 0) {
+        primary->short_ms = now_ms;
+    } else if (now_ms >= primary->short_ms + REDIS_REPLICA_GRACE_MS) {
+        primary->awaited = confirmed;
+        primary->short_ms = 0;
+        primary->recount_ms = now_ms + REDIS_REPLICA_RECOUNT_MS;
+    }
+    return unlock_primary(primary);
 }

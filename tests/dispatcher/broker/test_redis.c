@@ -148,31 +148,45 @@ START_TEST(a_silent_replica_holds_deliveries_up_for_a_while) {
     kill(pid, SIGCONT);
 }
 
-START_TEST(a_replica_that_has_left_counts_for_a_while) {
-#define REPLICA(state, lag) "slave0:ip=127.0.0.1,port=1,state=" state ",offset=7,lag=" #lag "\r\n"
+START_TEST(a_replica_that_confirms_nothing_counts_for_a_while) {
+#define REPLICA(state) "slave0:ip=127.0.0.1,port=1,state=" state ",offset=0,lag=0\r\n"
+#define ONE REPLICA("online")
     static const struct {
         uint64_t at_s;
         const char *replicas;
-        unsigned awaited;
+        unsigned asked, confirming, awaited; // what WAIT asks for, its answer, and how many count then
     } steps[] = {
-        {1, REPLICA("wait_bgsave", 0), 0},
-        {2, REPLICA("online", 0) REPLICA("online", 29), 2},
-        {3, REPLICA("online", 0) REPLICA("online", 30), 1},
-        {4, REPLICA("online", 0) REPLICA("online", 1), 2},
-        {100, "", 2},
-        {110, REPLICA("online", 0) REPLICA("online", 0), 2},
-        {120, REPLICA("online", 0), 2},
-        {149, REPLICA("online", 0) REPLICA("send_bulk", 0), 2},
-        {150, REPLICA("online", 0), 1},
-        {151, "", 1},
-        {181, "", 0},
+        {1, REPLICA("wait_bgsave"), 0, 0, 0},
+        {2, ONE ONE, 2, 2, 2},
+        {100, "", 2, 0, 2},
+        {110, ONE ONE, 2, 2, 2},
+        {120, ONE, 2, 1, 2},
+        {149, ONE REPLICA("send_bulk"), 2, 1, 2},
+        {150, ONE, 2, 1, 1},
+        {151, "", 1, 0, 1},
+        {181, "", 1, 0, 0},
+        {200, ONE, 1, 0, 1}, // it is listed, and never confirms
+        {229, ONE, 1, 0, 1},
+        {230, ONE, 1, 0, 0},
+        {239, ONE, 0, 0, 0},
+        {240, ONE, 1, 0, 0},
+        {249, ONE ONE, 0, 0, 0},
+        {250, ONE ONE, 2, 1, 1},
+        {251, ONE ONE, 1, 1, 1},
+        {260, ONE ONE, 2, 2, 2},
+        {261, ONE ONE ONE, 3, 2, 3},
     };
     const struct broker_host primary = {"127.0.0.1", "1"}, other = {"127.0.0.1", "2"};
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
-        char info[300];
-        snprintf(info, sizeof info, "role:master\r\n%s", steps[i].replicas);
-        ck_assert_uint_eq(redis_replicas_awaited(&primary, info, steps[i].at_s * 1000), steps[i].awaited);
-        ck_assert_uint_eq(redis_replicas_awaited(&other, "", steps[i].at_s * 1000), 0);
+        uint64_t now_ms = steps[i].at_s * 1000;
+        unsigned awaited = redis_replicas_awaited(&primary, steps[i].replicas);
+        unsigned listed = redis_replicas_to_recount(&primary, now_ms);
+        ck_assert_uint_eq(listed > awaited ? listed : awaited, steps[i].asked);
+        if (steps[i].asked > 0) {
+            awaited = redis_replicas_confirmed(&primary, steps[i].confirming, now_ms);
+        }
+        ck_assert_uint_eq(awaited, steps[i].awaited);
+        ck_assert_uint_eq(redis_replicas_awaited(&other, ""), 0);
     }
 }
 
@@ -286,6 +300,6 @@ void redis_tests(Suite *suite) {
     add_long_loop_test(tcase, a_sentinel_switchover_loses_no_entry_and_piles_up_no_copies, 2, 3);
     add_long_test(tcase, a_silent_replica_holds_deliveries_up_for_a_while);
     add_long_loop_test(tcase, doctor_reports_a_login_that_cannot_wait, 0, 2);
-    add_long_test(tcase, a_replica_that_has_left_counts_for_a_while);
+    add_long_test(tcase, a_replica_that_confirms_nothing_counts_for_a_while);
     tcase_add_loop_test(tcase, each_stream_reaches_its_node_of_a_cluster_or_says_why_not, 0, 2);
 }
