@@ -84,6 +84,10 @@ static bool begin_table(struct draft *draft, json_object *table, bool is_sure, c
     if (text_at(table, "scope")) {
         append_scalar(&draft->tables, "    scope: ", text_at(table, "scope"), "\n");
     }
+    if (text_at(table, "soft_delete")) {
+        append_scalar(&draft->tables,
+                      is_sure ? "    soft_delete: " : "  #   soft_delete: ", text_at(table, "soft_delete"), "\n");
+    }
     return true;
 }
 
@@ -103,6 +107,11 @@ static void write_type(struct draft *draft, json_object *root) {
         append_path(&type, "  scope: ", parent, "()", text_at(parent, "scope"));
     }
     append_scalar(&type, "  columns: ", text_at(root, "key"), "  # add the columns that receivers may see\n");
+    bool lacks_zone = is_marked(root, "lacks_zone");
+    for (size_t i = 0; i < count_of(children) && i < CHILDREN_MOST; i++) {
+        lacks_zone = lacks_zone || is_marked(json_object_array_get_idx(children, i), "lacks_zone");
+    }
+    buffer_text(&type, lacks_zone ? "  timestamps: local  # or utc, if the times without a zone are in UTC\n" : "");
     buffer_text(&type, !children ? "" : parent && !has_child ? "  # join:\n" : "  join:\n");
     for (size_t i = 0; i < count_of(children) && i < CHILDREN_MOST; i++) {
         json_object *child = json_object_array_get_idx(children, i);
@@ -130,7 +139,9 @@ static void write_root(struct draft *draft, json_object *root) {
         return;
     }
     if (choices) {
-        buffer_text(&draft->tables, "    # Does one of these columns say whose row it is? Then remove its #.\n");
+        buffer_text(
+            &draft->tables,
+            "    # Does one of these columns say whose row it is? Then remove its #. If none does, leave them.\n");
     } else {
         buffer_text(&draft->tables,
                     "    # No column was found that names a tenant. If there is one, see docs/start/init.md.\n");
@@ -211,7 +222,7 @@ static int write_document(json_object *roots, struct buffer *out) {
         fputs(text.bytes, stdout);
     } else if (ok && (ok = create_file(path, &text, ret_error))) {
         output_done(cli->json, FIELDS("file", path), "wrote %s%s", path,
-                    questions > 0 ? "; it asks which column names the tenant" : "");
+                    questions > 0 ? "; it asks which column names the tenant, if any" : "");
         fflush(stdout);
         const char *quote = path[strspn(path, WORD "./-")] ? "'" : "";
         fprintf(stderr, "next, read the file, and try it: rowbell dev --apply %s%s%s --no-roles\n", quote, path, quote);

@@ -33,19 +33,27 @@ joinable as materialized (
          c.key ~* 'token|secret|key|code|hash|^sid$' or c.relname ~* 'token|secret|session|password' as has_secret_key
     from ties t join tables c on c.oid = t.child join tables p on p.oid = t.parent left join scopes s on s.oid = p.oid
    where c.is_joinable and p.is_joinable and (t.by is not null or t.is_only)),
+parents as materialized (
+  select distinct on (j.child) j.child as oid, j.of_parent || jsonb_build_object('by', j.by) as parent,
+         j.parent_entry || '.' || j.scope as scope, j.scope as scope_column
+    from joinable j
+   where j.is_required and j.scope is not null and j.child not in (select oid from scopes)
+     and not (j.is_person and j.child in (select oid from choices))
+   order by j.child, j.is_person, j.is_sure desc, j.by),
+-- apply refuses a child that refers to the tenant only under other names than its parent does, until the file says
+-- what these columns mean.
 children as materialized (
   select j.parent as oid, string_agg(j.child_entry, ', ' order by j.child_entry) filter (where j.is_sure) as names,
          jsonb_agg(j.of_child || jsonb_build_object('by', j.by, 'is_sure', j.is_sure)
                    order by j.is_sure desc, j.child_entry) as list
-    from (select distinct on (parent, child) * from joinable order by parent, child, is_sure desc, by) j
-   where not j.has_secret_key and j.child <> all (coalesce(@roots::oid[], '{}')) group by j.parent),
-parents as materialized (
-  select distinct on (j.child) j.child as oid, j.of_parent || jsonb_build_object('by', j.by) as parent,
-         j.parent_entry || '.' || j.scope as scope
-    from joinable j
-   where j.is_required and j.scope is not null and j.child not in (select oid from scopes)
-     and not (j.is_person and j.child in (select oid from choices))
-   order by j.child, j.is_person, j.is_sure desc, j.by)
+    from (select distinct on (k.parent, k.child) k.parent, k.child, k.by, k.of_child, k.child_entry, k.has_secret_key,
+                 k.is_sure and (o.names is null or coalesce(k.scope, p.scope_column) = any (o.names)) is not false
+                   as is_sure
+            from joinable k left join parents p on p.oid = k.parent
+            left join (select child, array_agg(attname) as names from owners join tenant using (kind)
+                        where owners.parent is not null group by child) o using (child)
+           order by k.parent, k.child, k.is_sure desc, k.by) j
+   where not j.has_secret_key and j.child <> all (coalesce(@roots::oid[], '{}')) group by j.parent)
 select t.entry as table, coalesce(s.scope, p.scope, array_to_string(q.columns, '? ') || '?') as tenant,
        c.names as children,
        case when t.oid = any (@roots::oid[]) then to_jsonb(t) || jsonb_build_object(

@@ -2,6 +2,7 @@
 --   entry  the table's name in the file
 --   name   its published name
 --   key    the last column of its key, because the first may be the tenant's
+--   soft_delete  the column by which frameworks mark a row as deleted
 catalog as materialized (
   select c.oid, c.relname, n.nspname, c.relforcerowsecurity, count(*) over (partition by c.relname) > 1 as has_namesake
     from pg_class c join pg_namespace n on n.oid = c.relnamespace
@@ -23,6 +24,12 @@ frameworks as materialized (
                     '|river_(job|leader|queue|client|migration))')),
 tables as materialized (
   select c.oid, c.relname::text, k.conkey, a.attname::text as key, a.atttypid as key_type,
+         coalesce(nullif(y.typbasetype, 0), y.oid) = 'timestamp'::regtype as lacks_zone,
+         (select d.attname::text from pg_attribute d join pg_type x on x.oid = d.atttypid
+           where d.attrelid = c.oid and not d.attisdropped
+             and d.attname ~* '^((deleted|discarded)_?(at|on|date)?|is_?(deleted|removed))$'
+             and (x.typcategory = 'B' or x.typcategory = 'D' and not d.attnotnull)
+           order by x.typcategory desc, d.attnum limit 1) as soft_delete,
          not c.relforcerowsecurity and y.typcategory <> 'A'
            and coalesce(nullif(y.typbasetype, 0), y.oid) < 10000 as is_joinable,   -- a built-in type
          concat(case when c.nspname <> 'public' or c.has_namesake or @search_path !~ '\mpublic\M'

@@ -134,6 +134,35 @@ test('init: it joins no secret key, and nothing that apply would refuse', LONG_H
   assert.match((await p.exits(2, 'init', '--scope', 'nope')).error, /no table has a column nope/);
 });
 
+test('init: it proposes soft_delete for the columns of frameworks', LONG_HANG, async t => {
+  const columns = { 'deleted_at timestamptz': 'deleted_at', '"deletedAt" timestamp': 'deletedAt', 'discarded_at timestamp': 'discarded_at',
+    'is_deleted boolean not null': 'is_deleted', 'deleted boolean, deleted_on date': 'deleted_on', 'deleted_at timestamptz not null': undefined,
+    'deleted_at bigint': undefined, 'deleted_by int, undeleted_at date': undefined };
+  const names = Object.keys(columns).map((_, nth) => `t${nth}`);
+  const p = await project(t, `${Object.keys(columns).map((column, nth) => `create table t${nth} (id int primary key, ${column});`).join('')}
+    create table t0_lines (id int primary key, t0_id int not null references t0, deleted_at timestamptz);
+    create table notes (id int primary key, t0_id int references t0, deleted_at timestamptz)`, BARE);
+  const text = withChildren(await proposal(p, ...names)), { tables } = load(text);
+  assert.deepEqual([...names, 't0_lines', 'notes'].map(name => tables[name]?.soft_delete), [...Object.values(columns), 'deleted_at', 'deleted_at']);
+  await applies(p, text);
+});
+
+for (const [name, schema, root, joins] of [
+  ["a child's key is a time without a zone", 'create table task_versions (task_id int references tasks, at timestamp, primary key (task_id, at))',
+    'tasks', ['task_versions[task_id].at']],
+  ["the root's key is one", `create domain moment as timestamp; create table days (at moment primary key);
+    create table day_notes (id int primary key, day moment not null references days)`, 'days', ['day_notes[day].id']],
+  ['a child refers to the tenant under another name', `create table task_offers (id int primary key, task_id int not null references tasks, seller int references organizations);
+    create table task_notes (id int primary key, task_id int not null references tasks, organization_id int references organizations, seller int references organizations)`,
+  'tasks', ['task_notes[task_id].id']],
+]) {
+  test(`init: apply accepts its file if ${name}`, LONG_HANG, async t => {
+    const p = await project(t, SAAS + schema, BARE), text = await proposal(p, root);
+    assert.deepEqual(load(text).types[`${root}.changed`].join, joins);
+    await applies(p, text);
+  });
+}
+
 test('init: names stay names, and keys may have several columns', LONG_HANG, async t => {
   const p = await project(t, `create table "Workspace" (id int primary key);
     create table "Order" (id int primary key, "workspaceId" int not null references "Workspace");
