@@ -16,11 +16,9 @@ export function serializer(load, serialize) {
     const task = Job.taskOf(job);
     task.begin = "begin isolation level read committed"; // the second load must see a move
     task.gathers = true;
-    const data = JSON.stringify(job.data, ["key", "op", "for"]);
     return job.transaction(async (client) => {
       for (let reads = 0; reads < MOST_READS; reads++) {
-        let [[wanted]] = await query(client, "select rowbell.serializer_open($1, $2, $3, $4)", [task.token, job.type, job.scope, data]);
-        if (wanted === null) [[wanted]] = await query(client, "select rowbell.serializer_begin($1)", [task.token]);
+        const [[wanted]] = await query(client, "select rowbell.serializer_begin($1)", [task.token]);
         if (wanted === null) return;
         const [key, tenant, since] = JSON.parse(wanted);
         const row = await load(client, key, tenant);

@@ -14,8 +14,6 @@ Serialize = Callable[[Any, Any], object]
 
 MOST_READS = 3  # then the job waits, and frees its slot
 WAIT_SECONDS = 5
-OPEN = """select rowbell.serializer_open(cast(%(token)s as uuid), cast(%(type)s as text), cast(%(scope)s as text),
-                                       cast(cast(%(data)s as text) as jsonb))"""
 BEGIN = "select rowbell.serializer_begin(cast(%(token)s as uuid))"
 END = """select rowbell.serializer_end(cast(%(token)s as uuid), cast(cast(%(since)s as text) as bigint),
                                      cast(cast(%(body)s as text) as jsonb), completes => true)"""
@@ -40,13 +38,9 @@ def serializing(load: Load, serialize: Serialize) -> Callable[[Job[Any]], None]:
         if not task.rehearsal:  # the second load must see a move
             task.limits = ["set transaction isolation level read committed", *task.limits]
         task.gathers = True
-        members = job.data.items() if isinstance(job.data, dict) else ()
-        data = json.dumps({name: str(value) for name, value in members if name in ("key", "op", "for")})
         with job.transaction() as db:
             for _ in range(MOST_READS):
-                [(wanted,)] = sessions.execute(db, OPEN, token=task.token, type=job.type, scope=job.scope, data=data)
-                if wanted is None:
-                    [(wanted,)] = sessions.execute(db, BEGIN, token=task.token)
+                [(wanted,)] = sessions.execute(db, BEGIN, token=task.token)
                 if wanted is None:
                     return
                 key, tenant, since = json.loads(wanted)

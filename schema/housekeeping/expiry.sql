@@ -27,7 +27,7 @@ begin
     returning w.subject)
   select array_agg(c.subject) into subjects from changed c;
   if rowbell.jobs_unblock(target.id, subjects) > 0 then
-    perform rowbell.jobs_announce(target, seqs[1]);
+    perform rowbell.jobs_wake(array[target.id], seqs[1]);
   end if;
   return coalesce(cardinality(subjects), 0);
 end $$;

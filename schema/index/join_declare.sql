@@ -1,5 +1,25 @@
 -- Gives an index its joins, and rebuilds it when a joined table changes.
 
+-- Returns a tree whose nodes name their tenant's column, or else the one that they had in the tree `was`. So a rename
+-- cannot open a table to all tenants.
+create or replace function rowbell.join_narrowed(tree jsonb, was jsonb) returns jsonb
+language sql stable
+return (select jsonb_agg(n.node - 'narrowed' || jsonb_strip_nulls(jsonb_build_object('narrowed', case
+                 when n.id > 1 and p.scope is null and p.shared is not true
+                 then coalesce(rowbell.narrowing_column(p, tree -> 0 ->> 'name'), jsonb_path_query_first(
+                   was, '$[*] ? (@.name == $name).narrowed', n.node) #>> '{}') end)) order by n.id)
+          from jsonb_array_elements(tree) with ordinality as n (node, id)
+         cross join rowbell.published_named(n.node ->> 'name') p);
+
+-- Does that for a stored index.
+create or replace function rowbell.join_note_narrowed(subscription int) returns void
+language sql
+begin atomic
+  update rowbell.subscriptions s set settings = jsonb_set(s.settings, '{joined}', tree)
+    from rowbell.subscriptions k, rowbell.join_narrowed(k.settings -> 'joined', k.settings -> 'joined') as tree
+   where k.id = subscription and s.id = subscription and tree <> k.settings -> 'joined';
+end;
+
 -- Completes a subscription that is about to be stored, and returns it. `was` is its row until now, or NULL. If `anew`
 -- is true, the foreign keys are read again. It sets:
 --   settings.joined     the tree
@@ -27,13 +47,7 @@ begin
               hint = 'Name only the table whose rows are the documents, as in films.*.';
     end if;
     tree := rowbell.join_tree(called, roots[1], rowbell.call_texts(target.settings, 'join'), '{}');
-    -- Each node keeps its tenant's column, so that a rename cannot open its table to all tenants.
-    select jsonb_agg(n.node || jsonb_strip_nulls(jsonb_build_object('narrowed', case
-             when n.id > 1 and p.scope is null and p.shared is not true
-             then coalesce(rowbell.narrowing_column(p, roots[1].name), jsonb_path_query_first(
-               was.settings, '$.joined[*] ? (@.name == $name).narrowed', n.node) #>> '{}') end)) order by n.id)
-      into tree from jsonb_array_elements(tree) with ordinality as n (node, id)
-     cross join rowbell.published_named(n.node ->> 'name') p;
+    tree := rowbell.join_narrowed(tree, was.settings -> 'joined');
     -- A tree of 0.4.0 lacks `child`, which no index reads. It is kept, because another tree would cause a rebuild.
     if was.settings -> 'joined' = (select jsonb_agg(n - 'child') from jsonb_array_elements(tree) as n) then
       tree := was.settings -> 'joined';
@@ -83,7 +97,7 @@ begin
                 where n.name = publication.name and (n.columns || n.theirs) && join_follow_table.columns
                    or i.settings -> 'joined' -> (n.parent - 1) ->> 'name' = publication.name
                       and n.ours && join_follow_table.columns) loop
-    perform rowbell.join_routes(subscription);
+    perform rowbell.join_note_narrowed(subscription.id), rowbell.join_routes(subscription);
     perform rowbell.queue_walk(subscription, t.name) from rowbell.index_tables(subscription.id) t
       where t.name = rowbell.join_root(subscription.settings);
   end loop;

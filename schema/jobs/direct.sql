@@ -28,7 +28,7 @@ begin
   insert into rowbell.jobs (subscription_id, event_seq) select target.id, unnest(seqs);
   if found then
     perform rowbell.turns_give(target.id, seqs) where target.takes_turns;
-    perform rowbell.jobs_announce(target, seqs[1]);
+    perform rowbell.jobs_wake(array[target.id], seqs[1]);
   end if;
   return seqs;
 end $$;

@@ -66,7 +66,9 @@ declare
   named   int[];
   ignored text;
 begin
-  if one = all (subscriptions) then
+  if one is null then
+    return false;
+  elsif one = all (subscriptions) then
     select rowbell.kind_lane(s.kind) into lane from rowbell.subscriptions s where s.id = one;
     ignored := rowbell.jobs_hint(concat(lane, ' ', one % :SHARD_COUNT, ' ', lowest, ' /', one));
     return lane = 'index';

@@ -177,7 +177,7 @@ begin
   perform rowbell.expiry_restart(target, seqs, start_at + coalesce(queued / rate, 0) * interval '1 second');
   if rate is null then
     perform rowbell.turns_give(target.id, added) where target.takes_turns;
-    perform rowbell.jobs_announce(target, seqs[1]);
+    perform rowbell.jobs_wake(array[target.id], seqs[1]);
   else
     perform rowbell.jobs_announce_requeue(target.id);
   end if;

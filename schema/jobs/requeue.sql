@@ -183,7 +183,7 @@ begin
   perform rowbell.documents_restore(target.id, seqs_failed);
   perform rowbell.expiry_restart(target, seqs_taken, now());
   if lowest is not null then
-    perform rowbell.jobs_announce(target, lowest);
+    perform rowbell.jobs_wake(array[target.id], lowest);
     perform rowbell.turns_give(target.id, seqs_taken) where target.takes_turns;
   end if;
   return found_count;

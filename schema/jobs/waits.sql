@@ -72,7 +72,7 @@ begin
              order by k.subscription_id desc, k.event_seq desc limit most)) n
           where n.state = 'waiting' and n.last_class is not null))
          for update skip locked), by_hand => true) m;
-    perform rowbell.jobs_announce(target, lowest) where lowest is not null;
+    perform rowbell.jobs_wake(array[target.id], lowest) where lowest is not null;
     perform rowbell.jobs_announce_requeue(target.id);
   end loop;
 end $$;

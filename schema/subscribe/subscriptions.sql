@@ -93,7 +93,7 @@ begin
     if changed.kind = 'sse' then
       perform rowbell.release_held(changed.id, 0, null);
     end if;
-    perform rowbell.jobs_announce(changed, 0);
+    perform rowbell.jobs_wake(array[changed.id], 0);
   else
     perform rowbell.hold_jobs(changed.id);
   end if;

@@ -125,7 +125,7 @@ end $$;
 
 -- PUBLIC for subscribe, operator.
 -- Does what worker_next does, and also returns what a worker's loop would have to ask for.
--- If no job is ready, it returns one row whose token is NULL.
+-- If no job is ready, it returns at most one row, whose token is NULL.
 create or replace function rowbell.worker_round(
   subscription text, done uuid[], qty int default 1, lease interval default '1 minute',
   ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
@@ -163,7 +163,7 @@ begin
     raise exception 'rowbell: qty must be 1 to 1000, not %', qty using errcode = 'invalid_parameter_value';
   end if;
   worker := rowbell.worker_find(caller, subscription);
-  subscription_id := worker.id;
+  subscription_id := case when not worker.ordered then worker.id end;   -- see worker_horizon
   if worker.settings ?| '{include,context}' then
     reader := rowbell.worker_reader(caller, worker.id);
   end if;

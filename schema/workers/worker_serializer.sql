@@ -50,15 +50,15 @@ begin
   type := rowbell.serialized_type(tracked, op);
 end $$;
 
--- True unless a type has no receiver in a tenant. The stream wants every type. A type that is not declared goes on to
--- rowbell.record, which says so.
-create or replace function rowbell.serializer_is_wanted(type text, tenant text) returns boolean
+-- True if a tenant has a receiver of a type, other than `but`. The stream wants every type. NULL if it is not declared.
+create or replace function rowbell.serializer_is_wanted(type text, tenant text, but int default 0) returns boolean
 language plpgsql stable as $$
 begin
   return (select coalesce((select true from rowbell.routes_matching(t.id, tenant) r
-                            where (select s.kind <> 'sse' from rowbell.subscriptions s where s.id = r.subscription_id)
+                            where r.subscription_id <> but
+                              and (select s.kind <> 'sse' from rowbell.subscriptions s where s.id = r.subscription_id)
                             limit 1), false)
-            from rowbell.event_types t where t.type = serializer_is_wanted.type) is not false;
+            from rowbell.event_types t where t.type = serializer_is_wanted.type);
 end $$;
 
 -- Returns the values of a key's columns.
@@ -71,33 +71,6 @@ begin
   return array(select rowbell.percent_decode(p) from string_to_table(key, '/') as p);
 end $$;
 
--- Tells the tracker that a serializer is at work on a root, and returns what to load.
-create or replace function rowbell.serializer_start(worker_id int, key text, tenant text) returns text
-language plpgsql as $$
-declare
-  parts   constant jsonb := to_jsonb(rowbell.serializer_key_parts(key));
-  ignored boolean;
-begin
-  ignored := pg_try_advisory_xact_lock_shared(:LOCK_SERIALIZING, rowbell.serializer_lock_key(worker_id, key));
-  return jsonb_build_array(case jsonb_array_length(parts) when 1 then parts -> 0 else parts end, tenant,
-                           pg_sequence_last_value('rowbell.events_seq_seq')::text);
-end $$;
-
--- PUBLIC for record.
--- Begins a serializer's job that needs a body, from the values that its fetch has returned. Returns NULL for other
--- jobs, which need serializer_begin. It changes nothing, so the job and the caller are checked only by serializer_end.
-create or replace function rowbell.serializer_open(token uuid, type text, scope text, data jsonb) returns text
-language plpgsql security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
-declare
-  tenant constant text := rowbell.scope_tenant(scope);
-  op     constant text := replace(data ->> 'op', 'read', 'update');
-begin
-  return case when op <> 'delete' and not data ? 'for'
-                   and rowbell.serializer_is_wanted(rowbell.serialized_type(type, op), tenant)
-              then rowbell.serializer_start(rowbell.worker_token_bits(token)::bit(32)::int, data ->> 'key', tenant) end;
-end $$;
-
 -- PUBLIC for record.
 -- Begins a serializer's job. Returns what to load, as the JSON of a key, a tenant and the argument `since` of
 -- serializer_end, or NULL if the job needs no body. It records a delete itself. A key of several columns is a list.
@@ -107,13 +80,19 @@ returns text
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  job record := rowbell.serializer_job(rowbell.caller_of(ticket), token);
+  job     record := rowbell.serializer_job(rowbell.caller_of(ticket), token);
+  parts   constant jsonb := to_jsonb(rowbell.serializer_key_parts(job.key));
+  ignored boolean;
 begin
+  -- A type that is not declared goes on to rowbell.record, which says so.
   if job.receiver_id is null and not rowbell.serializer_is_wanted(job.type, job.tenant) then
     job.type := null;
   end if;
   if job.type is not null and job.op <> 'delete' then
-    return rowbell.serializer_start(job.worker_id, job.key, job.tenant);
+    -- It tells the tracker that a serializer is at work on this root.
+    ignored := pg_try_advisory_xact_lock_shared(:LOCK_SERIALIZING, rowbell.serializer_lock_key(job.worker_id, job.key));
+    return jsonb_build_array(case jsonb_array_length(parts) when 1 then parts -> 0 else parts end, job.tenant,
+                             pg_sequence_last_value('rowbell.events_seq_seq')::text);
   elsif job.receiver_id is null then   -- the last body no longer says what the tenant has
     delete from rowbell.serialized s
      where (s.tracker_id, s.key, s.worker_id, s.type_id) = (job.tracker_id, job.key, job.worker_id, job.type_id);
@@ -136,16 +115,6 @@ begin
       from unnest(publication.key, rowbell.serializer_key_parts(key)) as k (name, part)
       left join pg_attribute a on a.attrelid = publication.relation and a.attname = k.name
      where k.name is not null);
-end $$;
-
--- True if a tenant's updates of a type go to a subscription other than this one. The stream wants every type.
-create or replace function rowbell.serializer_has_others(type text, tenant text, receiver_id int) returns boolean
-language plpgsql stable as $$
-begin
-  return exists (
-    select from rowbell.event_types t cross join rowbell.routes_matching(t.id, tenant) r
-     where t.type = rowbell.serialized_type(serializer_has_others.type, 'update') and r.subscription_id <> receiver_id
-       and (select s.kind <> 'sse' from rowbell.subscriptions s where s.id = r.subscription_id));
 end $$;
 
 -- True if a transaction after this seq may have brought a job's row back to its tenant, or a parent that gives its
@@ -184,8 +153,8 @@ end $$;
 -- Returns false, and does nothing, if the row must be read again from serializer_begin on. Otherwise, with `completes`,
 -- it also does what worker_complete does.
 create or replace function rowbell.serializer_end(
-  token uuid, since bigint, body jsonb, ticket text default rowbell.caller_ticket(),
-  kept bigint default rowbell.lastval_kept(), completes boolean default false)
+  token uuid, since bigint, body jsonb, completes boolean default false,
+  ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
 returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
@@ -219,7 +188,8 @@ begin
       present := null;   -- nothing is sent, because no delete would follow
     -- After a backfill of another body, or of none because the row was briefly away, the receivers differ.
     elsif present = former.digest
-          or former.digest is null and not rowbell.serializer_has_others(job.type, job.tenant, job.receiver_id) then
+          or former.digest is null and rowbell.serializer_is_wanted(
+               rowbell.serialized_type(job.type, 'update'), job.tenant, job.receiver_id) is not true then
       shared := present;
     end if;
     insert into rowbell.serialized (tracker_id, key, worker_id, type_id, read_seq, digest)

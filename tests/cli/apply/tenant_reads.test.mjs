@@ -86,8 +86,10 @@ test("tenant reads: a type stops if a migration renames the tenant's column of a
 
 test('tenant reads: an index stops too', OPTIONS, async t => {
   const p = await project(t, SHOP, { roles: false }), documents = 'select document from rowbell.search where key = \'7\'';
+  await p.apply(file({ products: { shared: true } }, {}));
+  p.sh('rowbell subscription add index found --target postgres --type "orders.*" --columns id --join products.name');
   await p.apply(file({ products: {} }, {}));
-  p.sh('rowbell subscription add index found --target postgres --type "orders.*" --columns id --join products.name; rowbell deliver');
+  p.sh('rowbell deliver');
   p.sql('alter table products rename account_id to owner; insert into orders values (7, 1, 1, 5, 3)');
   await p.run('subscription', 'set', 'found', '--join', 'products.name,products.id');
   await p.run('deliver');

@@ -165,6 +165,13 @@ test('G7: a visit of the housekeeper costs another tenant no turn', async t => {
   assert.equal(built, 1);
 });
 
+test('a build that makes no job sends no hint', async t => {
+  const shop = await byHand(t);
+  await shop.write(`insert into orders values (1, 'a')`);
+  assert.deepEqual(await shop.sql('select b.built, b.hints from rowbell.object_types o, rowbell.build_next(o.subscription_id, 100, 0) b'),
+    [{ built: 1, hints: null }]);
+});
+
 test('a backlog of one tenant gets no turns', async t => {
   const shop = await byHand(t);
   await shop.write(IMPORT.replace('5000', '1000'));
