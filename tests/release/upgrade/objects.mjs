@@ -110,7 +110,9 @@ export async function assertObjectsDelivered(shop) {
   assert.deepEqual(objects('won'), [1, 2, 3, 5, 6, 7].map(wonDeal));
   assert.deepEqual(objects('claimed'), Array(3).fill({ reason: 'late', photos: [{ path: 'dent.png' }] }));
   assert.deepEqual(dataOf(shop, 'saved').map(({ key, op, object }) => `${key} ${op} ${object.status} ${object.items?.length ?? '-'}`), [
-    '1 create won 2', '1 update won 1', '2 create won 2', '2 delete won 2', '3 create won 2', '3 update lost 2',
+    '1 create won 2', '1 update won 1', '2 create won 2',
+    `2 delete won ${lacksNet(shop) ? '-' : 2}`, // these releases have not captured the deleted items
+    '3 create won 2', '3 update lost 2',
     '4 create won 2', '5 create won 2', '6 create won 2', '7 create won 2',
   ]);
   assert.deepEqual(dataOf(shop, 'net').map(data => `${data.op} ${(data.new ?? data.old).total}`).sort(),
