@@ -57,14 +57,18 @@ async function measure(replicas, seconds) {
 }
 
 const { values } = parseArgs({
-    options: { seconds: { type: 'string', default: '60' }, replicas: { type: 'string', default: '1,2,4' } },
+    options: { seconds: { type: 'string', default: '15' }, replicas: { type: 'string', default: '1,2,4' } },
 });
 const seconds = positive('seconds', values.seconds);
+const counts = values.replicas.split(',').map((text) => positive('replicas', text));
+// There and back, because the machine's speed drifts by more than replicas cost.
 const runs = [];
-for (const replicas of values.replicas.split(',').map((text) => positive('replicas', text))) {
+for (const replicas of [...counts, ...counts.toReversed()]) {
     console.error(`measuring with ${replicas} of each process`);
-    runs.push(await measure(replicas, runs.length === 0 ? seconds : seconds / 3));
+    runs.push(await measure(replicas, seconds));
 }
-printTable(runs.map((run) => run.row));
-printTable(costTable(Object.fromEntries(runs.map((run) => [`${run.replicas} of each`, run.usage]))));
-for (const run of runs.slice(1)) printRatio(`path_replicas_${run.replicas}`, run.usage.rate / runs[0].usage.rate);
+const rates = counts.map((_, place) => mean([runs[place].usage.rate, runs.at(-1 - place).usage.rate]));
+const there = runs.slice(0, counts.length);
+printTable(there.map((run, place) => ({ ...run.row, 'events/s': rates[place] })));
+printTable(costTable(Object.fromEntries(there.map((run) => [`${run.replicas} of each`, run.usage]))));
+for (const [place, replicas] of counts.entries()) if (place > 0) printRatio(`path_replicas_${replicas}`, rates[place] / rates[0]);
