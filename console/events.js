@@ -7,6 +7,7 @@ import { code, number, plural, state, when, words } from "./format.js";
 import { jobButtons, jobColumns } from "./jobs.js";
 import { filter, listView } from "./list.js";
 import { eventStates, kindOf } from "./rules.js";
+import { objectSection, originFacts, timelineSection } from "./timeline.js";
 
 const SHOWN = 20; // rows in each list of an event's page
 
@@ -35,6 +36,8 @@ const facts = (event) => record([
   ["Scope", event.scope],
   ["Key", event.key],
   ["Occurred", when(event.occurred_at)],
+  ...originFacts(event),
+  ["Built", when(event.built_at)],
   ["Fanned out", when(event.fanned_out_at)],
   ["Covered", event.covered],
   ["Fan-out failed", event.fanout_attempts > 0 && plural(event.fanout_attempts, "time")],
@@ -75,6 +78,8 @@ export const eventDetail = {
     div("columns",
       section(null, facts(event)),
       event.data !== null && section("Data", make("pre", { id: "data" }, JSON.stringify(event.data, null, 2)))),
+    timelineSection(event.timeline, event.seq),
+    objectSection(event.objects),
     bodySection(event.body),
     section("Fanned out to", destinations(event, filters)),
     section("Attempts",

@@ -6,6 +6,7 @@ import { div, make, record, section, small } from "./dom.js";
 import { number, state, when } from "./format.js";
 import { filter, listView } from "./list.js";
 import { jobStates, kindOf } from "./rules.js";
+import { objectSection, originFacts, timelineSection } from "./timeline.js";
 
 export const jobButtons = (jobs) => [sendNow(jobs), cancelJobs(jobs)];
 export const jobColumns = [
@@ -60,9 +61,12 @@ export const jobDetail = {
       ["Event", eventLink(job)],
       ["Type", job.type],
       ["Subject", job.subject],
+      ...originFacts(job),
       ["Due", when(job.wait_until)],
       ["Lease ends", when(job.lease_until)],
     ])),
+    timelineSection(job.timeline, job.seq),
+    objectSection(job.objects),
     bodySection(job.body),
     section("Attempts", attemptsWithResponses(job.history, attemptColumns)),
   ],

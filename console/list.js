@@ -5,7 +5,7 @@ import { attemptClasses } from "./rules.js";
 import { selectableTable } from "./selection.js";
 
 export const filter = {
-  search: { name: "search", label: "Search", example: "id or key" },
+  search: { name: "search", label: "Search", example: "id, trace or key" },
   subscription: { name: "subscription", label: "Subscription" },
   event: { name: "id", label: "Event", onlyIfSet: true },
   class: { name: "class", label: "Result", choices: Object.keys(attemptClasses) },

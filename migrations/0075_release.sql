@@ -45,5 +45,6 @@ alter type rowbell.child_way add attribute node int, add attribute if_left boole
   add attribute parent text, add attribute reads text[], add attribute narrowed text;
 alter type rowbell.object_plan add attribute ways rowbell.child_way[];
 alter type rowbell.object_change drop attribute has_departed, add attribute root_state text, add attribute rows jsonb;
-alter type rowbell.built_object drop attribute has_context, add attribute context_seq bigint;
+alter type rowbell.built_object drop attribute has_context, add attribute context_seq bigint,
+  add attribute first_cause bigint;
 alter type rowbell.compute_input add attribute rows jsonb, add attribute with_shared boolean;

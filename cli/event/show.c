@@ -11,10 +11,13 @@
 #include "common/webhook/webhook_body.h"
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
+constexpr int OBJECTS_LEAST = 20; // object events that are shown for each builder, whatever the limit
+
 struct history {
-    PGresult *event, *fanout, *skipped, *skipped_count, *attempts;
+    PGresult *event, *timeline, *objects, *fanout, *skipped, *skipped_count, *attempts;
 };
 
 static const char *field(const PGresult *result, const char *name) {
@@ -49,7 +52,10 @@ static const char *field(const PGresult *result, const char *name) {
         return error_set(ret_error, ERROR_SQL, "there is no subscription named '%s': see rowbell subscription list",
                          subscription);
     }
-    return cli_query(cli, &sql_event_fanout, 3, whole_or_brief, &history->fanout, ret_error) &&
+    return cli_query(cli, &sql_event_timeline, 2, values, &history->timeline, ret_error) &&
+           cli_query(cli, &sql_event_objects, DB_VALUES(values[0], DB_INT(MAX(limit, OBJECTS_LEAST))),
+                     &history->objects, ret_error) &&
+           cli_query(cli, &sql_event_fanout, 3, whole_or_brief, &history->fanout, ret_error) &&
            cli_query(cli, &sql_event_skipped, 3, values, &history->skipped, ret_error) &&
            cli_query(cli, &sql_event_attempts, 3, whole_or_brief, &history->attempts, ret_error) &&
            cli_script(cli, "commit", ret_error);
@@ -57,6 +63,8 @@ static const char *field(const PGresult *result, const char *name) {
 
 static void history_close(struct history *history) {
     PQclear(history->event);
+    PQclear(history->timeline);
+    PQclear(history->objects);
     PQclear(history->fanout);
     PQclear(history->skipped);
     PQclear(history->skipped_count);
@@ -70,10 +78,25 @@ static void print_first(const PGresult *subscriptions, int64_t total) {
     }
 }
 
+static void add_timeline(const struct history *history, json_object *json) {
+    json_object_object_add(json, "timeline", output_json_rows(history->timeline));
+    json_object_object_add(json, "objects", output_json_rows(history->objects));
+}
+
+static void print_timeline(const struct history *history) {
+    puts("\ntimeline");
+    output_table_noted(history->timeline);
+    if (PQntuples(history->objects) > 0) {
+        puts("\nobject events");
+        output_table_noted(history->objects);
+    }
+}
+
 static void print_event(const struct history *history, bool as_json) {
     int64_t skipped = db_int64(history->skipped_count, 0, 0), fanned_out = db_int64(history->skipped_count, 0, 2);
     if (as_json) {
         json_object *json = output_json_row(history->event, 0);
+        add_timeline(history, json);
         json_object_object_add(json, "fanout", output_json_rows(history->fanout));
         json_object_object_add(json, "fanout_total", json_object_new_int64(fanned_out));
         json_object_object_add(json, "skipped", output_json_rows(history->skipped));
@@ -83,6 +106,7 @@ static void print_event(const struct history *history, bool as_json) {
         return;
     }
     output_record(history->event, 0);
+    print_timeline(history);
     puts("\nfanned out to");
     print_first(history->fanout, fanned_out);
     if (skipped > 0) {
@@ -248,10 +272,12 @@ bool run_event_show(struct cli *cli, struct error *ret_error) {
 static void print_job(const struct history *history, bool as_json) {
     if (as_json) {
         json_object *json = output_json_row(history->fanout, 0), *event = output_json_row(history->event, 0);
-        for (const char *const *key = FIELDS("seq", "id", "type", "subject"); *key; key++) {
+        for (const char *const *key = FIELDS("seq", "id", "type", "subject", "occurred_at", "trace", "made_from"); *key;
+             key++) {
             json_object_object_add(json, *key, json_object_get(json_object_object_get(event, *key)));
         }
         json_object_put(event);
+        add_timeline(history, json);
         json_object_object_add(json, "history", output_json_rows(history->attempts));
         output_json(json);
         return;
@@ -259,6 +285,7 @@ static void print_job(const struct history *history, bool as_json) {
     output_record(history->fanout, 0);
     puts("\nevent");
     output_record(history->event, 0);
+    print_timeline(history);
     // Records, because a table would cut the error and the response at the terminal's edge.
     for (int row = 0; row < PQntuples(history->attempts); row++) {
         putchar('\n');

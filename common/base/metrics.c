@@ -10,7 +10,8 @@
 constexpr int MAX_LABELS = 2;
 
 // The upper bounds of a histogram's buckets, in seconds. One more bucket (+Inf) follows.
-static const double bounds[] = {0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60};
+static const double bounds[] = {0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,  1,
+                                2.5,   5,      10,    30,   60,    120,  300, 900,  3600, 21600};
 constexpr int BUCKETS = sizeof bounds / sizeof bounds[0] + 1;
 
 struct series {
@@ -111,13 +112,17 @@ void metric_set(int id, const char *label_1, const char *label_2, double value) 
 }
 
 void metric_observe(int id, const char *label_1, double seconds) {
+    metric_observe_many(id, label_1, seconds, 1);
+}
+
+void metric_observe_many(int id, const char *label_1, double seconds, uint64_t count) {
     struct series *series = series_find(id, METRIC_HISTOGRAM, label_1, nullptr, true);
     size_t bucket = 0;
     while (bucket < BUCKETS - 1 && seconds > bounds[bucket]) {
         bucket++;
     }
-    series->buckets[bucket]++;
-    series->value += seconds;
+    series->buckets[bucket] += count;
+    series->value += seconds * (double)count;
 }
 
 double metric_value(int id, const char *label_1, const char *label_2) {

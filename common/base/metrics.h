@@ -18,11 +18,12 @@ struct metric {
 
 // Replaces the registry's table; `table` is kept and indexed by the ids of the caller's enum.
 void metrics_init(const struct metric *table, int count);
-void metric_add(int id, const char *label_1, const char *label_2, double amount); // counters
-void metric_set(int id, const char *label_1, const char *label_2, double value);  // gauges
-void metric_observe(int id, const char *label_1, double seconds);                 // histograms, 1 ms to 60 s
-double metric_value(int id, const char *label_1, const char *label_2);            // 0 when never set
-double metric_total(int id);                                                      // the sum of its series
+void metric_add(int id, const char *label_1, const char *label_2, double amount);      // counters
+void metric_set(int id, const char *label_1, const char *label_2, double value);       // gauges
+void metric_observe(int id, const char *label_1, double seconds);                      // histograms, 1 ms to 6 h
+void metric_observe_many(int id, const char *label_1, double seconds, uint64_t count); // 0 only makes the series
+double metric_value(int id, const char *label_1, const char *label_2);                 // 0 when never set
+double metric_total(int id);                                                           // the sum of its series
 void metric_remove(int id);                    // all its series, until one is set again
 int metric_find(const char *name);             // the id, or -1
 void metric_write(int id, struct buffer *out); // its series, without HELP and TYPE

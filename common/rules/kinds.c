@@ -18,3 +18,7 @@ const struct kind *kind_find(const char *name) {
 const struct kind *kind_lane(const struct kind *kind) {
     return kind->lane ? kind_find(kind->lane) : kind;
 }
+
+const char *kind_label(const struct kind *kind) {
+    return kind->label ? kind->label : kind->name;
+}

@@ -17,7 +17,8 @@ enum kind_secret { KIND_SECRET_NONE, KIND_SECRET_SIGNING, KIND_SECRET_AUTHORIZAT
 
 struct kind {
     const char *name;
-    const char *lane; // the SINK that serves it, if that is another kind; else NULL
+    const char *lane;  // the SINK that serves it, if that is another kind; else NULL
+    const char *label; // its lane in metrics and in status, if that is not its name; else NULL
     enum kind_events events;
     enum kind_secret secret;
     bool repairs; // it logs attempts, and an operator can retry, cancel and requeue its jobs
@@ -34,3 +35,4 @@ struct kind {
 extern const struct kind kind_table[];                 // in the order of the rows; ends with name NULL
 const struct kind *kind_find(const char *name);        // NULL for a kind of a newer release
 const struct kind *kind_lane(const struct kind *kind); // the kind that `lane` names, or else `kind` itself
+const char *kind_label(const struct kind *kind);       // `label`, or else its name

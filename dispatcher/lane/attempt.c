@@ -228,13 +228,13 @@ static enum job_stage judge(struct lane *lane, struct job *job, const struct att
         queue_pause(job->queue, lane->now_ms + outcome->after_ms);
         return JOB_UNSENT;
     }
-    metric_add(METRIC_ATTEMPTS, lane->options.name, attempt_class_name(outcome->class), 1);
-    metric_add(METRIC_OWN_ATTEMPTS, lane->options.name, attempt_class_name(outcome->class),
-               !job->version->subscription.customer);
+    const char *label = lane_label(lane, job->version);
+    metric_add(METRIC_ATTEMPTS, label, attempt_class_name(outcome->class), 1);
+    metric_add(METRIC_OWN_ATTEMPTS, label, attempt_class_name(outcome->class), !job->version->subscription.customer);
     if (outcome->code && strcmp(outcome->code, CODE_UNROUTED) == 0) {
         metric_add(METRIC_MESSAGES_UNROUTED, nullptr, nullptr, 1);
     }
-    metric_observe(METRIC_ATTEMPT_SECONDS, lane->options.name, (double)(lane->now_ms - job->end.started_ms) / 1000);
+    metric_observe(METRIC_ATTEMPT_SECONDS, label, (double)(lane->now_ms - job->end.started_ms) / 1000);
     if (outcome->class == CLASS_LOST) {
         return JOB_FREED; // it may or may not have arrived; the next claim records the attempt as lost
     }

@@ -1,6 +1,7 @@
 #include "dispatcher/lane/subscription.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/rules/kinds.h"
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,6 +43,8 @@ static void read_secrets(struct subscription *subscription, const char *json) {
 struct subscription_version *subscription_version_new(const struct sink *sink,
                                                       const struct subscription_change *change) {
     struct subscription_version *version = memory_alloc(sizeof *version);
+    const struct kind *kind = change->kind ? kind_find(change->kind) : nullptr;
+    version->label = kind ? kind->label : nullptr;
     version->subscription = (struct subscription){.id = change->id,
                                                   .name = memory_copy_text(change->name),
                                                   .kind = memory_copy_text(change->kind),

@@ -11,6 +11,7 @@ constexpr int SUBSCRIPTION_CONCURRENCY_MOST = 64;
 
 struct subscription_version {
     struct subscription subscription;
+    const char *label; // static; its lane in metrics, if that is not the lane that serves it. Else NULL
     bool active;       // it is neither paused nor disabled, and this release knows its settings
     bool takes_values; // or the context, or a body that SQL renders
     int max_in_flight, concurrency_most;

@@ -2,7 +2,20 @@
 -- Locks: none.
 -- Reads at most 10,000 rows of each state, and the first jobs of each subscription that has some
 -- (schema/jobs/backlog.sql), and the state of each customer's endpoint (schema/jobs/trouble.sql).
-with backlog as materialized (select t.*, rowbell.kind_lane(t.kind) as lane from rowbell.trouble_rows(10000) t)
+with backlog as materialized (select t.*, rowbell.kind_label(t.kind) as lane from rowbell.trouble_rows(10000) t),
+queues as materialized (select * from rowbell.own_queues()),
+-- `is true` makes it a lookup in a hash. A join may go over all pairs.
+queued as materialized (select * from backlog b where (b.id in (select q.id from queues q)) is true),
+leases as materialized (
+  select j.subscription_id as id, count(*) filter (where j.lease_until > now()) as running,
+         extract(epoch from now() - min(j.lease_until))::bigint as ended_seconds
+    from rowbell.leased_jobs(array(select b.id from queued b where b.ready > 0), 10000) j group by 1),
+-- Only a fetch makes a worker's retries ready, so they must start a worker too.
+retries as materialized (
+  select w.subscription_id as id, count(*) as due
+    from (select k.subscription_id from rowbell.jobs_waiting k
+           where k.state = 'waiting' and k.run_at <= now() order by k.run_at limit 10000) w
+   where (w.subscription_id in (select q.id from queues q)) is true group by 1)
 -- Each of these gauges has a twin rowbell_own_..., in which customers' own trouble counts as 0.
 select p.prefix || g.name as metric, b.lane, g.label,
        case g.name when 'oldest_due_age_seconds' then max(v.value) else sum(v.value) end::float8 as value
@@ -12,14 +25,30 @@ select p.prefix || g.name as metric, b.lane, g.label,
                             ('backlog_jobs', 'waiting', b.waiting),
                             ('backlog_jobs', 'held', b.held),
                             ('backlog_jobs', 'poisoned', b.poisoned),
-                            ('oldest_due_age_seconds', null, case b.health when 'ok' then b.oldest_due_seconds end),
+                            ('oldest_due_age_seconds', null,
+                             case when rowbell.takes_jobs(b.kind, b.health) then b.oldest_due_seconds end),
                             ('subscriptions_unhealthy', 'failing', (b.health = 'failing')::int),
                             ('subscriptions_unhealthy', 'disabled', (b.health = 'disabled')::int)) g(name, label, value)
  cross join lateral (select coalesce(case when p.with_customers or not b.of_customer then g.value end, 0)) v (value)
  group by p.prefix, g.name, b.lane, g.label
 union all
-select 'rowbell_backlog_due_jobs', b.lane, null, coalesce(sum(b.ready) filter (where b.health = 'ok'), 0)
+select 'rowbell_backlog_due_jobs', b.lane, null,
+       coalesce(sum(b.ready) filter (where rowbell.takes_jobs(b.kind, b.health)), 0)
   from backlog b group by b.lane
+union all
+select g.metric, q.name, g.label, greatest(g.value, 0)
+  from queues q left join queued b using (id) left join leases l using (id) left join retries r using (id)
+ cross join lateral (select b.ready - coalesce(l.running, 0) + coalesce(r.due, 0),
+                            b.health in ('paused', 'disabled')) as d (jobs, is_stopped)
+ cross join lateral (values
+   -- The counts have limits, so a queue that has an age has at least one job.
+   ('rowbell_queue_jobs', 'ready', case when not d.is_stopped then greatest(d.jobs, (b.oldest_due_seconds > 0)::int) end),
+   ('rowbell_queue_jobs', 'running', l.running),
+   ('rowbell_queue_jobs', 'waiting', b.waiting - coalesce(r.due, 0)),
+   ('rowbell_queue_jobs', 'held', b.held + case when d.is_stopped then d.jobs else 0 end),
+   ('rowbell_queue_jobs', 'poisoned', b.poisoned),
+   ('rowbell_queue_oldest_due_age_seconds', null,
+    case when not d.is_stopped then greatest(b.oldest_due_seconds, l.ended_seconds) end)) g (metric, label, value)
 union all
 select g.metric, g.label, null, g.value
   from rowbell.customers_outage((select jsonb_object_agg(b.id, b.stuck_since) from backlog b)) o

@@ -44,7 +44,8 @@ begin
   select now(), greatest(e.oldest_due_seconds, l.oldest_due_seconds, 0), l.failing, e.pending + e.retrying + l.jobs,
          o.delivered, o.failed, round(o.p99_ms), event_rate, newest_seq, true
     from rowbell.event_backlog(10000) e,
-         (select max(b.oldest_due_seconds) filter (where b.health = 'ok') as oldest_due_seconds,
+         (select max(b.oldest_due_seconds) filter (where rowbell.takes_jobs(b.kind, b.health))
+                   as oldest_due_seconds,
                  count(*) filter (where b.health = 'failing') as failing, coalesce(sum(b.jobs), 0) as jobs
             from backlogs b) l,
          outcomes o

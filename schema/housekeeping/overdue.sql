@@ -125,7 +125,7 @@ begin atomic
   behind as materialized (
     select s.id, s.name, s.customer, o.occurred_at
       from ids i
-     cross join lateral (select k.id, k.name, k.customer from rowbell.subscriptions k
+     cross join lateral (select k.id, k.name, k.kind, k.customer from rowbell.subscriptions k
                           where k.id = i.id and k.state = 'active' and k.kind <> 'pull' limit 1) s
       left join lateral (select t.failing_since from rowbell.subscription_state t
                           where t.subscription_id = s.id limit 1) h on true
@@ -135,7 +135,8 @@ begin atomic
         where j.subscription_id = s.id
           and (j.uncounted > j.lost and j.lease_until > now()) is not true   -- a postponed job that runs is not late
         order by j.event_seq limit 1) o
-     where o.occurred_at < now() - jobs_ms * interval '1 millisecond' and h.failing_since is null),
+     where o.occurred_at < now() - jobs_ms * interval '1 millisecond'
+       and rowbell.takes_jobs(s.kind, case when h.failing_since is null then 'ok' else 'failing' end)),
   late as (
     select 'events' as subject, extract(epoch from now() - e.occurred_at)::int as seconds
       from (select v.occurred_at from rowbell.events v

@@ -224,17 +224,24 @@ language sql immutable
 return (kind not in ('builder', 'tracker') or health <> 'ok' or poisoned > 0 or oldest_due_seconds > 60) is true;
 
 -- INTERNAL for dispatcher, operator.
--- One row for each rowbell.kind_lane in use. `due` (ready jobs) and oldest_due_seconds cover only healthy subscriptions: that is the
--- work which more dispatchers could do. failing and disabled count subscriptions.
+-- True if only a lack of dispatchers or workers keeps the ready jobs of a row of backlog_rows waiting. A failure slows
+-- a dispatcher down, but no worker.
+create or replace function rowbell.takes_jobs(kind text, health text) returns boolean
+language sql immutable
+return health = 'ok' or health = 'failing' and kind = 'worker';
+
+-- INTERNAL for dispatcher, operator.
+-- One row for each rowbell.kind_label in use. `due` (ready jobs) and oldest_due_seconds cover only the work which more dispatchers
+-- or workers could do. failing and disabled count subscriptions.
 create or replace function rowbell.lane_backlog(most int)
 returns table (lane text, ready bigint, waiting bigint, held bigint, poisoned bigint, due bigint, oldest_due_seconds bigint,
                failing bigint, disabled bigint)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
-  select rowbell.kind_lane(b.kind), sum(b.ready)::bigint, sum(b.waiting)::bigint,
+  select rowbell.kind_label(b.kind), sum(b.ready)::bigint, sum(b.waiting)::bigint,
          sum(b.held)::bigint, sum(b.poisoned)::bigint,
-         coalesce(sum(b.ready) filter (where b.health = 'ok'), 0)::bigint,
-         coalesce(max(b.oldest_due_seconds) filter (where b.health = 'ok'), 0),
+         coalesce(sum(b.ready) filter (where rowbell.takes_jobs(b.kind, b.health)), 0)::bigint,
+         coalesce(max(b.oldest_due_seconds) filter (where rowbell.takes_jobs(b.kind, b.health)), 0),
          count(*) filter (where b.health = 'failing'),
          count(*) filter (where b.health = 'disabled')
     from rowbell.backlog_rows(most, with_idle => false) b

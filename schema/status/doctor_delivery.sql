@@ -64,10 +64,11 @@ begin atomic
     from backlog b where b.kind = 'pull' and b.health = 'failing'
   union all
   select 'backlog', 'jobs', b.name, format('%s s old, %s ready', b.oldest_due_seconds, b.ready),
-         rowbell.remedy_of(command => array['subscription', 'show', b.name], variant => case when b.kind in ('worker', 'broker') then b.kind else '' end),
+         rowbell.remedy_of(command => array['subscription', 'show', b.name],
+                           variant => case when b.kind in ('worker', 'broker', 'builder', 'tracker')
+                                           then rowbell.kind_label(b.kind) else '' end),
          b.ready, ' ready, late by over a minute', b.of_customer
-    from backlog b   -- a failure slows a dispatcher down, but no worker
-   where (b.health = 'ok' or b.health = 'failing' and b.kind = 'worker') and b.oldest_due_seconds > 60
+    from backlog b where rowbell.takes_jobs(b.kind, b.health) and b.oldest_due_seconds > 60
   union all
   select 'waits for its rate', 'subscription', b.name, format('%s jobs are ready', b.ready),
          rowbell.remedy_of(command => array['subscription', 'show', b.name]), b.ready, ' jobs are ready', false

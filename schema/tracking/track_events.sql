@@ -125,6 +125,7 @@ begin
     built := rowbell.track_built(plan, types[side.plan], side, former.changed,
                                  case side.op when 'create' then plan.sources else former.sources end);
     built.context_seq := rowbell.object_context(plan.declared, side.scope, root.last_seq, root.root_seq, stays);
+    built.first_cause := root.first_seq;
     events := array_append(events, built);
   end loop;
   foreach side in array sides loop

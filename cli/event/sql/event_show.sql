@@ -5,7 +5,9 @@
 with wanted as materialized (
   select case when @event ~ '^[0-9]+$' then @event::bigint else rowbell.event_seq(@event::uuid) end as seq)
 select e.seq, rowbell.event_id(e.occurred_at, e.seq) as id, t.type, e.subject, e.scope, e.key, e.op, e.data,
-       e.occurred_at,
+       rowbell.event_time(e) as occurred_at, rowbell.event_trace(e.seq) as trace,
+       rowbell.event_cause(e.seq) as made_from,
+       nullif(e.occurred_at, rowbell.event_time(e)) as built_at,
 \ir event_state.sql
        as state,
        case when not rowbell.event_is_covered(e) then null

@@ -2,7 +2,8 @@
 -- Indexes: events_claim for pending events, events_set_aside_pkey for failed events, events_pkey for the others.
 \ir filter.sql
 , examined as not materialized (
-  (select e.seq as place, e.*, case when f.search is not null then e end as event
+  (select e.seq as place, e.*, case when f.search is not null then e end as event,
+          rowbell.may_have_document(e) as may_be_object
      from filter f, rowbell.events e
     where (f.states <@ '{poisoned,retrying}') is not true
       and (f.states is distinct from '{pending}'
@@ -14,14 +15,16 @@
   union all
   (select a.event_seq, e.*
      from filter f, rowbell.events_set_aside a
-     left join lateral (select v.*, v from rowbell.events v where v.seq = a.event_seq limit 1) e on true
+     left join lateral (select v.*, v, rowbell.may_have_document(v) from rowbell.events v
+                         where v.seq = a.event_seq limit 1) e on true
     where f.states <@ '{poisoned,retrying}'
       and (f.after is null or a.event_seq < f.after[1])
       and (f.seqs is null or a.event_seq = any (f.seqs))
     order by a.event_seq desc limit @step_rows)
 ),
 found as materialized (
-  select e.seq, e.type_id, e.subject, e.scope, e.occurred_at, e.fanout, d.state
+  select e.seq, e.type_id, e.subject, e.scope, e.occurred_at, e.fanout, d.state,
+         coalesce(case when e.may_be_object then rowbell.cause_time(e.seq) end, e.occurred_at) as written_at
     from filter f, examined e, lateral (
       select case when f.states = '{poisoned}' then e.poisoned_at else e.occurred_at end as at,
 \ir event_state.sql

@@ -30,6 +30,8 @@ with filter as not materialized (
          coalesce(@highest_seq::bigint, 9223372036854775807) as highest_seq,
          @since::timestamptz as since, @until::timestamptz as until,
          @subject::text as subject, lower(@search::text) as search,
+         -- The id of a trace, alone or in a traceparent. The subquery computes it once.
+         (select substring(lower(@search) from '^ *(?:00-)?([0-9a-f]{32})(?:-[0-9a-f]{16}-[0-9a-f]{2})? *$')) as trace,
          @states::text[] as states, @classes::text[] as classes, @code::text as code,
          @after::bigint[] as after, @dry_run::boolean as dry_run,
          -- dry_run is NULL in a list. A change reads the events and attempts of jobs only if a filter needs them.

@@ -73,6 +73,14 @@ test('a failure leads to all undelivered jobs, each with its last result and why
     assert.equal(await page.locator('#tools button').count(), 0, 'open jobs cannot be requeued');
 });
 
+test("a job's timeline begins at the write, and ends with the wait that is not over", async () => {
+    await open(`jobs/partner/${(await psql(`select seq from rowbell.events where subject = 'orders/2'`)).trim()}`);
+    assert.deepEqual(await cells('Step'), ['write', 'relay', 'queue', 'attempt', 'retry']);
+    assert.deepEqual((await cells('Cause')).slice(-2), ['1: http_5xx, 500', 'its next attempt is not due yet']);
+    assert.match(await page.locator('#timeline td[data-label="Duration"]').last().innerText(), / so far$/);
+    assert.equal(await page.locator('#timeline .span .open').count(), 1);
+});
+
 test('a finding links to its subscription, whose pause has a time of its own', async () => {
     await psql(`update rowbell.subscription_state set failing_since = now() - interval '3 hours' where failing_since is not null`);
     await open('subscriptions/partner');

@@ -165,6 +165,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_release_stream_jobs', 2000, 2500, ''),
   -- Without autovacuum, the BRIN index has no summary of the 3 units of attempts.
   ('dispatcher_sample_history', 2, 100000 + 30 * subscriptions() + 12 * dead() + unit(3), ''),
+  ('dispatcher_count_outcomes', 1, 100000 + 30 * subscriptions() + 12 * dead() + unit(3), 'null'),
   ('dispatcher_sealing_due', 1, 10, '0'),
   ('dispatcher_sealing_problem', 1, 100 + 6 * subscriptions(), $$'{0123456789abcdef}'$$),   -- a key that is not in use
   ('dispatcher_sealing_store', 1, 20, (select quote_literal(json_agg(d)) from (
@@ -198,6 +199,8 @@ create view cases (statement, work, reads, arguments) as values
   ('cli/event/sql/event_body.sql', 1, 100, 'unit(2) + 1'),
   ('cli/event/sql/event_unknown.sql', 1, 100, 'array[unit(2) + 1, 0]::text[]'),
   ('cli/event/sql/event_fanout.sql', 5, 100, 'unit(7), null, 5'),
+  ('cli/event/sql/event_timeline.sql', 2, 200, 'unit(7), null'),
+  ('cli/event/sql/event_objects.sql', 0, 100, 'unit(7), 20'),
   ('cli/event/sql/job_body.sql', 1, 100, $$'busy', unit(2) + 1, 0$$),
   ('cli/event/sql/preview_body.sql', 1, 300, $$'busy', null, unit(2) + 1, null$$),
   ('cli/sql/history_merged.sql', 0, 11000, '604800000'),

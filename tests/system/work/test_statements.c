@@ -182,6 +182,7 @@ static const char *const periodic[][2] = {
     {"dispatcher_alert_backlog", ""},
     {"dispatcher_alert_pending", ""},
     {"dispatcher_backfill_step", ""},
+    {"dispatcher_count_outcomes", "(null)"},
     {"dispatcher_expire_jobs", "(0)"},
     {"dispatcher_follow_failover", "(null)"},
     {"dispatcher_held_survey", ""},
