@@ -263,7 +263,7 @@ export function connect(url, options = {}, host = globalThis.location && globalT
 
   // A short pause is no reason to warn a user. A stream that is open but silent is one.
   const judgeLive = () => {
-    if (role === CLOSED) return;
+    if (role === CLOSED || host.document?.prerendering) return; // a prerendered page cannot lead or follow yet
     if (state === "connecting") return (liveTimer ??= setTimeout(setLive, NOT_LIVE_MS));
     clearTimeout(liveTimer);
     liveTimer = setTimeout(setLive, NOT_HEARD_MS);
@@ -624,6 +624,7 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     host[method]?.("pagehide", sleep);
     host[method]?.("pageshow", wake);
     host.document?.[method]("freeze", sleep);
+    host.document?.[method]("prerenderingchange", judgeLive);
     for (const type of ["resume", "visibilitychange"]) host.document?.[method](type, wake);
   };
 

@@ -94,6 +94,20 @@ test('a connection that ends is not left to the browser: the next has a fresh UR
     assert.deepEqual(said.resets, []);
 });
 
+test('a prerendered page counts the wait for its stream from its activation', async () => {
+    const w = world(), tab = w.tab(), calls = [];
+    w.admit = (source) => source.fail(0);
+    tab.host.document.prerendering = true;
+    follow(tab, { onLive: (isLive) => calls.push(isLive) });
+    await w.pass(60_000);
+    tab.host.document.prerendering = false;
+    tab.fire('prerenderingchange');
+    await w.pass(5999);
+    assert.deepEqual(calls, []);
+    await w.pass(1);
+    assert.deepEqual(calls, [false]);
+});
+
 test('a page is not live 10 s after its last event, at a refusal, and while the stream is behind', async () => {
     const w = world(), calls = [];
     const tabs = [0, 1].map((number) => follow(w.tab(), { onLive: (isLive) => calls.push(`${number} ${isLive}`) }));
