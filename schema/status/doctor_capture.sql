@@ -142,8 +142,9 @@ create or replace function rowbell.doctor_writes() returns setof rowbell.finding
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off set plan_cache_mode = force_generic_plan as $$
 declare publications constant rowbell.published[] := array(select p from rowbell.published_tables() p);
 begin
-  return query select 'triggers of a table that is not published', 'table', g.tgrelid::regclass::text, g.tgname || ' captures nothing here',
-         rowbell.remedy_of(sql => format('drop trigger %I on %s', g.tgname, g.tgrelid::regclass))
+  return query select 'triggers of a table that is not published', 'table', g.tgrelid::regclass::text,
+         'nothing is captured by ' || string_agg(g.tgname, ', ' order by g.tgname),
+         rowbell.remedy_of(sql => string_agg(format('drop trigger %I on %s', g.tgname, g.tgrelid::regclass), '; ' order by g.tgname))
     from pg_trigger g join pg_proc f on f.oid = g.tgfoid
    where f.pronamespace = 'rowbell'::regnamespace and starts_with(f.proname, 'capture_') and not g.tgisinternal
      and case when f.proname in ('capture_moves', 'capture_late') and g.tgparentid = 0   -- its argument is a rowbell.version_tag
@@ -152,6 +153,7 @@ begin
      and g.tgrelid not in (select r from rowbell.published p cross join rowbell.published_candidates(p) c
                             cross join rowbell.publish_relations(c.relation) r)
      and g.tgrelid not in (select rowbell.publish_relations(t.relation) from rowbell.tenant_tables_unpublished() t)
+   group by g.tgrelid
   union all
   select 'key is not unique', 'table', p.relation::regclass::text, array_to_string(k.columns, ', '),
          rowbell.remedy_of(sql => format('create unique index %son %s (%s)', (select 'concurrently ' from pg_class c where c.oid = p.relation and c.relkind <> 'p'),

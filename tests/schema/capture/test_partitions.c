@@ -136,10 +136,12 @@ START_TEST(what_is_not_followed_doctor_names) {
     ck_assert_str_eq(
         sql_text(
             owner,
-            "select string_agg(distinct problem || ' ' || subject, ', ') from rowbell.doctor() where problem not in "
-            "('no process', 'backlog', 'prepared transactions may fail')"),
+            "select string_agg(problem || ' ' || subject, ', ' order by subject) from rowbell.doctor() where problem "
+            "not in ('no process', 'backlog', 'prepared transactions may fail')"),
         "triggers of a table that is not published public.child, triggers of a table that is not published "
         "public.old_1, triggers of a table that is not published public.p_2");
+    sql_run(owner, sql_text(owner, "select remedy from rowbell.doctor() where subject = 'public.p_2'"));
+    ck_assert_int_eq(sql_int(owner, "select count(*) from pg_trigger where tgrelid = 'p_2'::regclass"), 0);
     sql_run(owner, "insert into filled values (46, 'x', 0); insert into p_1 values (3, 'x', 0)");
     ck_assert_str_eq(told(owner), "create x 46, create x 3");
     sql_run(owner, "select rowbell.publish('p', scope => 'tenant')");

@@ -176,10 +176,9 @@ START_TEST(a_capture_function_captures_its_own_table_alone) {
                    "insert into own.other values (1); insert into mine values (1); truncate own.other;"
                    "insert into own.t values (5)");
     ck_assert_str_eq(sql_text(admin, "select string_agg(subject, ' ') from rowbell.events"), "t/5");
-    ck_assert_int_eq(
-        sql_int(admin,
-                "select count(*) from rowbell.doctor() where problem = 'triggers of a table that is not published'"),
-        3);
+    ck_assert_str_eq(sql_text(admin, "select string_agg(detail, '; ' order by subject) from rowbell.doctor() "
+                                     "where problem = 'triggers of a table that is not published'"),
+                     "nothing is captured by t, u; nothing is captured by t");
     // Somebody else's are not lent.
     sql_run(admin, "create table posts (id int primary key); select rowbell.publish('posts')");
     sql_run(owner, "select rowbell.publish_lend_as(2, true)");
