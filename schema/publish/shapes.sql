@@ -102,7 +102,11 @@ begin
       join jsonb_each(shape -> 'columns') as n (name, facts)
         on case when restored then n.name = o.name else n.facts -> 'number' = o.facts -> 'number' end
      where n.facts -> 'type' <> o.facts -> 'type'
-        or not restored and has_moved and n.facts -> 'version' <> o.facts -> 'version'
+        -- The WAL lacks cmin, so it falls to 0 in a failover or a crash. Only a higher one is a later command.
+        or not restored and has_moved
+           and (split_part(n.facts ->> 'version', '.', 1) <> split_part(o.facts ->> 'version', '.', 1)
+                or string_to_array(n.facts ->> 'version', '.')::bigint[]
+                   > string_to_array(o.facts ->> 'version', '.')::bigint[])
         -- An enum may gain labels, but a renamed label changes rows.
         or o.facts -> 'labels' <> jsonb_path_query_array(n.facts, '$.labels[*] ? (@ == $labels[*])', o.facts)
     order by 1);
