@@ -116,6 +116,7 @@ static void print_ready(const struct child *gateway, const struct child *portal,
 // A developer's endpoints and pages are on the same machine.
 static void start(struct stack *stack, const struct cli *cli, const char *listen, const char *next_step) {
     struct child *dispatcher = stack_add(stack, PROGRAM_DISPATCHER);
+    words_add(&dispatcher->arguments, "--development");
     words_add(&dispatcher->arguments, "--allow-egress=127.0.0.0/8,::1");
     pass_list(cli, "allow-egress", dispatcher, "allow-egress");
     words_add(&dispatcher->arguments, "--allow-customer-egress=127.0.0.0/8,::1");

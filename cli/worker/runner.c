@@ -228,7 +228,10 @@ static void on_round(void *arg, const struct db_reply *reply, const struct error
         log_warn("round_failed", LOG_TEXT("error", error->text));
     }
     if (!reply) {
-        runner->retry_ms = runner->fetch_ms = clock_ms() + RETRY_MS;
+        // A copy that waits refuses only the fetch, so the results go again at once.
+        bool only_fetch = runner->asked > 0 && strcmp(error->sqlstate, "55000") == 0;
+        runner->fetch_ms = clock_ms() + RETRY_MS;
+        runner->retry_ms = only_fetch ? clock_ms() : runner->fetch_ms;
     }
     runner->round_ms = 0;
     step(runner);

@@ -203,8 +203,8 @@ static void addresses_write(struct db_target *target) {
     for (size_t i = 0; i < target->host_count; i++) {
         const struct host *host = &target->hosts[i];
         buffer_clear(&one);
-        buffer_format(&one, "%s:%s/%s", *host->name ? host->name : host->address, *host->port ? host->port : "5432",
-                      database);
+        buffer_format(&one, "%s:%s/%s?user=%s", *host->name ? host->name : host->address,
+                      *host->port ? host->port : "5432", database, parameter(target, "user"));
         db_array_text(&target->addresses, one.bytes);
     }
     db_array_end(&target->addresses);

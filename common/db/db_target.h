@@ -39,7 +39,7 @@ void db_target_silent(struct db_target *target, uint64_t waited_ms);
 const struct error *db_target_error(const struct db_target *target); // never holds the password
 // A connection string for the place that was tried last; a view. It may hold the password.
 const char *db_target_place(const struct db_target *target);
-// The hosts of this round as the URL names them, each as HOST:PORT/DATABASE, in an array literal; a view.
+// The hosts of this round as the URL names them, each as HOST:PORT/DATABASE?user=LOGIN, in an array literal; a view.
 const char *db_target_addresses(const struct db_target *target);
 // True if the password of this round came from a flag or a variable, so that only a restart can change it.
 bool db_target_password_is_fixed(const struct db_target *target);

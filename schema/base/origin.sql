@@ -38,4 +38,4 @@ return exists (select from pg_stat_activity a
                           and coalesce(a.backend_start < now() - interval '1 second'
                                        and (a.state <> 'idle' or a.state_change > now() - interval '5 seconds'),
                                        not exists (select from rowbell.environment e
-                                                    where e.home = rowbell.home_of(e.xmin)))));
+                                                    where e.home is null or e.home = rowbell.home_of(e.xmin)))));

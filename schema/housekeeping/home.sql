@@ -4,6 +4,12 @@
 -- it: the server is another, and so is the address. The address is the one in the dispatcher's URL, because the
 -- server's own IP changes with each restart of a container.
 
+-- Returns a dispatcher's addresses as they are stored. A shared pooler chooses the server by the login, as in
+-- app.PROJECT. Only what the login adds to the role's name counts, so that a change of the role stops nothing.
+create or replace function rowbell.home_addresses(reached text[]) returns text[]
+language sql stable
+return array(select replace(a, '?user=' || session_user, '?user=') from unnest(reached) as a);
+
 -- Returns what a dispatcher with this ROWBELL_ENVIRONMENT and these addresses must do about the home, or NULL.
 --   settle  there is no home yet
 --   note    this is the home, but the server or an address is new
@@ -12,13 +18,17 @@
 --   doubt   this may be a snapshot. A dispatcher with a known address ends the doubt.
 create or replace function rowbell.home_step(claimed text, reached text[]) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  present constant text[] := rowbell.home_addresses(reached);
 begin
   return (select case
             when e.home is null then 'settle'
             when is_same and not e.in_doubt and e.claimed_seq > (select q.last_value from rowbell.events_seq_seq q)
               then 'claim'
-            when is_same and (e.addresses = '{}' or e.addresses && reached or e.server = rowbell.server_start()) then
-              case when e.in_doubt or e.server is distinct from rowbell.server_start() or not e.addresses @> reached
+            when is_same and (e.addresses = '{}' or e.addresses && present or e.server = rowbell.server_start()
+                              -- 0.8.0 stored no login. The next note drops such addresses.
+                              or e.addresses && array(select split_part(a, '?user=', 1) from unnest(reached) as a)) then
+              case when e.in_doubt or e.server is distinct from rowbell.server_start() or not e.addresses @> present
                    then 'note' end
             when e.name = rowbell.environment_spelled(claimed) and not rowbell.is_logical_copy() then 'claim'
             when is_same and not e.in_doubt then 'doubt' end
@@ -39,7 +49,8 @@ begin
       using errcode = 'object_not_in_prerequisite_state', hint = 'Drop its replication subscription first.';
   end if;
   perform rowbell.outrun_lost_commits();
-  perform rowbell.environment_write((mark, 'here', '{}', null, false, q.last_value)) from rowbell.events_seq_seq q;
+  perform rowbell.environment_write((mark, 'here', '{}', rowbell.server_start(), false, q.last_value))
+     from rowbell.events_seq_seq q;
   delete from rowbell.portal_links;
   return mark;
 end $$;
@@ -59,10 +70,13 @@ begin
   end if;
   present.in_doubt := step = 'doubt';
   if step <> 'doubt' then
+    -- A restore in place looks like a restart. The margin is small, so that the sequence stays with the clock.
+    perform rowbell.raise_seq(margin => 1000000) where present.server <> rowbell.server_start();
+    reached := rowbell.home_addresses(reached);
     present.home := 'here';
     present.server := rowbell.server_start();
-    present.addresses := reached
-                         || array(select a from unnest(present.addresses) as a where a <> all (reached) limit 100);
+    present.addresses := reached || array(select a from unnest(present.addresses) as a
+                                           where a <> all (reached) and a like '%?user=%' limit 100);
   end if;
   perform rowbell.environment_write(present);
 end $$;
@@ -86,17 +100,18 @@ end $$;
 -- INTERNAL for dispatcher, operator.
 -- Keeps the home up to date for a dispatcher, and raises an error if the mark refuses it. `stay` is one of:
 --   check     it changes nothing, and says what a dispatcher would find
---   once      it gives a database no first home, so that clones of a test database work
+--   once      it exits when nothing is due
 --   resident  the usual dispatcher
 --   marking   the same, and its name becomes the mark
+-- Unless it `settles`, it gives a database no first home, so that clones of a developer's database work.
 create or replace function rowbell.home_visit(
-  claimed text, reached text[], stay text, out copy_error text, out is_marked boolean)
+  claimed text, reached text[], stay text, settles boolean, out copy_error text, out is_marked boolean)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   step constant text := rowbell.home_step(claimed, reached);
 begin
   perform rowbell.environment_check(claimed, null);
-  if step is not null and stay <> 'check' and (step, stay) <> ('settle', 'once') then
+  if step is not null and stay <> 'check' and (settles or step <> 'settle') then
     perform rowbell.home_follow(claimed, reached);
   end if;
   if (case when stay = 'check' and step is not null then step = 'doubt' else rowbell.is_copy() end) then

@@ -3,13 +3,13 @@
 -- Raises the event sequence above every value that a lost history may have used. Search engines refuse a document whose version is
 -- lower than the stored one. 2^32 exceeds any number of lost events. The clock in microseconds exceeds earlier raises that were lost
 -- too, as when one backup is restored twice.
-create or replace function rowbell.raise_seq() returns void
+create or replace function rowbell.raise_seq(margin bigint default 4294967296) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   -- Serialize: a session that read the value before another session's raise would lower it again.
   perform from rowbell.installation for update;
   perform setval('rowbell.events_seq_seq',
-                 greatest(q.last_value + 4294967296, (extract(epoch from clock_timestamp()) * 1000000)::bigint))
+                 greatest(q.last_value + margin, (extract(epoch from clock_timestamp()) * 1000000)::bigint))
      from rowbell.events_seq_seq q;
 end $$;
 

@@ -90,7 +90,8 @@ end $$;
 -- PUBLIC for subscribe, operator.
 -- Leases up to qty (1 to 1,000) jobs of one of the caller's worker subscriptions, oldest first, and returns their events. It returns
 -- at most 1 MiB of data, or one larger event. It does not wait for jobs or for other workers. A paused subscription returns no rows.
--- Errors: 42704 if the caller has no such subscription; 22023 if qty or lease (up to 1 day) is out of range.
+-- Errors: 42704 if the caller has no such subscription; 22023 if qty or lease (up to 1 day) is out of range;
+-- 55000 if the database is a copy that waits.
 create or replace function rowbell.worker_fetch(subscription text, qty int default 1, lease interval default '1 minute',
                                                ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
 returns table (token uuid, id uuid, type text, subject text, scope text, data jsonb, attempt int, lease_until timestamptz,

@@ -175,6 +175,10 @@ begin
 
   -- Decide how many jobs may run, and lock them.
   if not worker.active then
+    -- An error would undo `done`, so the next call raises it. A customer's poll is not told.
+    if coalesce(done, '{}') = '{}' and rowbell.is_copy() and not rowbell.is_pull(worker.id) then
+      raise exception 'rowbell: %', rowbell.copy_error() using errcode = 'object_not_in_prerequisite_state';
+    end if;
     heads := '{}';
   elsif worker.has_held or worker.ordered or worker.takes_turns or worker.settings ?| '{max_in_flight,rate}' then
     chooses := true;

@@ -48,7 +48,8 @@ function at(t, url) {
     return { stop, isReady: () => answers(/^200/), waits: () => answers(new RegExp(`^503 .*${WAITS.source}`)) };
   };
   const fetches = () => sql(`begin; select count(*) from rowbell.worker_fetch('mail', 100); rollback`) !== '0';
-  return { url, sql, run, sh, serve, fetches };
+  const refusesFetch = () => assert.throws(fetches, WAITS);
+  return { url, env, sql, run, sh, serve, fetches, refusesFetch };
 }
 
 function created(t, on = server, how = '') {
@@ -81,7 +82,7 @@ async function production(t, name, on = server) {
     assert.equal(place.sql(`select count(*) from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id
       where s.name = 'partner' and j.attempts = 0`), '1');
     assert.equal(got.length, before);
-    assert.ok(!place.fetches());
+    place.refusesFetch();
   };
   const running = await site.serve(name);
   await delivers(site);
@@ -95,8 +96,8 @@ async function restored(t, site) {
   return copy;
 }
 
-// A server of its own, from a base backup.
-async function snapshotOf(t, url) {
+// A server of its own, from a base backup. `how` has further flags of pg_basebackup.
+async function snapshotOf(t, url, ...how) {
   const directory = mkdtempSync(`${tmpdir()}/snapshot-`), place = new URL(url);
   const asOwner = process.getuid() === 0 ? ['setpriv', '--reuid=postgres', '--regid=postgres', '--init-groups'] : [];
   const tool = (name, ...words) => {
@@ -109,7 +110,7 @@ async function snapshotOf(t, url) {
   const stop = () => tool('pg_ctl', '-D', data, '-m', 'fast', 'stop');
   const start = () => tool('pg_ctl', '-D', data, '-l', `${directory}/log`, '-w', 'start', '-o',
     `-p ${place.port} -c listen_addresses=127.0.0.1 -c unix_socket_directories='' -c fsync=off`);
-  tool('pg_basebackup', '--no-sync', '--checkpoint=fast', '-d', url, '-D', data);
+  tool('pg_basebackup', '--no-sync', '--checkpoint=fast', '-d', url, '-D', data, ...how);
   place.port = `${await freePort()}`;
   start();
   t.after(() => {
@@ -134,12 +135,64 @@ async function snapshotOf(t, url) {
     stop();
     start();
   };
-  return { ...at(t, place.href), upgrade, restart };
+  // Returns a function that puts the present files back, behind the same port.
+  const backUp = () => {
+    tool('pg_basebackup', '--no-sync', '--checkpoint=fast', '-d', place.href, '-D', `${directory}/backup`);
+    return () => {
+      stop();
+      rmSync(data, { recursive: true });
+      execFileSync('cp', ['-a', `${directory}/backup`, data]);
+      start();
+    };
+  };
+  return { ...at(t, place.href), upgrade, restart, backUp };
+}
+
+// A pooler that several projects share. The login USER.PROJECT leads to USER on the server at ports[PROJECT].
+// Returns a function that gives a site's commands and processes in a project.
+async function sharedPooler(t, ports) {
+  const pooler = createServer(client => {
+    client.on('error', () => client.destroy()).once('data', packet => {
+      const text = packet.toString('latin1'), [login, project] = /(?<=\0user\0\w+)\.(\w+)/.exec(text) ?? [];
+      if (!login) return void client.destroy(); // a request to cancel
+      const first = Buffer.from(text.replace(login, ''), 'latin1'), database = connect(Number(ports[project]), '127.0.0.1');
+      first.writeUInt32BE(first.length);
+      database.write(first);
+      client.pipe(database).on('error', () => client.destroy()).pipe(client).on('close', () => database.destroy());
+    });
+  }).listen(0, '127.0.0.1');
+  await once(pooler, 'listening');
+  t.after(() => void pooler.close());
+  return (site, project, user = new URL(site.url).username) => {
+    const url = `postgres://${user}.${project}@127.0.0.1:${pooler.address().port}/${site.name}?sslmode=disable&gssencmode=disable`;
+    const place = at(t, url);
+    Object.assign(place.env, { DIRECT_DATABASE_URL: url, PGPASSWORD: new URL(site.url).password });
+    return place;
+  };
+}
+
+const portOf = ({ url }) => new URL(url).port;
+
+// Runs the processes at `address` until an order of `place` has arrived, and returns its version.
+async function deliversAt(address, site, place, name = '') {
+  const running = await address.serve(name);
+  await running.isReady();
+  const version = await site.delivers(place);
+  await running.stop();
+  return version;
+}
+
+// A production that was never claimed, on a server that the test may stop. It has no address yet.
+async function productionApart(t, name) {
+  const site = await production(t, name, await emptyServer()), live = await snapshotOf(t, site.url);
+  live.sql(`select rowbell.environment_write((name, home, '{}', null, false, null)) from rowbell.environment`);
+  return { site, live };
 }
 
 test('copies: a restored dump waits until it is claimed, and then its versions are higher', HANG, async t => {
   const site = await production(t), copy = await restored(t, site);
-  assert.ok(site.fetches() && !copy.fetches());
+  assert.ok(site.fetches());
+  copy.refusesFetch();
   const running = await copy.serve('laptop');
   await running.waits();
   await site.callsNobody(copy);
@@ -159,7 +212,7 @@ test('copies: a restored dump waits until it is claimed, and then its versions a
 
 test('copies: a clone waits, and can be adopted while its dispatcher runs', { ...HANG, ...LONG }, async t => {
   const site = await production(t), clone = created(t, server, `template ${site.name}`);
-  assert.ok(!clone.fetches());
+  clone.refusesFetch();
   assert.match((await clone.run('rowbell deliver')).output, WAITS);
   const running = await clone.serve('staging');
   await running.waits();
@@ -174,7 +227,7 @@ test('copies: a dispatcher stores its name, and claims a restore with it', { ...
   const original = await site.serve('production'), version = await site.delivers(site);
   await original.stop();
   assert.match((await copy.run('rowbell-dispatcher')).output, /marked as "production/);
-  assert.ok(!copy.fetches());
+  copy.refusesFetch();
   await (await copy.serve('production')).isReady();
   assert.ok(await site.delivers(copy) > version);
 
@@ -193,7 +246,7 @@ test('copies: a restore of the structure and then the data makes no events, and 
     pg_dump --data-only ${site.url} | PGOPTIONS='-c session_replication_role=replica' psql -qX -v ON_ERROR_STOP=1 ${copy.url}`);
   assert.equal(copy.sql('select count(*) from shop.parts'), '2');
   assert.equal(copy.sql(events), site.sql(events));
-  assert.ok(!copy.fetches());
+  copy.refusesFetch();
 });
 
 test('copies: a claim is enough for writes as replica to be captured', { ...HANG, ...LONG }, async t => {
@@ -212,7 +265,7 @@ test('copies: a snapshot waits once a dispatcher has noticed it', { ...HANG, ...
 
   const other = at(t, snapshot.url.replace(site.name, marked.name));
   assert.equal((await other.run('rowbell-dispatcher')).status, 2);
-  assert.ok(!other.fetches());
+  other.refusesFetch();
 });
 
 test('copies: a restart, another name, a list of hosts and pg_upgrade need no step', { ...HANG, ...LONG }, async t => {
@@ -242,6 +295,133 @@ test('copies: a restart, another name, a list of hosts and pg_upgrade need no st
     moved.upgrade();
     await works(moved);
   }
+});
+
+test('copies: behind a shared pooler, a clone waits, and another login of the project goes on', { ...HANG, ...LONG }, async t => {
+  const { site, live } = await productionApart(t), ports = { live: portOf(live) }, pooled = await sharedPooler(t, ports);
+  await deliversAt(pooled(site, 'live'), site, live);
+  const clone = await snapshotOf(t, live.url);
+  ports.clone = portOf(clone);
+  await (await pooled(site, 'clone').serve()).waits();
+  await site.callsNobody(clone);
+
+  live.sql(`create role rotated login superuser password '${new URL(live.url).password}'`);
+  live.restart();
+  await deliversAt(pooled(site, 'live', 'rotated'), site, live);
+});
+
+test('copies: a production behind a shared pooler goes on after an upgrade from 0.8.0', { ...HANG, ...LONG }, async t => {
+  const { site, live } = await productionApart(t), ports = { live: portOf(live) }, pooled = await sharedPooler(t, ports);
+  const address = `${new URL(pooled(site, 'live').url).host}/${site.name}`; // as 0.8.0 stored it
+  live.sql(`select rowbell.environment_write((null, 'here', '{${address}}', rowbell.server_start(), false, null))`);
+  live.restart();
+  await deliversAt(pooled(site, 'live'), site, live);
+  const clone = await snapshotOf(t, live.url);
+  ports.clone = portOf(clone);
+  await (await pooled(site, 'clone').serve()).waits();
+});
+
+// A claim ends the link. A claim and a failover build the index again.
+const LINK_AND_INDEX = `alter table orders add tenant text;
+  select rowbell.publish_table('orders', '{"include": ["note"], "scope": "tenant"}');
+  select from rowbell.portal_link('https://p.example', 'acme', '{orders.*}');
+  select rowbell.add_index('outside', '{orders.*}',
+    options => '{"target": "opensearch", "url": "https://127.0.0.1:1", "columns": ["note"]}');
+  update rowbell.subscriptions set state = 'paused' where name = 'outside'`;
+const tracesOf = place => JSON.parse(place.sql(`select json_build_object(
+  'links', (select count(*) from rowbell.portal_links), 'failovers', (select count(*) from rowbell.failovers),
+  'rebuilds', (select count(*) from rowbell.events e join rowbell.event_types t on t.id = e.type_id
+                where t.type = 'rowbell.index.rebuild'))`));
+
+test('copies: versions rise after each restore in place, and no index is built again', { ...HANG, ...LONG }, async t => {
+  const { site, live } = await productionApart(t, 'production');
+  live.sql(`${LINK_AND_INDEX}; select setval('rowbell.events_seq_seq', 1000)`); // a new index has raised it
+  const running = await live.serve('production');
+  await running.isReady();
+  await site.delivers(live);
+  const traces = tracesOf(live);
+  const isNoticed = () => live.sql('select server = rowbell.server_start() from rowbell.environment') === 't';
+  live.restart();
+  await until('the restart is noticed', isNoticed);
+  const restore = live.backUp();
+  for (let round = 0; round < 2; round++) {
+    live.sql(`select nextval('rowbell.events_seq_seq') from generate_series(1, 100)`);
+    const lost = await site.delivers(live);
+    await until('a second has passed since the last start', () => live.sql(
+      'select extract(epoch from now()) * 1e6 > last_value + 1e6 from rowbell.events_seq_seq') === 't');
+    restore();
+    await until('the restore is noticed', isNoticed);
+    assert.ok(await site.delivers(live) > lost);
+    assert.equal(live.sql(`select (rowbell.follow_database('{}')).rebuilds`), '0');
+    assert.deepEqual(tracesOf(live), { ...traces, links: 1, failovers: 0 });
+  }
+  await running.stop();
+});
+
+test('copies: a failover behind a shared pooler is reported, and is no claim', { ...HANG, ...LONG }, async t => {
+  const { site, live } = await productionApart(t, 'production'), ports = { live: portOf(live) };
+  const address = (await sharedPooler(t, ports))(site, 'live');
+  live.sql(LINK_AND_INDEX);
+  const version = await deliversAt(address, site, live, 'production'), { rebuilds } = tracesOf(live);
+  const standby = await snapshotOf(t, live.url, '--write-recovery-conf');
+  standby.sql('select pg_promote()');
+  ports.live = portOf(standby);
+  const running = await address.serve('production');
+  await until('the failover is noticed', () => tracesOf(standby).failovers === 1);
+  assert.ok(await site.delivers(standby) > version);
+  assert.deepEqual(tracesOf(standby), { links: 1, failovers: 1, rebuilds: rebuilds + 1 });
+  await running.stop();
+});
+
+test('copies: VACUUM FULL after a failover makes no event', { ...HANG, ...LONG }, async t => {
+  const site = created(t, await emptyServer());
+  await site.sh('rowbell migrate --no-roles');
+  const standby = await snapshotOf(t, site.url, '--write-recovery-conf');
+  // The WAL does not say which command of its transaction made a column.
+  site.sql(`begin; create table counters (id int primary key); alter table counters add total int;
+    select rowbell.publish('counters'); commit`);
+  await until('the table is replicated', () => standby.sql(`select to_regclass('counters') is not null`) === 't');
+  standby.sql('select pg_promote()');
+  standby.sql('vacuum full counters');
+  const events = () => {
+    standby.sql('select rowbell.published_follow()');
+    return standby.sql(`select count(*) from rowbell.events where subject ^@ 'counters'`);
+  };
+  assert.equal(events(), '0');
+  standby.sql('alter table counters alter total type int using total + 1');
+  assert.equal(events(), '1');
+});
+
+test('copies: a worker of a database that waits completes its jobs, and is told why it gets none', { ...HANG, ...LONG }, async t => {
+  const site = await production(t), token = site.sql(`select token from rowbell.worker_fetch('mail', 1, '1 hour')`);
+  const clone = created(t, server, `template ${site.name}`);
+  assert.equal(clone.sql(`select count(*) from rowbell.worker_next('mail', '{${token}}')`), '0');
+  const jobs = () => clone.sql(`select count(*) from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id
+    where s.name = 'mail'`);
+  assert.equal(jobs(), '0');
+  clone.refusesFetch();
+
+  const worker = spawn('rowbell', ['worker', 'mail', '--', 'true'], { env: clone.env, stdio: ['ignore', 'ignore', 'pipe'] });
+  t.after(() => void worker.kill());
+  let log = '';
+  worker.stderr.on('data', text => log += text);
+  await until('the worker says why', () => WAITS.test(log));
+  clone.sql(`select rowbell.environment_claim(); insert into orders values (2, 'a')`);
+  await clone.sh('rowbell deliver');
+  await until('the same worker runs the job', () => jobs() === '0');
+});
+
+test('copies: a database that only rowbell dev has served can be cloned', { ...HANG, ...LONG }, async t => {
+  const model = created(t);
+  await model.sh('rowbell migrate --no-roles');
+  model.sql(`${SCHEMA}; insert into orders values (1, 'a')`);
+  const dev = spawn('rowbell', ['dev', '--listen', '127.0.0.1:0'], { env: model.env, stdio: 'ignore' }), ended = once(dev, 'close');
+  t.after(() => void dev.kill());
+  await until('the housekeeper has run', () => model.sql('select count(*) > 0 from rowbell.history') === 't');
+  await until('the job is made', model.fetches);
+  dev.kill();
+  await ended;
+  assert.ok(created(t, server, `template ${model.name}`).fetches());
 });
 
 test('copies: a test database that only rowbell deliver has served can be cloned', { ...HANG, ...LONG }, async t => {

@@ -96,7 +96,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_job_unblock', 2, 20, $$'{3}', array['posts/' || unit(4) + 1]$$),
   ('dispatcher_job_cost', 1, 1, ''),
   ('dispatcher_lease_cut', 20, 500 + dead(), $$'{2}', '{0}'$$),
-  ('dispatcher_work_survey', 1, 20, $$'{webhook,index,broker,sse,worker,pull,builder,tracker}', 'check', null, '{db:5432/app}'$$),
+  ('dispatcher_work_survey', 1, 20, $$'{webhook,index,broker,sse,worker,pull,builder,tracker}', 'check', null, '{db:5432/app}', false$$),
   ('dispatcher_environment_join', 1, 10, $$null, '{db:5432/app}'$$),
   ('dispatcher_environment_check', 1, 10, 'null'),
   ('dispatcher_key_survey', 0, 10, $$pg_current_snapshot(), '{webhook}', '{a}'$$),

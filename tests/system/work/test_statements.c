@@ -188,7 +188,7 @@ static const char *const periodic[][2] = {
     {"dispatcher_held_survey", ""},
     {"dispatcher_job_promote", "(100, 0, 9223372036854775807)"},
     {"dispatcher_key_survey", "(pg_current_snapshot(), '{webhook}', '{a}')"},
-    {"dispatcher_work_survey", "('{broker}', 'check', null, '{}')"},
+    {"dispatcher_work_survey", "('{broker}', 'check', null, '{}', false)"},
     {"dispatcher_prune_orphans", ""},
     {"dispatcher_raise_order_marks", "(0)"},
     {"dispatcher_ready_survey", ""},
