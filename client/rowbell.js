@@ -46,7 +46,7 @@ const REFUSALS = {
   ticket: "the URL function failed",
   unauthenticated: "the gateway answered 401 (unauthenticated)",
   forbidden: "the gateway answered 403 (forbidden)",
-  cors: "CORS blocked the response; check the gateway's --cors-origin",
+  cors: "CORS blocked the gateway; check its --cors-origin",
 };
 const COOKIE_HINT = "; cookies for another origin or port need withCredentials: true";
 
@@ -612,10 +612,13 @@ export function connect(url, options = {}, host = globalThis.location && globalT
 
   // A user who comes back does not wait for a backoff, or for a leader that has stopped without an event.
   const wake = ({ type }) => {
-    if (type === "visibilitychange" && host.document.visibilityState !== "visible") return;
+    if (type === "visibilitychange" && host.document?.hidden) return;
     if (role === ASLEEP) return become(JOINING);
     if (type === "pageshow") return; // also follows the first load
-    if (state !== "open") since = Date.now();
+    if (state !== "open") {
+      since = Date.now();
+      judgeLive(); // starts the timer of a page that was prerendered
+    }
     if (role === LEADING) watch();
     ask();
   };
@@ -624,8 +627,8 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     host[method]?.("pagehide", sleep);
     host[method]?.("pageshow", wake);
     host.document?.[method]("freeze", sleep);
-    host.document?.[method]("prerenderingchange", judgeLive);
-    for (const type of ["resume", "visibilitychange"]) host.document?.[method](type, wake);
+    host.document?.[method]("resume", wake);
+    host.document?.[method]("visibilitychange", wake);
   };
 
   if (id) setTimeout(handle); // a given position makes the stream ready

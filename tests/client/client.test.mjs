@@ -101,7 +101,7 @@ test('a prerendered page counts the wait for its stream from its activation', as
     follow(tab, { onLive: (isLive) => calls.push(isLive) });
     await w.pass(60_000);
     tab.host.document.prerendering = false;
-    tab.fire('prerenderingchange');
+    tab.fire('visibilitychange');
     await w.pass(5999);
     assert.deepEqual(calls, []);
     await w.pass(1);

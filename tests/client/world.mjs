@@ -79,7 +79,7 @@ class Tab {
             Date: { now: () => world.now },
             Math: { random: () => tab.random, min: Math.min, max: Math.max },
             ...eventTarget(tab, ['pagehide', 'pageshow']),
-            document: { visibilityState, ...eventTarget(tab, ['freeze', 'resume', 'visibilitychange', 'prerenderingchange']) },
+            document: { hidden: visibilityState !== 'visible', ...eventTarget(tab, ['freeze', 'resume', 'visibilitychange']) },
             EventSource: class extends Source {
                 constructor(url, init) {
                     super(tab, url, init);
