@@ -48,3 +48,6 @@ alter type rowbell.object_change drop attribute has_departed, add attribute root
 alter type rowbell.built_object drop attribute has_context, add attribute context_seq bigint,
   add attribute first_cause bigint;
 alter type rowbell.compute_input add attribute rows jsonb, add attribute with_shared boolean;
+
+create index subscriptions_own on rowbell.subscriptions ((case kind when 'worker' then 'worker' else 'other' end), id)
+  where customer is null and scope is null;

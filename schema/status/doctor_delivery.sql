@@ -82,7 +82,8 @@ begin atomic
   union all
   select 'keeps old events', 'subscription', b.name,
          format('%s undelivered, the oldest from %s', b.ready + b.waiting + b.held + b.poisoned, date_trunc('second', b.oldest_at)),
-         rowbell.remedy_of(command => array['subscription', 'show', b.name]),
+         rowbell.remedy_of(command => array['subscription', 'show', b.name],
+                           variant => case rowbell.kind_label(b.kind) when 'objects' then 'objects' else '' end),
          b.ready + b.waiting + b.held + b.poisoned, ' undelivered, some older than the retention', false
     from backlog b where b.beyond_retention is not null
   union all

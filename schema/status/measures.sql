@@ -3,13 +3,22 @@
 
 -- INTERNAL for dispatcher.
 -- Returns the subscriptions that have series of their own. One with a scope may be one of thousands that an application
--- adds for its tenants, unless a file declares it.
+-- adds for its tenants, unless a file declares it. Index: subscriptions_own.
 create or replace function rowbell.own_queues() returns table (id int, name text)
-language sql stable security definer set search_path = pg_catalog, pg_temp set jit = off
+language sql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
 begin atomic
-  select s.id, s.name from rowbell.subscriptions s
-   where s.customer is null and (s.scope is null or s.id in (select m.subscription_id from rowbell.managed m))
-   order by s.kind <> 'worker', s.id limit 500;
+  select s.id, s.name
+    from (select k.subscription_id from rowbell.managed k where k.subscription_id is not null
+           order by k.subscription_id limit 500) m
+   cross join lateral (select * from rowbell.subscriptions k where k.id = m.subscription_id limit 1) s
+   where s.customer is null
+  union
+  select s.id, s.name from (values ('worker', 500), ('other', 100)) as g (name, most)
+   cross join lateral (select k.id, k.name from rowbell.subscriptions k
+                        where k.customer is null and k.scope is null
+                          and case k.kind when 'worker' then 'worker' else 'other' end between g.name and g.name
+                        order by case k.kind when 'worker' then 'worker' else 'other' end, k.id limit g.most) s;
 end;
 
 -- INTERNAL for dispatcher.

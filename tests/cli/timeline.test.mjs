@@ -70,6 +70,7 @@ test('a late object does not look on time, in its timeline or in the histogram',
   assert.deepEqual(job.timeline.filter((/** @type {any} */ it) => it.step === 'attempt').map((/** @type {any} */ it) => it.detail),
     ['1: http_5xx, 500', '2: delivered, 200']);
   assert.match((await p.exits(0, 'job', 'show', 'partner', object)).out, /^timeline\n.*\n.* write .*orders\.update orders\/1$/m);
+  assert.match((await p.json('event', 'show', change, '--subscription', 'partner')).skipped[0].detail, /see the object events/);
   assert.deepEqual((await p.json('event', 'show', change)).objects.map((/** @type {any} */ it) => [it.seq, it.inferred]),
     [[Number(object), false]]);
 
@@ -132,6 +133,18 @@ for (const [kind, track] of [['builder', ''], ['tracker', ', track: true']]) {
     }
   });
 }
+
+test("status counts a late builder as objects, and doctor's remedies name only what a builder has", HANG, async t => {
+  const p = await openShop(t, PAID, 'mail: {kind: worker, types: [order.paid]}');
+  p.sql(`update orders set status = 'paid' where id = 1; update rowbell.events set occurred_at = now() - interval '8 days'`);
+  p.sh('rowbell-relay --once');
+  assert.equal(p.sql(`select lane from rowbell.lane_backlog(10) where due > 0 and lane <> 'sse'`), 'objects');
+  const findings = JSON.parse((await p.exits(5, 'doctor', '--json')).out).map((/** @type {object} */ it) => JSON.stringify(it));
+  const ofBuilder = findings.filter((/** @type {string} */ it) => it.includes('objects.orders'));
+  assert.match(ofBuilder.join(), /It builds object events/);
+  assert.match(ofBuilder.join(), /Resume the builder/);
+  assert.doesNotMatch(ofBuilder.join(), /\brate\b|receiver|max_in_flight|expire-after/);
+});
 
 test("a failed job hides no backlog, and a queue's gauges count what a worker could fetch", HANG, async t => {
   const p = await openShop(t, 'mail.due: {}', `mail: {kind: worker, types: [mail.due], retry: [1h]}`);

@@ -49,7 +49,11 @@ select s.name as subscription, s.kind, r.reason, r.inferred, r.detail, s.custome
        (2, s.created_at > e.fanned_out_at, 'created_later', false, 'it was created after the fan-out'),
        (3, e.poisoned_at is not null and s.kind <> 'sse', 'cancelled', false, 'the event was cancelled'),
        (4, not exists (select from unnest(s.types) as p where rowbell.type_matches(p, t.type)), 'type', true,
-           'its types are ' || array_to_string(s.types, ', ')),
+           concat('its types are ', array_to_string(s.types, ', '), case when exists (
+             select from rowbell.object_types o
+              where o.subscription_id = any (e.fanout)
+                and exists (select from rowbell.routes k where k.type_id = o.type_id and k.subscription_id = s.id))
+             then '; see the object events of this change' end)),
        (5, not s.routed, 'type', true,
            case when s.kind = 'sse' and t.published_id is not null then 'the stream is off'
                 else format('%s is not available to %s subscriptions', t.type, s.kind) end),
