@@ -42,7 +42,8 @@ select g.metric, q.name, g.label, greatest(g.value, 0)
                             b.health in ('paused', 'disabled')) as d (jobs, is_stopped)
  cross join lateral (values
    -- The counts have limits, so a queue that has an age has at least one job.
-   ('rowbell_queue_jobs', 'ready', case when not d.is_stopped then greatest(d.jobs, (b.oldest_due_seconds > 0)::int) end),
+   ('rowbell_queue_jobs', 'ready',
+    case when not d.is_stopped then greatest(d.jobs, (b.oldest_due_seconds > 0)::int) end),
    ('rowbell_queue_jobs', 'running', l.running),
    ('rowbell_queue_jobs', 'waiting', b.waiting - coalesce(r.due, 0)),
    ('rowbell_queue_jobs', 'held', b.held + case when d.is_stopped then d.jobs else 0 end),

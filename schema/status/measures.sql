@@ -84,7 +84,7 @@ begin
         select * from rowbell.stream_log k
          where k.stream_id = t.id and k.position >= (extract(epoch from since) * 1000000)::bigint
          order by k.position limit 1000000) g
-     where g.appended_at > since and g.appended_at <= until),
+     where g.appended_at > since and g.appended_at <= until and g.event_seq > 0),   -- its first entry has no event
   by_queue as materialized (
     select q.*, s.lane, s.is_own,
            ceil(sum(cardinality(q.seqs)) over (partition by s.lane, s.is_own) / most_read::float8)::int as weight

@@ -20,7 +20,8 @@ origin as materialized (
     left join lateral (select * from rowbell.events k where k.seq = coalesce(e.cause, e.seq) limit 1) c on true
     left join lateral (
       select s.id, s.name, s.kind from rowbell.subscriptions s
-       where s.id = (select o.subscription_id from rowbell.object_types o where o.type_id = e.type_id)) b on true),
+       where s.id = (select o.subscription_id from rowbell.object_types o where o.type_id = e.type_id)
+       limit 1) b on true),
 chosen as materialized (
   select f.id, coalesce(s.name, '#' || f.id) as name,
          case s.kind when 'worker' then 'until a worker fetched it' when 'pull' then 'until its customer polled'
@@ -37,10 +38,9 @@ tried as materialized (
   select a.*, lag(a.ended_at) over tries as free_at, lag(a.class) over tries as former_class,
          lag(a.code) over tries as former_code, row_number() over tries as place,
          count(*) over (partition by a.subscription_id) as tries
-    from chosen s cross join lateral (
-      select k.subscription_id, k.attempt, k.manual, k.started_at, k.class, k.status, k.code,
-             k.started_at + coalesce(k.total_ms, 0) * interval '1 millisecond' as ended_at
-        from rowbell.attempts_of(@seq) k where k.subscription_id = s.id offset 0) a
+    from (select k.subscription_id, k.attempt, k.manual, k.started_at, k.class, k.status, k.code,
+                 k.started_at + coalesce(k.total_ms, 0) * interval '1 millisecond' as ended_at
+            from rowbell.attempts_of(@seq) k where k.subscription_id = any (array(select s.id from chosen s))) a
   window tries as (partition by a.subscription_id order by a.started_at, a.attempt)),
 steps (track, place, began_at, ended_at, step, subscription, event, detail) as (
   select 0, 1::bigint, o.written_at, o.written_at, 'write', null, o.seq, nullif(o.what, '') from origin o
