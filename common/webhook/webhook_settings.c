@@ -229,8 +229,8 @@ static void list_headers(const struct webhook_settings *settings, const struct w
     if (webhook_event_has_scope_header(event)) {
         scope_text_write_header(header_begin(text, "webhook-scope"), event->scope);
     }
-    if (event->traceparent) {
-        buffer_text(header_begin(text, "traceparent"), event->traceparent);
+    if (webhook_event_trace_header(event)) {
+        buffer_text(header_begin(text, "traceparent"), webhook_event_trace_header(event));
     }
 
     size_t count = 0;

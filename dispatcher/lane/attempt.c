@@ -179,6 +179,9 @@ void attempt_begin(struct lane *lane, struct job *job) {
     for (struct job *other = job_next_in_batch(job); other; other = job_next_in_batch(other)) {
         job_move(&lane->jobs, other, JOB_SENDING, lane->now_ms);
     }
+    if (lane->options.tracer.begin) {
+        lane->options.tracer.begin(lane->options.tracer.arg, job);
+    }
     if (!job->claim.event_id) {
         attempt_reject(lane, job, VERDICT_REJECTED, "the event is not in rowbell.events any more");
     } else if (job->claim.denied) {
@@ -259,6 +262,12 @@ static void end_job(struct lane *lane, struct job *job, const struct attempt_out
     job_move(&lane->jobs, job, stage, lane->now_ms);
 }
 
+static void end_span(struct lane *lane, const struct job *first, const struct attempt_outcome *outcome, bool is_split) {
+    if (lane->options.tracer.end) {
+        lane->options.tracer.end(lane->options.tracer.arg, first, outcome, is_split);
+    }
+}
+
 // The outcome of a batch does not say which event has caused it, so it never poisons or cancels a job. The jobs are
 // given back instead, and come again in batches of half the size, under new leases and the usual limits.
 //
@@ -279,6 +288,7 @@ static void end_batch(struct lane *lane, struct job *first, struct attempt_outco
         splits = splits || (repeats && job->end.attempt > 1);
         count++;
     }
+    end_span(lane, first, &outcome, splits);
     if (splits || outcome.class == CLASS_TIMEOUT) {
         batcher_halve(&first->queue->batcher, count);
     }
@@ -332,6 +342,7 @@ void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcom
     if (job_next_in_batch(job)) {
         end_batch(lane, job, *outcome);
     } else {
+        end_span(lane, job, outcome, false);
         end_job(lane, job, outcome);
     }
     attempt_end_quarantine(lane);

@@ -43,10 +43,11 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
     struct job *job = memory_alloc(sizeof *job);
     struct claimed_job *claim = &job->claim;
     *claim = *claimed;
-    job->bytes = pack(&job->claim_texts,
-                      (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at, &claim->subject,
-                                        &claim->scope, &claim->scoped_subject, &claim->data, &claim->traceparent,
-                                        &claim->denied, &claim->backfill_table, &claim->row_version, nullptr});
+    job->bytes =
+        pack(&job->claim_texts,
+             (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at, &claim->subject, &claim->scope,
+                               &claim->scoped_subject, &claim->data, &claim->traceparent, &claim->denied,
+                               &claim->backfill_table, &claim->row_version, &claim->trace, nullptr});
     job->delivery = (struct delivery){.event_seq = claim->event_seq,
                                       .attempt = claim->attempt,
                                       .is_requested = claim->is_requested,

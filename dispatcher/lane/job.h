@@ -56,6 +56,10 @@ struct job {
     bool was_split;       // it was the first of a batch that is given back after its request
     bool repeats;         // its batch has failed; it comes again at once, and uses no retry
     unsigned batch_epoch; // of its claim (batcher.h)
+    struct {
+        char traceparent[56]; // empty if the request has no span
+        int64_t began_us;
+    } span; // the tracer's, in the first job of a request
     struct chain_link link;
     struct claimed_job claim;
     struct delivery delivery;

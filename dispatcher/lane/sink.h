@@ -23,6 +23,7 @@ struct subscription {
     char *seal_id;    // sealed secrets open for it alone
     char *source;     // the id of the installation
     void *sink_state; // the sink's, made by prepare
+    const char *url;  // set by prepare if each send is one POST to it, else NULL; a view
     bool is_pulled;   // set by prepare: see "Pulled jobs" in README.md
 };
 
@@ -42,6 +43,7 @@ struct delivery {
     bool has_document;       // it is an object event, so an answer may quote row values
     const char *traceparent; // NULL if there is none, or the subscription does not ask
     struct delivery *next;   // in the same request, if the subscription has a batch_size; else NULL
+    const char *attempt_traceparent; // as in struct webhook_event; of the first delivery of a request
     // What sinks need to know of the data, as in struct webhook_event.
     const char *backfill_table, *row_version;
     bool is_collection, is_sample;

@@ -92,6 +92,7 @@ static void share_oauth(struct webhook *webhook, struct prepared *prepared) {
                  LOG_TEXT("why", "ROWBELL_SECRET_KEY does not open it, so the receiver needs the new secret now"));
     }
     subscription->sink_state = settings;
+    subscription->url = settings ? settings->values.url : nullptr;
     return good;
 }
 

@@ -3,8 +3,8 @@
 
 -- INTERNAL for dispatcher.
 -- Claims first attempts, while their events fit into `most_bytes`. It has the parameters and columns of
--- dispatcher/store/sql/job_claim_simple.sql, and like that statement returns the jobs that it leaves with 0 attempts,
--- and a subscription that has changed with -1.
+-- dispatcher/store/sql/job_claim_simple.sql without the trace, and like that statement returns the jobs that it leaves
+-- with 0 attempts, and a subscription that has changed with -1.
 create or replace function rowbell.claim_few(
   ids int[], slots int[], lease_ms bigint[], lowest bigint[], highest bigint[], versions bigint[], token bigint,
   most_bytes bigint, readers int[])

@@ -211,6 +211,15 @@ begin
                                    coalesce(attempts, '{}')) v;
 end $$;
 
+-- INTERNAL for dispatcher.
+-- Returns the traceparent of an event's writer, or NULL. Its callers make sure that the plan uses the index.
+create or replace function rowbell.writer_trace(seq bigint) returns text
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select v.traceparent from rowbell.event_values v
+           where v.event_seq = seq and v.subscription_id = 0 and rowbell.traceparent_is_valid(v.traceparent));
+end $$;
+
 -- Returns the stored size of an event's values, from these three columns of event_values. It does not read them.
 create or replace function rowbell.values_size(old_values jsonb[], new_values jsonb[], unchanged text[]) returns int
 language sql stable

@@ -140,3 +140,13 @@ declare
 begin
   return job.event_seq is not null and rowbell.worker_retry_delay(job) is null;
 end $$;
+
+-- PUBLIC for subscribe, operator.
+-- Returns the traceparent of the transaction that wrote this job's event. NULL if it had none, or if the token is stale.
+create or replace function rowbell.worker_traceparent(token uuid, ticket text default rowbell.caller_ticket())
+returns text
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+begin
+  return rowbell.writer_trace((rowbell.worker_job(rowbell.caller_of(ticket), token)).event_seq);
+end $$;

@@ -88,6 +88,7 @@ if rdkafka.found() and nats.found() and rabbitmq.found()
 endif
 
 short_scripts += [
+  'dispatcher/trace/spans.test.mjs',
   'dispatcher/webhook/batches/batches.test.mjs',
   'dispatcher/webhook/oauth/tokens.test.mjs',
 ]

@@ -10,6 +10,7 @@
 --   is_body, traceparent, denied               from rowbell.claim_values (job_claim_values.sql); it replaces data
 --   backfill_table, row_version                as in struct webhook_event, so that no sink has to parse the data
 --   caused_us                                  an object event's timestamp (rowbell.event_time), else NULL
+--   trace                                      with @traces, the writer's traceparent, else NULL
 --   uncounted, lost, lost_alone                as in rowbell.jobs
 --   throttled_long                             the first 429 is further back than @throttle_ms
 --   requested                                  this attempt or an earlier one is manual

@@ -74,6 +74,7 @@ select c.subscription_id, c.event_seq, c.attempts,
        c.backfill ->> 'table' as backfill_table, coalesce(c.row_version, c.backfill ->> 'version') as row_version,
        case when c.row_version is not null and c.op is null and c.key is null
             then (date_part('epoch', rowbell.cause_time(c.event_seq)) * 1000000)::bigint end as caused_us,
+       case when @traces::boolean then rowbell.writer_trace(c.event_seq) end as trace,
        c.uncounted, c.lost, c.lost_alone,
        c.attempts > 1 and exists (
          select from rowbell.attempts_stored a
@@ -94,11 +95,11 @@ select c.subscription_id, c.event_seq, c.attempts,
 union all
 select b.subscription_id, min(b.event_seq), 0::smallint,
        null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null,
-       false, false
+       null, false, false
   from left_over b
  group by b.subscription_id
 union all
 select a.id, 0, -1,
        null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null,
-       false, false
+       null, false, false
   from asked a where not a.is_current;

@@ -12,6 +12,7 @@
 --   @token             odd if nothing else is in flight
 --   @most_bytes        of the events, as stored
 --   @readers           the subscriptions that take row values or the context
--- Rows: those of job_claim, up to the column caused_us. Locks and indexes: as in job_claim.
+--   @traces            the dispatcher exports spans
+-- Rows: those of job_claim, up to the column trace. Locks and indexes: as in job_claim.
 \ir job_claim_ready.sql
 \ir job_claim_small.sql

@@ -74,7 +74,7 @@ static int64_t claim_blocks_once(PGconn *conn, int which, int subscription, cons
     long long version = sql_int(conn, sql);
     snprintf(sql, sizeof sql,
              "explain (analyze, buffers, format json) execute claim('{%d}', '{16}', '{25000}', '{0}', "
-             "'{9223372036854775807}', '{%lld}', 42, 1048576, '{}', 86400000%s)",
+             "'{9223372036854775807}', '{%lld}', 42, 1048576, '{}', false, 86400000%s)",
              subscription, version, claims[which] == &sql_job_claim_ordered ? ", 42, '{0}'" : "");
     const char *plan = sql_text(conn, sql);
     sql_run(conn, "rollback; deallocate claim");

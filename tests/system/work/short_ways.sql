@@ -145,7 +145,7 @@ begin
   update rowbell.subscriptions set scope = pick('a', 'b') where kind = 'webhook' and random() < 0.05;
   update rowbell.subscriptions set state = pick('active', 'paused') where kind = 'webhook' and random() < 0.05;
   update rowbell.events set fanout = '{}' where fanned_out_at = now() and random() < 0.05;
-  select format('%L, %L, %L, %L, %L, %L, 4, 100000000, %L', array_agg(s.id), array_agg(pick('2', '9')),
+  select format('%L, %L, %L, %L, %L, %L, 4, 100000000, %L, true', array_agg(s.id), array_agg(pick('2', '9')),
                 array_agg(1000 * s.id), array_agg(0), array_agg(9223372036854775807), array_agg(s.version),
                 coalesce(array_agg(s.id) filter (where s.takes_values), '{}'))
     into arguments

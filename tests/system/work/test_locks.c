@@ -5,7 +5,7 @@
 
 #define FINISH(id)                                                                                                     \
     "execute finish('{" id "}', '{1}', '{2}', '{1}', '{1}', null, null, null, null, null, null, null, null, '{0}')"
-#define CLAIMS "'{2,3}', '{9,9}', '{999999,999999}', '{0,0}', '{9,9}', versions(), 4, 1000000, '{}', 1000"
+#define CLAIMS "'{2,3}', '{9,9}', '{999999,999999}', '{0,0}', '{9,9}', versions(), 4, 1000000, '{}', false, 1000"
 #define BOTH "(" CLAIMS ")"
 
 // Subscriptions 2 and 3 each have four jobs of one subject: one whose lease ran out, two ready, and one blocked.
