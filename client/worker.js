@@ -9,6 +9,7 @@
 // job takes its place. If abandoned handlers pile up, the worker stalls, and then stops with an error.
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from "node:timers";
 import { types } from "node:util";
+import { inSpanOfJob, markFailed, tracingApi } from "./tracing.js";
 import * as database from "./worker_database.js";
 import { Job, Task, callHandler } from "./worker_job.js";
 import { errorText, loggable } from "./worker_text.js";
@@ -63,6 +64,31 @@ function failureOf(token, thrown) {
   const isError = types.isNativeError(thrown); // instanceof can throw
   if (isError && thrown instanceof Postpone) return { token, error: errorText(thrown.message), delayMs: thrown.delayMs, final: false };
   return { token, error: errorText(thrown), delayMs: null, final: isError && thrown instanceof PermanentError };
+}
+
+/**
+ * Runs the handler of a job, until its transaction has ended: the job is not done without that, even if the handler ignored its error.
+ * @type {(handlers: Map<string, api.Handler>, task: Task, job: Job) => Promise<void>}
+ */
+async function handle(handlers, task, job) {
+  await callHandler(handlers, job);
+  if (task.transaction) await task.transaction;
+}
+
+/** The same, in a span if the application traces. @type {(subscription: string, ...rest: Parameters<typeof handle>) => Promise<void>} */
+function perform(subscription, handlers, task, job) {
+  const { tracing } = task;
+  if (!tracing) return handle(handlers, task, job);
+  return inSpanOfJob(tracing, subscription, job, task.row[11] ?? null, async (span) => {
+    try {
+      await handle(handlers, task, job);
+      if (task.abortedBy) markFailed(tracing, span, task.controller?.signal.reason);
+    } catch (thrown) {
+      const error = types.isNativeError(thrown) ? thrown : undefined;
+      if (!(error instanceof Postpone)) markFailed(tracing, span, error);
+      throw thrown;
+    }
+  });
 }
 
 class Worker {
@@ -190,8 +216,7 @@ class Worker {
       task.checkTime = () => this.checkTime(task);
       task.job = new Job(task, (work) => inTransaction(this.pool, this.connection.beginWithLimits(task.begin, this.options.timeoutMs), task, work));
       this.watchdog?.feed(true);
-      await callHandler(this.handlers, task.job);
-      if (task.transaction) await task.transaction; // the job is not done without it, even if the handler ignored its error
+      await perform(this.subscription, this.handlers, task, task.job);
     } catch (thrown) {
       if (task.transaction) await task.transaction.catch(() => {});
       failure = failureOf(task.token, thrown);
@@ -329,10 +354,11 @@ class Worker {
   async completeAndFetch(session, done, most) {
     const sentAt = (this.fetchedAt = performance.now());
     this.fetchAt = sentAt + this.options.pollMs;
-    const { rows, hasMore, subscriptionId } = await database.next(session, this.subscription, done, most, this.options.leaseMs);
+    const tracing = await tracingApi();
+    const { rows, hasMore, subscriptionId } = await database.next(session, this.subscription, done, most, this.options.leaseMs, Boolean(tracing));
     this.subscriptionId = subscriptionId;
     for (const row of rows) {
-      const task = new Task(row, sentAt + this.options.leaseMs);
+      const task = new Task(row, sentAt + this.options.leaseMs, tracing);
       task.fetchesAtEnd = hasMore || !this.connection.listens;
       if (task.alone && this.suspect) {
         this.results.released.push(task.token); // two rounds have each fetched one
@@ -524,17 +550,18 @@ export async function runJobs(client, subscription, handlers, { committed = fals
   for (const option in unknown) throw new TypeError(`rowbell: there is no option ${option}; there are committed, database`);
 
   const isOpen = await database.hasTransaction(client);
+  const tracing = await tracingApi();
   const jobs = [];
   for (;;) {
     await database.makeJobs(client, name ?? null, committed || !isOpen);
-    const [row] = (await database.next(client, subscription, [], 1, DAY_MS)).rows;
+    const [row] = (await database.next(client, subscription, [], 1, DAY_MS, Boolean(tracing))).rows;
     if (!row) return jobs;
-    const task = new Task(row, Infinity);
+    const task = new Task(row, Infinity, tracing);
     const job = new Job(task, (work) => inTestTransaction(client, isOpen, work));
     jobs.push(job);
     try {
-      await callHandler(byType, job);
-      await (task.transaction ?? database.completeStrictly(client, task.token));
+      await perform(subscription, byType, task, job);
+      if (!task.transaction) await database.completeStrictly(client, task.token);
       if (task.needsRelease) await database.release(client, [task.token]);
     } catch (thrown) {
       await task.transaction?.catch(() => {});

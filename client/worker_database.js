@@ -13,7 +13,8 @@ import { clearTimeout, setTimeout } from "node:timers";
 /** @typedef {{ token: string, error: string, delayMs: number | null, final: boolean }} Failure */
 /**
  * @typedef {[token: string, id: string, type: string, subject: string, scope: string | null, json: string, attempt: string,
- *   alone: "true" | "false", isLast: "true" | "false", hasMore: "true" | "false", subscriptionId: string]} Fetched
+ *   alone: "true" | "false", isLast: "true" | "false", hasMore: "true" | "false", subscriptionId: string,
+ *   traceparent?: string | null]} Fetched
  */
 
 const ANSWER_MS = 15_000; // then the connection counts as dead
@@ -33,7 +34,9 @@ const SERVER = `select pg_backend_pid(), version() ~ 'linux' or version() ~ 'dar
 const LISTEN = "listen rowbell_jobs";
 const NEXT = `select token::text, id::text, type, subject, scope, data::text, attempt::text, alone::text, is_last_attempt::text,
   has_more::text, subscription_id::text from rowbell.worker_round($1, $2, $3, $4)`;
-const OWN_NEXT = NEXT.replace("$4)", "$4, kept => null)"); // nobody reads lastval() there
+const TRACED_NEXT = NEXT.replace(" from", ", case when token is not null then rowbell.worker_traceparent(token) end from");
+/** @param {string} next */
+const onOwnSession = (next) => next.replace("$4)", "$4, kept => null)"); // nobody reads lastval() there
 /** @type {WeakSet<Session>} */
 const ownSessions = new WeakSet();
 const FAIL = `select rowbell.worker_fail(f.token, f.error, f.delay_ms * interval '1 millisecond', f.final)
@@ -81,12 +84,14 @@ export const sqlState = (error) => (error?.severity && error.code) || "";
  * @param {string[]} done
  * @param {number} most
  * @param {number} leaseMs
+ * @param {boolean} traced the rows have a traceparent
  * @returns {Promise<{ rows: Fetched[], hasMore: boolean, subscriptionId?: string }>}
  */
-export async function next(session, subscription, done, most, leaseMs) {
+export async function next(session, subscription, done, most, leaseMs, traced) {
+  const [text, name] = traced ? [TRACED_NEXT, "rowbell_traced_next"] : [NEXT, "rowbell_next"];
   const values = [subscription, uuids(done), most, `${leaseMs} ms`];
   /** @type {Fetched[]} */
-  const rows = await (ownSessions.has(session) ? query(session, OWN_NEXT, values, "rowbell_next") : query(session, NEXT, values));
+  const rows = await (ownSessions.has(session) ? query(session, onOwnSession(text), values, name) : query(session, text, values));
   const last = rows.at(-1);
   return { rows: last?.[0] ? rows : [], hasMore: last?.[9] === "true", subscriptionId: last?.[10] };
 }
@@ -122,7 +127,7 @@ export const makeJobs = (client, database, committed) => query(client, "select r
 
 /**
  * True if the client is in a transaction. pg does not say, but the server refuses a savepoint outside one.
- * @param {PoolClient} client
+ * @param {Pick<PoolClient, "query">} client
  */
 export async function hasTransaction(client) {
   try {

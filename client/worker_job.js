@@ -34,9 +34,11 @@ export class Task {
   /**
    * @param {Fetched} row
    * @param {number} leaseEnd never later than in the database
+   * @param {import("./tracing.js").Api} [tracing] if the application traces
    */
-  constructor(row, leaseEnd) {
+  constructor(row, leaseEnd, tracing) {
     this.row = row;
+    this.tracing = tracing;
     this.token = row[0];
     this.alone = row[7] === "true";
     this.leaseEnd = leaseEnd;

@@ -40,6 +40,9 @@ NEXT = """select token::text, id::text, type, subject, scope, data::text, attemp
          subscription_id
     from rowbell.worker_round(%(subscription)s, cast(cast(%(done)s as text) as uuid[]), %(most)s,
                               make_interval(secs => %(lease)s))"""
+TRACED_NEXT = NEXT.replace(
+    "subscription_id", "subscription_id, case when token is not null then rowbell.worker_traceparent(token) end"
+)
 FAIL = "select rowbell.worker_fail(cast(%(token)s as uuid), %(error)s, make_interval(secs => %(delay)s), %(final)s)"
 FAIL_ALL = """select rowbell.worker_fail(f.token, f.error, make_interval(secs => f.delay), f.final)
     from unnest(%s::uuid[], %s::text[], %s::float8[], %s::boolean[]) as f (token, error, delay, final)"""
@@ -219,9 +222,10 @@ class OwnConnection:
         finally:
             self.answer_due = math.inf
 
-    def next(self, subscription: str, done: list[str], most: int, lease: float) -> list[Row]:
-        """Completes `done`, and fetches."""
-        rows = self._query(NEXT, {"subscription": subscription, "done": _uuids(done), "most": most, "lease": lease})
+    def next(self, subscription: str, done: list[str], most: int, lease: float, traced: bool) -> list[Row]:
+        """Completes `done`, and fetches. With `traced`, each row ends with the writer's traceparent."""
+        values = {"subscription": subscription, "done": _uuids(done), "most": most, "lease": lease}
+        rows = self._query(TRACED_NEXT if traced else NEXT, values)
         self.subscription_id = rows[0][10] if rows else None
         return rows if rows and rows[0][0] else []
 

@@ -43,6 +43,7 @@ class Task:
     ) -> None:
         self.token: str = row[0]
         self.alone = bool(row[7])  # it may have crashed earlier workers
+        self.traceparent: str | None = row[11] if len(row) > 11 else None  # the writer's
         self.fetches_at_end = True  # its end may unblock another job, or the worker may not hear of new ones
         self.gathers = False  # see Runner.rests_until
         self.lease_end = lease_end  # never later than in the database

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
 from typing import Any
 
-from . import lost_writes, sessions
+from . import lost_writes, sessions, tracing
 
 CONTEXT_MOST_BYTES = 2048  # rowbell.context_now ignores a larger one
 GIVEN = "(values ('rowbell.context', %(context)s), ('rowbell.traceparent', %(trace)s)) as given (name, value)"
@@ -37,12 +37,12 @@ def _place_of_block() -> lost_writes.Place:
 
 @contextmanager
 def context(db: Any, values: Mapping[str, object] | None = None, traceparent: str | None = None) -> Iterator[None]:
-    """A transaction whose events carry `values` and `traceparent`.
+    """A transaction whose events carry `values` and `traceparent`, or else OpenTelemetry's current span.
 
     Inside another transaction it is a savepoint, and the context lasts until that transaction ends. What it leaves out
     stays as it was. A block that cannot commit raises an error, and one that is never committed warns.
     """
-    settings, place = settings_of(values, traceparent), _place_of_block()
+    settings, place = settings_of(values, traceparent or tracing.present_traceparent()), _place_of_block()
     with sessions.transaction(db, may_nest=True):
         sessions.execute(db, SET, **settings)
         yield
@@ -57,7 +57,7 @@ async def async_context(
     db: Any, values: Mapping[str, object] | None = None, traceparent: str | None = None
 ) -> AsyncIterator[None]:
     """The same as `context`, for an async connection."""
-    settings, place = settings_of(values, traceparent), _place_of_block()
+    settings, place = settings_of(values, traceparent or tracing.present_traceparent()), _place_of_block()
     async with sessions.async_transaction(db, may_nest=True):
         await sessions.async_execute(db, SET, **settings)
         yield

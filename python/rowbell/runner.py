@@ -27,7 +27,7 @@ from typing import Any, Protocol
 
 import psycopg
 
-from . import process
+from . import process, tracing
 from .connections import Failure, LoginRefused, OwnConnection
 from .cutter import ConnectionWasCut, hold_whole_pool
 from .errors import Aborted, Postpone, failure_of, timed_out
@@ -375,7 +375,8 @@ class Runner:
             self.connection.fail(failed)
         if released:
             self.connection.release(released)
-        rows = self.connection.next(self.worker.subscription, done, most, self.worker.lease) if most > 0 else []
+        traced = tracing.is_on()
+        rows = self.connection.next(self.worker.subscription, done, most, self.worker.lease, traced) if most > 0 else []
         if done and most == 0:
             self.connection.complete(done)
         limits = self.connection.transaction_limits(self.worker.timeout)

@@ -13,8 +13,8 @@ from functools import partial
 from time import monotonic
 from typing import Any
 
-from . import process, sessions
-from .connections import COMPLETE_STRICTLY, FAIL, NEXT, RELEASE, OwnConnection, Pool
+from . import process, sessions, tracing
+from .connections import COMPLETE_STRICTLY, FAIL, NEXT, RELEASE, TRACED_NEXT, OwnConnection, Pool
 from .errors import DAY, Postpone, check_range, failure_of, log_error, timed_out
 from .job import Job, Task
 from .layers import Layers
@@ -154,6 +154,9 @@ class Worker:
 
     def _perform(self, task: Task, wait: Wait) -> BaseException | None:
         """Runs the handler of a job, and returns the error of the attempt."""
+        return tracing.in_span_of_job(self.subscription, task.job, task.traceparent, partial(self._call, task, wait))
+
+    def _call(self, task: Task, wait: Wait) -> BaseException | None:
         job = task.job
         try:
             handler = self.handlers.get(job.type) or self.handlers.get("*")
@@ -218,7 +221,8 @@ class Worker:
         committed = committed or sessions.autocommits(db)
         while True:
             execute("select rowbell.make_jobs(%(database)s, %(committed)s)", database=database, committed=committed)
-            rows = execute(NEXT, subscription=self.subscription, done="{}", most=1, lease=DAY)
+            fetch = TRACED_NEXT if tracing.is_on() else NEXT
+            rows = execute(fetch, subscription=self.subscription, done="{}", most=1, lease=DAY)
             if not rows or rows[0][0] is None:
                 return jobs
             rehearsal = Rehearsal(Layers(db))

@@ -27,22 +27,22 @@ test('rowbell.js is under 4.5 kB, minified and gzipped', (t) => {
 
 test('the package needs no other, and holds each file that it names', () => {
     for (const kind of ['dependencies', 'optionalDependencies']) assert.equal(manifest[kind], undefined);
-    assert.deepEqual(Object.keys(manifest.peerDependencies), ['pg', 'react']);
-    assert.deepEqual(manifest.peerDependenciesMeta, { pg: { optional: true }, react: { optional: true } });
+    assert.deepEqual(Object.keys(manifest.peerDependencies), ['@opentelemetry/api', 'pg', 'react']);
+    assert.deepEqual(manifest.peerDependenciesMeta, { '@opentelemetry/api': { optional: true }, pg: { optional: true }, react: { optional: true } });
     const named = Object.values(manifest.exports).flatMap(Object.values);
     for (const path of [...named, ...manifest.files]) assert.ok(existsSync(client + path), path);
     for (const path of named) assert.ok(manifest.files.includes(path.slice(2)), path);
     for (const path of manifest.files.filter((file) => file.endsWith('.js')).map((file) => `./${file}`)) {
         for (const [, from] of readFileSync(client + path, 'utf8').matchAll(/^import .* from "(.*)";$/gm)) {
             if (path === './react.js' && from === 'react') continue;
-            if (path.startsWith('./worker') && from.startsWith('node:')) continue;
+            if (/^.\/(worker|context)/.test(path) && from.startsWith('node:')) continue;
             assert.ok(from.startsWith('./') && manifest.files.includes(from.slice(2)), from);
         }
     }
 });
 
 test('the entry points for browsers bundle without the worker and without Node', () => {
-    const entryPoints = Object.entries(manifest.exports).filter(([name]) => name !== './worker').map(([, files]) => client + files.default);
+    const entryPoints = Object.entries(manifest.exports).filter(([name]) => !['./worker', './context'].includes(name)).map(([, files]) => client + files.default);
     const options = { entryPoints, bundle: true, platform: 'browser', external: ['react'], write: false, outdir: 'unused', metafile: true };
     const inputs = Object.keys(esbuild.buildSync(options).metafile.inputs).map((path) => path.split('/').at(-1));
     assert.deepEqual(inputs.sort(), ['react.js', 'rowbell.js', 'rows.js', 'tanstack.js']);

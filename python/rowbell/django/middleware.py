@@ -21,6 +21,7 @@ from django.utils.functional import SimpleLazyObject
 from psycopg.pq import TransactionStatus
 
 from ..request_context import GIVEN, settings_of
+from ..tracing import present_traceparent
 from .statements import needs_context
 
 __all__ = ["ContextMiddleware"]
@@ -160,7 +161,7 @@ class ContextMiddleware(MiddlewareMixin):
         return None if actor is None else {"actor": actor}
 
     def get_traceparent(self, request: Any) -> str | None:
-        traceparent: str | None = request.META.get("HTTP_TRACEPARENT")
+        traceparent: str | None = present_traceparent() or request.META.get("HTTP_TRACEPARENT")
         return traceparent
 
     def __call__(self, request: Any) -> Any:
