@@ -208,7 +208,7 @@ pip_install() {
 # python_need: what the Python package is tested and checked with. Sets python_bin.
 python_need() {
     pip_need django 6.1.4 'psycopg[binary]==3.3.11' psycopg2-binary==2.9.13 'sqlalchemy[asyncio]==2.1.11' alembic pytest==9.2.0 \
-        setuptools mypy==2.5.0 flake8==7.5.0 ruff==0.17.9 mkdocs
+        setuptools mypy==2.5.0 flake8==7.5.0 ruff==0.17.9 mkdocs opentelemetry-sdk==1.46.2
     python_bin=$state/django/bin
 }
 
