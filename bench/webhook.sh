@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Signed deliveries compared with graphile-worker and undici: rate and CPU by receiver delay, for 1 or 1,000 endpoints; isolation.
+# Signed deliveries compared with graphile-worker and undici: rate and CPU by receiver delay, for 1 or 1,000 endpoints; isolation; spans.
 # [--jobs N] per run (20000; tripled when the receiver has no delay or gets batches, so that a run takes seconds); [--rounds N] (3);
 # [--seconds N] of the isolation runs (15). CPU is that of the sending process.
-# [--only PART,...] of https, 0ms, 20ms, 100ms, batched, varying, isolation; [--baseline PROGRAM] alternates the https runs with another build of the dispatcher.
+# [--only PART,...] of https, 0ms, 20ms, 100ms, batched, varying, isolation, traces; [--baseline PROGRAM] alternates the https runs with another build of the dispatcher.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-usual=20000 rounds=3 seconds=15 parts=(https 0ms 20ms 100ms batched varying isolation) baseline=''
+usual=20000 rounds=3 seconds=15 parts=(https 0ms 20ms 100ms batched varying isolation traces) baseline='' traced=''
 while [ $# -gt 0 ]; do
     case $1 in
     --jobs) usual=$2 ;;
@@ -53,6 +53,8 @@ fill() {
     sql "with e as (insert into rowbell.events (type_id, key, op, subject, fanned_out_at)
            select t.id, i::text, 'create', 'posts/' || i, now() from rowbell.event_types t, generate_series(1, $1) i
             where t.type = 'posts.create' returning seq),
+         ${traced:+"t as (insert into rowbell.event_values (event_seq, traceparent)
+           select seq, '00-' || md5(seq::text) || '-b7ad6b7169203331-01' from e),"}
          s as (select id, row_number() over (order by id) - 1 as n, count(*) over () as total from rowbell.subscriptions where kind = 'webhook'),
          j as (insert into rowbell.jobs (subscription_id, event_seq) select s.id, e.seq from e join s on s.n = e.seq % s.total
            returning subscription_id % 64 as shard, event_seq)
@@ -61,12 +63,18 @@ fill() {
 }
 dispatcher=("$build_directory/dispatcher/rowbell-dispatcher" --database-url "$database_url" --lanes webhook --allow-egress 127.0.0.1
     --concurrency webhook=$in_flight --log-level error)
-# Each sets speed and cpu (microseconds a delivery).
+# The CPU seconds of PostgreSQL's sessions that have ended.
+server_seconds() {
+    awk -v ticks="$(getconf CLK_TCK)" '{print ($16 + $17) / ticks}' "/proc/$(sql "select split_part(pg_read_file('postmaster.pid'), e'\n', 1)")/stat"
+}
+# Each sets speed and cpu (microseconds a delivery). `ours` also sets server_cpu.
 ours() { # [PROGRAM [OPTION...]]
     fill "$jobs" && sql checkpoint
-    local since spent
+    local since spent before
+    before=$(server_seconds)
     since=$(sql 'select clock_timestamp()')
     spent=$( { TIMEFORMAT='%U %S'; time "${1:-${dispatcher[0]}}" "${dispatcher[@]:1}" "${@:2}" --once; } 2>&1)
+    server_cpu=$(awk -v n="$jobs" -v a="$before" -v b="$(server_seconds)" 'BEGIN {print (b - a) * 1e6 / n}')
     [ "$(sql "select count(*) from rowbell.attempts where class = 'delivered' and started_at >= '$since'")" = "$jobs" ] || die 'deliveries are missing'
     speed=$(sql "select count(*) / extract(epoch from max(started_at + total_ms * interval '1 ms') - min(started_at)) from rowbell.attempts where started_at >= '$since'")
     cpu=$(awk -v n="$jobs" '{print ($1 + $2) * 1e6 / n}' <<<"$spent")
@@ -176,6 +184,7 @@ late() {
     local pid=$! i ends=$((SECONDS + seconds))
     background+=("$pid")
     while [ $SECONDS -lt $ends ]; do fill 20 && sleep 0.1; done
+    awk '/^VmHWM/ {print $2}' "/proc/$pid/status" >"$run/peak_kb"
     kill $pid && wait $pid || true
     sql "select percentile_cont(0.99) within group (order by extract(epoch from a.started_at - e.occurred_at) * 1000 + a.total_ms)
            from rowbell.attempts a join rowbell.events e on e.seq = a.event_seq join rowbell.subscriptions s on s.id = a.subscription_id
@@ -193,6 +202,32 @@ part_isolation() {
         printf 'p99 of the healthy: %.1f ms; beside 1 %% dead and 1 %% slow: %.1f ms\n' "$well" "$ill"
     done
     results+=("$(ratio webhook_p99_isolation "$(median <"$run/isolation")")")
+}
+
+# Each event has a sampled trace. Without a collector against one that takes all spans, and then against one that hangs.
+part_traces() {
+    local traced=yes plain plain_kb hung
+    : >"$run/speeds" && : >"$run/delays" && : >"$run/peaks"
+    printf '%-22s %10s %14s %14s\n' collector rowbell/s 'rowbell us' 'PostgreSQL us'
+    receiver 0 && endpoints 1
+    jobs=$((3 * usual))
+    for ((round = 0; round < rounds; round++)); do
+        ours && plain=$speed
+        printf '%-22s %10.0f %14.1f %14.1f\n' none "$speed" "$cpu" "$server_cpu"
+        OTEL_EXPORTER_OTLP_ENDPOINT=$receiver_url OTEL_BSP_MAX_QUEUE_SIZE=$((2 * jobs)) ours # a dropped span would cost less
+        printf '%-22s %10.0f %14.1f %14.1f\n' 'takes all spans' "$speed" "$cpu" "$server_cpu"
+        divide "$speed" "$plain" >>"$run/speeds"
+    done
+    receiver 5 && endpoints 100
+    for ((round = 0; round < rounds; round++)); do
+        plain=$(late) plain_kb=$(cat "$run/peak_kb")
+        hung=$(OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=$receiver_url/slow late)
+        printf 'without a collector: p99 %.1f ms, peak %s kB; with one that hangs: p99 %.1f ms, peak %s kB\n' \
+            "$plain" "$plain_kb" "$hung" "$(cat "$run/peak_kb")"
+        divide "$hung" "$plain" >>"$run/delays" && divide "$(cat "$run/peak_kb")" "$plain_kb" >>"$run/peaks"
+    done
+    results+=("$(ratio webhook_traced "$(median <"$run/speeds")")" "$(ratio webhook_p99_hung_collector "$(median <"$run/delays")")"
+        "$(ratio webhook_memory_hung_collector "$(median <"$run/peaks")")")
 }
 
 results=()
