@@ -1,4 +1,4 @@
-// The encoding and the meaning of the answers are those of opentelemetry-proto's docs/specification.md: ids are
+// The encoding and the meaning of the answers are those of OTLP's specification in opentelemetry-proto: ids are
 // hexadecimal, enums are numbers, and 64-bit integers are strings.
 #include "dispatcher/trace/otlp.h"
 #include "common/base/backoff.h"
