@@ -91,7 +91,7 @@ test('a builder or a tracker with a problem is listed', HANG, async t => {
   assert.match((await p.exits(0, 'status')).out, /^trackers:\n.*\ntracked\.orders +order\.saved +following/m);
 });
 
-test('totals have the jobs of builders and trackers, under the index lane, which builds them', HANG, async t => {
+test('totals have the jobs of builders and trackers, under objects, and the index lane builds them', HANG, async t => {
   const p = await openShop(t);
   p.order();
   const status = await p.json('status', '--brief');
@@ -101,7 +101,7 @@ test('totals have the jobs of builders and trackers, under the index lane, which
   assert.ok(ofBoth >= 2);
   assert.equal(status.jobs_open, ready);
   assert.deepEqual(status.health.map((/** @type {any} */ it) => [it.health, it.subscriptions, it.open]), [['ok', DECLARED.length, ready]]);
-  assert.deepEqual(status.backlog.map((/** @type {any} */ it) => it.lane), ['index', 'sse', 'worker']);
+  assert.deepEqual(status.backlog.map((/** @type {any} */ it) => it.lane), ['objects', 'sse', 'worker']);
   assert.equal(status.backlog[0].ready, ofBoth);
 
   const address = `127.0.0.1:${await freePort()}`;
@@ -113,7 +113,7 @@ test('totals have the jobs of builders and trackers, under the index lane, which
       metrics = await fetch(`http://${address}/metrics`).then(answer => answer.text(), () => '');
       return metrics.includes('rowbell_backlog_jobs{');
     });
-    assert.ok(metrics.includes(`rowbell_backlog_jobs{lane="index",state="ready"} ${ofBoth}\n`), metrics);
+    assert.ok(metrics.includes(`rowbell_backlog_jobs{lane="objects",state="ready"} ${ofBoth}\n`), metrics);
     assert.doesNotMatch(metrics, /lane="(builder|tracker)"/);
   } finally {
     other.kill('SIGTERM');
