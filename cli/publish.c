@@ -189,7 +189,7 @@ done:
     PQclear(published);
     PQclear(relation.row);
     json_object_put(options);
-    return ok;
+    return ok || cli_refusal(ret_error);
 }
 
 // ---- many tables
@@ -247,12 +247,15 @@ static void tell_outcome(json_object *list, const char *name, int outcome, const
     int counts[OUTCOMES] = {0}, total = PQntuples(tables), done = 0;
     json_object *list = cli->json ? json_object_new_array() : nullptr;
     struct error failure = {0};
+    bool are_refused = true; // all that have failed
     for (; done < total && PQstatus(cli->conn) == CONNECTION_OK; done++) {
         PGresult *result = nullptr;
         progress_show("table %d of %d", done + 1, total);
         bool ok =
             cli_query(cli, &sql_publish_or_set,
-                      DB_VALUES(PQgetvalue(tables, done, 0), options, tracking_allows_deletes(cli)), &result, &failure);
+                      DB_VALUES(PQgetvalue(tables, done, 0), options, tracking_allows_deletes(cli)), &result, &failure) ||
+            cli_refusal(&failure);
+        are_refused = are_refused && (ok || failure.code == ERROR_USAGE);
         progress_clear();
         int outcome = ok ? 0 : OUTCOME_FAILED;
         while (outcome < OUTCOME_FAILED && strcmp(outcomes[outcome], PQgetvalue(result, 0, 0)) != 0) {
@@ -279,7 +282,7 @@ static void tell_outcome(json_object *list, const char *name, int outcome, const
                          done, total);
     }
     return counts[OUTCOME_FAILED] == 0 ||
-           error_set(ret_error, ERROR_SQL, "%d of %d tables failed", counts[OUTCOME_FAILED], total);
+           error_set(ret_error, are_refused ? ERROR_USAGE : ERROR_SQL, "%d of %d tables failed", counts[OUTCOME_FAILED], total);
 }
 
 [[nodiscard]] static bool publish_many(struct cli *cli, struct error *ret_error) {

@@ -9,7 +9,7 @@ const jobStates = {
 const attemptClasses = {
   "delivered": "good", "dns": "warn", "connect": "warn", "tls": "warn", "timeout": "warn", "http_4xx": "bad",
   "http_5xx": "warn", "rejected": "bad", "lost": "warn", "egress_denied": "bad", "condition": "bad", "aborted": "",
-  "failed": "warn", "superseded": "", "expired": "", "erased": "",
+  "failed": "warn", "superseded": "", "expired": "", "left": "", "erased": "",
 };
 // end
 
@@ -40,9 +40,9 @@ const brokers = [
 const findingsOfSubscriptions = new Set([
   "backlog", "failing", "replicas are unknown", "disabled", "waits for its rate",
   "customer has paused", "keeps old events", "poisoned", "backfill is stuck", "condition put aside",
-  "condition cannot match", "type never arrives", "values are not read", "column is not included", "table has no scope",
-  "scopes of two kinds", "column is not watched", "copy is out of date", "secret has blanks", "index is not read",
-  "index cannot work", "owner is gone",
+  "condition cannot match", "type never arrives", "values are not read", "template cannot send deletes", "column is not included",
+  "table has no scope", "scopes of two kinds", "column is not watched", "copy is out of date", "secret has blanks",
+  "index is not read", "index cannot work", "owner is gone",
 ]);
 // end
 

@@ -51,3 +51,33 @@ alter type rowbell.compute_input add attribute rows jsonb, add attribute with_sh
 
 create index subscriptions_own on rowbell.subscriptions ((case kind when 'worker' then 'worker' else 'other' end), id)
   where customer is null and scope is null;
+
+create type rowbell.severity as enum ('loss', 'error', 'early', 'warning');
+create type rowbell.entries as (
+  types         int[],
+  subscriptions int[]
+);
+alter type rowbell.plan_step add attribute is_checked boolean;
+alter type rowbell.object_plan rename attribute fault to problem;
+alter type rowbell.object_plan rename attribute privacy_fault to privacy_problem;
+alter type rowbell.object_plan rename attribute compute_fault to compute_problem;
+alter type rowbell.object_plan rename attribute becomes_fault to becomes_problem;
+
+alter table rowbell.subscriptions add column left_at timestamptz;
+create table rowbell.file_entries (
+  file    text,
+  entry   text,
+  is_last boolean not null,
+  primary key (file, entry)
+);
+-- Nothing tells whether a whole file has declared an entry, or a migration's rowbell.apply. So only those can stop that
+-- send to others, which loses nothing.
+insert into rowbell.file_entries
+  select m.file, 'subscription ' || s.name, false
+    from rowbell.managed m join rowbell.subscriptions s on s.id = m.subscription_id where s.kind in ('webhook', 'broker');
+
+-- The functions that store now make these checks themselves.
+drop trigger if exists following_of_subscription on rowbell.subscriptions;
+drop trigger if exists templates_of_subscription on rowbell.subscriptions;
+drop trigger if exists body_of_type on rowbell.type_schemas;
+drop trigger if exists body_of_type on rowbell.object_types;

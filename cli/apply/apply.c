@@ -29,6 +29,7 @@ struct applying {
     struct sealing sealing;
     json_object *shown; // owned; the steps so far, for --json
     int changes;        // among them
+    int kept;           // the others
     bool has_skipped;   // a broken entry or an edit was left out
     bool is_put_off;    // the whole file waits for --allow-deletes
     bool is_on_trial;   // the schema is installed only for this plan
@@ -48,12 +49,12 @@ static bool is_marked(json_object *step, const char *key) {
     return json_object_get_boolean(json_object_object_get(step, key));
 }
 
-// Runs a statement that takes a document and a setting. *ret_steps is owned.
-[[nodiscard]] static bool ask(struct cli *cli, const struct db_statement *statement, json_object *document, bool prune,
+// Runs a statement that takes a document, a flag and a setting. *ret_steps is owned.
+[[nodiscard]] static bool ask(struct cli *cli, const struct db_statement *statement, json_object *document, bool flag,
                               const char *setting, json_object **ret_steps, struct error *ret_error) {
     PGresult *result;
     if (!cli_query(cli, statement,
-                   DB_VALUES(json_object_to_json_string_ext(document, JSON_C_TO_STRING_PLAIN), prune ? "true" : "false",
+                   DB_VALUES(json_object_to_json_string_ext(document, JSON_C_TO_STRING_PLAIN), flag ? "true" : "false",
                              option_given(cli, "adopt") ? "true" : "false", cli->search_path, setting,
                              option_given(cli, "drop-jobs") ? "true" : "false"),
                    &result, ret_error)) {
@@ -87,6 +88,7 @@ static void show(struct applying *applying, json_object *step) {
     }
     json_object_array_add(applying->shown, shown);
     applying->changes += !is_action(step, "keep");
+    applying->kept += is_action(step, "keep");
     if (!applying->cli->json) {
         progress_clear();
         printf("%s %s ", text_at(step, "action"), text_at(step, "object"));
@@ -249,6 +251,8 @@ static json_object *part_make(const struct applying *applying, json_object *step
                 *entry = entry_of(applying->file.document, step);
     if (is_action(step, "remove")) {
         options = json_tokener_parse("{\"remove\": true}");
+    } else if (is_action(step, "stop")) {
+        options = json_tokener_parse("{\"stop\": true}");
     } else {
         options = json_object_new_object();
         json_object_object_foreach(entry, key, value) {
@@ -288,7 +292,7 @@ static bool is_addition(const char *action) {
     }
     const char *lock_timeout = applying->holds_table ? "800ms" : "10s";
     bool ok = (!seals || sealing_fill(&applying->sealing, applying->cli, step, is_new, options, ret_error)) &&
-              ask(applying->cli, &sql_apply, part, false, lock_timeout, &done, ret_error);
+              ask(applying->cli, &sql_apply, part, is_marked(step, "is_checked"), lock_timeout, &done, ret_error);
     const char *action = ok ? json_object_get_string(json_object_array_get_idx(done, 0)) : nullptr;
     if (seals && action && is_addition(action) != is_new) { // its secrets are sealed for the wrong place
         ok = error_set(ret_error, ERROR_SQL, "it was changed meanwhile: run apply again");
@@ -348,6 +352,11 @@ static size_t transaction_end(json_object *steps, size_t first) {
         end++;
     }
     return end > first ? end : first + 1;
+}
+
+[[nodiscard]] static bool note_entries(const struct applying *applying, struct error *ret_error) {
+    const char *document = json_object_to_json_string_ext(applying->file.document, JSON_C_TO_STRING_PLAIN);
+    return cli_query(applying->cli, &sql_apply_entries, DB_VALUES(document), nullptr, ret_error);
 }
 
 // The steps name single tables, so the database has not seen the file's patterns yet.
@@ -423,7 +432,7 @@ static size_t transaction_end(json_object *steps, size_t first) {
               connect_to_schema(applying, ret_error) && environment_check_mark(cli, ret_error) &&
               (!applies || take_turn(cli, ret_error)) &&
               sealing_compare(&applying->sealing, cli, applying->file.document, ret_error) &&
-              make_plan(applying, &steps, ret_error);
+              make_plan(applying, &steps, ret_error) && (!applies || note_entries(applying, ret_error));
     bool planned = ok;
     for (size_t i = 0, end; ok && i < json_object_array_length(steps); i = end) {
         json_object *step = json_object_array_get_idx(steps, i);
@@ -439,6 +448,9 @@ static size_t transaction_end(json_object *steps, size_t first) {
     const char *plural = applying->changes == 1 ? "" : "s";
     if (planned && cli->json) {
         output_json(json_object_get(applying->shown));
+    } else if (ok && applying->changes == 0 && !applying->has_skipped && applying->kept > 0) {
+        printf("nothing to change, but the database keeps %d entr%s that %s no longer has\n", applying->kept,
+               applying->kept == 1 ? "y" : "ies", applying->file.path);
     } else if (ok && applying->changes == 0 && !applying->has_skipped) {
         printf("nothing to change: the database matches %s\n", applying->file.path);
     } else if (planned && applies) {
@@ -449,7 +461,7 @@ static size_t transaction_end(json_object *steps, size_t first) {
                        applying->is_on_trial ? " --migrate, with --no-roles for a single login" : "");
     }
     json_object_put(steps);
-    return ok && (!applies || finish_tracking(applying, ret_error));
+    return ok ? !applies || finish_tracking(applying, ret_error) : cli_refusal(ret_error);
 }
 
 // Names what else is wrong with a file whose types have wrong keys, if the database can tell.

@@ -172,13 +172,13 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
               cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
     char *file = ok ? managed_file(cli, "type", name) : nullptr;
     // A new body is set last. The former one need not fit the new schema or source.
-    const char *begin = body.bytes ? "begin; set local rowbell.templates_checked = true" : "begin";
-    ok = ok && cli_script(cli, begin, ret_error) &&
+    const char *checks_body = body.bytes ? "false" : "true";
+    ok = ok && cli_script(cli, "begin", ret_error) &&
          cli_query(cli, &sql_type_declare, DB_VALUES(name, option_value(cli, "description"), webhook), nullptr,
                    ret_error) &&
          change_source(cli, changes.json, &begun, ret_error) &&
          (!(schema.bytes || example.bytes || begun) ||
-          cli_query(cli, &sql_type_schema, DB_VALUES(name, schema.bytes, example.bytes), nullptr, ret_error)) &&
+          cli_query(cli, &sql_type_schema, DB_VALUES(name, schema.bytes, example.bytes, checks_body), nullptr, ret_error)) &&
          (!body.bytes || cli_query(cli, &sql_type_body, DB_VALUES(name, body.bytes), nullptr, ret_error)) &&
          (!begun || cli_query(cli, &sql_type_source_end, DB_VALUES(PQgetvalue(begun, 0, 0)), nullptr, ret_error)) &&
          cli_script(cli, "commit", ret_error);
@@ -186,8 +186,8 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
         output_done(cli->json, FIELDS("declared", name), "declared %s", name);
         managed_warn(file, "type", name);
         ok = tracking_finish(cli, nullptr, name, ret_error);
-    } else if (strncmp(ret_error->sqlstate, "22", 2) == 0) {
-        ret_error->code = ERROR_USAGE;
+    } else {
+        ok = cli_refusal(ret_error);
     }
     free(file);
     PQclear(begun);

@@ -300,3 +300,10 @@ void cli_error_from_result(const PGresult *result, struct error *ret_error) {
     error_set(ret_error, plain.code, "%s%s%s", cli_message_shown(plain.text), hint ? ": " : "", hint ? hint : "");
     memcpy(ret_error->sqlstate, plain.sqlstate, sizeof plain.sqlstate);
 }
+
+bool cli_refusal(struct error *error) {
+    if (strncmp(error->sqlstate, "22", 2) == 0) {
+        error->code = ERROR_USAGE;
+    }
+    return false;
+}

@@ -44,5 +44,9 @@ void cli_follow_urls(const struct cli *cli, const char **ret_url, const char **r
 [[nodiscard]] bool cli_script(struct cli *cli, const char *sql, struct error *ret_error);
 // Fills an error from a failed result: its message and hint, with a remedy where there is a usual one.
 void cli_error_from_result(const PGresult *result, struct error *ret_error);
+
+// Gives a change of the configuration the exit status of a wrong argument, if the database has refused its values.
+// Returns false.
+[[nodiscard]] bool cli_refusal(struct error *error);
 // Returns a view of a message of the database, without a prefix such as "rowbell.publish: ", which only helps in SQL.
 const char *cli_message_shown(const char *text);

@@ -21,14 +21,6 @@ static const char *text_of(json_object *json) {
     return json_object_to_json_string_ext(json, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE);
 }
 
-// invalid_parameter_value means that the user's input is wrong.
-static bool as_usage(struct error *error) {
-    if (strcmp(error->sqlstate, "22023") == 0) {
-        error->code = ERROR_USAGE;
-    }
-    return false;
-}
-
 static bool add_pattern(void *patterns, const char *pattern) {
     json_object_array_add(patterns, json_object_new_string(pattern));
     return true;
@@ -138,7 +130,7 @@ bool run_subscription_add(struct cli *cli, struct error *ret_error) {
     PQclear(added);
     credentials_close(&credentials);
     json_object_put(options);
-    return ok || as_usage(ret_error);
+    return ok || cli_refusal(ret_error);
 }
 
 // ---- subscription set
@@ -275,7 +267,7 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
                                         : set_many(cli, &credentials, changes, ret_error));
     credentials_close(&credentials);
     json_object_put(changes);
-    return ok || as_usage(ret_error);
+    return ok || cli_refusal(ret_error);
 }
 
 // ---- subscription rotate-secret
@@ -303,7 +295,7 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     if (!ok && strcmp(ret_error->sqlstate, "22023") == 0 && strstr(ret_error->text, "standard signature")) {
         *ret_error = unsuited;
     }
-    return ok || as_usage(ret_error);
+    return ok || cli_refusal(ret_error);
 }
 
 // A signature with room for one secret ends the old one at once. A login that may not ask gets only the warning of SQL.
@@ -348,7 +340,7 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
     }
     PGresult *result = nullptr;
     const char *values[] = {cli->arguments[0], DB_INT(grace_ms), form.length > 0 ? form.bytes : nullptr};
-    ok = ok && (cli_query(cli, &sql_subscription_rotate_secret, 3, values, &result, ret_error) || as_usage(ret_error));
+    ok = ok && (cli_query(cli, &sql_subscription_rotate_secret, 3, values, &result, ret_error) || cli_refusal(ret_error));
     if (ok) {
         key_check_rest(cli, &keys, cli->arguments[0]);
     }

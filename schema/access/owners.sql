@@ -135,7 +135,7 @@ begin
   return exists (select from rowbell.published p where p.scope is not null or p.tenant is not null);
 end $$;
 
--- Raises an error unless a call gives either a scope or all_scopes, so that a tenant that is NULL by mistake never
+-- Raises an error unless a call gives either a scope or all_scopes, so that a tenant that is NULL by problem never
 -- means all tenants. With `may_omit`, the call may give neither.
 create or replace function rowbell.scope_choice_check(called text, scope text, all_scopes boolean, may_omit boolean)
 returns void

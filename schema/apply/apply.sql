@@ -14,7 +14,7 @@ end $$;
 -- INTERNAL for everybody. It checks its caller's rights itself.
 -- Notes that a file manages the object of a step, which must be the caller's. For a subscription, it also stores the
 -- references and fingerprints of its `entry`. For an edit that the CLI has left out, it only alerts. It takes over
--- a type whose step has an `owner`.
+-- a type whose step has an `owner`, and stops a subscription or lets it go on (file_entries.sql).
 create or replace function rowbell.apply_note_as(
   step rowbell.plan_step, entry jsonb, ticket text default rowbell.caller_ticket())
 returns void
@@ -39,7 +39,7 @@ begin
       from rowbell.event_types t
      where t.id = o.type_id and t.type = step.name and rowbell.may_manage(caller, t.owner);
     if found and step.action = 'none' then   -- no other call has checked it since its tables were changed
-      perform rowbell.refuse('rowbell.apply', format('type %s: ', step.name) || rowbell.object_fault(o)),
+      perform rowbell.refuse('rowbell.apply', format('type %s: ', step.name) || rowbell.object_problem(o)),
               rowbell.object_warn(caller, step.name, caller, rowbell.object_missing_rights(o))
          from rowbell.object_type_named(step.name) o;
     end if;
@@ -47,8 +47,14 @@ begin
     update rowbell.timers t set file = step.file
      where t.key = step.name and coalesce(t.scope, '') = coalesce(rowbell.scope_named(step.options ->> 'scope'), '')
        and t.owner = (step.options ->> 'owner')::name and t.cron is not null and rowbell.may_manage(caller, t.owner);
+  elsif step.action = 'stop' then
+    update rowbell.subscriptions s set left_at = coalesce(s.left_at, clock_timestamp())
+     where s.id = (select (rowbell.apply_require(caller, step.name)).id)
+       and exists (select from rowbell.managed m where m.subscription_id = s.id);
   else
     stored := rowbell.apply_require(caller, step.name);
+    update rowbell.subscriptions s set left_at = null where s.id = stored.id and s.left_at is not null;
+    perform rowbell.jobs_wake(array[stored.id], 0) where found;
     entry := rowbell.plan_read_subscription(entry);
     insert into rowbell.managed as m (file, subscription_id, sources, fingerprints, origin, derived)
       values (step.file, stored.id, entry -> 'references', rowbell.apply_fingerprints(null, entry),
@@ -90,11 +96,11 @@ begin
   end if;
   if step.action in ('add', 'replace') then
     perform rowbell.subscription_add_as(step.kind, step.name, step.options || jsonb_build_object('seals', step.seals),
-                                        rowbell.ticket_of(step.caller));
+                                        in_change => true, ticket => rowbell.ticket_of(step.caller));
   elsif step.action = 'change' then
     perform rowbell.apply_rename_as(stored_name, step.name, rowbell.ticket_of(step.caller))
       where stored_name <> step.name;
-    perform rowbell.subscription_set_as(step.kind, step.name, step.options, rowbell.ticket_of(step.caller))
+    perform rowbell.subscription_set_as(step.kind, step.name, step.options, true, rowbell.ticket_of(step.caller))
       where step.options <> '{}';
   end if;
   if step.rotation is not null then
@@ -112,7 +118,6 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if step.object = 'type' then
     perform rowbell.apply_note_as(step, null, rowbell.ticket_of(step.caller)) where step.owner is not null;
-    perform set_config('rowbell.templates_checked', 'true', true);   -- the body comes last
     -- A type for webhooks may have no private source, not even between two of these calls.
     perform rowbell.declare_type_as(step.name, step.options ->> 'description', step.options -> 'webhook' = 'true',
                                     rowbell.ticket_of(step.caller))
@@ -123,11 +128,10 @@ begin
     perform rowbell.declare_type_as(step.name, step.options ->> 'description', true, rowbell.ticket_of(step.caller))
       where step.action = 'change' and step.options -> 'webhook' = 'true';
     perform rowbell.set_type_schema_as(step.name, wanted -> 'schema', wanted -> 'example',
-                                       rowbell.ticket_of(step.caller))
+                                       checks_body => false, ticket => rowbell.ticket_of(step.caller))
        from (select case when step.sets_schema then '{"schema": null, "example": null}' || step.options end) w (wanted)
       where step.sets_schema or step.options -> 'source' <> 'null';
-    perform set_config('rowbell.templates_checked', '', true);
-    perform rowbell.set_type_body(step.name, step.options ->> 'body', rowbell.ticket_of(step.caller))
+    perform rowbell.set_type_body_as(step.name, step.options ->> 'body', rowbell.ticket_of(step.caller))
       where step.options ? 'body';
   elsif step.object = 'subscription' then
     perform rowbell.step_apply_subscription(step);
@@ -147,26 +151,25 @@ begin
   end if;
 end $$;
 
--- PUBLIC for record, publish, subscribe, index, operator.
--- Makes the database match a document, in the caller's transaction, and returns what it changed (docs/setup/apply.md).
--- It takes the same arguments as rowbell.plan. A table whose triggers change stays locked until the transaction ends.
-create or replace function rowbell.apply(document jsonb, prune boolean default false, adopt boolean default false,
-                                         schemas name[] default current_schemas(false))
+-- INTERNAL for record, publish, subscribe, index, operator.
+-- Does the work of rowbell.apply, and refuses new problems down to the severity `refused`. The CLI applies each step
+-- as a document, with NULL if its plan has checked the whole file. Its planner settings are those of plan_as, so the
+-- steps reuse the query plans of their rehearsal.
+create or replace function rowbell.apply_document(
+  document jsonb, prune boolean, adopt boolean, schemas name[], refused rowbell.severity)
 returns table (action text, object text, name text, changes text[], effects text[])
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+language plpgsql set search_path = pg_catalog, pg_temp
+set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
 declare
-  is_step constant boolean := current_setting('rowbell.applying', true) is not distinct from 'step';
-  steps   rowbell.plan_step[];
-  step    rowbell.plan_step;
-  known   text[];
+  steps rowbell.plan_step[];
+  step  rowbell.plan_step;
+  known text[];
 begin
   perform pg_advisory_xact_lock(:LOCK_APPLY, 0), set_config('rowbell.grantor', current_user, true);
   steps := array(select s from jsonb_populate_recordset(null::rowbell.plan_step, rowbell.plan_checked(
                    rowbell.plan_steps(document, nullif(prune, false), adopt, schemas))) s);
-  if not is_step and steps <> '{}' then   -- the CLI's plan has checked the whole file
-    known := rowbell.apply_check_mistakes(document, schemas, null);
-    perform set_config('rowbell.applying', 'document', true);
-  end if;
+  known := case when refused is not null and steps <> '{}' then rowbell.apply_check(document, schemas, null, null) end;
+  perform rowbell.apply_entries_as(document) where prune;
   foreach step in array steps loop
     if step.object = 'subscription' and step.action in ('remove', 'replace') then
       -- The CLI prunes one entry at a time, without `prune`.
@@ -179,9 +182,7 @@ begin
       perform rowbell.apply_note_as(step, document #> array['subscriptions', step.name]);
     end if;
   end loop;
-  if known is not null then
-    perform rowbell.apply_check_mistakes(document, schemas, known), set_config('rowbell.applying', '', true);
-  end if;
+  perform rowbell.apply_check(document, schemas, known, refused) where known is not null;
   -- Without prune, a document that has no pattern may be only a part of its file, as each step of the CLI is.
   if prune or exists (select from jsonb_object_keys(document -> 'tables') as entry where strpos(entry, '*') > 0) then
     perform rowbell.apply_patterns_as(document, schemas);
@@ -189,4 +190,15 @@ begin
   steps := rowbell.apply_find_grants(document, steps);
   perform rowbell.apply_grants(steps), set_config('rowbell.grantor', '', true);
   return query select s.action, s.object, s.name, s.changes, s.effects from unnest(steps) s where s.action <> 'none';
+end $$;
+
+-- PUBLIC for record, publish, subscribe, index, operator.
+-- Makes the database match a document, in the caller's transaction, and returns what it changed (docs/setup/apply.md).
+-- It takes the same arguments as rowbell.plan. A table whose triggers change stays locked until the transaction ends.
+create or replace function rowbell.apply(document jsonb, prune boolean default false, adopt boolean default false,
+                                         schemas name[] default current_schemas(false))
+returns table (action text, object text, name text, changes text[], effects text[])
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  return query select * from rowbell.apply_document(document, prune, adopt, schemas, refused => 'early');
 end $$;

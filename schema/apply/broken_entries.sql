@@ -31,7 +31,8 @@ begin
       from rowbell.object_type_named(step.name) o join rowbell.event_types t on t.id = o.type_id
      where step.options = jsonb_build_object('description', t.description, 'webhook', t.webhook,
                                              'source', rowbell.source_written(o.source))
-       and coalesce(rowbell.object_fault(o), rowbell.object_owner_denied(o), rowbell.compute_fault(o)) is not null;
+       and coalesce(rowbell.object_problem(o), rowbell.object_owner_denied(o),
+                    rowbell.compute_function_problem(o)) is not null;
   end if;
   return step;
 end $$;

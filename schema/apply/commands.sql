@@ -1,6 +1,6 @@
 -- A command that declares a table, a type's source or a subscription stands for a document: the command's entry, and
--- the caller's stored entries that depend on it. It derives options (plan_derived.sql) and refuses mistakes
--- (plan_mistakes.sql) as apply would for that document. But it makes no file manage anything.
+-- the caller's stored entries that depend on it. It derives options (plan_derived.sql) and refuses new problems
+-- (problems/changes.sql) as apply would for that document. But it makes no file manage anything.
 --
 -- The CLI calls command_begin, makes its change, and calls command_end, all in one transaction. The first only
 -- adds derived options, and the second removes those that nothing needs any more. Triggers are made last, so that
@@ -23,22 +23,18 @@ begin
   return jsonb_strip_nulls(stored || changes);
 end $$;
 
--- Returns a document with the caller's object types that read one of these tables.
-create or replace function rowbell.command_types(caller name, tables text[]) returns jsonb
-language sql stable
-return (select jsonb_build_object('tables', '{}'::jsonb, 'types',
-                                  coalesce(jsonb_object_agg(h.name, rowbell.source_written(o.source)), '{}'))
-          from rowbell.object_types o cross join rowbell.object_head(o) h
-         where rowbell.object_tables(o) && tables and rowbell.may_manage(caller, h.owner));
-
 -- Returns what apply would derive for a table with the entry `given`, and the options that it would publish. `asked` is
 -- a document with a type or a subscription that is not stored yet.
 create or replace function rowbell.command_derived(
   caller name, was rowbell.published, given jsonb, asked jsonb, out derived jsonb, out options jsonb)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  stored constant jsonb := rowbell.command_types(caller, array[coalesce(
-    given ->> 'name', (select c.relname::text from pg_class c where c.oid = was.relation))]);
+  stored constant jsonb := (   -- a document with the caller's types that read the table
+    select jsonb_build_object('tables', '{}'::jsonb, 'types',
+                              coalesce(jsonb_object_agg(h.name, rowbell.source_written(o.source)), '{}'))
+      from rowbell.object_types o cross join rowbell.object_head(o) h
+     where coalesce(given ->> 'name', (select c.relname::text from pg_class c where c.oid = was.relation))
+           = any (rowbell.object_tables(o)) and rowbell.may_manage(caller, h.owner));
 begin
   derived := rowbell.plan_derived(
     was.relation, given, rowbell.plan_object_types(stored, '{}') || rowbell.plan_object_types(asked, '{}'),
@@ -88,47 +84,40 @@ begin
                 where p.relation is not null and exists (select from rowbell.columns_followed(r.reader, p)));
 end $$;
 
--- Returns a document with the caller's subscriptions that get its types, and with those among `others`. It has one of
--- each group that is alike.
-create or replace function rowbell.command_readers(caller name, document jsonb, others int[]) returns jsonb
-language sql stable
-return (select jsonb_set(document, '{subscriptions}', coalesce(jsonb_object_agg(alike.name, '{}'::jsonb), '{}'))
-          from (select min(s.name) from rowbell.subscriptions s
-                 where s.id = any (others || array(
-                         select r.subscription_id from jsonb_object_keys(document -> 'types') as k
-                           join rowbell.event_types t on t.type = k join rowbell.routes r on r.type_id = t.id))
-                   and s.customer is null and rowbell.may_manage(caller, s.owner)
-                   and not rowbell.subscription_is_customers(caller, s)
-                 group by rowbell.mistakes_basis(s)) as alike (name));
-
--- Returns the mistakes of a document's stored entries, and why its types cannot work. `key` tells whether one is new.
--- `changed` is the table of the command, or NULL.
-create or replace function rowbell.command_mistakes(caller name, document jsonb, changed oid)
-returns table (mistake text, key text)
+-- Returns the caller's entries among these, with its subscriptions that get these types. Those of customers are left
+-- out.
+create or replace function rowbell.command_entries(caller name, given rowbell.entries) returns rowbell.entries
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  own constant int[] := array(select t.id from rowbell.event_types t
+                               where t.id = any (given.types) and rowbell.may_manage(caller, t.owner));
 begin
-  return query
-    select format('type %s: %s', h.name, f.fault), concat(f.key, ' ', o.type_id)
-      from jsonb_object_keys(document -> 'types') as t cross join rowbell.object_type_named(t) o
-     cross join rowbell.object_head(o) h
-     cross join lateral (
-       -- A file would make such a type follow its table. A command changes only the entry that it names.
-       select 'columns', format('it has no `columns`, so its objects would still have %s', string_agg(c, ', '))
-         from unnest(rowbell.call_texts(o.settings, 'fields')) as c
-        where not o.source ? 'columns' and (rowbell.published_named(o.source ->> 'from')).relation is not null
-          and c <> all (rowbell.object_default_fields(rowbell.published_named(o.source ->> 'from')))
-       having count(*) > 0
-       union all
-       select 'fault', rowbell.object_fault(o) where o.source is not null) as f (key, fault)
-     where f.fault is not null and rowbell.may_manage(caller, h.owner);
-  return query select format('%s %s: %s', m.object, m.name, m.mistake), m.key
-                 from rowbell.document_mistakes(caller, document || '{"name": ""}', '{}') m where m.is_named;
-  -- The tables of tenants change one after the other, so the rule for all tables would stop only the last.
-  return query
-    select format('subscription %s: its condition reads the column %s', s.name, c), concat(s.id, ' reads ', c)
-      from rowbell.published_of(changed) p cross join jsonb_object_keys(document -> 'subscriptions') as k
-      join rowbell.subscriptions s on s.name = k cross join unnest(s.condition_columns) as c
-     where p.tenant is not null and c <> all (rowbell.included_names(p)) and rowbell.may_manage(caller, s.owner);
+  return (own, array(
+    select s.id from rowbell.subscriptions s
+     where s.id = any (given.subscriptions || array(select r.subscription_id from rowbell.routes r
+                                                     where r.type_id = any (own)))
+       and s.customer is null and rowbell.may_manage(caller, s.owner) and not rowbell.is_internal(s)
+       and not rowbell.subscription_is_customers(caller, s)))::rowbell.entries;
+end $$;
+
+-- Refuses to take columns out of a table's include if only a file could let these entries follow. A type without
+-- `columns` would go on sending them. The tables of tenants change one by one, so a rule would stop only the last.
+create or replace function rowbell.command_check_include(
+  was rowbell.published, written rowbell.published, entries rowbell.entries)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  removed constant text[] := array(select unnest(rowbell.object_default_fields(was))
+                                   except select unnest(rowbell.included_names(written)));
+begin
+  perform rowbell.change_refuse('type ' || (rowbell.object_head(o)).name, format(
+            'it has no `columns`, so its objects would still have %s', string_agg(c, ', ')))
+     from rowbell.object_types o cross join unnest(rowbell.call_texts(o.settings, 'fields')) as c
+    where o.type_id = any (entries.types) and o.source ->> 'from' = was.name and not o.source ? 'columns'
+      and c = any (removed) group by o.type_id, o;
+  perform rowbell.change_refuse('subscription ' || s.name, 'its condition reads the column ' || c)
+     from rowbell.subscriptions s cross join unnest(s.condition_columns) as c
+    where s.id = any (entries.subscriptions) and was.tenant is not null and c = any (removed);
 end $$;
 
 -- Begins the command for a table. `changes` has the given options, and gets the derived ones.
@@ -136,7 +125,7 @@ create or replace function rowbell.command_begin_table(caller name, relation oid
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   was      rowbell.published := rowbell.published_of(relation);
-  document jsonb;
+  entries  rowbell.entries;
   planned  record;
   wanted   rowbell.published;
 begin
@@ -148,12 +137,13 @@ begin
     was := rowbell.published_abandoned(
       coalesce(changes ->> 'name', (select c.relname from pg_class c where c.oid = relation)), relation);
   elsif changes <> '{"webhook": false}' then   -- no reader may delay the end of a leak
-    document := rowbell.command_types(caller, array[was.name]);
+    entries := rowbell.command_entries(caller, rowbell.table_readers(was));
     -- If a migration has dropped a column, the command only takes note of what the subscriptions have lost already.
-    if not was.scope_lost and rowbell.published_settings(was) -> 'lost' = 'null' then
-      document := rowbell.command_readers(caller, document, rowbell.published_subscribers(was) || array(
-        select j.id from rowbell.join_indexes(was.name) j));
+    if was.scope_lost or rowbell.published_settings(was) -> 'lost' <> 'null' then
+      entries.subscriptions := null;
     end if;
+    perform rowbell.command_check_include(
+      was, rowbell.plan_written(relation, rowbell.command_table_entry(was, changes)), entries) where changes ? 'include';
   end if;
   planned := rowbell.command_derived(caller, was, rowbell.command_table_entry(was, changes), '{}');
   if planned.derived <> '{}' or rowbell.published_derived(was) <> '{}' then
@@ -162,8 +152,10 @@ begin
                                              'watch', planned.options -> 'watch', 'net', wanted.net);
   end if;
   -- No lock is held yet. With `tables`, the end derives again, and so for a type that was declared meanwhile.
-  return jsonb_build_object('changes', changes, 'relation', relation, 'derived', planned.derived,
-                            'document', document, 'tables', array[relation]);
+  return jsonb_build_object(
+    'relation', relation, 'derived', planned.derived, 'entries', entries, 'tables', array[relation],
+    'changes', changes || jsonb_build_object('followers', array(
+      select jsonb_build_object('type', t.type) from rowbell.event_types t where t.id = any (entries.types))));
 end $$;
 
 -- Publishes the tables of command_steps, except for their triggers, and returns them.
@@ -195,6 +187,20 @@ begin
   return jsonb_build_object('tables', tables, 'changed', rowbell.command_publish(caller, tables, asked));
 end $$;
 
+-- Returns the entries whose problems a command reads. The caller can have changed `begun`.
+create or replace function rowbell.command_examined(caller name, begun jsonb) returns rowbell.entries
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (array(select t.id from rowbell.event_types t
+                 where (t.id = any (rowbell.call_texts(begun -> 'entries', 'types')::int[])
+                        or t.type = case begun ->> 'object' when 'type' then begun ->> 'name' end)
+                   and rowbell.may_manage(caller, t.owner)),
+          array(select s.id from rowbell.subscriptions s
+                 where (s.id = any (rowbell.call_texts(begun -> 'entries', 'subscriptions')::int[])
+                        or s.name = case begun ->> 'object' when 'subscription' then begun ->> 'name' end)
+                   and rowbell.may_manage(caller, s.owner)))::rowbell.entries;
+end $$;
+
 -- INTERNAL for everybody. It checks its caller's rights itself.
 -- Begins a command, and returns what command_end needs. For a table, `changes` in the result are those to publish.
 --   object  table, type or subscription
@@ -209,33 +215,27 @@ set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan 
 declare
   caller constant name := rowbell.caller_of(ticket);
   begun  jsonb := '{}'::jsonb;
-  types  jsonb;   -- the type and its followers
 begin
-  perform set_config('rowbell.applying', 'command', true);
   if object = 'table' then
     begun := rowbell.command_begin_table(caller, name::oid, entry);
   elsif object = 'type' then
     perform rowbell.caller_granted(caller, 'rowbell.set_type_source');
-    select coalesce(jsonb_object_agg(t.type, '{}'::jsonb), '{}') into types from rowbell.event_types t
-     where t.type = name
-        or t.id = any (array(select o.type_id from rowbell.object_types o where o.source ->> 'of' = name));
     begun := rowbell.command_begin_reader(caller, object, name, coalesce(entry, '{}')) || jsonb_build_object(
-      'document', rowbell.command_readers(caller, jsonb_build_object('types', types), '{}'));
+      'entries', rowbell.command_entries(caller, (array(   -- the type and its followers
+        select t.id from rowbell.event_types t where t.type = name
+        union all select o.type_id from rowbell.object_types o where o.source ->> 'of' = name), null)));
   elsif entry ?| '{types,condition,columns,join}'
         and exists (select from rowbell.published p where p.watch is not null) then
     begun := rowbell.command_begin_reader(caller, 'subscription', name, jsonb_strip_nulls(coalesce(
       (select rowbell.subscription_declared(s) from rowbell.subscription_find(caller, name) s where s.id is not null),
       '{}') || entry));
   end if;
-  if begun ->> 'document' is not null then
-    begun := begun || jsonb_build_object('known', array(
-      select m.key from rowbell.command_mistakes(caller, begun -> 'document', (begun ->> 'relation')::oid) m));
-  end if;
-  return begun;
+  begun := begun || jsonb_build_object('object', object, 'name', name);
+  return begun || jsonb_build_object('known', rowbell.change_begin(caller, rowbell.command_examined(caller, begun)));
 end $$;
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
--- Ends a command: refuses the mistakes that it has made. Returns the tables that the caller must then give their
+-- Ends a command: refuses the problems that it has made. Returns the tables that the caller must then give their
 -- triggers, by publish_exactly with these options. Each row has the `locks` that all of them need: if they were taken
 -- one by one, the writers of the first table would wait for as long as another is busy.
 create or replace function rowbell.command_end(begun jsonb, ticket text default rowbell.caller_ticket())
@@ -247,18 +247,14 @@ declare
   own     constant oid := (select t from cast(begun ->> 'relation' as oid) as t where rowbell.may_publish(caller, t));
   tables  oid[];
   changed rowbell.published[];
-  mistake text;
 begin
   perform rowbell.derived_store(own, begun -> 'derived');
-  for mistake in select m.mistake from rowbell.command_mistakes(caller, begun -> 'document', own) m
-                  cross join rowbell.mistakes_new(array[m.key], rowbell.call_texts(begun, 'known'))
-                  where begun ->> 'document' is not null loop
-    raise exception 'rowbell: nothing was changed, because that would break %', rtrim(mistake, '.')
-      using errcode = 'invalid_parameter_value', hint = 'Change that first, or change both in one rowbell.yaml.';
-  end loop;
-  perform rowbell.object_warn(caller, f.type, f.owner, f.fault)
-     from rowbell.object_faults((rowbell.published_of(own)).name) f
-    where own is not null and rowbell.may_manage(caller, f.owner) order by f.type;
+  perform rowbell.change_end(caller, rowbell.command_examined(caller, begun), rowbell.call_texts(begun, 'known'),
+                             concat_ws(' ', begun ->> 'object', begun ->> 'name'), refused => 'early');
+  perform rowbell.object_warn(caller, f.type, f.owner, f.problem)
+     from rowbell.broken_types((rowbell.published_of(own)).name) f
+    where own is not null and begun #> '{changes,followers}' @> jsonb_build_array(jsonb_build_object('type', f.type))
+    order by f.type;
 
   tables := rowbell.command_publish(caller, rowbell.call_texts(begun, 'tables')::oid[], '{}')
             || rowbell.call_texts(begun, 'changed')::oid[];
@@ -281,14 +277,30 @@ end $$;
 create or replace function rowbell.set_type_source(type text, source jsonb) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  begun constant jsonb := case when coalesce(current_setting('rowbell.applying', true), '') = '' and source <> 'null'
-                               then rowbell.command_begin('type', type, source) - 'document' end;
+  -- A migration changes the type's readers next, so only the type itself is examined.
+  begun constant jsonb := case when source <> 'null' then rowbell.command_begin('type', type, source) - 'entries' end;
 begin
   perform rowbell.compute_install(rowbell.set_type_source_as(type, source));
-  perform rowbell.set_type_schema_as(type, null, null) where source <> 'null';
   if begun is not null then
+    perform rowbell.set_type_schema_as(type, null, null);
     perform rowbell.publish_exactly(t.relation::regclass, t.options)
        from rowbell.command_end(begun) t, rowbell.lock_gently(t.locks, 'share row exclusive');
-    perform set_config('rowbell.applying', '', true);
   end if;
+end $$;
+
+-- PUBLIC for record, operator.
+-- Sets the template that the webhooks of a type's owner send for it, unless they have a template or a format of their
+-- own. NULL removes it. One that stays is checked, and reaches the roles whose member the owner has become. The caller
+-- must be a member of the type's owner.
+create or replace function rowbell.set_type_body(type text, body text, ticket text default rowbell.caller_ticket())
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  caller  constant name := rowbell.caller_of(ticket, 'rowbell.set_type_body');
+  entries constant rowbell.entries := rowbell.document_entries(
+    caller, jsonb_build_object('types', jsonb_build_object(coalesce(type, ''), null)), false);
+  known   constant text[] := rowbell.change_begin(caller, entries);
+begin
+  perform rowbell.set_type_body_as(type, body, rowbell.ticket_of(caller));
+  perform rowbell.change_end(caller, entries, known, null, refused => 'error');
 end $$;

@@ -54,7 +54,7 @@ begin
                        else '{}' end)), '{}')
         from rowbell.subscriptions s left join rowbell.managed m on m.subscription_id = s.id
        where not rowbell.is_internal(s) and rowbell.may_manage(caller, s.owner) and coalesce(m.file, wanted) = wanted
-         and s.name <> :DEV_INBOX and not rowbell.subscription_is_customers(caller, s)));
+         and s.name <> :DEV_INBOX and s.left_at is null and not rowbell.subscription_is_customers(caller, s)));
   perform rowbell.export_warn(caller, result);
   return result;
 end $$;

@@ -45,14 +45,14 @@ create or replace function rowbell.subscription_warn_unread(target rowbell.subsc
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   relations constant oid[] := rowbell.subscription_tables_read(target);
-  fault     text;
+  problem     text;
 begin
   if relations <> '{}' then
-    select concat_ws('; ', rowbell.dispatchers_denied(relations), min(rowbell.risk_text(r.what, r.owner))) into fault
+    select concat_ws('; ', rowbell.dispatchers_denied(relations), min(rowbell.risk_text(r.what, r.owner))) into problem
       from unnest(relations) as relation cross join rowbell.table_risks(relation) r where not r.accepted;
   end if;
-  if fault <> '' then
-    raise warning 'rowbell: subscription %: its tables are not read until this is fixed: %', target.name, fault;
+  if problem <> '' then
+    raise warning 'rowbell: subscription %: its tables are not read until this is fixed: %', target.name, problem;
   end if;
 end $$;
 

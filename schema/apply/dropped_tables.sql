@@ -40,7 +40,7 @@ begin
          and not exists (select from unnest(steps) s where s.unique_name = d.published_name)
        order by d.name loop
     continue when prune is null and not is_named;
-    return next case when prune or is_named then step else rowbell.plan_kept(step, document) end;
+    return next case when prune or is_named then step else rowbell.plan_kept(step) end;
   end loop;
 end $$;
 

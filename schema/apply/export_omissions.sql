@@ -25,6 +25,7 @@ begin
       from rowbell.subscriptions s left join rowbell.managed m on m.subscription_id = s.id
      cross join unnest(case
        when m.file <> exported then array[format('subscriptions of the file %s', to_json(m.file))]
+       when s.left_at is not null then array['subscriptions that the file no longer has']
        when s.name = :DEV_INBOX then array['the inbox of rowbell dev']
        when not entries ? s.name then array['endpoints of customers']
        else array[

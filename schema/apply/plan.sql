@@ -53,8 +53,8 @@ begin
   end loop;
 end $$;
 
--- Returns the steps that remove what the file manages and no longer has, or without `prune` those that keep it.
--- `steps` has those of the document's entries.
+-- Returns the steps that remove what the file manages and no longer has, or without `prune` those that stop or
+-- keep it (file_entries.sql). `steps` has those of the document's entries.
 create or replace function rowbell.plan_leftovers(
   caller name, document jsonb, steps rowbell.plan_step[], prune boolean, adopt boolean)
 returns setof rowbell.plan_step
@@ -90,7 +90,7 @@ begin
        order by 1, 2, 3 loop
     step := rowbell.plan_one(rowbell.plan_step_new(caller, manager, item.object, item.name, item.relation),
                              item.options || '{"remove": true}', document, prune, adopt);
-    return next case when not prune then rowbell.plan_kept(step, document)
+    return next case when not prune then rowbell.plan_stopped(step, document)
                      when item.object = 'table' then rowbell.plan_table_pruned(step, document, steps) else step end;
   end loop;
 end $$;
@@ -116,22 +116,26 @@ end $$;
 
 -- Returns the steps of a plan, in the order in which they are applied.
 -- prune: with NULL, the function does not even look for what the document has dropped.
-create or replace function rowbell.plan_of(caller name, document jsonb, prune boolean, adopt boolean, schemas name[])
+-- is_whole: the document is a whole file, and no part of one.
+create or replace function rowbell.plan_of(
+  caller name, document jsonb, prune boolean, adopt boolean, schemas name[], is_whole boolean default false)
 returns rowbell.plan_step[]
 language plpgsql stable set search_path = pg_catalog, pg_temp set client_min_messages = error as $$
 declare
-  file   constant text := coalesce(document ->> 'name', 'default');
-  object text;
-  steps  rowbell.plan_step[] := '{}'::rowbell.plan_step[];
+  file_name constant text := coalesce(document ->> 'name', 'default');
+  object    text;
+  steps     rowbell.plan_step[] := '{}'::rowbell.plan_step[];
 begin
   perform rowbell.plan_check_keys(
     document - 'name' || jsonb_strip_nulls(jsonb_build_object('name', document -> 'name')),
     '{"name": "string", "tables": "object", "types": "object", "subscriptions": "object", "schedules": "object"}');
-  perform rowbell.plan_refuse('the name of a file has 1 to 100 characters') where length(file) not between 1 and 100;
+  perform rowbell.plan_refuse('the name of a file has 1 to 100 characters')
+    where length(file_name) not between 1 and 100;
   adopt := coalesce(adopt, false);
   document := document || jsonb_build_object(
-    'name', file,
-    'subscriptions', rowbell.plan_renames_undone(caller, file, coalesce(document -> 'subscriptions', '{}')));
+    'name', file_name,
+    'had', array(select e.entry from rowbell.file_entries e where is_whole and e.file = file_name),
+    'subscriptions', rowbell.plan_renames_undone(caller, file_name, coalesce(document -> 'subscriptions', '{}')));
 
   foreach object in array '{type,table,subscription,schedule}'::text[] loop
     if object = 'table' then
@@ -139,11 +143,13 @@ begin
       steps := steps || array(select rowbell.plan_dropped_tables(caller, document, steps, prune, schemas));
     else
       steps := steps || array(
-        select rowbell.plan_one(rowbell.plan_step_new(caller, file, object, e.key), e.value, document, prune, adopt)
+        select rowbell.plan_one(rowbell.plan_step_new(caller, file_name, object, e.key), e.value, document, prune,
+                                adopt)
           from jsonb_each(document -> (object || 's')) e order by e.value ? 'of', e.key);   -- leaders go first
     end if;
   end loop;
   steps := steps || array(select rowbell.plan_leftovers(caller, document, steps, prune, adopt) where prune is not null);
+  perform rowbell.plan_check_stranger(document, steps) where is_whole and not prune;
   steps := rowbell.plan_with_sources(steps);
   return array(select rowbell.plan_ordered(array(select rowbell.plan_with_clashes(steps))));
 end $$;

@@ -57,7 +57,7 @@ declare
   stored constant rowbell.object_types := rowbell.object_type_named(step.name);
 begin
   step.options := step.options || jsonb_build_object(
-    'examine', rowbell.compute_work(step.caller, stored) - 'create' || rowbell.compute_zone_mistakes(was, stored.source)
+    'examine', rowbell.compute_work(step.caller, stored) - 'create' || rowbell.compute_zone_problems(was, stored.source)
                || jsonb_build_object('is_same', was = stored.source));
   step.effects := step.effects || array(
     select format('wider access: compute reads table %I.%I, whose rows no scope filters', t ->> 'schema', t ->> 'name')
@@ -65,8 +65,8 @@ begin
   return step;
 end $$;
 
--- Returns a further step for a type whose entry has faults, with the probes of those members that have none so far. So
--- one run reports all faults. Returns no row unless the caller could make the type's function.
+-- Returns a further step for a type whose entry has problems, with the probes of those members that have none so far.
+-- So one run reports all problems. Returns no row unless the caller could make the type's function.
 create or replace function rowbell.plan_compute_refused(step rowbell.plan_step, given jsonb)
 returns setof rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -86,7 +86,7 @@ begin
          cross join jsonb_each_text(case p.key
            when 'compute' then jsonb_path_query_first(p.part, 'strict $.compute ? (@.type() == "object")')
            when 'track' then jsonb_build_object('rowbell_where', p.part #> '{track,where}') end) m
-         where m.value is not null and not exists (select from rowbell.source_faults(null, p.part)))));
+         where m.value is not null and not exists (select from rowbell.source_problems(null, p.part)))));
     return next step;
   end if;
 end $$;
@@ -106,11 +106,11 @@ begin
              'broken', case when s.step #> '{options,examine,is_same}' = 'true' then f.problem end)) order by s.place)
       from jsonb_array_elements(steps) with ordinality as s (step, place)
       left join lateral (
-        select replace(format('compute %s: ', p.key), 'compute rowbell_where', 'track: where') || fault as problem
+        select replace(format('compute %s: ', p.key), 'compute rowbell_where', 'track: where') || reason as problem
           from jsonb_each_text(s.step #> '{options,examine,probes}') p
          cross join rowbell.compute_examine(s.step #>> '{options,examine,schema}', p.value) e
          cross join coalesce(e.problem, case e.result when 'timestamp'
-                                          then s.step #> '{options,examine,zoneless}' ->> p.key end) as fault
-         where fault is not null) f on true
+                                          then s.step #> '{options,examine,zoneless}' ->> p.key end) as reason
+         where reason is not null) f on true
      where f.problem is not null or s.step #> '{options,examine}' is null or s.step ->> 'problem' is null);
 end $$;

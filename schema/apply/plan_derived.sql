@@ -52,7 +52,7 @@ begin
      order by c.relation, c.by_name desc);
 end $$;
 
--- Returns a document's object types in that way. Of a wrong source it takes the right parts, so that no fault is
+-- Returns a document's object types in that way. Of a wrong source it takes the right parts, so that no problem is
 -- reported which only follows from another.
 create or replace function rowbell.plan_object_types(document jsonb, schemas name[])
 returns rowbell.object_types[]
@@ -86,7 +86,8 @@ declare
 begin
   return case
     when declared.settings ? 'until_seq' then 'ends'
-    when given is null and prune and declared.file = document ->> 'name' then 'ends'
+    when given is null and declared.file = document ->> 'name'
+         and (prune or document -> 'had' ? ('type ' || (rowbell.object_head(declared)).name)) then 'ends'
     when given is null then   -- a follower gets the edits of its leader
       case when document #> array['types', declared.source ->> 'of', 'track'] <> 'false' then 'edits' else 'keeps' end
     when given ? 'of' then case when given -> 'of' = declared.source -> 'of' then 'edits' else 'waits' end
@@ -119,8 +120,7 @@ begin
         where table_name = any (rowbell.object_tables(o))
           and case rowbell.plan_type_fate(o, document, prune => true)
                 when 'ends' then rowbell.ending_type_needs(o, null) when 'waits' then true end) then
-    step := rowbell.plan_kept(step, document);
-    step.effects := array['an object type still has changes to build from it: a later prune removes it'];
+    return rowbell.plan_kept(step, 'an object type still has changes to build from it: a later prune removes it');
   end if;
   return step;
 end $$;
@@ -151,7 +151,7 @@ end $$;
 create or replace function rowbell.need_unwatched(written rowbell.published, need text, name text) returns text
 language sql stable
 return case when need <> 'watch' or (written).watch is null then null
-            when rowbell.track_watch_fault(written, array[name]) is not null
+            when rowbell.track_watch_problem(written, array[name]) is not null
               then rowbell.column_to_read(written, name) end;
 
 -- Returns the indexes of a document and its subscriptions with a condition, as far as columns_followed reads them. A
@@ -188,6 +188,54 @@ begin
   end loop;
 end $$;
 
+-- Returns the columns of a table that a type reads, and that can change without an event. Neither need be stored.
+create or replace function rowbell.object_unwatched(declared rowbell.object_types, publication rowbell.published)
+returns setof name
+language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
+declare
+  root constant rowbell.published := case publication.name when declared.source ->> 'from' then publication end;
+begin
+  if declared.source ? 'track' then
+    return query select rowbell.columns_unwatched(rowbell.track_reader(publication, array(
+      select unnest(n.columns) from rowbell.join_nodes(declared.settings) n where n.name = publication.name
+      union
+      select rowbell.included_column(root, c)::text
+        from unnest(rowbell.object_captured_columns(declared, root)) as c where root.name is not null
+      union
+      select unnest(coalesce(c.columns, rowbell.table_columns(c.relation)::text[]))
+        from jsonb_array_elements(declared.settings #> '{computed,members}') as m
+       cross join rowbell.compute_columns(m) c where c.relation = publication.relation
+      except select null)), publication);
+  elsif publication.name in (select rowbell.object_watched_tables(declared)) then
+    return query select rowbell.columns_unwatched(rowbell.object_as_worker(declared, root), publication);
+  end if;
+end $$;
+
+-- Returns each stored subscription and untracked type that follows a column which a table does not watch.
+create or replace function rowbell.watch_needs(publication rowbell.published)
+returns table (object text, name text, unwatched name)
+language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp set jit = off as $$
+begin
+  if publication.watch is null then
+    return;
+  end if;
+  return query
+    with alike as materialized (   -- there may be thousands of equal endpoints
+      select array_agg(s.id) as ids from rowbell.subscriptions s
+       where (s.kind = 'index' or s.condition is not null)
+         and (rowbell.scope_of(publication.tenant::text) <> s.scope) is not true
+       group by rowbell.reader_options(s), s.settings -> 'kept_columns', rowbell.condition_outline(s.condition))
+    select 'subscription', s.name, c
+      from alike a
+     cross join rowbell.columns_unwatched((select k from rowbell.subscriptions k where k.id = a.ids[1]),
+                                          publication) as c
+     cross join lateral (select * from rowbell.subscriptions k where k.id = any (a.ids) offset 0) s
+    union all
+    select 'type', h.name, c
+      from rowbell.object_types o cross join rowbell.object_unwatched(o, publication) as c
+     cross join rowbell.object_head(o) h where not o.source ? 'track';
+end $$;
+
 -- Returns the columns that a table must add to its watch: for the document's types and subscriptions, and for the
 -- stored ones that it leaves alone.
 create or replace function rowbell.plan_unwatched(
@@ -206,7 +254,7 @@ begin
   end loop;
   return query select rowbell.columns_unwatched(f, publication) from unnest(followers) f;
   return query
-    select w.unwatched from rowbell.watch_shortfalls(publication) w
+    select w.unwatched from rowbell.watch_needs(publication) w
      where case w.object
        when 'type' then rowbell.plan_type_fate(rowbell.object_type_named(w.name), document, prune) = 'keeps'
        else (document -> 'subscriptions' ? w.name) is not true

@@ -60,32 +60,37 @@ declare
 begin
   return exists (
     select from (select e.scope
-                   from (select n.type_id, n.scope from rowbell.events n
+                   from (select n.seq, n.type_id, n.scope from rowbell.events n
                           where n.fanned_out_at is null and n.poisoned_at is null and n.retry_at is null
                          union all
-                         select n.type_id, n.scope from rowbell.events_set_aside a
+                         select n.seq, n.type_id, n.scope from rowbell.events_set_aside a
                            join rowbell.events n on n.seq = a.event_seq) e
                   where e.type_id in (select r.type_id from rowbell.routes r
                                        where r.subscription_id = any (stored.id || builders))
+                    and rowbell.event_is_after(e.seq, stored.left_at) is not true
                  union all
-                 select nullif(d.tenant, '') from rowbell.due_roots d where d.subscription_id = any (builders)
+                 select nullif(d.tenant, '') from rowbell.due_roots d
+                  where d.subscription_id = any (builders) and stored.left_at is null
                  union all
                  select e.scope from rowbell.job_states j join rowbell.events e on e.seq = j.event_seq
-                  where j.subscription_id = any (builders) and j.state <> 'cancelled') e
+                  where j.subscription_id = any (builders) and j.state <> 'cancelled'
+                    and (e.occurred_at > stored.left_at) is not true) e
      -- A change without a scope can be that of an object's child.
      where stored.scope is null or split_part(e.scope, chr(31), 1) in (stored.scope, '*')
         or e.scope is null and builders <> '{}');
 end $$;
 
 -- Refuses to prune a subscription that has undelivered jobs, unless the command has --drop-jobs. They may be those of
--- another service, whose file has the same name.
+-- another service, whose file has the same name. Jobs from after it left its file do not count.
 create or replace function rowbell.plan_check_drop(stored rowbell.subscriptions) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   perform rowbell.plan_refuse('prune would drop its undelivered jobs: let them be delivered, cancel them, or add '
                               '--drop-jobs. If it belongs to another file, give each file a name')
     where current_setting('rowbell.drops_jobs', true) is distinct from 'true'
-      and exists (select from rowbell.job_states j where j.subscription_id = stored.id and j.state <> 'cancelled');
+      and exists (select from rowbell.job_states j where j.subscription_id = stored.id and j.state <> 'cancelled'
+                     and case when j.last_class = 'left' then stored.left_at is null
+                              else rowbell.event_is_after(j.event_seq, stored.left_at) is not true end);
   perform rowbell.plan_refuse('prune would drop its undelivered jobs, which a relay or a builder has yet to make: '
                               'let them run (rowbell status), or add --drop-jobs')
     where current_setting('rowbell.drops_jobs', true) is distinct from 'true' and rowbell.plan_awaits_jobs(stored);
@@ -177,22 +182,9 @@ begin
   return step;
 end $$;
 
--- Returns the step that keeps an object which only prune would remove. A subscription gets an effect for each entry of
--- the document that sends the same events to its receiver.
-create or replace function rowbell.plan_kept(step rowbell.plan_step, document jsonb) returns rowbell.plan_step
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  step.action := 'keep';
-  step.denied := null;
-  step.effects := array['the file no longer has it: prune removes it'] || array(
-    select format('its receiver also gets events from %s, so they arrive twice', e.key)
-      from rowbell.subscriptions s
-      join jsonb_each(document -> 'subscriptions') e
-        on rowbell.url_digest(e.value ->> 'url') = rowbell.url_digest(s.settings ->> 'url')
-     where step.object = 'subscription' and s.name = step.name and s.kind <> 'index'
-       and (e.value ->> 'scope' <> s.scope) is not true
-       and e.value -> 'topic' is not distinct from s.settings -> 'topic'
-       and exists (select from unnest(s.types) ours, unnest(rowbell.call_texts(e.value, 'types')) theirs
-                    where rowbell.type_matches(ours, theirs) or rowbell.type_matches(theirs, ours)));
-  return step;
-end $$;
+-- Returns the step that keeps an object which only prune would remove.
+create or replace function rowbell.plan_kept(
+  step rowbell.plan_step, effect text default 'the file no longer has it: prune removes it')
+returns rowbell.plan_step
+language sql stable
+return jsonb_populate_record(step, jsonb_build_object('action', 'keep', 'denied', null, 'effects', array[effect]));

@@ -71,8 +71,8 @@ begin
   if coalesce(step.broken, step.problem) is not null then
     return step;
   elsif step.action = 'none' and step.object = 'type' then   -- its tables must still suit its stored joins
-    perform rowbell.object_type_check(step.caller, was), rowbell.type_body_check('rowbell.plan', step.name);
-  elsif step.action in ('none', 'keep') then
+    perform rowbell.object_type_check(was), rowbell.type_body_check('rowbell.plan', step.name);
+  elsif step.action in ('none', 'keep', 'stop') then
     null;
   elsif step.relation is not null then
     perform rowbell.rehearse_table(step);
@@ -160,7 +160,7 @@ begin
              from rowbell.managed m join rowbell.subscriptions s on s.id = m.subscription_id
             where m.file = manager and s.kind = 'index') as r (name, owner, settings)
     where rowbell.may_manage(caller, r.owner) and r.name <> all (changing);
-  perform rowbell.object_warn(caller, f.type, f.owner, f.fault) from rowbell.object_faults() f
+  perform rowbell.object_warn(caller, f.type, f.owner, f.problem) from rowbell.broken_types() f
     where (rowbell.object_type_named(f.type)).file = manager and rowbell.may_manage(caller, f.owner)
       and not exists (select from unnest(steps) s where s.object = 'type' and s.name = f.type)
     order by f.type;
@@ -208,14 +208,14 @@ begin
   perform rowbell.plan_tell_frameworks(document, schemas);
   if not exists (select from unnest(steps) s where s.action not in ('keep', 'none')
                                                    or s.problem is not null and s.object = 'type') then
-    return rowbell.plan_with_mistakes(caller, document, schemas, rowbell.plan_with_grants(caller, document, steps),
+    return rowbell.plan_with_problems(caller, document, schemas, rowbell.plan_with_grants(caller, document, steps),
                                       known => null);
   elsif current_setting('transaction_read_only')::boolean then
     reason := 'the transaction is read-only';
   else
     begin
       perform rowbell.rehearsal_begin(steps);
-      known := array(select m.key from rowbell.document_mistakes(caller, document, schemas) m);
+      known := rowbell.change_begin(caller, rowbell.document_entries(caller, document, with_others => true));
       foreach step in array steps loop
         reason := case when clock_timestamp() > give_up then 'there are too many' end;
         exit when reason is not null;
@@ -225,20 +225,18 @@ begin
           step := rowbell.rehearse_step(step);
         end if;
         if step.object = 'type' and step.problem is not null then
-          tried := tried || array(select rowbell.plan_type_faults(step, document -> 'types' -> step.entry));
+          tried := tried || array(select rowbell.plan_type_problems(step, document -> 'types' -> step.entry));
           is_refused := is_refused or step.action is not distinct from 'add';
         else
           tried := tried || step;
         end if;
         done := done + 1;
       end loop;
-      if reason is null and not is_refused then
-        tried := rowbell.plan_with_grants(caller, document, tried);
-        -- After a step that failed, the others are not as the document has them.
-        if not exists (select from unnest(tried) s where s.denied is not null
-                          or s.problem is not null and s.action <> 'none' and s.broken is null) then
-          tried := rowbell.plan_with_mistakes(caller, document, schemas, tried, known);
-        end if;
+      if reason is null then
+        tried := case when is_refused then tried else rowbell.plan_with_grants(caller, document, tried) end;
+        tried := rowbell.plan_with_problems(caller, document, schemas, tried, known, not is_refused and not exists (
+          select from unnest(tried) s
+           where s.denied is not null or s.problem is not null and s.action <> 'none' and s.broken is null));
       end if;
       raise exception 'the rehearsal is over';
     exception
@@ -249,7 +247,7 @@ begin
   end if;
   tried := rowbell.plan_with_broken(tried, document) || steps[done + 1:];
   if reason is null then
-    return tried;
+    return array(select jsonb_populate_record(s, '{"is_checked": true}') from unnest(tried) s);
   end if;
   raise warning 'rowbell.plan: % of % steps were not tried out, because %: apply may find more errors and warnings',
     cardinality(steps) - done, cardinality(steps), reason;
@@ -260,6 +258,7 @@ end $$;
 -- Returns a plan as rowbell.plan_steps does, after its rehearsal.
 create or replace function rowbell.plan_as(
   document jsonb, prune boolean, adopt boolean, schemas name[] default current_schemas(false),
+  is_whole boolean default false,
   ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
 returns jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp
@@ -267,11 +266,11 @@ set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan 
 declare
   caller constant name := rowbell.caller_of(ticket, 'rowbell.plan_steps');
   steps  rowbell.plan_step[] :=
-    rowbell.plan_with_broken(rowbell.plan_of(caller, document, prune, adopt, schemas), document);
+    rowbell.plan_with_broken(rowbell.plan_of(caller, document, prune, adopt, schemas, is_whole), document);
 begin
-  perform set_config('rowbell.grantor', caller, true), set_config('rowbell.applying', 'document', true);
+  perform set_config('rowbell.grantor', caller, true);
   steps := rowbell.plan_rehearsed(caller, document, schemas, steps, kept);
-  perform set_config('rowbell.grantor', '', true), set_config('rowbell.applying', '', true);
+  perform set_config('rowbell.grantor', '', true);
   return to_jsonb(steps);
 end $$;
 

@@ -63,6 +63,6 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   perform rowbell.plan_refuse(
     case when manager <> file and not adopt
-         then format('rowbell.yaml (name: %L) manages it: remove it there, and apply this one with adopt',
+         then format('rowbell.yaml (name: %L) manages it: apply this one with adopt, and then remove it there',
                      manager) end);
 end $$;

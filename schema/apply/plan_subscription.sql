@@ -211,7 +211,7 @@ declare
   passed  jsonb;
 begin
   select * into before, after from rowbell.plan_compared(stored, options);
-  if before = after and secrets = '{}' and stored.name = step.name then
+  if before = after and secrets = '{}' and stored.name = step.name and stored.left_at is null then
     return step;
   end if;
   step.action := case
@@ -234,6 +234,9 @@ begin
     || rowbell.plan_option_lines(step.action, before, after, passed, array(select jsonb_object_keys(
          coalesce(options -> 'references', '{}') || coalesce(managed.sources, '{}'))));
   step.effects := rowbell.plan_wider_access(before, after)
+    || array(select 'it is back in the file, so its held jobs are sent' || case when stored.state <> 'active'
+                      then ' once it is resumed' else '' end
+              where stored.left_at is not null and step.action = 'change')
     || case step.action when 'change' then rowbell.plan_change_effects(stored, after, passed)
                         else rowbell.plan_add_effects(stored, was.kind, passed) end;
   return step;
@@ -249,7 +252,7 @@ return case when (stored).kind = 'webhook' and entry ->> 'kind' = 'webhook'
             then '{"format": "rowbell"}'::jsonb else '{}' end;
 
 -- Returns the step for a subscription.
---   given  its entry, or {"remove": true} for a subscription that the document no longer has
+--   given  its entry, or {"remove": true} or {"stop": true} for a subscription that the document no longer has
 --   prune  allows a change that removes the subscription and adds it again
 --   adopt  allows taking it from another file or from the application, and dropping a limit that was set by hand
 create or replace function rowbell.plan_subscription(step rowbell.plan_step, given jsonb, prune boolean, adopt boolean)
@@ -268,6 +271,12 @@ begin
     step.kind := stored.kind;
     step.effects := rowbell.plan_dropped_jobs(stored);
     perform rowbell.plan_check_drop(stored) where prune;
+    return step;
+  elsif given = '{"stop": true}' then
+    step.action := case when managed.file is not null and stored.left_at is null then 'stop' end;
+    step.kind := stored.kind;
+    step.effects := array['the file no longer has it: earlier changes still arrive, and later ones are held',
+                          'prune removes it'];
     return step;
   elsif not adopt and rowbell.subscription_is_customers(step.caller, stored) then
     perform rowbell.plan_refuse(format('role %I added it for %s: choose another name, or apply with adopt',

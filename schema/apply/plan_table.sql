@@ -116,7 +116,7 @@ create or replace function rowbell.plan_table_options(given jsonb, derived jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return '{"scope": "*", "subscope": [], "schema_scope": false}' || jsonb_strip_nulls(jsonb_build_object(
-           'webhook', rowbell.webhook_default(),
+           'is_entry', true, 'webhook', rowbell.webhook_default(),
            'net', case when coalesce(rowbell.call_texts(given, 'include'), '{}') = '{}' and derived ? 'include'
                        then false end))   -- only a written include implies net
       || jsonb_strip_nulls(given) || derived || jsonb_strip_nulls(jsonb_build_object(

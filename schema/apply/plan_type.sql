@@ -209,7 +209,7 @@ begin
         and not (current_setting('transaction_read_only')::boolean and rowbell.plan_join_is_lost(stored, tables)) then
     step.action := 'none';
   else
-    step.broken := rowbell.object_fault(stored);
+    step.broken := rowbell.object_problem(stored);
     if step.broken is not null then
       step.action := 'keep';
       step.effects := array['it makes no events: ' || step.broken];
@@ -248,7 +248,7 @@ begin
   return rowbell.acts_as(step.caller, (rowbell.object_head(stored)).owner)
       or exists (select from unnest(tables) t where t.relation = any (rowbell.compute_relations(stored.settings))
                                                  or t.unique_name = any (rowbell.object_tables(stored)))
-      or rowbell.compute_fault(stored) is not null or rowbell.plan_calls_replaced(stored);
+      or rowbell.compute_function_problem(stored) is not null or rowbell.plan_calls_replaced(stored);
 end $$;
 
 -- Returns the step that sets a source, with the `owner` who takes the type over (builders/type_takeover.sql).

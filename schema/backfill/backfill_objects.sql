@@ -117,10 +117,10 @@ returns rowbell.object_plan
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   plan  constant rowbell.object_plan := (rowbell.object_plans(tracker.subscription_id))[1];
-  fault constant text := coalesce(plan.fault, tracker.problem, rowbell.document_denied(target, plan.sources));
+  problem constant text := coalesce(plan.problem, tracker.problem, rowbell.document_denied(target, plan.sources));
 begin
-  if fault is not null then
-    raise exception '%', rowbell.object_problem(fault) using errcode = 'object_not_in_prerequisite_state';
+  if problem is not null then
+    raise exception '%', rowbell.worded_for_type(problem) using errcode = 'object_not_in_prerequisite_state';
   end if;
   return plan;
 end $$;

@@ -163,8 +163,9 @@ begin
   elsif publication.relation is null then
     raise exception 'table % is gone or not captured: see rowbell doctor', publication.name
       using errcode = 'undefined_table';
-  elsif target.state <> 'active' then
-    perform rowbell.backfill_wait(target.id, 'the subscription, which is ' || target.state);
+  elsif target.state <> 'active' or target.left_at is not null then
+    perform rowbell.backfill_wait(
+      target.id, 'the subscription, which ' || coalesce('is ' || nullif(target.state, 'active'), 'has left its file'));
   elsif walk.shape is distinct from shape then
     -- The next step opens the walk. Its transaction is younger than every writer that has a lower version.
     update rowbell.index_walks o

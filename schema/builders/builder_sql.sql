@@ -135,7 +135,7 @@ begin
   end if;
   foreach plan in array plans loop
     lookups := lookups || case
-      when plan.fault is null and ((plan.reading).scope_node is not null or rowbell.object_needs_search(plan))
+      when plan.problem is null and ((plan.reading).scope_node is not null or rowbell.object_needs_search(plan))
         then format('rowbell.object_lookups(%L, $1, %L)', plan, streams) else 'null' end;
   end loop;
   changes := format('rowbell.%s(%L, $1, %L, array[%s]::jsonb[])',
@@ -143,7 +143,7 @@ begin
                     array_to_string(lookups, ', '));
   changes := format('rowbell.builder_long_values(%L, %s)', plans, changes);
   foreach plan in array plans loop
-    continue when plan.fault is not null;
+    continue when plan.problem is not null;
     settings := (plan.declared).settings;
     if streams and settings -> 'children' <> '[]' then
       changes := format('rowbell.object_streamed(%L, %s)', plan, changes);

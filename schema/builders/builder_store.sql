@@ -81,13 +81,13 @@ begin
       perform rowbell.strand(builder, array[change.seq], needs_reset => true);
     elsif not change.is_wanted then
       streamed := array_append(streamed, change);
-    elsif coalesce(change.problem, plan.privacy_fault) is not null then
+    elsif coalesce(change.problem, plan.privacy_problem) is not null then
       perform rowbell.object_note(builder, (plan.declared).type_id, change.seq,
                                   'poison ' || rowbell.object_change_name(change), nextval('rowbell.events_seq_seq'))
         where not (fans_out and change.of_child);   -- the claim that follows may poison another job of these children
       perform rowbell.compute_forget_slow(plan.declared, change) where not fans_out;   -- only a claimed job is poisoned
       change.problem := format('type %s: %s', plan.name,
-                               rowbell.object_problem(coalesce(change.problem, plan.privacy_fault)));
+                               rowbell.worded_for_type(coalesce(change.problem, plan.privacy_problem)));
       failed := array_append(failed, change);
     -- A root's own change is noted with its event. If another dispatcher has just built it, that fails.
     elsif not change.of_child or rowbell.object_note(builder, (plan.declared).type_id, change.seq,

@@ -45,7 +45,7 @@ begin
     object := object - array(select f.name from rowbell.values_find(stored, names) f
                               where f.source is distinct from f.meant);
   end if;
-  problem := case when not object ?& names then rowbell.object_table_fault(plan.root, names) end;
+  problem := case when not object ?& names then rowbell.object_table_problem(plan.root, names) end;
 end $$;
 
 -- Returns one side of the inputs of computed members, whose stored values are `cells`. Its member rowbell_not_null
@@ -131,10 +131,10 @@ begin
             else rowbell.values_context(stored) || given.data end || jsonb_build_object('op', change.op))
         - case change.op when 'create' then '{old,changed}' when 'delete' then '{new,changed}' else '{}'::text[] end,
       plan.condition) end;
-    if plan.becomes_fault is not null and (verdict = 'false' or (plan.declared).source @? '$.becomes.*.not') then
+    if plan.becomes_problem is not null and (verdict = 'false' or (plan.declared).source @? '$.becomes.*.not') then
       change.is_wanted := change.op = 'create' or verdict is distinct from 'false' or given.data -> 'changed' ?| array(
         select jsonb_object_keys((plan.declared).source -> 'becomes'));
-      change.problem := plan.becomes_fault;
+      change.problem := plan.becomes_problem;
       return change;
     end if;
     if verdict is distinct from 'true' then
@@ -188,7 +188,7 @@ declare
   room     int := rowbell.builder_room();
   cause    record;
   plan     rowbell.object_plan;
-  fault    text;
+  problem    text;
   doubt    text;        -- of a change's tenant. It poisons only a change that is wanted.
   checked  text;        -- the role and the table that `granted` is about
   granted  boolean;
@@ -219,14 +219,14 @@ begin
     end if;
     foreach plan in array plans loop
       continue when not rowbell.object_spans(plan.declared, cause.seq);
-      fault := coalesce(plan.fault, looked_up[plan.place] ->> 'problem');
+      problem := coalesce(plan.problem, looked_up[plan.place] ->> 'problem');
       if cause.key is null then
         changes := changes || rowbell.object_change_of(plan.place, cause.seq, is_wanted => false);
       end if;
-      if fault is not null then
-        changes := changes || rowbell.object_change_of(plan.place, cause.seq, problem => fault);
+      if problem is not null then
+        changes := changes || rowbell.object_change_of(plan.place, cause.seq, problem => problem);
       end if;
-      continue when cause.key is null or fault is not null;
+      continue when cause.key is null or problem is not null;
       if (streams or rowbell.object_follows_children(plan.declared)) and (plan.place = any (followed)) is not true
          and (cause.published_id <> (plan.root).id or rowbell.object_joins_itself(plan.declared)) then
         followed := followed || plan.place;

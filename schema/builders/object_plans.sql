@@ -1,6 +1,7 @@
 -- A plan has what a builder must know of a type and its tables. The builder's statement has its plans as constants.
 
--- Returns the plan of a type. Any fault of a tracked type stops its whole tracker, since its types share their copies.
+-- Returns the plan of a type. Any problem of a tracked type stops its whole tracker, since its types share their
+-- copies.
 create or replace function rowbell.object_plan_of(declared rowbell.object_types) returns rowbell.object_plan
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -15,7 +16,7 @@ begin
   plan.root := root;
   plan.members := rowbell.object_all_members(declared);
   plan.sources := rowbell.type_sources(declared);
-  plan.compute_fault := rowbell.compute_fault(declared);
+  plan.compute_problem := rowbell.compute_function_problem(declared);
   reading.names := rowbell.call_texts(declared.settings, 'fields');
   reading.scope_node := (declared.settings -> 'scope_node')::int;
   reading.whole_scope := true;
@@ -23,12 +24,13 @@ begin
   reading.inputs := rowbell.call_texts(declared.settings -> 'computed', 'columns');
   if declared.source ? 'track' then
     plan.reading := rowbell.track_reading(reading, declared.settings);
-    plan.fault := coalesce(rowbell.object_fault(declared), plan.compute_fault, (
+    plan.problem := coalesce(rowbell.object_problem(declared), plan.compute_problem, (
       select min(format('type %s: ', (rowbell.object_head(o)).name) || coalesce(
-               rowbell.object_privacy_fault(jsonb_populate_record(declared, jsonb_build_object('type_id', o.type_id))),
-               rowbell.track_choice_fault(o)))
+               rowbell.object_privacy_problem(
+                 jsonb_populate_record(declared, jsonb_build_object('type_id', o.type_id))),
+               rowbell.track_choice_problem(o)))
         from unnest(rowbell.track_types(declared.subscription_id)) o));
-    if plan.fault is null then
+    if plan.problem is null then
       plan.outline := rowbell.track_outline(declared, root);
       plan.gates := rowbell.track_gates(declared.settings, root);
     end if;
@@ -48,11 +50,12 @@ begin
   plan.condition := rowbell.object_condition(declared);
   select coalesce(array_agg(r.name), '{}'), coalesce(array_agg(r.side), '{}')
     into plan.condition_columns, plan.condition_sides from rowbell.condition_reads(plan.condition) r;
-  plan.fault := case when root.relation is null then rowbell.object_table_fault(root, '{}')
-                     else coalesce(rowbell.object_parent_fault(declared), rowbell.object_tenant_fault(declared)) end;
-  plan.privacy_fault := rowbell.object_privacy_fault(declared);
+  plan.problem := case when root.relation is null then rowbell.object_table_problem(root, '{}')
+                     else coalesce(rowbell.object_parent_problem(declared),
+                                   rowbell.object_tenant_problem(declared)) end;
+  plan.privacy_problem := rowbell.object_privacy_problem(declared);
   if declared.source ? 'becomes' then
-    plan.becomes_fault := rowbell.becomes_doubt(declared, root);
+    plan.becomes_problem := rowbell.becomes_doubt(declared, root);
   end if;
   return plan;
 end $$;

@@ -36,7 +36,7 @@ begin
   if declared.source ? 'track' then
     change := (rowbell.track_read(plan, array[key], is_preview => true))[1];
   else
-    perform rowbell.refuse('rowbell', plan.compute_fault);
+    perform rowbell.refuse('rowbell', plan.compute_problem);
     change := rowbell.object_read(
       plan, rowbell.object_change_of(plan.place, 0, key, replace(op, 'delete', 'update'), of_child => true));
     if declared.source ? 'compute' then

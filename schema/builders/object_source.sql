@@ -37,9 +37,9 @@ begin
             when not types ? o.key then
               format('there is no option %L: options are %s', left(o.key, 60),
                      (select string_agg(known, ', ' order by known) from jsonb_object_keys(types) as known))
-            when o.key = 'compute' then rowbell.compute_problem(o.value)
-            when o.key = 'track' then rowbell.track_problem(o.value)
-            when o.key = 'becomes' then rowbell.becomes_problem(source)
+            when o.key = 'compute' then rowbell.compute_syntax_problem(o.value)
+            when o.key = 'track' then rowbell.track_syntax_problem(o.value)
+            when o.key = 'becomes' then rowbell.becomes_syntax_problem(source)
             when jsonb_typeof(o.value) <> 'array' or o.value @? 'strict $[*] ? (@.type() != "string")' then
               o.key || ' must be a list of texts'
             when octet_length(o.value::text) > 20000 then o.key || ' has more than 20000 bytes'
@@ -268,17 +268,15 @@ begin
   end if;
 end $$;
 
--- Raises an error if a type cannot work, or has a mistake that its stored row lacks. Warns of what a grant can mend.
-create or replace function rowbell.object_type_check(caller name, wanted rowbell.object_types) returns void
+-- Raises an error if a type cannot work, so that it cannot be stored. Warns of what a grant can mend.
+create or replace function rowbell.object_type_check(wanted rowbell.object_types) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   head       constant record := rowbell.object_head(wanted);
   root       constant rowbell.published := rowbell.published_named(wanted.source ->> 'from');
   denied     text;
 begin
-  perform rowbell.refuse('rowbell.set_type_source', fault) from rowbell.object_source_faults(wanted) as fault;
-  perform rowbell.mistakes_refuse('rowbell.set_type_source', rowbell.object_mistakes(caller, wanted),
-                                  rowbell.object_mistakes(caller, rowbell.object_type_named(head.name)));
+  perform rowbell.refuse('rowbell.set_type_source', problem) from rowbell.object_source_problems(wanted) as problem;
   if wanted.source ? 'of' then   -- the rest was said of the other type
     return;
   end if;
@@ -315,7 +313,7 @@ declare
   clashes    jsonb[];
 begin
   perform rowbell.acts_as_check(called, caller, declared.owner, format('type %s reads', declared.type));
-  perform rowbell.option_refuse(called, rowbell.object_table_fault(root, '{}'), 'from')
+  perform rowbell.option_refuse(called, rowbell.object_table_problem(root, '{}'), 'from')
     where root.relation is null or root.key = '{}';
   perform rowbell.track_edit_check(
     called, rowbell.track_source_edit(declared.type, was.source, coalesce(leader.source, source)));
@@ -328,7 +326,7 @@ begin
     wanted.source := rowbell.source_definition(leader.source) || source;
     wanted.settings := leader.settings - 'becomes'
                        || jsonb_strip_nulls(jsonb_build_object('becomes', rowbell.becomes_condition(source)::text));
-    perform rowbell.object_type_check(caller, wanted) where not is_following;
+    perform rowbell.object_type_check(wanted) where not is_following;
     wanted.subscription_id := leader.subscription_id;
   else
     wanted.source := source;
@@ -337,7 +335,7 @@ begin
       when rowbell.object_scope_table(wanted) = rowbell.object_scope_table(was) then was.settings -> 'narrowed' end);
     wanted.settings := rowbell.settings_narrowed(wanted);
     perform rowbell.compute_check(wanted, root) where wanted.settings ? 'computed';
-    perform rowbell.object_type_check(caller, wanted);
+    perform rowbell.object_type_check(wanted);
     if source ? 'becomes' and not source ? 'track' and was.source -> 'from' = source -> 'from'
        and rowbell.becomes_lapse(was.source -> 'becomes', root) is not null then
       wanted.settings := jsonb_set(wanted.settings, '{becomes}', to_jsonb(rowbell.becomes_condition(jsonb_set(
@@ -416,7 +414,7 @@ begin
   perform rowbell.lastval_put(kept);
   return case when not rowbell.is_rehearsal()
               then rowbell.compute_work(caller, rowbell.object_type_named(type_name))
-                   || rowbell.compute_zone_mistakes(was.source, source) end;
+                   || rowbell.compute_zone_problems(was.source, source) end;
 end $$;
 
 -- The trigger function that keeps a type with a private source from webhooks, and ends the source of a deleted type.
@@ -433,7 +431,7 @@ begin
       perform rowbell.builder_follow_types(builder);
     end loop;
   elsif new.webhook and not old.webhook then
-    perform rowbell.refuse('rowbell.declare_type', new.type || ': ' || rowbell.object_privacy_fault(o))
+    perform rowbell.refuse('rowbell.declare_type', new.type || ': ' || rowbell.object_privacy_problem(o))
        from rowbell.object_types o where o.type_id = new.id;
   end if;
   return null;

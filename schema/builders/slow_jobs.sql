@@ -33,7 +33,7 @@ begin
       select rowbell.object_change_of(c.plan, job, c.key, c.op, c.scope, c.of_child,
                                       problem => rowbell.object_slow_problem(plans[c.plan], c.key, ''))
         from unnest(rowbell.object_changes(plans, array[job], false, array(
-               select case when p.fault is null then rowbell.object_lookups(p, array[job], false) end
+               select case when p.problem is null then rowbell.object_lookups(p, array[job], false) end
                  from unnest(plans) p))) c
        where c.is_wanted and c.key is not null);
   exception when others or query_canceled then   -- build_batch reports any other error

@@ -12,7 +12,7 @@ begin
   roots := opened.roots;
   walk_seq := opened.walk_seq;
   postponed := opened.postponed;
-  if plan.fault is not null then   -- its tables may also miss changes meanwhile
+  if plan.problem is not null then   -- its tables may also miss changes meanwhile
     walk_seq := 0;
   elsif opened.searches is not null then
     searched := rowbell.track_search(plan, opened.searches);
@@ -100,7 +100,7 @@ begin
     if rowbell.timeout_is_used(0.5) then
       perform rowbell.track_choose(plan, roots, null, 1) where is_alone;
       failure := tracker.problem;
-    elsif roots <> '{}' or coalesce(tracker.problem, plan.fault) is not null then
+    elsif roots <> '{}' or coalesce(tracker.problem, plan.problem) is not null then
       passed := cardinality(
         rowbell.track_roots(plan, roots, tracker.begun_at is not null, fans_out, keeps_rest => true));
       if is_behind or cardinality(seqs) > few then   -- only roots that are likely to have more jobs are worth a note

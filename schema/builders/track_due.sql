@@ -31,7 +31,7 @@ begin
   perform rowbell.track_plan_check(rowbell.caller_of(ticket), plan);
   if locks then
     perform rowbell.tracker_lock(plan);
-  elsif plan.fault is null then
+  elsif plan.problem is null then
     perform rowbell.track_shape_note(plan);
   end if;
   for job in select e as event, e.*, (select t.published_id from rowbell.event_types t where t.id = e.type_id)
@@ -246,7 +246,7 @@ begin
      from rowbell.trackers t where t.subscription_id = builder and page is not null;
   select * into tracker from rowbell.trackers t where t.subscription_id = builder;
   if failure is not null and tracker.problem is null and not (plan.declared).settings ? 'until_seq' then
-    perform rowbell.track_alert(builder, plan.name, 'stopped', rowbell.object_problem(failure));
+    perform rowbell.track_alert(builder, plan.name, 'stopped', rowbell.worded_for_type(failure));
   end if;
   if failure is not null and (tracker.problem is null or not seqs <@ array[tracker.tick_seq])
      and tracker.begun_at is not null and rowbell.object_feeds_stream(plan.declared) then
@@ -254,8 +254,8 @@ begin
   end if;
   due := (select d.due_at from rowbell.due_roots d
            where d.subscription_id = builder and d.due_at >= tracker.due_at order by d.due_at limit 1);
-  update rowbell.trackers t set due_at = due, problem = rowbell.object_problem(failure)
-   where t.subscription_id = builder and (t.due_at, t.problem) is distinct from (due, rowbell.object_problem(failure));
+  update rowbell.trackers t set due_at = due, problem = rowbell.worded_for_type(failure)
+   where t.subscription_id = builder and (t.due_at, t.problem) is distinct from (due, rowbell.worded_for_type(failure));
   due := case when due > clock_timestamp() + settle + '1 s' then now() else due end;   -- track_choose hastens it
   due := case when failure is null then least(due, tracker.walk_due_at) else clock_timestamp() + least(greatest(
     case when tracker.problem is not null then (now() - (tracker.alerted ->> 'stopped')::timestamptz) / 10 end,

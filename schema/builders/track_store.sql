@@ -36,7 +36,7 @@ returns bigint
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   tracker constant int := (plan.declared).subscription_id;
-  message constant text := left(format('type %s: %s', plan.name, rowbell.object_problem(problem)), 1000);
+  message constant text := left(format('type %s: %s', plan.name, rowbell.worded_for_type(problem)), 1000);
   job     bigint;
 begin
   if (select w.state = 'poisoned' from rowbell.jobs_waiting w

@@ -1,5 +1,5 @@
--- A type that is corrected goes on with the changes that its fault has poisoned. A tracker needs no such help: a fault
--- stops it, and its walk reads the roots that have failed.
+-- A type that is corrected goes on with the changes that its problem has poisoned. A tracker needs no such help: a
+-- problem stops it, and its walk reads the roots that have failed.
 
 -- The trigger function that requeues the jobs which a type has poisoned, when it gets another definition or its
 -- function is written again. A deploy may hold locks of the application's tables, so their number is limited.

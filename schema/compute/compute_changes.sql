@@ -36,7 +36,7 @@ declare
 begin
   if (plan.declared).source ? 'compute' then
     note := rowbell.compute_slow_name(one, '');
-    one.problem := coalesce(one.problem, plan.compute_fault, (
+    one.problem := coalesce(one.problem, plan.compute_problem, (
       select rowbell.object_slow_problem(plan, one.key, substr(m.change, length(note) + 1))
         from rowbell.objects_made m
        where m.event_seq = one.seq and (m.type_id = (plan.declared).type_id and m.change ^@ note) is true limit 1));

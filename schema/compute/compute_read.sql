@@ -71,8 +71,8 @@ return case when state in ('21000', '22012', '25006', '42501', '42702', '42703',
 
 -- Adds the computed members to one change. A member is left out if a value that it needs was not captured, which must
 -- not pass for NULL. So is one that would read the present rows of a table for a root that is not present, except the
--- rows that remain after a delete. The timeout is the member's fault if it has had a second, or if no job is before it.
--- It is STABLE, so the members have the snapshot of the calling statement.
+-- rows that remain after a delete. The timeout is the member's problem if it has had a second, or if no job is before
+-- it. It is STABLE, so the members have the snapshot of the calling statement.
 create or replace function rowbell.compute_change(
   plan rowbell.object_plan, change rowbell.object_change, is_first boolean)
 returns rowbell.object_change
@@ -84,7 +84,7 @@ declare
   wanted   text[];
   result   record;
 begin
-  change.problem := coalesce(change.problem, rowbell.compute_scope_fault(computed, tenant));
+  change.problem := coalesce(change.problem, rowbell.compute_scope_problem(computed, tenant));
   if change.problem is not null or change.object is null then
     return change;
   end if;

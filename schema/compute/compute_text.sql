@@ -58,7 +58,7 @@ begin
 end $$;
 
 -- Returns what is wrong with the form of the key `compute`, or NULL.
-create or replace function rowbell.compute_problem(compute jsonb) returns text
+create or replace function rowbell.compute_syntax_problem(compute jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   most_members constant int := 100;

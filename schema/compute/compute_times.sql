@@ -9,10 +9,10 @@ return (select string_agg(m.key, ', ' order by m.key)
                  'strict $ ? (@.type() == "object")')) m
          where m.value = 'timestamp' and not (declared).source ? 'timestamps');
 
--- Returns that mistake for each expression that a change of a source brings, in case its result is a timestamp. Only
+-- Returns that problem for each expression that a change of a source brings, in case its result is a timestamp. Only
 -- the caller's session can tell that (compute_install.sql).
-create or replace function rowbell.compute_zone_mistakes(was jsonb, wanted jsonb) returns jsonb
+create or replace function rowbell.compute_zone_problems(was jsonb, wanted jsonb) returns jsonb
 language sql stable
 return jsonb_build_object('zoneless', (
-  select jsonb_object_agg(m.key, rowbell.zone_mistake('its result')) from jsonb_each(wanted -> 'compute') m
+  select jsonb_object_agg(m.key, rowbell.zone_problem('its result')) from jsonb_each(wanted -> 'compute') m
    where not wanted ? 'timestamps' and (was ? 'timestamps' or m.value is distinct from was -> 'compute' -> m.key)));

@@ -1,5 +1,5 @@
 -- The schema and the example of a declared type. One document holds the types of many roles, so a schema is checked
--- for the usual mistakes, and cannot make the document's readers fetch a URL.
+-- for the usual problems, and cannot make the document's readers fetch a URL.
 
 -- Returns what is wrong with the value of one keyword, or NULL.
 create or replace function rowbell.schema_keyword_problem(keyword text, value jsonb) returns text
@@ -18,7 +18,7 @@ return (select case
                coalesce(case form when 'map' then 'object' when 'list' then 'array' end, nullif(form, 'schema'))
                  as expected);
 
--- Returns the first mistake in a schema, with its place, or NULL.
+-- Returns the first problem in a schema, with its place, or NULL.
 create or replace function rowbell.schema_problem(schema jsonb) returns text
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 begin
@@ -63,19 +63,21 @@ return (select coalesce(jsonb_object_agg(o.key, o.value), '{}')
 
 -- INTERNAL for everybody. It checks its caller's rights itself.
 -- Does the work of rowbell.set_type_schema. NULL keeps what the type has, and a JSON null removes it. So a call with
--- two NULLs, which follows each new source, only compares them with the type.
+-- two NULLs, which follows each new source, only compares them with the type. checks_body: false if
+-- the caller sets another body next.
 create or replace function rowbell.set_type_schema_as(
-  type_name text, new_schema jsonb, new_example jsonb, ticket text default rowbell.caller_ticket())
+  type_name text, new_schema jsonb, new_example jsonb, checks_body boolean default true,
+  ticket text default rowbell.caller_ticket())
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   caller   constant name := rowbell.caller_of(ticket);
   declared constant rowbell.event_types := (select t from rowbell.event_types t where t.type = type_name);
   stored   constant jsonb := rowbell.type_schema_options(type_name);
+  is_new   constant boolean := coalesce(new_schema, new_example) is not null;
 begin
   perform rowbell.caller_granted(caller, 'rowbell.set_type_schema')
-    where coalesce(new_schema, new_example) is not null
-       or not has_function_privilege(caller, 'rowbell.set_type_source'::regproc::oid, 'execute');
+    where is_new or not has_function_privilege(caller, 'rowbell.set_type_source'::regproc::oid, 'execute');
   new_schema := nullif(coalesce(new_schema, stored -> 'schema'), 'null');
   new_example := nullif(coalesce(new_example, stored -> 'example'), 'null');
   perform rowbell.type_schema_check(new_schema, new_example);
@@ -91,6 +93,11 @@ begin
     insert into rowbell.type_schemas (type, schema, example) values (type_name, new_schema, new_example)
       on conflict (type) do update set schema = excluded.schema, example = excluded.example;
   end if;
+  perform rowbell.type_body_check('rowbell.set_type_' || case when is_new then 'schema' else 'source' end, t.type)
+     from rowbell.event_types t
+    where checks_body and rowbell.may_manage(caller, declared.owner)
+      and t.id = any (declared.id || array(select o.type_id from rowbell.object_types o
+                                            where o.source ->> 'of' = type_name and not is_new));
   perform rowbell.object_example_warn(o) from rowbell.object_types o
     where o.type_id = declared.id and rowbell.may_manage(caller, declared.owner);
 end $$;

@@ -84,3 +84,19 @@ exception when invalid_parameter_value then
   raise warning 'rowbell.set_webhook: an endpoint with the types % gets null for the paths that only other types have',
     left(array_to_string(endpoint.types, ', '), 300);
 end $$;
+
+-- Checks the templates of a subscription that was just stored, if they, its types or their data have changed.
+create or replace function rowbell.templates_check_changed(was rowbell.subscriptions, stored rowbell.subscriptions)
+returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if stored.settings ?| '{body,bodies}'
+     and (stored.types is distinct from was.types
+          or exists (select from unnest('{body,bodies,include,context,shapes}'::text[]) as key
+                      where stored.settings -> key is distinct from was.settings -> key)) then
+    perform rowbell.templates_check(
+      format('rowbell.%s_%s', case when was.id is null then 'add' else 'set' end, stored.kind), stored.owner, stored,
+      null) where was.id is null or was.customer is null;
+    perform rowbell.endpoint_templates_check(stored) where was.id is not null and was.customer is not null;
+  end if;
+end $$;

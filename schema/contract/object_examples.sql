@@ -94,7 +94,7 @@ begin
         and (nullif(rowbell.column_choices(attribute), '[]') @> value) is not false then
     return null;
   end if;
-  return format('is never %s: ', left(value::text, 100)) || rowbell.column_value_fault(attribute, value);
+  return format('is never %s: ', left(value::text, 100)) || rowbell.column_value_problem(attribute, value);
 end $$;
 
 -- Returns the first value that a member can have, and that is among `choices`, or with is_negated is not. Returns NULL
@@ -175,10 +175,10 @@ end $$;
 
 -- Returns the example of a type's data.
 --   data     NULL if no value was found that the declared schema allows
---   faults   of the declared example. Those of an example that comes by `of` are no faults of this type.
+--   problems   of the declared example. Those of an example that comes by `of` are no problems of this type.
 --   lacking  the members that the declared example should add
 create or replace function rowbell.object_example(
-  declared rowbell.object_types, own jsonb, schema jsonb, out data jsonb, out faults text[], out lacking text[])
+  declared rowbell.object_types, own jsonb, schema jsonb, out data jsonb, out problems text[], out lacking text[])
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   given   constant jsonb := rowbell.object_schema_options(declared) -> 'example';
@@ -199,7 +199,7 @@ begin
   for member, value in select * from jsonb_each(given) loop
     misfit := rowbell.member_misfit(declared, own, schema, member, value);
     object := case when misfit is null then object || jsonb_build_object(member, value) else object end;
-    faults := case when is_own and misfit is not null then faults || misfit else faults end;
+    problems := case when is_own and misfit is not null then problems || misfit else problems end;
   end loop;
   for member, value in select * from jsonb_each(made_up - omitted) m where not object ? m.key order by m.key loop
     test := rowbell.member_test(declared, member);
@@ -233,17 +233,17 @@ declare
   given  constant jsonb := rowbell.type_schema_options((rowbell.object_head(declared)).name);
   own    jsonb;
   merged record;
-  faults text[];
+  problems text[];
 begin
   if given = '{}' then
     return null;
   end if;
   own := rowbell.object_own_schema(declared, null);
   merged := rowbell.object_schema(declared, own);
-  faults := case when given ? 'schema' then merged.faults end
-            || (rowbell.object_example(declared, own, merged.schema)).faults;
-  return array_to_string(faults[:most], '; ') || coalesce('; and ' || nullif(greatest(cardinality(faults) - most, 0), 0)
-                                                          || ' more', '');
+  problems := case when given ? 'schema' then merged.problems end
+            || (rowbell.object_example(declared, own, merged.schema)).problems;
+  return array_to_string(problems[:most], '; ')
+         || coalesce('; and ' || nullif(greatest(cardinality(problems) - most, 0), 0) || ' more', '');
 end $$;
 
 -- Warns of that. It is no error, because a migration that makes an example outdated must not stop a deploy.

@@ -113,7 +113,7 @@ end $$;
 -- Returns a part of an object's own schema with what the declared schema says of it, and where the two contradict each
 -- other. There the own schema stays. It also decides which members the object and its joins have.
 create or replace function rowbell.schema_refined(
-  whole jsonb, own jsonb, given jsonb, at text, out schema jsonb, out faults text[])
+  whole jsonb, own jsonb, given jsonb, at text, out schema jsonb, out problems text[])
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   core  constant jsonb := rowbell.schema_core(whole, given);
@@ -127,7 +127,7 @@ begin
   if given is null then
     return;
   elsif sort <> all (sorts) and sorts <> '{}' then
-    faults := array[format('%s is a JSON %s, and no %s', at, sort, array_to_string(sorts, ' or '))];
+    problems := array[format('%s is a JSON %s, and no %s', at, sort, array_to_string(sorts, ' or '))];
     return;
   elsif not own ? 'properties' and own #> '{items,properties}' is null then
     schema := case when own = '{}' or sorts <> '{}' then given else own || core end;
@@ -137,20 +137,20 @@ begin
   if own ? 'items' then
     below := rowbell.schema_refined(whole, own -> 'items', core -> 'items', at || '[0]');
     schema := jsonb_set(schema, '{items}', below.schema);
-    faults := below.faults;
+    problems := below.problems;
     return;
   end if;
   for name in select jsonb_object_keys(own -> 'properties') union select jsonb_object_keys(core -> 'properties')
               union select unnest(rowbell.call_texts(core, 'required')) order by 1 loop
     if not own -> 'properties' ? name then
-      faults := faults || format('%s.%s is unknown', at, left(name, 63));
+      problems := problems || format('%s.%s is unknown', at, left(name, 63));
     elsif core -> 'properties' ? name then
       below := rowbell.schema_refined(whole, own -> 'properties' -> name, core -> 'properties' -> name,
                                       at || '.' || name);
       schema := jsonb_set(schema, array['properties', name], below.schema);
-      faults := faults || below.faults;
+      problems := problems || below.problems;
     elsif core -> 'additionalProperties' = 'false' then
-      faults := faults || format('%s lacks %s, and allows no other fields', at, name);
+      problems := problems || format('%s lacks %s, and allows no other fields', at, name);
     end if;
   end loop;
 end $$;
@@ -161,9 +161,9 @@ language sql stable
 return rowbell.type_schema_options((declared).source ->> 'of')
        || rowbell.type_schema_options((rowbell.object_head(declared)).name);
 
--- Returns the flat schema of a type's object, given its own, and the faults of the declared one.
+-- Returns the flat schema of a type's object, given its own, and the problems of the declared one.
 create or replace function rowbell.object_schema(
-  declared rowbell.object_types, own jsonb, out schema jsonb, out faults text[])
+  declared rowbell.object_types, own jsonb, out schema jsonb, out problems text[])
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   flat constant jsonb := rowbell.schema_flat(rowbell.object_schema_options(declared) -> 'schema');
@@ -171,10 +171,10 @@ declare
 begin
   if top ?| '{allOf,anyOf,oneOf}' then
     schema := own;
-    faults := '{"schema must list the fields under properties, without allOf, anyOf or oneOf around them"}'::text[];
+    problems := '{"schema must list the fields under properties, without allOf, anyOf or oneOf around them"}'::text[];
     return;
   end if;
-  select rowbell.schema_with_definitions(r.schema, flat), r.faults into schema, faults
+  select rowbell.schema_with_definitions(r.schema, flat), r.problems into schema, problems
     from rowbell.schema_refined(flat, own, top, 'schema') r;
 end $$;
 

@@ -161,24 +161,3 @@ begin
     end if;
   end loop;
 end $$;
-
--- Checks a subscription's templates when it is stored, and again when its types or their data change. The trigger's
--- name sorts it after routes_of_subscription. A caller that has checked them sets rowbell.templates_checked: an import
--- checks once for thousands of endpoints, and a link against its whole offer (portal/defaults.sql).
-create or replace function rowbell.templates_check_stored() returns trigger
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-begin
-  if new.types is distinct from old.types
-     or exists (select from unnest('{body,bodies,include,context,shapes}'::text[]) as key
-                 where new.settings -> key is distinct from old.settings -> key) then
-    perform rowbell.templates_check(
-      format('rowbell.%s_%s', case tg_op when 'INSERT' then 'add' else 'set' end, new.kind), new.owner, new, null)
-      where old.customer is null;
-    perform rowbell.endpoint_templates_check(new) where old.customer is not null;
-  end if;
-  return null;
-end $$;
-create or replace trigger templates_of_subscription after insert or update of types, settings on rowbell.subscriptions
-  for each row when (new.settings ?| '{body,bodies}'
-                     and current_setting('rowbell.templates_checked', true) is distinct from 'true')
-  execute function rowbell.templates_check_stored();

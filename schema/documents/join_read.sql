@@ -141,7 +141,7 @@ declare
   sources    rowbell.published[];
   node_table record;
   source     rowbell.published;
-  fault      text;
+  problem      text;
 begin
   for node_table in select * from rowbell.join_sources(publication, reading.tree) loop
     if (node_table.source).relation = any (opened) then
@@ -149,9 +149,9 @@ begin
     elsif (node_table.source).relation is not null then
       perform rowbell.table_open(reading.owner, node_table.source, node_table.reads);
     end if;
-    fault := rowbell.join_unreadable(node_table.node, node_table.source, node_table.reads, reading.tree);
-    if fault is not null then
-      raise exception '%', fault using errcode = 'invalid_table_definition';
+    problem := rowbell.join_unreadable(node_table.node, node_table.source, node_table.reads, reading.tree);
+    if problem is not null then
+      raise exception '%', problem using errcode = 'invalid_table_definition';
     elsif reading.checked[node_table.node] <> (node_table.source).relation::oid then
       raise exception 'table % was replaced meanwhile', (node_table.source).name
         using errcode = 'serialization_failure';

@@ -68,16 +68,18 @@ begin
      order by left(l.subject, 100) collate "C" desc limit 1) is not null;
 end $$;
 
--- Returns the open jobs that an erasure would cancel. Without one that `is_newest`, a receiver stays stale.
+-- Returns the open jobs that an erasure would cancel. Without one that `is_newest`, a receiver stays stale. A
+-- subscription is owed no change from after it left its file.
 create or replace function rowbell.erasure_open_jobs(erasure rowbell.erasure, seqs bigint[])
 returns table (subscription_id int, name text, seq bigint, state text, is_delete boolean, is_newest boolean)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    select k.id, k.name, (k.event).seq, k.state, k.op = 'delete',
-           case when k.op = 'delete' then true when k.op is null or k.place > 1 then false
+    select k.id, k.name, (k.event).seq, k.state, k.op = 'delete' and k.is_owed,
+           case when not k.is_owed then false when k.op = 'delete' then true when k.op is null or k.place > 1 then false
                 else not rowbell.change_is_superseded(k.event, k.op, k.shape, k.id) end
       from (select (j.target).id, (j.target).name, j.event, j.state, c.op, c.shape,
+                   rowbell.event_is_after((j.event).seq, (j.target).left_at) is not true as is_owed,
                    row_number() over (partition by (j.target).id, (j.event).subject, (j.event).scope, c.shape
                                       order by (j.event).seq desc) as place
               from rowbell.erasure_jobs(seqs, rowbell.erasure_spared(erasure)) j

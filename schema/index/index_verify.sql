@@ -73,7 +73,7 @@ returns rowbell.published
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   publication constant rowbell.published := rowbell.published_named(table_name);
-  fault       text;
+  problem       text;
 begin
   if (cardinality(publication.key) > 0) is not true then
     raise exception 'rowbell: table % is not published with a key', table_name
@@ -81,9 +81,9 @@ begin
   end if;
   perform rowbell.verify_lock(target.owner, publication, rowbell.document_columns(target.settings, publication),
                               trusted);
-  fault := rowbell.index_unusable(publication, target.settings, '{}');
-  if fault is not null then
-    raise exception 'rowbell: %', fault using errcode = 'object_not_in_prerequisite_state';
+  problem := rowbell.index_unusable(publication, target.settings, '{}');
+  if problem is not null then
+    raise exception 'rowbell: %', problem using errcode = 'object_not_in_prerequisite_state';
   end if;
   return publication;
 end $$;

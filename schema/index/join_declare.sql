@@ -53,11 +53,6 @@ begin
       tree := was.settings -> 'joined';
     end if;
     target.settings := target.settings || jsonb_build_object('joined', tree);
-    perform rowbell.mistake_tell('rowbell.' || called, doubt, was.settings -> 'joined' is distinct from tree)
-       from rowbell.join_sources(roots[1], target.settings) j
-      cross join rowbell.tenant_doubt(j.source, roots[1].name,
-                                      j.node = any (rowbell.join_children(target.settings))) as doubt
-      where doubt is not null;
     perform rowbell.join_warn(called, roots[1], target.settings);
   end if;
   target."coalesce" := target."coalesce" and not target.settings ? 'join';

@@ -25,6 +25,11 @@ end $$;
 create or replace function rowbell.queue_direct(target rowbell.subscriptions, seqs bigint[]) returns bigint[]
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
+  if target.left_at is not null then   -- see held.sql
+    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class)
+      select target.id, unnest(seqs), 'held', 'left';
+    return seqs;
+  end if;
   insert into rowbell.jobs (subscription_id, event_seq) select target.id, unnest(seqs);
   if found then
     perform rowbell.turns_give(target.id, seqs) where target.takes_turns;

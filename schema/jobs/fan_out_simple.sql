@@ -48,7 +48,7 @@ end $$;
 create or replace function rowbell.subscription_is_simple(target rowbell.subscriptions) returns boolean
 language sql immutable
 return (target).state = 'active' and not (target)."coalesce" and (target).condition is null
-       and not (target).takes_turns;
+       and not (target).takes_turns and (target).left_at is null;
 
 -- INTERNAL for relay.
 -- Tells of new jobs for these subscriptions, none below the seq `lowest`. Each lane gets a hint with its shards, and

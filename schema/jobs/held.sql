@@ -1,7 +1,24 @@
--- Holding the jobs of a paused subscription, and releasing them. Blocked jobs are left to ordering.sql.
+-- Holding the jobs of a paused subscription, and releasing them. Blocked jobs are left to ordering.sql. A subscription
+-- that has left its file stays active, but the jobs of later changes are held, with the class `left`.
 --
 -- Sorting is off, so that these functions use jobs_waiting_held. If the statistics know no held jobs, the planner would read and sort
 -- all of them through jobs_waiting_state.
+
+-- INTERNAL for relay, dispatcher, operator.
+-- True if an event is that of a change after this time. An object event counts as its change.
+create or replace function rowbell.event_is_after(seq bigint, moment timestamptz) returns boolean
+language plpgsql stable strict security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
+begin
+  return (select rowbell.event_time(e) > moment from rowbell.events e where e.seq = event_is_after.seq);
+end $$;
+
+-- Raises the error for sending later changes to such a subscription by hand.
+create or replace function rowbell.refuse_left(called text, target rowbell.subscriptions) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  raise exception '%: the file of % no longer has it, so it gets no later change', called, quote_literal(target.name)
+    using errcode = 'object_not_in_prerequisite_state', hint = 'Put its entry back, and apply the file.';
+end $$;
 
 -- INTERNAL for dispatcher.
 -- The subscriptions that have held jobs, at one index probe each.
@@ -24,15 +41,25 @@ end $$;
 create or replace function rowbell.release_held(target int, after_seq bigint, most int, out released bigint, out last_seq bigint)
 language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_sort = off as $$
 declare
-  seqs bigint[];
+  has_left constant boolean := (select s.left_at is not null from rowbell.subscriptions s where s.id = target);
+  seqs     bigint[];
 begin
+  if has_left and (   -- it must not read all of these each time: a resume releases the jobs behind them
+       select k.last_class = 'left' from rowbell.jobs_waiting k
+        where (k.subscription_id, k.event_seq) > (target, after_seq) and k.subscription_id <= target
+          and k.state = 'held' and not k.blocked order by k.subscription_id, k.event_seq limit 1) then
+    released := 0;
+    return;
+  end if;
   select count(*), max(m.event_seq), array_agg(m.event_seq) into released, last_seq, seqs
     from rowbell.jobs_make_ready(array(
-           select k.ctid from rowbell.jobs_waiting k
-            where (k.subscription_id, k.event_seq) > (target, after_seq) and k.subscription_id <= target
-              and k.state = 'held' and not k.blocked
-              and (select s.state = 'active' from rowbell.subscriptions s where s.id = target)
-            order by k.subscription_id, k.event_seq limit most for update skip locked)) m;
+           select h.ctid from (
+             select k.ctid, k.last_class from rowbell.jobs_waiting k
+              where (k.subscription_id, k.event_seq) > (target, after_seq) and k.subscription_id <= target
+                and k.state = 'held' and not k.blocked
+                and (select s.state = 'active' from rowbell.subscriptions s where s.id = target)
+              order by k.subscription_id, k.event_seq limit most for update skip locked) h
+            where (has_left and h.last_class = 'left') is not true)) m;
   if released > 0 and (select s.ordered and s.takes_turns from rowbell.subscriptions s where s.id = target) then
     perform rowbell.turns_keep(target, seqs);
   end if;

@@ -61,6 +61,7 @@ begin
     raise exception 'rowbell.replay: % builds object events, each only once', quote_literal(target.name)
       using errcode = 'feature_not_supported', hint = 'Replay them to a subscription that gets its types.';
   end if;
+  perform rowbell.refuse_left('rowbell.replay', target) where target.left_at is not null;
   perform rowbell.refuse('rowbell.replay', 'since and most must be given') where since is null or coalesce(most, 0) < 1;
   if rate is not null and target.state <> 'active' then
     raise exception 'rowbell.replay: % is %, so its jobs would be held and lose their pace',

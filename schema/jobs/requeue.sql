@@ -145,7 +145,7 @@ begin
        select k.ctid as at, k.* from rowbell.jobs_waiting k
         where (k.subscription_id, k.event_seq) >= (target.id, s.seq) order by k.subscription_id, k.event_seq limit 1) w
      where w.subscription_id = target.id and w.event_seq = s.seq and w.state = any (states)
-       and w.last_class is distinct from 'erased'
+       and w.last_class is distinct from 'erased' and rowbell.event_is_after(s.seq, target.left_at) is not true
        and case w.state when 'waiting' then w.run_at > now()
                         when 'held' then target.state = 'active' and not w.blocked
                         when 'poisoned' then not (target.condition_aside and w.last_class is not distinct from 'condition')

@@ -25,6 +25,7 @@ declare
   made   int := 0;
 begin
   perform rowbell.refuse('rowbell.retry_job', 'stream entries cannot be sent again') where target.kind = 'sse';
+  perform rowbell.refuse_left('rowbell.retry_job', target) where rowbell.event_is_after(seq, target.left_at);
   select * into was from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq for update;
   if found and was.last_class = 'erased' then
     perform rowbell.refuse_erased('rowbell.retry_job', seq);

@@ -5,6 +5,7 @@
 -- is done, poisoned or cancelled.
 --   sending           an attempt is under way
 --   paused, disabled  its subscription is
+--   left              its subscription had left its file before the change
 --   order             an earlier job of its subject is open
 --   retry_after       the receiver has asked for a pause
 --   retry             its last attempt has failed
@@ -20,14 +21,14 @@ begin atomic
     from (select j.lease_until > now(), false, null::timestamptz, false from rowbell.jobs j
            where j.subscription_id = subscription and j.event_seq = seq
           union all
-          select false, w.blocked, w.run_at, w.last_class is not null from rowbell.jobs_waiting w
+          select false, w.blocked, w.run_at, w.last_class <> 'left' from rowbell.jobs_waiting w
            where w.subscription_id = subscription and w.event_seq = seq and w.state in ('waiting', 'held')
           limit 1) as job (is_running, is_blocked, run_at, has_failed)
     join rowbell.subscriptions s on s.id = subscription
     left join rowbell.subscription_state h on h.subscription_id = subscription
    cross join lateral (
      select case when job.is_running then case s.kind when 'pull' then 'leased' else 'sending' end
-                 when s.state <> 'active' then s.state
+                 when rowbell.event_is_after(seq, s.left_at) then 'left' when s.state <> 'active' then s.state
                  when job.is_blocked then 'order' when h.not_before > greatest(now(), job.run_at) then 'retry_after'
                  when job.run_at > now() then case when job.has_failed then 'retry' else 'pace' end
                  when s.kind = 'pull' then 'poll'

@@ -13,7 +13,7 @@ begin atomic
 end;
 
 -- Returns what is wrong with the form of a source's `becomes`, or NULL. It looks at no table.
-create or replace function rowbell.becomes_problem(source jsonb) returns text
+create or replace function rowbell.becomes_syntax_problem(source jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   most_bytes constant int := 2000;
@@ -119,7 +119,7 @@ exception when data_exception or syntax_error_or_access_rule_violation or featur
 end $$;
 
 -- Returns why a column never has this value in an event, or NULL if it may.
-create or replace function rowbell.column_value_fault(attribute pg_attribute, value jsonb) returns text
+create or replace function rowbell.column_value_problem(attribute pg_attribute, value jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   base  constant oid := rowbell.type_base(attribute.atttypid);
@@ -141,12 +141,12 @@ begin
             from rowbell.column_check_lists(attribute) c where value #>> '{}' <> all (c.allowed));
 end $$;
 
--- Returns a fault for each value of a `becomes` that its column cannot have. object_fault names a missing column.
-create or replace function rowbell.becomes_faults(becomes jsonb, root rowbell.published) returns setof text
+-- Returns a problem for each value of a `becomes` that its column cannot have. object_problem names a missing column.
+create or replace function rowbell.becomes_problems(becomes jsonb, root rowbell.published) returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    select f.fault
+    select f.problem
       from rowbell.becomes_tests(becomes) t cross join jsonb_array_elements(t.choices) as choice
       join pg_attribute a on a.attrelid = root.relation and a.attname = rowbell.included_column(root, t.name)
      cross join lateral (select case
@@ -154,17 +154,17 @@ begin
          format('becomes: %I is the soft_delete of table %s, so its change is a delete or a create: '
                 'use operations instead', t.name, root.name)
        else format('becomes: %I is never %s: ', t.name, left(choice::text, 100))
-            || rowbell.column_value_fault(a, choice) end) as f (fault)
-     where f.fault is not null;
+            || rowbell.column_value_problem(a, choice) end) as f (problem)
+     where f.problem is not null;
 end $$;
 
--- Returns such a fault that a migration has caused, as by renaming a label. A change may then be meant although it does
--- not match. NOT NULL hides no change, so null is not asked for.
+-- Returns such a problem that a migration has caused, as by renaming a label. A change may then be meant although it
+-- does not match. NOT NULL hides no change, so null is not asked for.
 create or replace function rowbell.becomes_lapse(becomes jsonb, root rowbell.published) returns text
 language sql stable
-return (select min(fault) from rowbell.becomes_faults(
+return (select min(problem) from rowbell.becomes_problems(
           (select jsonb_object_agg(t.name, jsonb_path_query_array(t.choices, '$[*] ? (@ != null)'))
-             from rowbell.becomes_tests(becomes) t), root) as fault);
+             from rowbell.becomes_tests(becomes) t), root) as problem);
 
 -- Returns the values that a column of the root can have, as events have them, or NULL unless it lists them.
 create or replace function rowbell.becomes_choices(root rowbell.published, name text) returns jsonb

@@ -1,7 +1,7 @@
 -- Reads and checks the value of one option by its rule (option_table.sql). The dispatcher checks stored values in the
 -- same way (common/rules/settings.c). A function named *_problem returns what is wrong, or NULL.
 
--- Like rowbell.refuse. The error's column lists the options that may be at fault, the likeliest first, for the portal.
+-- Like rowbell.refuse. The error's column lists the options that may be wrong, the likeliest first, for the portal.
 create or replace function rowbell.option_refuse(called text, problem text, variadic keys text[]) returns void
 language plpgsql strict set search_path = pg_catalog, pg_temp as $$
 begin

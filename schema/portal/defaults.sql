@@ -84,7 +84,8 @@ begin
                                         offer.settings ->> 'format'))
     where rowbell.format_needs_values(offer.settings) and link.columns = '{}';
   perform rowbell.templates_check(called, link.owner, offer, null) where rowbell.has_own_template(offer.settings);
-  for unsent in select rowbell.template_delete_problems(offer) loop   -- a deploy can cause it: see link_check_rights
+  -- A deploy can cause these: see link_check_rights.
+  for unsent in select rowbell.template_delete_problems(offer) where offer.settings ?| '{body,bodies}' loop
     raise warning '%: %', called, unsent;
   end loop;
   perform rowbell.following_warn('rowbell.portal_link', offer);

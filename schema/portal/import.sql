@@ -103,7 +103,8 @@ begin
 end $$;
 
 -- Stores a checked endpoint.
-create or replace function rowbell.import_store(wanted rowbell.subscriptions, backfills boolean) returns void
+create or replace function rowbell.import_store(wanted rowbell.subscriptions, backfills boolean, is_rehearsal boolean)
+returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   added int;
@@ -111,8 +112,8 @@ begin
   if wanted.secrets = '{}' then
     wanted.secrets := array['plain:' || rowbell.new_secret()];
   end if;
-  added := rowbell.subscription_store(wanted.owner, rowbell.subscription_new(wanted.name, 'webhook', wanted.owner),
-                                      wanted);
+  added := rowbell.subscription_change(wanted.owner, rowbell.subscription_new(wanted.name, 'webhook', wanted.owner),
+                                       wanted, in_change => false, with_templates => is_rehearsal);
   if wanted.state = 'paused' then
     perform rowbell.set_subscription_state_as(wanted.name, 'paused', rowbell.ticket_of(wanted.owner) collate "default");
   end if;
@@ -159,7 +160,6 @@ begin
    cross join lateral (select * from rowbell.subscriptions t where t.customer = c.customer
                        offset 0) s   -- by the customer's index, and not by the owner's
    where s.owner = blank.owner;
-  perform set_config('rowbell.templates_checked', (not is_rehearsal)::text, true);
 
   for line, place in select * from jsonb_array_elements(lines) with ordinality loop
     stored := null;
@@ -186,7 +186,7 @@ begin
         -- its scope chooses the tables.
         if is_rehearsal and (not line ? 'types_passed' and wanted.types::text <> all (rehearsed)
                              or by_scope and (wanted.settings ? 'include' or wanted.condition is not null)) then
-          perform rowbell.import_store(rowbell.import_on_trial(wanted), line #> '{options,backfill}' = 'true');
+          perform rowbell.import_store(rowbell.import_on_trial(wanted), line #> '{options,backfill}' = 'true', true);
           rehearsed := rehearsed || wanted.types::text;
           raise sqlstate 'RBI00';
         end if;
@@ -201,7 +201,7 @@ begin
         stored := null;
     end;
     if stored.id is null and not is_rehearsal then   -- outside the block, so that it needs no subtransaction
-      perform rowbell.import_store(wanted, line #> '{options,backfill}' = 'true');
+      perform rowbell.import_store(wanted, line #> '{options,backfill}' = 'true', false);
     end if;
     name := case when problem is null then coalesce(stored.name, wanted.name) end;
     is_compared := stored.secrets[1] ^@ 'plain:' and wanted.secrets[1] ^@ 'plain:';
@@ -209,6 +209,5 @@ begin
     sealed := case when sees_sealed and stored.secrets[1] ^@ 'sealed:' then stored.secrets[1] end;
     return next;
   end loop;
-  perform set_config('rowbell.templates_checked', '', true);
   perform rowbell.lastval_put(kept);
 end $$;

@@ -60,14 +60,14 @@ create or replace function rowbell.link_check_rights(link rowbell.portal_links) 
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   denied text;
-  flaws  text[];
-  flaw   text;
+  problems  text[];
+  problem   text;
 begin
   perform rowbell.subscription_types_check(link.types, 'webhook'), rowbell.warn_unknown_types(link.types, 'webhook');
   if link.columns <> '{}' then
     select min(w.denial) filter (where w.is_denied_everywhere),
            array_agg(coalesce(w.denial, 'no table on offer includes the column ' || quote_ident(w.name)))
-      into denied, flaws
+      into denied, problems
       from (select wanted as name, min(c.denied) as denial, bool_and(c.denied is not null) as is_denied_everywhere
               from unnest(link.columns) as wanted left join rowbell.offer_columns(link) c on c.name = wanted
              group by wanted having count(c.name) = 0 or count(c.denied) > 0) w;
@@ -81,15 +81,15 @@ begin
     raise exception 'rowbell.portal_link: %', denied using errcode = 'insufficient_privilege';
   end if;
   perform rowbell.objects_require_open('rowbell.portal_link', rowbell.offer_webhook(link));
-  flaws := flaws || array(select format('type %s has no scope, so no customer gets its events', o.type)
+  problems := problems || array(select format('type %s has no scope, so no customer gets its events', o.type)
                             from rowbell.subscribed_objects(rowbell.offer_webhook(link)) o
                            where not o.in_scope and '*' <> all (link.types));
-  foreach flaw in array flaws || array(
+  foreach problem in array problems || array(
       select format('table %s has no scope, so no customer gets its changes', p.name) from rowbell.published p
        where (p.scope, p.tenant) is null
          and p.name in (select substring(offered, '^(.*)[.](?:[*]|create|update|delete)$')
                           from unnest(link.types) as offered)) loop
-    raise warning 'rowbell.portal_link: %', flaw;
+    raise warning 'rowbell.portal_link: %', problem;
   end loop;
 end $$;
 

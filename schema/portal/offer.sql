@@ -211,12 +211,12 @@ begin
             'These events have no ' || u.unknown_member || '. A column is written as in $.new.total.',
             'op is create, update or delete, and never ' || u.unknown_op || '.'), 'condition')
      from rowbell.condition_unknowns(wanted) u;
-  -- The hint of a flaw has the column's real name and type, so the customer does not get it.
-  perform rowbell.portal_refuse('invalid', 'The endpoint would miss events: ' || case f.problem
+  -- The hint of a problem has the column's real name and type, so the customer does not get it.
+  perform rowbell.portal_refuse('invalid', 'The endpoint would miss events: ' || case f.rule
             when 'condition cannot match' then f.detail || '. See the examples of the event types.'
             when 'column is not watched' then 'the condition waits for a change that makes no event by itself.'
           end, 'condition')
-     from rowbell.subscription_flaws(wanted, array(select p from rowbell.contract_tables(wanted) p)) f;
+     from rowbell.reader_problems(wanted, array(select p from rowbell.contract_tables(wanted) p)) f;
 end $$;
 
 -- Answers list_types. It leaves out a column that the owner may not read, so types are described in groups that lack

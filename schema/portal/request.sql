@@ -134,9 +134,7 @@ begin
                                 case when operation = 'change_endpoint' then rowbell.endpoint_json(endpoint.id) end);
     request.quota := rowbell.request_quota(link, rule.quota, given ->> 'cursor');
   end if;
-  perform set_config('rowbell.templates_checked', 'true', true);   -- see link_check_body
   answer := rowbell.portal_perform(link, operation, endpoint, parameters, given);
-  perform set_config('rowbell.templates_checked', '', true);
   perform rowbell.request_close(request, answer) where rule.quota is not null and not given @> '{"dry_run": true}';
 end $$;
 

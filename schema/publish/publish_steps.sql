@@ -97,6 +97,7 @@ declare
   subscribers int[];
   heir        regclass;
   clashes     jsonb[];
+  known       text[];
 begin
   perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0) where not rowbell.is_rehearsal();
   types_owner := rowbell.publish_check_name(caller, was, wanted);
@@ -109,6 +110,12 @@ begin
   if wanted.key = '{}' and options ->> 'key' is null and wanted.capture = 'rows' and was.key is distinct from '{}' then
     raise warning 'rowbell.publish: table % has no primary key, so its events name no row, and it cannot be indexed',
       wanted.relation using hint = 'Add one, or give unique columns as its key.';
+  end if;
+
+  -- For an entry, its file or its command has derived the columns to watch (apply/plan_derived.sql).
+  if wanted.watch is distinct from was.watch and wanted.watch is not null and not options ? 'is_entry'
+     and not rowbell.is_following() then
+    known := rowbell.change_begin(caller, rowbell.table_readers(earlier));
   end if;
 
   perform rowbell.reset_note() where was.function_oid is null;
@@ -127,7 +134,10 @@ begin
 
   -- Rebuild the indexes, and record an event for each change that no trigger has reported.
   perform rowbell.publish_walk(was, wanted);
-  perform rowbell.watch_check(caller, was, earlier, wanted);
+  -- A table that was made again may come from a reset, whose later migrations mend it.
+  perform rowbell.change_end(caller, rowbell.table_readers(wanted), known, 'table ' || wanted.name, mildest => 'loss',
+    refused => case when earlier.id is not distinct from was.id then 'loss' end::rowbell.severity)
+    where known is not null;
   perform rowbell.scope_clashes_check(caller, wanted, clashes) where clashes is not null;
   perform rowbell.objects_follow_table(was, wanted) where not rowbell.is_rehearsal();
   perform rowbell.objects_warn(caller, was.name, coalesce(options -> 'followers', '[]'));

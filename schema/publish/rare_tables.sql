@@ -71,7 +71,7 @@ begin
 end $$;
 
 -- Returns why the rows of a hypertable cannot be captured, or NULL.
-create or replace function rowbell.hypertable_fault(publication rowbell.published) returns text
+create or replace function rowbell.hypertable_problem(publication rowbell.published) returns text
 language sql stable
 return (select case when string_to_array(substring(h ->> 'version', '^[0-9.]*[0-9]'), '.')::int[] < '{2, 26, 4}'
                       then format('TimescaleDB %s hands wrong rows to triggers, which 2.26.4 mends', h ->> 'version')
@@ -89,10 +89,10 @@ begin
     raise exception 'rowbell.publish: hypertable % keeps its chunks in schema %, and not in %',
       wanted.relation, quote_ident(chunk_schema), :CHUNK_SCHEMA
       using errcode = 'feature_not_supported', hint = 'Create it without associated_schema_name.';
-  elsif chunk_schema is not null and rowbell.hypertable_fault(wanted) is not null then
+  elsif chunk_schema is not null and rowbell.hypertable_problem(wanted) is not null then
     raise exception 'rowbell.publish: the rows of hypertable % cannot be captured: %. '
                     'Change that, or give it the option capture: collection',
-      wanted.relation, rowbell.hypertable_fault(wanted) using errcode = 'feature_not_supported';
+      wanted.relation, rowbell.hypertable_problem(wanted) using errcode = 'feature_not_supported';
   end if;
 end $$;
 

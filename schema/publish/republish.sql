@@ -65,6 +65,15 @@ return array(select distinct r.subscription_id from rowbell.event_types t join r
                                (publication).name || '.delete')
                 and (r.scope is null or (publication).scope is not null or (publication).tenant is not null));
 
+-- Returns the entries of all owners that a change of a table can affect.
+create or replace function rowbell.table_readers(publication rowbell.published) returns rowbell.entries
+language sql stable
+return (array(select o.type_id from rowbell.object_types o where (publication).name = any (rowbell.object_tables(o))),
+        array(select s.id from rowbell.subscriptions s
+               where s.id = any (rowbell.published_subscribers(publication)
+                                 || array(select j.id from rowbell.join_indexes((publication).name) j))
+                 and not rowbell.is_internal(s)))::rowbell.entries;
+
 -- Refuses to let a table that was made again with its rows lose its key or its soft delete, unless the caller says so.
 -- An empty one may come from a reset, whose later migrations bring the column and the option again.
 create or replace function rowbell.publish_check_legacy(
@@ -80,7 +89,7 @@ begin
                   ('key', array_to_string(earlier.key, ','), wanted.key = '{}' and earlier.key <> '{}'))
           as o (name, former, is_lost)
     where o.former is not null and o.is_lost and not arguments ? o.name
-      and not rowbell.is_following() and not rowbell.is_applying()
+      and not rowbell.is_following() and not arguments ? 'is_entry'
       and exists (select from rowbell.table_tree(wanted.relation) as t where rowbell.may_have_had_rows(t));
 end $$;
 
@@ -213,7 +222,8 @@ declare
   changed boolean;
 begin
   if present is not null
-     and exists (select from jsonb_each(changes) c where c.value <> coalesce(present -> c.key, 'null')) then
+     and exists (select from jsonb_each(changes - 'followers') c
+                  where c.value <> coalesce(present -> c.key, 'null')) then
     -- Take only the publication lock. Without it, we could undo a concurrent change.
     perform rowbell.lock_gently('{}', 'share row exclusive');
     present := rowbell.published_present_as(relation, changes ->> 'name');

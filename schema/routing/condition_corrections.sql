@@ -151,7 +151,7 @@ begin
     path := rowbell.condition_path_meant(tokens[here], tables, only_rows, of_object);
     meant := case part when ')' then rtrim(meant) else meant end || case
       when length(part) > 1
-        or part = 'p' and length(letters) > (tokens[here] ^@ '$')::int   -- a lone path is no mistake of spelling
+        or part = 'p' and length(letters) > (tokens[here] ^@ '$')::int   -- a lone path is no problem of spelling
            and substr(letters, here + 1, 1) <> '?' and left(letters, here - 1) !~ 'e\($'
         -- No jsonpath has a #, so a comparison that cannot be written spoils the whole.
         then format(case when substr(letters, here - 1, 1) = '!' then '(%s) ' else '%s ' end, coalesce(

@@ -91,7 +91,7 @@ begin
 end $$;
 
 -- Returns a condition without the digits of its whole numbers, on which type_may_match does not depend. So conditions
--- with the same outline read the same columns, and either all of them have a fault or none has.
+-- with the same outline read the same columns, and either all of them have a problem or none has.
 create or replace function rowbell.condition_outline(condition jsonpath) returns text
 language sql immutable
 return regexp_replace(condition::text collate "C", $re$("(?:[^"\\]|\\.)*"|[.][0-9]+)|[0-9]+$re$, $re$\1$re$, 'g');
@@ -152,14 +152,14 @@ return format('Column %I has the type %s, whose %s are JSON %ss%s.',
                        case when type = 'bpchar'::regtype then ', padded with spaces' end));
 
 -- Judges each comparison of a subscription's condition for one table, where path_finds knows the path.
---   fault      `kind` if the sides have different JSON types, `value` if the column never has that value, `whole` if
+--   problem      `kind` if the sides have different JSON types, `value` if the column never has that value, `whole` if
 --              it compares a whole array or JSON column, or NULL
 --   name       the column as the condition spells it, if the path ends there
 --   of_column  the path leads to a column
 --   hint       names the type and its labels, so it is NULL unless the role `reader` may read the column
-create or replace function rowbell.comparison_faults(
+create or replace function rowbell.table_comparison_problems(
   target rowbell.subscriptions, publication rowbell.published, reader name)
-returns table (written text, fault text, name text, of_column boolean, hint text)
+returns table (written text, problem text, name text, of_column boolean, hint text)
 language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   is_strict constant boolean := target.condition::text ^@ 'strict ';

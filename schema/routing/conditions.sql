@@ -172,7 +172,7 @@ begin
 end $$;
 
 -- Returns what is wrong with such a condition, and the correction, or NULL.
-create or replace function rowbell.condition_flaw(s rowbell.subscriptions) returns text
+create or replace function rowbell.condition_name_problem(s rowbell.subscriptions) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   member    text;
@@ -180,7 +180,7 @@ declare
   corrected text;
 begin
   select * into member, operation from rowbell.condition_unknowns(s);
-  -- A path that starts at a request's body is a mistake also if the subscription gets domain events too.
+  -- A path that starts at a request's body is a problem also if the subscription gets domain events too.
   if member is not null or s.condition::text ~ '[$][.]"data"[.]"(old|new|changed)"' then
     corrected := rowbell.condition_corrected(s.condition::text, s.types);
     s.condition := corrected::jsonpath;
@@ -218,8 +218,8 @@ return coalesce(e.data, rowbell.event_address((select t.type from rowbell.event_
 
 -- INTERNAL for relay, operator.
 -- Evaluates one condition on one event and catches its errors. Used when an event is fanned out alone after its batch failed. Returns
--- NULL after a data fault. Returns 'held' if the condition itself is broken (an unknown object, an unsupported feature); the job is
--- then held, not poisoned. System faults are raised.
+-- NULL after a data error. Returns 'held' if the condition itself is broken (an unknown object, an unsupported feature); the job is
+-- then held, not poisoned. System problems are raised.
 create or replace function rowbell.condition_alone(data jsonb, condition jsonpath) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin

@@ -121,10 +121,10 @@ begin
   union all
   select * from rowbell.doctor_rare_tables()
   union all
-  select 'hypertable is not safe', 'table', p.relation::text, rowbell.hypertable_fault(p),
+  select 'hypertable is not safe', 'table', p.relation::text, rowbell.hypertable_problem(p),
          rowbell.remedy_of(sql => format('select rowbell.set_published(%L, %L)', p.relation, o.options), relation => p.relation, options => o.options)
     from unnest(publications) p, jsonb_build_object('capture', 'collection') as o (options)
-   where exists (select from pg_extension e where e.extname = 'timescaledb') and rowbell.hypertable_fault(p) is not null
+   where exists (select from pg_extension e where e.extname = 'timescaledb') and rowbell.hypertable_problem(p) is not null
   union all
   select 'table is in Citus', 'table', rowbell.published_subject(p), 'Citus keeps its rows in shards',
          rowbell.remedy_of(sql => format('select rowbell.unpublish(%L)', p.relation), deletes => p.id)

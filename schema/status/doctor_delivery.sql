@@ -1,7 +1,7 @@
 -- The checks of rowbell.doctor for events, jobs and subscriptions.
 
 -- What to do about jobs that their condition poisoned. Without --matching, a requeue would send them although they may not match.
--- The usual mistake is `$.vip` for `$.vip == true`. It is corrected only if the member has been a boolean, as an earlier delivery shows.
+-- The usual problem is `$.vip` for `$.vip == true`. It is corrected only if the member has been a boolean, as an earlier delivery shows.
 create or replace function rowbell.condition_remedy(subscription int) returns rowbell.remedy
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
@@ -83,7 +83,9 @@ begin atomic
   select 'keeps old events', 'subscription', b.name,
          format('%s undelivered, the oldest from %s', b.ready + b.waiting + b.held + b.poisoned, date_trunc('second', b.oldest_at)),
          rowbell.remedy_of(command => array['subscription', 'show', b.name],
-                           variant => case rowbell.kind_label(b.kind) when 'objects' then 'objects' else '' end),
+                           variant => case when rowbell.kind_label(b.kind) = 'objects' then 'objects'
+                                           when (select s.left_at is not null from rowbell.subscriptions s
+                                                  where s.id = b.id) then 'left' else '' end),
          b.ready + b.waiting + b.held + b.poisoned, ' undelivered, some older than the retention', false
     from backlog b where b.beyond_retention is not null
   union all
@@ -184,10 +186,10 @@ begin atomic
     from rowbell.unowned() u cross join (select (rowbell.applications())[1]::text as role) a
    where a.role is not null and u.keeper = 'rowbell_owner'   -- with --no-roles the keeper is a login, which may want them
   union all
-  select 'index cannot work', 'subscription', s.name, f.fault, rowbell.remedy_of(command => array['index', 'status', s.name])
+  select 'index cannot work', 'subscription', s.name, f.problem, rowbell.remedy_of(command => array['index', 'status', s.name])
     from rowbell.subscriptions s cross join rowbell.published_tables() p
-   cross join lateral (select rowbell.index_unusable(p, s.settings, array(select m from rowbell.managed m where m.published_id is not null)) as fault) f
-   where s.kind = 'index' and p.relation is not null and cardinality(p.key) > 0 and f.fault is not null
+   cross join lateral (select rowbell.index_unusable(p, s.settings, array(select m from rowbell.managed m where m.published_id is not null)) as problem) f
+   where s.kind = 'index' and p.relation is not null and cardinality(p.key) > 0 and f.problem is not null
      and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
                   where t.published_id = p.id and r.subscription_id = s.id and not r.joined
                  offset 0)   -- a join would read the routes of all subscriptions
@@ -196,22 +198,11 @@ begin atomic
          rowbell.remedy_of(command => array['index', 'status', s.name])
     from rowbell.subscriptions s cross join rowbell.shared_names_matching(s.types) n where s.kind = 'index' and n.by_name
   union all
-  select 'object type cannot work', 'type', f.type, f.fault,
-         rowbell.remedy_of(command => array['job', 'list', '--state', 'poisoned'])
-    from rowbell.object_faults() f
-  union all
-  select 'object type cannot work', 'type', b.name, b.fault, rowbell.remedy_of(command => '{plan}')
-    from (select r.name, rowbell.compute_breakage(o) as fault
+  select 'object type cannot work', 'type', b.name, b.problem, rowbell.remedy_of(command => '{plan}')
+    from (select r.name, rowbell.compute_breakage(o) as problem
             from rowbell.object_types o cross join rowbell.object_head(o) r
-           where o.settings ? 'computed' and rowbell.object_any_fault(o) is null offset 0) b
-   where b.fault is not null
-  union all
-  select case when f.problem <> 'column is not watched' then 'object type cannot match'
-              when exists (select from rowbell.condition_follows(rowbell.object_condition(o))) then 'object type misses its change'
-              else 'object type misses updates' end,
-         'type', r.name, f.detail, rowbell.remedy_of(command => array['type', 'show', r.name])
-    from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_type_flaws(null, o) f
-   where f.problem in ('column is not watched', 'condition cannot match')
+           where o.settings ? 'computed' and rowbell.object_any_problem(o) is null offset 0) b
+   where b.problem is not null
   union all
   select distinct 'join has no index', 'type', r.name,
          format('its changes read all of table %s, with about %s rows', m.relation::regclass, s.rows),
@@ -222,23 +213,6 @@ begin atomic
                          from rowbell.table_tree(m.relation) as part join pg_class c on c.oid = part
                         where c.relkind <> 'p') s
    where s.rows >= 5000 and not o.source ? 'of' and (m.is_read or o.source ? 'track')
-  union all
-  select 'object type lacks values', 'type', r.name, detail, rowbell.remedy_of(command => '{apply}')
-    from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_unmet_needs(o) as detail
-  union all
-  select 'object type may be misread', 'type', r.name, detail,
-         rowbell.remedy_of(command => array['type', 'show', r.name])
-    from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.object_misreadings(o) as detail
-  union all
-  select 'tracked type misses steps', 'type', r.name, detail, rowbell.remedy_of(command => array['type', 'show', r.name])
-    from rowbell.object_types o cross join rowbell.object_head(o) r cross join rowbell.track_step_mistake(o.source) as detail
-   where detail is not null
-  union all
-  select 'time has no zone', 'type', r.name, detail, rowbell.remedy_of(command => array['type', 'show', r.name])
-    from rowbell.object_types o cross join rowbell.object_head(o) r
-   cross join rowbell.zone_mistake(case when not o.source ? 'of' then nullif(concat_ws(
-     ', ', rowbell.object_times_without_zone(o), rowbell.compute_times_without_zone(o)), '') end) as detail
-   where detail is not null
   union all
   select 'example contradicts its type', 'type', r.name, detail,
          rowbell.remedy_of(command => array['type', 'show', r.name])
@@ -258,7 +232,7 @@ begin atomic
      and exists (select from rowbell.dispatcher_logins() d where not d.is_guess)
   union all
   (select distinct on (f.subscription, f.relation) 'index is not read', 'subscription', f.subscription,
-          concat(f.fault, '. To trust it, ' || rowbell.compose_trust_advice(f.untrusted)),
+          concat(f.problem, '. To trust it, ' || rowbell.compose_trust_advice(f.untrusted)),
           rowbell.remedy_of(command => array['index', 'status', f.subscription])
-     from rowbell.index_faults() f order by f.subscription, f.relation, f.untrusted nulls first);
+     from rowbell.unread_indexes() f order by f.subscription, f.relation, f.untrusted nulls first);
 end;

@@ -41,11 +41,11 @@ begin atomic
     select * from rowbell.doctor_jobs()
     union all
     select f.*, null, f.detail,
-           -- A customer chooses its condition and its secret. The portal refuses a condition with a flaw, so one that
-           -- has got a flaw since is the host's doing.
+           -- A customer chooses its condition and its secret. The portal refuses a condition with a problem, so one
+           -- that has got a problem since is the host's doing.
            f.problem in ('condition put aside', 'secret has blanks')
       from (select * from rowbell.doctor_subscriptions()
-            union all select * from rowbell.doctor_flaws()
+            union all select * from rowbell.doctor_problems()
             union all select * from rowbell.doctor_copies()
             union all select * from rowbell.doctor_owners()) f),
   findings as materialized (

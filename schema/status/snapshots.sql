@@ -38,7 +38,7 @@ begin
   select o.pid, o.usename, o.application_name, coalesce(o.xact_start, rowbell.first_event_since(o.horizon))
     from (select a.pid, a.usename, a.application_name, a.xact_start, h.horizon
             from pg_stat_activity a
-           -- Every new snapshot has the oldest open writer as its xmin. That is the writer's fault.
+           -- Every new snapshot has the oldest open writer as its xmin. That is the writer's problem.
            cross join lateral (
              select case when exists (select from writers w where w.xid = a.backend_xmin) then a.backend_xid
                          else coalesce(a.backend_xmin, a.backend_xid) end as horizon) h

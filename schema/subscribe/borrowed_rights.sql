@@ -73,18 +73,13 @@ begin
   end if;
 end $$;
 
--- A member of the owner who sets the condition, even to what it was, makes it the owner's choice.
-create or replace function rowbell.condition_adopt(caller name, was rowbell.subscriptions) returns void
+-- A member of the owner who sets the condition, even to what it was, makes it the owner's choice. One who sets the
+-- types accepts the changes of operators.
+create or replace function rowbell.changes_adopt(caller name, was rowbell.subscriptions, changes jsonb) returns void
 language sql set search_path = pg_catalog, pg_temp
 begin atomic
   update rowbell.subscriptions s set steered_by = null
-   where s.id = (was).id and s.steered_by is not null and rowbell.acts_as(caller, s.owner);
-end;
-
--- A member of the owner who sets the types, even to what they were, accepts the changes of operators.
-create or replace function rowbell.changes_adopt(caller name, was rowbell.subscriptions) returns void
-language sql set search_path = pg_catalog, pg_temp
-begin atomic
+   where s.id = (was).id and changes ? 'condition' and s.steered_by is not null and rowbell.acts_as(caller, s.owner);
   update rowbell.subscriptions s set changed_by = null
-   where s.id = (was).id and s.changed_by is not null and rowbell.acts_as(caller, s.owner);
+   where s.id = (was).id and changes ? 'types' and s.changed_by is not null and rowbell.acts_as(caller, s.owner);
 end;

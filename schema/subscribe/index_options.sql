@@ -36,17 +36,17 @@ create or replace function rowbell.index_tables_check(called text, wanted rowbel
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   keyless text;
-  fault   text;
+  problem   text;
   shared  record;
   source  rowbell.published;
 begin
   for shared in select n.* from rowbell.shared_names_matching(wanted.types) n order by n.by_name desc, n.name loop
-    fault := format('%s: the tables named %L have schema_scope, so they are not indexed', called, shared.name);
+    problem := format('%s: the tables named %L have schema_scope, so they are not indexed', called, shared.name);
     if shared.by_name then
-      raise exception '%', fault
+      raise exception '%', problem
         using errcode = 'feature_not_supported', hint = 'To index them, publish each under a name of its own.';
     end if;
-    raise warning '%', fault;
+    raise warning '%', problem;
   end loop;
   select p.name into keyless from rowbell.published p cross join unnest(wanted.types) pattern
    where cardinality(p.key) = 0 and not starts_with(pattern, '*') and rowbell.type_matches(pattern, p.name || '.update')
@@ -59,9 +59,9 @@ begin
       select p.* from rowbell.published_tables() p
        where exists (select from rowbell.event_types t cross join unnest(wanted.types) pattern
                       where t.published_id = p.id and rowbell.type_matches(pattern, t.type)) loop
-    fault := rowbell.documents_denied(wanted.owner, source, wanted.settings);
-    if fault is not null then
-      raise exception '%: %', called, fault
+    problem := rowbell.documents_denied(wanted.owner, source, wanted.settings);
+    if problem is not null then
+      raise exception '%: %', called, problem
         using errcode = 'insufficient_privilege', hint = 'An index reads what its owner may read.';
     elsif cardinality(source.key) > 0 then
       perform rowbell.refuse(called, rowbell.index_unusable(

@@ -1,10 +1,5 @@
 -- The rules of subscriptions to Amazon SQS. common/broker/sqs/ sends their messages.
 
--- Returns the queue that a URL names, or else the queue for a topic, as common/broker/broker_message.c makes it.
-create or replace function rowbell.sqs_queue(url text, topic text default null) returns text
-language sql immutable
-return coalesce(substring(url from '/[0-9]{12}/(.+)$'), regexp_replace(topic, '[.](?!fifo$)', '_', 'g'));
-
 -- Checks the headers, which become attributes. A message has at most ten. Seven are always kept for Rowbell's own, one
 -- more for the scope and one for the trace.
 create or replace function rowbell.sqs_headers_problem(wanted rowbell.subscriptions) returns text

@@ -1,32 +1,17 @@
 -- Adds and changes a subscription of any kind. subscription_check.sql explains `was`, `changes` and `wanted`.
 
--- Returns the row that a new subscription starts from.
-create or replace function rowbell.subscription_new(name text, kind text, owner name) returns rowbell.subscriptions
-language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
-declare
-  blank rowbell.subscriptions;
-begin
-  blank.name := name;
-  blank.kind := kind;
-  blank.owner := owner;
-  return blank;
-end $$;
-
 -- Stores a checked subscription, and queues the work that it needs. Returns its id. For a new one, the caller checks
 -- the owner's limit first: that counts the owner's subscriptions, so an import does it once for many.
--- is_examined: its mistakes are not refused, because the portal has made its own checks, or it was stored elsewhere.
 create or replace function rowbell.subscription_store(
-  caller name, was rowbell.subscriptions, wanted rowbell.subscriptions, is_examined boolean default false)
+  caller name, was rowbell.subscriptions, wanted rowbell.subscriptions)
 returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   indexed text[] := '{}'::text[];
   may_mix constant boolean := wanted.scope is not null
-                              and rowbell.flaws_options(wanted) is distinct from rowbell.flaws_options(was);
+                              and rowbell.reader_options(wanted) is distinct from rowbell.reader_options(was);
   scoped  text[] := '{}'::text[];
   tables  int[];
-  may_err constant boolean := not is_examined and rowbell.mistakes_basis(wanted) <> rowbell.mistakes_basis(was);
-  known   text[];
 begin
   if was.id is null then
     insert into rowbell.subscriptions
@@ -43,7 +28,6 @@ begin
     end if;
     insert into rowbell.subscription_state (subscription_id) values (wanted.id);
   else
-    known := array(select m.mistake from rowbell.subscription_mistakes(was.id, caller) m where may_err);
     indexed := array(select p.name from rowbell.index_tables(was.id) p where was.kind = 'index');
     scoped := array(select p.name from unnest(case when may_mix then rowbell.scoped_tables(was) end) p);
     if (wanted.types, wanted.scope) is distinct from (was.types, was.scope) then
@@ -74,9 +58,30 @@ begin
       where wanted.kind in ('worker', 'pull');
     perform rowbell.broker_follow_topic(wanted) where wanted.kind = 'broker';
   end if;
-  perform rowbell.subscription_mistakes_check(caller, wanted, known) where may_err;
-  perform rowbell.placeholders_check(was, wanted) where wanted.kind in ('webhook', 'broker') and not is_examined;
   return wanted.id;
+end $$;
+
+-- Stores a subscription, and checks what it sends. Returns its id. The portal makes such checks for its whole offer.
+--   in_change       a file or a command reads its problems (problems/changes.sql)
+--   with_templates  false: an import has checked them once for many
+create or replace function rowbell.subscription_change(
+  caller name, was rowbell.subscriptions, wanted rowbell.subscriptions, in_change boolean,
+  with_templates boolean default true)
+returns int
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  compares constant boolean := not in_change and (rowbell.problems_basis(wanted), wanted.condition::text)
+                                                 is distinct from (rowbell.problems_basis(was), was.condition::text);
+  known    constant text[] := case when compares and was.id is not null
+                                   then rowbell.change_begin(caller, (null, array[was.id])) end;
+  stored   constant int := rowbell.subscription_store(caller, was, wanted);
+begin
+  select * into wanted from rowbell.subscriptions s where s.id = stored;
+  perform rowbell.following_warn_changed(was, wanted), rowbell.templates_check_changed(was, wanted)
+    where with_templates;
+  perform rowbell.change_end(caller, (null, array[stored]), known, null, refused => 'error') where compares;
+  perform rowbell.placeholders_check(was, wanted) where wanted.kind in ('webhook', 'broker');
+  return stored;
 end $$;
 
 -- Returns the function add_KIND or set_KIND. A role needs the right to execute it, whichever way it calls.
@@ -108,7 +113,7 @@ end $$;
 -- Does the work of add_KIND. `options` also has its other arguments. `secret` is a signing secret that was made here.
 -- With "seals": true, which only the CLI passes, the secrets may be sealed for rowbell.seal_id_new(name).
 create or replace function rowbell.subscription_add_as(
-  kind text, name text, options jsonb, out id int, out secret text,
+  kind text, name text, options jsonb, out id int, out secret text, in_change boolean default false,
   ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
@@ -118,7 +123,8 @@ declare
 begin
   id := rowbell.reset_take(caller, kind, name);
   if id is not null then
-    perform rowbell.subscription_set_as(kind, name, rowbell.reset_changes(kind, options), rowbell.ticket_of(caller));
+    perform rowbell.subscription_set_as(kind, name, rowbell.reset_changes(kind, options), in_change,
+                                        rowbell.ticket_of(caller));
     perform rowbell.backfill_start(caller, id, null, null) where options -> 'backfill' = 'true';
     perform rowbell.lastval_put(kept);
     return;
@@ -130,7 +136,7 @@ begin
     wanted.secrets := array['plain:' || secret];
   end if;
   perform rowbell.owner_limit_check(caller);
-  id := rowbell.subscription_store(caller, blank, wanted);
+  id := rowbell.subscription_change(caller, blank, wanted, in_change);
   perform rowbell.backfill_start(caller, id, null, null) where options -> 'backfill' = 'true';
   perform rowbell.lastval_put(kept);
 end $$;
@@ -138,7 +144,7 @@ end $$;
 -- INTERNAL for everybody. It checks its caller's rights itself.
 -- Does the work of set_KIND. Returns false if the caller has no such subscription. kind NULL: whichever it has.
 create or replace function rowbell.subscription_set_as(
-  kind text, name text, changes jsonb,
+  kind text, name text, changes jsonb, in_change boolean default false,
   ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
 returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
@@ -160,9 +166,8 @@ begin
   if rowbell.kind_set_as(was.kind) is distinct from kind then
     return false;
   end if;
-  perform rowbell.condition_adopt(caller, was) where changes ? 'condition';
-  perform rowbell.changes_adopt(caller, was) where changes ? 'types';
-  perform rowbell.subscription_store(caller, was, rowbell.subscription_checked(caller, was, changes));
+  perform rowbell.changes_adopt(caller, was, changes);
+  perform rowbell.subscription_change(caller, was, rowbell.subscription_checked(caller, was, changes), in_change);
   perform rowbell.lastval_put(kept);
   return true;
 end $$;

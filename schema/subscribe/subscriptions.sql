@@ -83,6 +83,15 @@ begin
       raise warning 'rowbell: % was copied from another environment, and now delivers from this one', changed.name
         using hint = 'Pause it again unless its destination is yours.';
     end if;
+    if changed.left_at is not null then
+      -- An object event of an earlier change can come after jobs that stay held, where release_held stops.
+      perform count(*) from rowbell.jobs_make_ready(array(
+        select w.ctid from rowbell.jobs_waiting w
+         where w.subscription_id = changed.id and w.state = 'held' and not w.blocked
+           and w.last_class is distinct from 'left' for update skip locked));
+      raise warning 'rowbell: the file of % no longer has it, so the jobs of later changes stay held', changed.name
+        using hint = 'Put its entry back, and apply the file.';
+    end if;
     -- Restarts the period after which a failing subscription is disabled.
     update rowbell.subscription_state h set failing_since = null, not_before = null
      where h.subscription_id = changed.id and changed.kind <> 'worker';   -- a worker may have locked the row
@@ -141,6 +150,7 @@ begin
   if found_row.owner <> new_owner then
     perform rowbell.owner_limit_check(new_owner);
     update rowbell.subscriptions s set owner = new_owner where s.id = found_row.id;
+    perform rowbell.following_warn_changed(found_row, s) from rowbell.subscriptions s where s.id = found_row.id;
     perform rowbell.values_check(caller, found_row, found_row.id);
     perform rowbell.borrowed_rights_check(caller, found_row);
     perform rowbell.objects_check(found_row, found_row.id);

@@ -68,7 +68,7 @@ begin
   if was.watch is distinct from wanted.watch then
     perform rowbell.refuse('rowbell.publish',
               case when rowbell.may_manage(caller, r.owner) then 'type ' || r.name else 'a type of another role' end
-              || ' would stop: ' || rowbell.track_watch_fault(k.source, k.columns))
+              || ' would stop: ' || rowbell.track_watch_problem(k.source, k.columns))
        from rowbell.object_types o cross join rowbell.object_head(o) r
       cross join rowbell.track_reads(o.settings, rowbell.published_named(o.source ->> 'from')) k
       where o.source ? 'track' and not o.source ? 'of' and wanted.name = any (rowbell.object_tables(o))

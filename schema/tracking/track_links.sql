@@ -61,7 +61,7 @@ begin
                         where (a.attrelid = above.relation and a.attname = any (l.ours)
                                or a.attrelid = l.other and a.attname = any (l.theirs))
                           and not (rowbell.type_is_built_in(a.atttypid) and rowbell.type_element(a.atttypid) is null))
-       -- A link that is not captured is a fault, which a type with a written join of that table must not get.
+       -- A link that is not captured is a problem, which a type with a written join of that table must not get.
        and (l.theirs <@ rowbell.columns_to_read(goal, goal.key || rowbell.published_sources(goal))
             or goal.name in (select p.name from unnest(planned) p)
             or not exists (select from jsonb_array_elements(tree - 0) as n

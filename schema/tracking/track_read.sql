@@ -12,8 +12,8 @@ declare
 begin
   if scope is null and computed -> 'needs_scope' = 'true' then
     return null;
-  elsif rowbell.compute_scope_fault(computed, tenant) is not null then
-    return jsonb_build_object('problem', rowbell.compute_scope_fault(computed, tenant));
+  elsif rowbell.compute_scope_problem(computed, tenant) is not null then
+    return jsonb_build_object('problem', rowbell.compute_scope_problem(computed, tenant));
   end if;
   result := rowbell.compute_call(computed, row((computed ->> 'wanted')::text[], inputs, null, tenant, null, false));
   if result.state = '57014' then
@@ -74,8 +74,8 @@ declare
   present  rowbell.object_change;
   objects  rowbell.object_change[] := '{}'::rowbell.object_change[];
 begin
-  if plan.fault is not null then
-    raise exception '%', plan.fault using errcode = 'object_not_in_prerequisite_state';
+  if plan.problem is not null then
+    raise exception '%', plan.problem using errcode = 'object_not_in_prerequisite_state';
   end if;
   for read in select * from rowbell.documents_read(plan.reading, plan.root, keys, room => room) loop
     exit when read.postponed;

@@ -20,7 +20,7 @@ language sql stable
 return coalesce(source #>> '{track,settle}', '0')::interval;
 
 -- Returns what is wrong with the form of the key `track`, or NULL.
-create or replace function rowbell.track_problem(track jsonb) returns text
+create or replace function rowbell.track_syntax_problem(track jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if jsonb_typeof(track) = 'boolean' then

@@ -247,7 +247,7 @@ begin
   select * into tracker from rowbell.trackers t where t.subscription_id = id for no key update nowait;
   is_lost := not found or not exists (select from rowbell.tracked_copies c
                                        where c.subscription_id = id and c.key = rowbell.track_witness());
-  if not is_lost and (tracker.shape = rowbell.track_shape(plan) or plan.fault is not null) then
+  if not is_lost and (tracker.shape = rowbell.track_shape(plan) or plan.problem is not null) then
     return;
   elsif is_lost then
     insert into rowbell.trackers (subscription_id) values (id) on conflict do nothing;
@@ -262,7 +262,7 @@ begin
    where s.subscription_id = id and s.shape = rowbell.track_shape(plan) and s.noted_by < (
            select f.noted_by from rowbell.track_shape_stored(id, tracker.shape) f
             where f.noted_by < pg_current_xact_id());
-  perform rowbell.track_shape_note(plan) where plan.fault is null;
+  perform rowbell.track_shape_note(plan) where plan.problem is null;
   if is_lost or tracker.begun_at is null then
     perform rowbell.track_walk_ask(id, 0, '0');
   elsif not rowbell.track_walk_for_shape(tracker, plan) then

@@ -73,7 +73,7 @@ end $$;
 -- name means another column now.
 --   names   their wanted names
 --   places  their places in the stored arrays; NULL if `names` has all stored names, in their order
---   needed  the columns on which a missing right is a fault; NULL if the event has no wanted value
+--   needed  the columns on which a missing right is a problem; NULL if the event has no wanted value
 create or replace function rowbell.values_share(
   reader name, relation oid, wanted text[], stored rowbell.event_values,
   out names text[], out places int[], out needed text[])

@@ -11,7 +11,8 @@ create or replace function rowbell.worker_find(
   out settings jsonb, out has_held boolean)
 language plpgsql as $$
 begin
-  select s.id, s.state = 'active' and exists (select from rowbell.original()), s.ordered, s.takes_turns, s.settings,
+  select s.id, s.state = 'active' and exists (select from rowbell.original()), s.ordered,
+         s.takes_turns and s.left_at is null, s.settings,   -- its held jobs would have their turns
          (select true from rowbell.jobs_waiting w   -- held.sql explains this form
            where w.subscription_id between s.id and s.id and w.state = 'held' and not w.blocked
            order by w.subscription_id, w.event_seq limit 1)

@@ -128,10 +128,10 @@ int suite_main(const char *suite_name, void (*add_tests)(Suite *suite));
 // After statements that have switched triggers off and on: nobody catches up with what they wrote.
 #define SWITCH_UNNOTICED "; update rowbell.published set shape = shape - 'triggers'"
 
-// Runs statements without the refusal of mistakes, as tests/support/earlier.mjs does.
+// Runs statements without the refusal of problems, as tests/support/earlier.mjs does.
 #define AS_EARLIER_RELEASE(statements)                                                                                 \
-    "alter function rowbell.mistakes_new rename to mistakes_new_aside;"                                                \
-    "create function rowbell.mistakes_new(present text[], known text[]) returns setof text"                            \
-    "  language sql as 'select null::text where false';"                                                               \
-    "grant execute on function rowbell.mistakes_new to public;" statements ";"                                         \
-    "drop function rowbell.mistakes_new; alter function rowbell.mistakes_new_aside rename to mistakes_new;"
+    "alter function rowbell.problem_is_new rename to problem_is_new_aside;"                                                \
+    "create function rowbell.problem_is_new(key text, known text[]) returns boolean"                            \
+    "  language sql as 'select false';"                                                               \
+    "grant execute on function rowbell.problem_is_new to public;" statements ";"                                         \
+    "drop function rowbell.problem_is_new; alter function rowbell.problem_is_new_aside rename to problem_is_new;"

@@ -1,7 +1,7 @@
 -- Applies a document.
 -- Parameters:
 --   @document
---   @prune
+--   @is_checked    the plan has looked for new problems
 --   @adopt
 --   @search_path   for the document's tables
 --   @lock_timeout
@@ -10,8 +10,9 @@
 -- Locks: advisory lock LOCK_APPLY, and those of publish or of the subscription's function.
 with path as materialized (
   select set_config('search_path', @search_path, true), set_config('lock_timeout', @lock_timeout, true),
-         set_config('rowbell.drops_jobs', @drops_jobs, true), set_config('rowbell.applying', 'step', true))
+         set_config('rowbell.drops_jobs', @drops_jobs, true))
 select pg_catalog.to_json(array(
          select a.action
-           from rowbell.apply(@document::pg_catalog.jsonb, @prune::boolean, @adopt::boolean, path_schemas) a))
+           from rowbell.apply_document(@document::pg_catalog.jsonb, false, @adopt::boolean, path_schemas,
+                                       case when not @is_checked::boolean then 'error' end::rowbell.severity) a))
   from (select pg_catalog.current_schemas(false) as path_schemas from path) as p;

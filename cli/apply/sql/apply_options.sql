@@ -4,5 +4,4 @@
 --   @step  its step of the plan
 -- One row. Locks: advisory lock LOCK_PUBLICATION.
 select rowbell.publish_as(s.relation, s.options, dry_run => false), rowbell.apply_note_as(s, null)
-  from pg_catalog.jsonb_populate_record(null::rowbell.plan_step, @step::pg_catalog.jsonb) s,
-       pg_catalog.set_config('rowbell.applying', 'step', true);
+  from pg_catalog.jsonb_populate_record(null::rowbell.plan_step, @step::pg_catalog.jsonb) s;

@@ -10,4 +10,6 @@
 with path as materialized (
   select set_config('search_path', @search_path, true), set_config('client_min_messages', @messages, true),
          set_config('rowbell.drops_jobs', @drops_jobs, true))
-select rowbell.plan_examined(rowbell.plan_as(@document::pg_catalog.jsonb, @prune::boolean, @adopt::boolean)) from path;
+select rowbell.plan_examined(
+         rowbell.plan_as(@document::pg_catalog.jsonb, @prune::boolean, @adopt::boolean, is_whole => true))
+  from path;

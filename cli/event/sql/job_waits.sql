@@ -9,6 +9,6 @@ select why.reason as wait, count(*) as jobs, max(why.until) as wait_until,
  cross join lateral (select k.id from rowbell.subscriptions k where k.name = given.name limit 1) s
  cross join jsonb_array_elements_text(given.seqs) as seq
  cross join lateral rowbell.job_wait(s.id, seq::bigint) why
- where why.reason in ('paused', 'disabled', 'order', 'retry_after')
+ where why.reason in ('paused', 'disabled', 'left', 'order', 'retry_after')
  group by why.reason
  order by why.reason;

@@ -2,6 +2,7 @@
 case why.reason when 'sending' then 'an attempt is under way'
                 when 'paused' then 'the subscription is paused'
                 when 'disabled' then 'the subscription is disabled'
+                when 'left' then 'its file no longer has the subscription'
                 when 'order' then 'an earlier event of the same subject must go first'
                 when 'retry_after' then 'the receiver has asked for a pause'
                 when 'retry' then 'its next attempt is not due yet'

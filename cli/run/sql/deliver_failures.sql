@@ -8,7 +8,7 @@ select s.name as subscription, count(*) as undelivered,
   from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
   left join rowbell.subscription_state h on h.subscription_id = s.id
  where s.kind not in ('worker', 'pull')
-   and (j.state in ('ready', 'running') and s.state = 'active' or j.state <> 'cancelled' and j.last_class is not null)
+   and (j.state in ('ready', 'running') and s.state = 'active' or j.state <> 'cancelled' and j.last_class <> 'left')
  group by s.name
 union all
 select t.name, (select greatest(count(*), 1) from rowbell.due_roots d where d.subscription_id = t.id),

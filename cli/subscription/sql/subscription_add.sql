@@ -7,7 +7,7 @@
 -- Locks: the rows it inserts, and those of command_end.sql.
 select (c.added).id, @name::text as name, (c.added).secret,
 \ir ../../sql/command_end.sql
-  from (select begun, rowbell.subscription_add_as(@kind, @name, @options::jsonb || '{"seals": true}') as added
+  from (select begun, rowbell.subscription_add_as(@kind, @name, @options::jsonb || '{"seals": true}', true) as added
           from rowbell.command_begin('subscription', @name,
                                      @options::jsonb || jsonb_build_object('kind', @kind::text)) as begun
         offset 0) c;

@@ -150,7 +150,7 @@ test('apply: a job that comes after the plan stops the removal or replacement', 
     await holder.query('commit');
     const { status, error } = await applied;
     assert.match(error, /hook.*would drop its undelivered jobs/);
-    assert.deepEqual([status, stored(p, 'kind, (select count(*) from rowbell.job_states j where j.subscription_id = id)')], [1, 'webhook|1']);
+    assert.deepEqual([status, stored(p, 'kind, (select count(*) from rowbell.job_states j where j.subscription_id = id)')], [2, 'webhook|1']);
     await p.exits(0, 'apply', '--prune', '--drop-jobs');
   }
 });
@@ -202,7 +202,8 @@ test('apply: only what the file manages is pruned, and only on request', { ...HA
   await p.apply(`tables: {posts: }\n${hook()}`);
   const left = () => p.sql(`select string_agg(name, ' ' order by name) from
     (select name from rowbell.published union all select name from rowbell.subscriptions where kind <> 'sse') a`);
-  assert.match((await p.apply('tables:')).out, /keep subscription hook/);
+  assert.match((await p.apply('tables: {posts: }')).out, /stop subscription hook/);
+  assert.match((await p.apply('tables:')).out, /keep subscription hook.*keep table public.posts/s);
   assert.equal(left(), 'by-hand customer hook posts theirs users');
   await p.exits(0, 'apply', '--prune');
   assert.equal(left(), 'by-hand customer theirs users');

@@ -35,7 +35,7 @@ async function declare(p, ...words) {
 async function refused(p, message, ...words) {
   const state = async () => [captured(p), (await p.exits(0, 'export')).out], before = await state();
   const { status, error } = await p.run(...words);
-  assert.notEqual(status, 0);
+  assert.equal(status, 2, error);
   assert.match(error, message);
   assert.deepEqual(await state(), before);
   return error;
@@ -80,7 +80,7 @@ test('commands: a mistake is refused, also in an entry that depends on the chang
   await declare(p, 'subscription', 'add', 'worker', 'mail', '--type', 'orders.*', '--scope', 'acme', '--condition', '$.new.status == "paid"');
   await refused(p, /no known event type/, 'subscription', 'set', 'mail', '--type', 'invoices.*');
   await refused(p, /subscription mail: it has a scope/, 'table', 'set', 'orders', '--unset', 'scope');
-  await refused(p, /subscription mail: none of its tables includes the column status/, 'publish', 'orders', '--include', 'email');
+  await refused(p, /subscription mail: none of its tables includes status. So its condition poisons/, 'publish', 'orders', '--include', 'email');
 
   await declare(p, 'type', 'declare', 'order.saved', '--from', 'orders');
   await refused(p, /type order.saved: it has no `columns`, so its objects would still have email/, 'table', 'set', 'orders', '--include', 'status');

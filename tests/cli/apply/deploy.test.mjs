@@ -157,7 +157,7 @@ test('deploy: going back undoes a rename', SLOW, async t => {
   assert.match(all(), /^erp.*$/, 'also one without renamed_from');
   await p.apply(file('orders: ', hook('crm'), hook('erp')));
   assert.match(all(), /^crm.*\nerp.*$/, 'a file may have both names');
-  assert.match((await p.apply(file('orders: ', hook('erp')))).out, /also gets events from erp/);
+  assert.match((await p.apply(file('orders: ', hook('erp')))).out, /^stop subscription crm/);
 });
 
 test('deploy: prune forgets dropped tables, and none that has taken their name', SLOW, async t => {

@@ -128,11 +128,11 @@ test('net is neither derived nor taken away under a subscriber of row events, an
   assert.equal(captured(p), 'lines, orders');
 });
 
-test('what was derived stays for a type that is not pruned, for waiting changes, and for an index', HANG, async t => {
+test('what was derived stays for waiting changes, and for an index', HANG, async t => {
   const p = await shop(t), search = { search: { kind: 'index', target: 'postgres', types: ['orders.*'], join: ['lines.sku'] } };
   await converge(p, file({ 'order.paid': PAID }, TABLES, search));
   p.write(file({}, TABLES, search));
-  assert.deepEqual(summary(await p.plan()), ['keep type order.paid']);
+  assert.deepEqual(summary(await p.plan()), ['remove type order.paid']);
   p.sql("insert into orders (id, status, total) values (1, 'paid', 5)");
   assert.deepEqual(summary(await p.plan('--prune')), ['remove type order.paid']);
   p.sh('rowbell-relay --once');

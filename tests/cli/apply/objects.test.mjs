@@ -65,7 +65,7 @@ test('the guide\'s file makes the event that it prints, is exported, and is prun
 
   const without = `tables:\n  orders: {scope: tenant}\n${WORKER}`;
   p.write(SHORT.split('types:')[0] + WORKER);
-  assert.deepEqual(summary(await p.plan()), ['keep type order.paid']);
+  assert.deepEqual(summary(await p.plan()), ['remove type order.paid', 'change table public.lines', 'change table public.orders']);
   assert.deepEqual((await converge(p, without, '--prune')).slice(0, 2), ['remove type order.paid', 'change table public.orders']);
   await buildersEnd(p);
   assert.deepEqual(paid(p, 8), []);

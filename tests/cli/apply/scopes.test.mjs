@@ -24,7 +24,7 @@ async function shop(t, tables = SHOP) {
 
 test('scopes: a subscription, a link, a publish and a source that would make a mix are refused', OPTIONS, async t => {
   const p = await shop(t);
-  const fails = async (...words) => pairOf((await p.exits(words[0] === 'table' ? 1 : 2, ...words)).error);
+  const fails = async (...words) => pairOf((await p.exits(2, ...words)).error);
   await p.exits(0, 'publish', 'orders', '--scope', 'organizer_id');
   await p.exits(0, 'publish', 'lines', '--scope', 'order_id');
   p.sql(`select rowbell.add_worker('all', '{*}', all_scopes => true),

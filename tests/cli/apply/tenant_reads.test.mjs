@@ -61,7 +61,7 @@ test("tenant reads: a file is refused if the tenant's column is unclear", OPTION
   p.sql(`create table shops (owner int references accounts, id int, primary key (owner, id));
     create table coupons (id int primary key, order_id int references orders, owner int, shop int, foreign key (owner, shop) references shops)`);
   await p.refuses(file({ coupons: {} }, { join: ['coupons.id'] }), /unclear whether owner names its tenant/);
-  await p.apply(file({ loans: {} }, {}));
+  await p.apply(file({ loans: { include: ['user_id'] } }, {}));
   assert.match((await p.run('subscription', 'add', 'index', 'found', '--target', 'postgres', '--type', 'orders.*', '--join', 'users.loans.id')).error, unclear);
 });
 

@@ -86,8 +86,7 @@ test('apply: schedules are added, changed, exported and pruned', { ...HANG, ...L
   await p.refuses(`name: other\n${file(`cron: '@daily', scope: acme`)}`, /rowbell.yaml \(name: 'default'\) manages it/);
 
   p.write('schedules:\n');
-  assert.deepEqual(summary(await p.plan()), ['keep schedule nightly']);
-  await p.exits(0, 'apply');
+  assert.match((await p.exits(2, 'apply')).error, /shares no entry .* would stop schedule nightly/);
   assert.equal((await stored()).length, 1);
   await p.exits(0, 'apply', '--prune');
   assert.deepEqual(await p.admin('select scope from rowbell.timers'), [{ scope: 'tenant' }]);

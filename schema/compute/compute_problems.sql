@@ -6,7 +6,7 @@ language sql immutable
 return case member when 'rowbell_where' then 'track: where' else rtrim('compute ' || member) end;
 
 -- Returns why members cannot be computed for a tenant, or NULL if they can.
-create or replace function rowbell.compute_scope_fault(computed jsonb, tenant text) returns text
+create or replace function rowbell.compute_scope_problem(computed jsonb, tenant text) returns text
 language sql immutable
 return case when tenant ^@ 'sha256:' and octet_length(tenant) = 71 and computed @? '$.members.tables.scope'
             then 'compute: the scope is stored as a digest, so its rows cannot be told from those of others' end;
@@ -49,7 +49,7 @@ declare
   denied text;
 begin
   if not has_function_privilege(caller, 'rowbell.index_write'::regproc::oid, 'execute') then
-    denied := rowbell.object_problem(rowbell.compute_denied(caller, tables));
+    denied := rowbell.worded_for_type(rowbell.compute_denied(caller, tables));
   end if;
   if denied is not null then
     raise exception '%', denied using errcode = 'insufficient_privilege';
@@ -57,7 +57,7 @@ begin
 end $$;
 
 -- Returns why a member may not read one of its tables, or NULL if it may. `scoped` gives the type its scope.
-create or replace function rowbell.compute_table_fault(named jsonb, has_tenant boolean, scoped text) returns text
+create or replace function rowbell.compute_table_problem(named jsonb, has_tenant boolean, scoped text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   relation    constant regclass := rowbell.compute_relation(named);
@@ -89,12 +89,12 @@ begin
 end $$;
 
 -- Returns the reasons why a type's computed members cannot work, whatever the rights.
-create or replace function rowbell.compute_faults(declared rowbell.object_types, root rowbell.published)
+create or replace function rowbell.compute_problems(declared rowbell.object_types, root rowbell.published)
 returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    select rowbell.compute_label(m ->> 'name') || ': ' || f.fault
+    select rowbell.compute_label(m ->> 'name') || ': ' || f.problem
       from jsonb_array_elements(declared.settings #> '{computed,members}') as m cross join lateral (
         select case
           when m ->> 'name' = any (rowbell.object_members(declared.settings))
@@ -104,7 +104,7 @@ begin
           when m -> 'tables' <> '[]' and m -> 'columns' = '[]'   -- as in `where order_id = id`
             then 'it reads a table but no column of new or old, so all objects would get the same rows' end
         union all
-        select rowbell.compute_table_fault(t, root.scope is not null or declared.settings ? 'scope_node',
+        select rowbell.compute_table_problem(t, root.scope is not null or declared.settings ? 'scope_node',
                                            rowbell.object_scope_table(declared))
           from jsonb_array_elements(m -> 'tables') as t
         union all
@@ -114,8 +114,8 @@ begin
                       then rowbell.risk_text('function ' || p.oid::regprocedure, pg_get_userbyid(p.proowner)) end
           from jsonb_to_recordset(m -> 'calls') as c (schema name, name name)
           join pg_namespace n on n.nspname = c.schema
-          join pg_proc p on p.proname = c.name and p.pronamespace = n.oid) as f (fault)
-     where f.fault is not null;
+          join pg_proc p on p.proname = c.name and p.pronamespace = n.oid) as f (problem)
+     where f.problem is not null;
 end $$;
 
 -- Returns why the code of a type's owner, or that of its root, may not run in a dispatcher's session, or NULL if it
@@ -131,7 +131,7 @@ begin
 end $$;
 
 -- Returns why the function of a stored type must not be called now, or NULL if it may be or the type has none.
-create or replace function rowbell.compute_fault(declared rowbell.object_types) returns text
+create or replace function rowbell.compute_function_problem(declared rowbell.object_types) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   root rowbell.published;
@@ -141,7 +141,7 @@ begin
   end if;
   root := rowbell.published_named(declared.source ->> 'from');
   return coalesce(
-    (select min(fault) from rowbell.compute_faults(declared, root) as fault), rowbell.compute_distrust(declared, root),
+    (select min(p) from rowbell.compute_problems(declared, root) as p), rowbell.compute_distrust(declared, root),
     (select min(format('%s: function %I.%I is gone', rowbell.compute_label(m ->> 'name'), c.schema, c.name))
        from jsonb_array_elements(declared.settings #> '{computed,members}') as m
       cross join jsonb_to_recordset(m -> 'calls') as c (schema name, name name)
@@ -161,7 +161,7 @@ language sql immutable
 return left(state, 2) in ('42', '3F') and state not in ('42601', '42602', '42622');
 
 -- Computes a member for a row of NULLs, and returns the error if its text no longer suits the database, or else NULL.
--- Only call it if compute_fault finds nothing.
+-- Only call it if compute_function_problem finds nothing.
 create or replace function rowbell.compute_trial(computed jsonb, member text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -172,7 +172,7 @@ begin
               then rowbell.compute_label(member) || ': ' || result.message end;
 end $$;
 
--- True if a member's error is a fault of its type, which all roots would have. A value can also name a missing
+-- True if a member's error is a problem of its type, which all roots would have. A value can also name a missing
 -- schema, type or label of an enum, so these errors must come without values too.
 create or replace function rowbell.compute_error_is_of_type(plan rowbell.object_plan, state text) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -224,8 +224,8 @@ begin
     where not has_schema_privilege(owner, home, 'create');
 end $$;
 
--- Writes further parts for the stamp of a builder (rows/kept_statements.sql): all that compute_fault depends on,
--- besides these `relations`.
+-- Writes further parts for the stamp of a builder (rows/kept_statements.sql): all that compute_function_problem depends
+-- on, besides these `relations`.
 create or replace function rowbell.compute_stamp(declared rowbell.object_types, relations oid[]) returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin

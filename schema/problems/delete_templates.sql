@@ -1,5 +1,5 @@
 -- The event of a delete lacks the computed members whose children cannot be rewound, so a template that reads one
--- poisons its job. That is a mistake (routing/mistakes.sql) of the template or of the type.
+-- poisons its job. That is a problem of the template or of the type.
 
 -- True if a condition leaves out all deletes by comparing $.op, or what only other changes have. It only reads the
 -- text, because a customer's condition may be slow to run. It is false if a negation or another alternative may let a
@@ -37,16 +37,13 @@ end $$;
 
 -- Returns why a subscription's own templates cannot send the deletes of its types. It need not be stored.
 create or replace function rowbell.template_delete_problems(target rowbell.subscriptions) returns setof text
-language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
-begin
-  if target.settings ?| '{body,bodies}' then
-    return query
-      select problem from rowbell.subscribed_objects(target) o
-       cross join rowbell.template_delete_problem(target, o.type, o.declared) as problem
-       where o.in_scope and rowbell.template_own(target.settings, o.type) is not null and problem is not null
-       order by o.type;
-  end if;
-end $$;
+language sql stable
+begin atomic
+  select problem from rowbell.subscribed_objects(target) o
+   cross join rowbell.template_delete_problem(target, o.type, o.declared) as problem
+   where o.in_scope and rowbell.template_own((target).settings, o.type) is not null and problem is not null
+   order by o.type;
+end;
 
 -- Returns why the body of a type cannot send its deletes, or NULL.
 create or replace function rowbell.body_delete_problem(type text, declared rowbell.object_types) returns text

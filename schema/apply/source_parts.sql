@@ -1,4 +1,4 @@
--- Finds all faults of an object type's entry. Its step stops at the first one, so each part of the source is then
+-- Finds all problems of an object type's entry. Its step stops at the first one, so each part of the source is then
 -- checked alone.
 
 -- Returns the keys of a type's entry that are its source.
@@ -47,8 +47,8 @@ begin
      limit most_parts;
 end $$;
 
--- Returns the faults that the type with this id would have with a source. It stores nothing.
-create or replace function rowbell.source_faults(type_id int, source jsonb) returns setof text
+-- Returns the problems that the type with this id would have with a source. It stores nothing.
+create or replace function rowbell.source_problems(type_id int, source jsonb) returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   root   constant rowbell.published := rowbell.published_named(source ->> 'from');
@@ -57,17 +57,18 @@ declare
 begin
   wanted.type_id := type_id;
   wanted.source := rowbell.type_source_checked(source);
-  perform rowbell.plan_refuse(rowbell.object_table_fault(root, '{}')) where root.relation is null or root.key = '{}';
+  perform rowbell.plan_refuse(rowbell.object_table_problem(root, '{}')) where root.relation is null or root.key = '{}';
   wanted.settings := rowbell.object_settings(wanted.source, root, '{}');
-  return query select rowbell.object_source_faults(wanted);
+  return query select rowbell.object_source_problems(wanted);
 exception when data_exception then
   get stacked diagnostics hint = pg_exception_hint;
   return next rowbell.plan_problem(sqlerrm, hint);
 end $$;
 
--- Returns a type's step, which has a problem, once for each fault of its entry. A fault begins with its key. The
+-- Returns a type's step once for each problem of its entry. A problem begins with its key. The
 -- rehearsal must have published the tables.
-create or replace function rowbell.plan_type_faults(step rowbell.plan_step, given jsonb) returns setof rowbell.plan_step
+create or replace function rowbell.plan_type_problems(step rowbell.plan_step, given jsonb)
+returns setof rowbell.plan_step
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   stored constant rowbell.event_types := (select t from rowbell.event_types t where t.type = step.name);
@@ -79,13 +80,13 @@ begin
     return;
   end if;
   for step.problem in
-      select concat(case when not f.fault ^@ f.key then f.key || ': ' end, f.fault)
-        from (select distinct on (a.fault) a.*
-                from (select p.key, p.place, rowbell.source_faults(stored.id, p.part)
+      select concat(case when not f.problem ^@ f.key then f.key || ': ' end, f.problem)
+        from (select distinct on (a.problem) a.*
+                from (select p.key, p.place, rowbell.source_problems(stored.id, p.part)
                         from rowbell.source_parts(rowbell.entry_source(given)) with ordinality as p (key, part, place)
                       union all
-                      select null, null, step.problem) as a (key, place, fault)
-               order by a.fault, (a.key = 'becomes' or a.place is null) is true, a.place) f
+                      select null, null, step.problem) as a (key, place, problem)
+               order by a.problem, (a.key = 'becomes' or a.place is null) is true, a.place) f
        order by f.place nulls first loop
     return next step;
   end loop;

@@ -7,7 +7,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   root constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
 begin
-  return rowbell.object_problem(coalesce(
+  return rowbell.worded_for_type(coalesce(
     rowbell.documents_denied(role, root, rowbell.object_settings_now(declared)),
     (select min(rowbell.table_denied(role, rowbell.published_named(t), null))
        from unnest(rowbell.whole_tables(declared.settings)) as t),
@@ -21,8 +21,8 @@ create or replace function rowbell.object_owner_denied(declared rowbell.object_t
 language sql stable
 return rowbell.object_denied((rowbell.object_head(declared)).owner, declared);
 
--- Returns the fault if a type that may leave by webhook has a private source or whole rows, or else NULL.
-create or replace function rowbell.object_privacy_fault(declared rowbell.object_types) returns text
+-- Returns the problem if a type that may leave by webhook has a private source or whole rows, or else NULL.
+create or replace function rowbell.object_privacy_problem(declared rowbell.object_types) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if rowbell.has_whole_rows(declared.settings)
@@ -40,45 +40,45 @@ begin
 end $$;
 
 -- Returns the reasons why a type cannot work, whatever the rights.
-create or replace function rowbell.object_fault_list(declared rowbell.object_types) returns text[]
+create or replace function rowbell.object_problems(declared rowbell.object_types) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   root   constant rowbell.published := rowbell.published_named(declared.source ->> 'from');
   needed constant text[] := rowbell.object_captured_columns(declared, root);
 begin
   if root.relation is null then
-    return array[rowbell.object_table_fault(root, '{}')];
+    return array[rowbell.object_table_problem(root, '{}')];
   end if;
   return array_remove(case
-    when declared.source ? 'track' then rowbell.track_faults(declared, root)
-    else array(select rowbell.object_table_fault(root, array[c]) from unnest(needed) as c
+    when declared.source ? 'track' then rowbell.track_problems(declared, root)
+    else array(select rowbell.object_table_problem(root, array[c]) from unnest(needed) as c
                 where rowbell.included_column(root, c) is null order by c)
-         || array[rowbell.object_table_fault(root, needed), rowbell.object_parent_fault(declared)] end || array[
+         || array[rowbell.object_table_problem(root, needed), rowbell.object_parent_problem(declared)] end || array[
     rowbell.join_unusable(root, rowbell.object_settings_now(declared),
                           array(select m from rowbell.managed m where m.published_id is not null)),
-    (select min(coalesce(rowbell.object_address_fault(j.source), rowbell.table_computes(j.source, j.reads)))
+    (select min(coalesce(rowbell.object_address_problem(j.source), rowbell.table_computes(j.source, j.reads)))
        from rowbell.join_sources(root, declared.settings) j),
-    rowbell.object_tenant_fault(declared), rowbell.object_privacy_fault(declared)]
-    || array(select rowbell.compute_faults(declared, root)), null);
+    rowbell.object_tenant_problem(declared), rowbell.object_privacy_problem(declared)]
+    || array(select rowbell.compute_problems(declared, root)), null);
 end $$;
 
 -- Returns the first of these reasons, or NULL if the type can work.
-create or replace function rowbell.object_fault(declared rowbell.object_types) returns text
+create or replace function rowbell.object_problem(declared rowbell.object_types) returns text
 language sql stable
-return (rowbell.object_fault_list(declared))[1];
+return (rowbell.object_problems(declared))[1];
 
 -- Returns the reasons to refuse a source. A stored `becomes` may keep a value that a migration has taken away, because
 -- its other values still work.
-create or replace function rowbell.object_source_faults(wanted rowbell.object_types) returns setof text
+create or replace function rowbell.object_source_problems(wanted rowbell.object_types) returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
     select format('a change has no field %s: write the root''s columns as $.new.NAME or $.old.NAME', m[1])
       from regexp_matches(wanted.source ->> 'condition', '(?:^|[ (])[$][.]"([^"]*)"', 'g') as m
      where m[1] <> all ('{table,key,op,version,old,new,changed,omitted,context,traceparent}'::text[]);
-  return query select unnest(rowbell.object_fault_list(wanted));
+  return query select unnest(rowbell.object_problems(wanted));
   return query   -- that of a tracked type is about members, and a computed one can have a column's name
-    select rowbell.becomes_faults(
+    select rowbell.becomes_problems(
              (wanted.source -> 'becomes')
                - array(select jsonb_object_keys(wanted.source -> 'compute') where wanted.source ? 'track'),
              rowbell.published_named(wanted.source ->> 'from'))
@@ -96,34 +96,32 @@ return nullif(concat_ws('; ', rowbell.object_owner_denied(declared), rowbell.obj
               '');
 
 -- Returns the first reason of any kind why a stored type cannot work, or NULL.
-create or replace function rowbell.object_any_fault(declared rowbell.object_types) returns text
+create or replace function rowbell.object_any_problem(declared rowbell.object_types) returns text
 language sql stable
-return coalesce(rowbell.object_fault(declared), rowbell.compute_fault(declared),
+return coalesce(rowbell.object_problem(declared), rowbell.compute_function_problem(declared),
                 rowbell.object_missing_rights(declared));
 
 -- Returns the types that cannot work, with the reason. With a table's name, it examines only the types that read it.
-create or replace function rowbell.object_faults(table_name text default null)
-returns table (type text, owner name, fault text)
+create or replace function rowbell.broken_types(table_name text default null)
+returns table (type text, owner name, problem text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   select f.*
-    from (select t.type, t.owner, rowbell.object_any_fault(o) as fault
+    from (select t.type, t.owner, rowbell.object_any_problem(o) as problem
             from rowbell.object_types o   -- a join may read the types of all tables
            cross join lateral (select * from rowbell.event_types y where y.id = o.type_id offset 0) t
            where table_name is null or table_name = any (rowbell.object_tables(o)) offset 0) f
-   where f.fault is not null;
+   where f.problem is not null;
 end;
 
--- Warns of the types that a change of a table's publication has broken. It leaves out the `followers`, whose
--- sources apply changes next.
+-- Warns of the types that a change of a table's publication has broken. It leaves out the `followers`, which a
+-- file or a command examines at its end.
 create or replace function rowbell.objects_warn(caller name, table_name text, followers jsonb default '[]')
 returns void
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 begin
-  perform rowbell.object_warn(caller, f.type, f.owner, f.fault) from rowbell.object_faults(table_name) f
+  perform rowbell.object_warn(caller, f.type, f.owner, f.problem) from rowbell.broken_types(table_name) f
     where not followers @> jsonb_build_array(jsonb_build_object('type', f.type))
-      -- A command refuses or warns at its end (apply/commands.sql).
-      and (current_setting('rowbell.applying', true) = 'command' and rowbell.may_manage(caller, f.owner)) is not true
     order by f.type;
 end $$;
 
@@ -141,9 +139,9 @@ begin
   return rowbell.compute_function(declared) is null or rowbell.compute_named(today) <> declared.settings;
 end $$;
 
--- Returns how a migration has broken the expressions of a type that has no compute_fault, or NULL. Like a plan, it
--- examines only a type that is outdated. A plan parses with its caller's rights, which Rowbell's owner must not do, so
--- this lets the type's function do it.
+-- Returns how a migration has broken the expressions of a type that has no compute_function_problem, or NULL. Like a
+-- plan, it examines only a type that is outdated. A plan parses with its caller's rights, which Rowbell's owner must
+-- not do, so this lets the type's function do it.
 create or replace function rowbell.compute_breakage(declared rowbell.object_types) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare

@@ -42,16 +42,16 @@ begin
   return reader;
 end $$;
 
--- Returns the fault if a table's option watch leaves out some of these columns, or else NULL.
-create or replace function rowbell.track_watch_fault(publication rowbell.published, columns text[]) returns text
+-- Returns the problem if a table's option watch leaves out some of these columns, or else NULL.
+create or replace function rowbell.track_watch_problem(publication rowbell.published, columns text[]) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return rowbell.watch_flaw(rowbell.track_reader(publication, columns), publication)
+  return rowbell.watch_problem(rowbell.track_reader(publication, columns), publication)
          || ': add that to the table''s option watch';
 end $$;
 
 -- Returns why the path of a type's `scope` does not lead to one tenant.
-create or replace function rowbell.track_scope_faults(settings jsonb) returns setof text
+create or replace function rowbell.track_scope_problems(settings jsonb) returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
@@ -71,7 +71,7 @@ begin
 end $$;
 
 -- Returns why an expression could change while no joined row does, or NULL. compute_examine refuses chance.
-create or replace function rowbell.track_expression_fault(member jsonb, settings jsonb) returns text
+create or replace function rowbell.track_expression_problem(member jsonb, settings jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return coalesce(
@@ -94,7 +94,7 @@ end $$;
 
 -- Returns the reasons why a tracked type cannot work, besides those that all object types can have.
 -- Some elements are NULL.
-create or replace function rowbell.track_faults(declared rowbell.object_types, root rowbell.published) returns text[]
+create or replace function rowbell.track_problems(declared rowbell.object_types, root rowbell.published) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return array(
@@ -103,25 +103,25 @@ begin
      where rowbell.included_column(root, c) is null
     union all
     select coalesce(case when (r.source).key = '{}' or (r.source).capture <> 'rows'
-                         then rowbell.object_table_fault(r.source, '{}') end,
+                         then rowbell.object_table_problem(r.source, '{}') end,
                     case when (r.source).watch is not null
                               and (r.source).name = any (rowbell.whole_tables(declared.settings))
                          then format('the type follows whole rows of table %s, which watches only some columns: %s',
                                      (r.source).name,
                                      rowbell.table_option_advice(r.source, 'watch: null', '--unset watch')) end,
-                    rowbell.track_watch_fault(r.source, r.columns))
+                    rowbell.track_watch_problem(r.source, r.columns))
       from rowbell.track_reads(declared.settings, root) r
     union all
-    select rowbell.track_scope_faults(declared.settings)
+    select rowbell.track_scope_problems(declared.settings)
     union all
-    select rowbell.track_choice_fault(declared)
+    select rowbell.track_choice_problem(declared)
     union all
-    select rowbell.compute_label(m ->> 'name') || ': ' || rowbell.track_expression_fault(m, declared.settings)
+    select rowbell.compute_label(m ->> 'name') || ': ' || rowbell.track_expression_problem(m, declared.settings)
       from jsonb_array_elements(declared.settings #> '{computed,members}') as m);
 end $$;
 
--- Returns the fault if the condition of a tracked type, or its `becomes`, asks for what a difference does not have.
-create or replace function rowbell.track_choice_fault(declared rowbell.object_types) returns text
+-- Returns the problem if the condition of a tracked type, or its `becomes`, asks for what a difference does not have.
+create or replace function rowbell.track_choice_problem(declared rowbell.object_types) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return coalesce(

@@ -2,7 +2,7 @@
 
 -- Returns how SQL reads an expression that was probably meant as something else, or NULL. YAML removes the quotes of
 -- 'user' and '2024-06-20', and what remains is still SQL.
-create or replace function rowbell.compute_misreading(expression text) returns text
+create or replace function rowbell.compute_misread_problem(expression text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   of_session constant text := 'user|current_(user|role|schema|catalog)|(session|system)_user';
@@ -22,8 +22,8 @@ begin
 end $$;
 
 -- Returns a sentence for each text of a `becomes` that looks like a list, a comparison or a pattern. A list of one
--- value says that it is meant so. Where the column tells its values, becomes_faults decides.
-create or replace function rowbell.becomes_misreadings(source jsonb) returns setof text
+-- value says that it is meant so. Where the column tells its values, becomes_problems decides.
+create or replace function rowbell.becomes_misread_problems(source jsonb) returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
@@ -41,18 +41,18 @@ begin
                  or exists (select from rowbell.column_check_lists(a))));
 end $$;
 
--- Returns these misreadings for a type.
-create or replace function rowbell.object_misreadings(declared rowbell.object_types) returns setof text
+-- Returns these problems for a type.
+create or replace function rowbell.object_misread_problems(declared rowbell.object_types) returns setof text
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 begin
   return query
-    select e.label || ': ' || misreading
+    select e.label || ': ' || problem
       from (select 'compute ' || m.key, m.value from jsonb_each_text(declared.source -> 'compute') m
             union all select 'track: where', declared.source #>> '{track,where}') as e (label, expression)
-     cross join rowbell.compute_misreading(e.expression) as misreading
-     where misreading is not null and not declared.source ? 'of'
+     cross join rowbell.compute_misread_problem(e.expression) as problem
+     where problem is not null and not declared.source ? 'of'
     union all
-    select rowbell.becomes_misreadings(declared.source)
+    select rowbell.becomes_misread_problems(declared.source)
     union all
     select distinct doubt from rowbell.object_sources(declared) t
      cross join rowbell.tenant_doubt(t, rowbell.object_scope_table(declared), coalesce(

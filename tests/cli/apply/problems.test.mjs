@@ -1,4 +1,4 @@
-// A change that makes a mistake is refused, on each way in. A mistake that is stored already stops no deploy.
+// A change that makes a problem is refused, on each way in. A problem that is stored already stops no deploy.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import pg from 'pg';
@@ -8,7 +8,8 @@ import { HANG, project, summary } from './project.mjs';
 
 const SHOP = `create type state as enum ('open', 'paid');
   create table orders (id int primary key, tenant text default 'a', status state, total int, views int, due timestamp);
-  create table lines (id int primary key, order_id int references orders, sku text, note text); create index on lines (order_id)`;
+  create table lines (id int primary key, order_id int references orders, sku text, note text); create index on lines (order_id);
+  create table stars (id int primary key, order_id int references orders)`;
 const TABLES = { orders: { scope: 'tenant', include: ['status'] }, lines: { include: ['order_id'] } };
 const SAVED = { from: 'orders', columns: ['status'], join: ['lines.sku'] };
 const HOOK = { kind: 'webhook', url: 'https://127.0.0.1:1/', scope: 'a', types: ['order.saved'] };
@@ -30,39 +31,53 @@ const json = (/** @type {unknown} */ value) => pg.escapeLiteral(typeof value ===
 const setSource = (/** @type {object} */ keys) => `select rowbell.set_type_source('order.saved', ${json({ ...SAVED, ...keys })})`;
 const setHook = (/** @type {object} */ keys) => `select rowbell.set_webhook('hook', ${json(keys)})`;
 
-/** The keys of the type or the subscription, the error, and doctor's finding. @type {[object, RegExp, string][]} */
-const MISTAKES = [
+const UNPUBLISHED = { marks: 'select count(*) from stars where order_id = new.id' };
+/** The keys of the type or the subscription, a part of the detail, and the rule. @type {[object, RegExp, string][]} */
+const PROBLEMS = [
   [{ hook: { types: ['order.saveed'] } }, /did you mean order.saved/, 'type never arrives'],
+  [{ hook: { types: ['order.saved', 'order.refunded'] } }, /no known event type matches 'order.refunded'/, 'type never arrives'],
   [{ hook: { types: ['order.saved', 'lines.*'] } }, /a table without one: lines/, 'table has no scope'],
   [{ hook: { types: ['orders.update'], condition: '$.new.status == "payed"' } }, /never has such a value/, 'condition cannot match'],
   [{ hook: { types: ['orders.update'], condition: '$.op == "insert"' } }, /op is create, update or delete/, 'condition cannot match'],
+  [{ hook: { types: ['orders.update'], condition: '$.new.views > 5' } }, /none of its tables includes views/, 'column is not included'],
+  [{ hook: { body: '["{{data.object.marks}}"]' }, given: { compute: UNPUBLISHED } }, /a delete of type order.saved cannot/, 'template cannot send deletes'],
+  [{ type: { body: '["{{data.object.marks}}"]' }, given: { compute: UNPUBLISHED } }, /a delete of type order.saved cannot/, 'template cannot send deletes'],
   [{ type: { compute: { object: 'user' } } }, /SQL reads user as/, 'object type may be misread'],
+  [{ type: { condition: '$.new.status == "payed"' } }, /never has such a value/, 'object type cannot match'],
   [{ type: { track: true, columns: ['due'] } }, /sends due without a time zone/, 'time has no zone'],
   [{ type: { track: true, becomes: { status: 'paid' } } }, /replace becomes with the condition/, 'tracked type misses steps'],
   [{ type: { track: true, compute: { n: 'select count(*) from lines where note = new.tenant' } } },
     /may make no event/, 'expression is not followed'],
 ];
+const flags = (/** @type {object} */ keys) => Object.entries(keys).flatMap(([key, value]) =>
+  [key === 'types' ? '--type' : `--${key}`, typeof value === 'string' || Array.isArray(value) ? String(value) : JSON.stringify(value)]);
 
-test('mistakes: each is refused with its line, and in SQL, unless it is stored already', HANG, async t => {
-  for (const [keys, error, problem] of MISTAKES) {
-    await t.test(String(error), async t => {
-      const p = await shop(t), { type, hook } = /** @type {any} */ (keys);
-      const byHand = type ? setSource(type) : setHook(hook);
-      await p.apply(file());
-      await p.refuses(file(keys), new RegExp(`rowbell.yaml:${type ? '6: type' : '9: subscription'} .*${error.source}`), '--no-wait');
+test('problems: a file, a command, SQL and doctor give the same row for each rule, and refuse none that is stored', HANG, async t => {
+  for (const [{ type, hook, given }, error, rule] of /** @type {[any, RegExp, string][]} */ (PROBLEMS)) {
+    await t.test(`${rule}: ${error}`, async t => {
+      const p = await shop(t), keys = { type: { ...given, ...type }, hook };
+      const entry = type ? 'type order.saved' : 'subscription hook', isEarly = /refunded/.test(error.source);
+      const byHand = type?.body ? `select rowbell.set_type_body('order.saved', ${json(type.body)})` : type ? setSource(type) : setHook(hook);
+      await p.apply(file({ type: given }));
+      p.write(file(keys));
+      const ofFile = (await p.exits(2, 'apply', '--no-wait')).error;
+      const ofCommand = (await p.exits(2, ...type ? ['type', 'declare', 'order.saved', '--no-wait'] : ['subscription', 'set', 'hook'], ...flags(type ?? hook))).error;
+      assert.match(ofFile, new RegExp(`rowbell.yaml:${type ? 6 : 9}: ${entry}: .*${error.source}`));
       assert.throws(() => p.sql(`select rowbell.apply(${json(file(keys))})`), error);
-      assert.throws(() => p.sql(byHand), error);
+      if (!isEarly) assert.throws(() => p.sql(byHand), error);
 
       psql(p.superuserUrl, asEarlierRelease(`set role you; ${byHand}`));
       const withNewEntry = file({ ...keys, more: { mail: { kind: 'worker', types: ['order.saved'] } } });
-      assert.match((await p.apply(withNewEntry, '--no-wait')).error, new RegExp(`stored with a mistake: .*${error.source}`));
+      assert.match((await p.apply(withNewEntry, '--no-wait')).error, new RegExp(`stored with a problem: .*${error.source}`));
       p.sql(`select rowbell.apply(${json(file(keys))}); ${byHand}`);
-      assert.equal(p.sql(`select distinct severity from rowbell.doctor() where problem = '${problem}'`), 'critical');
+      const [found] = JSON.parse(p.sql(`select json_agg(d) from rowbell.doctor() d where problem = '${rule}'`));
+      assert.deepEqual([found.severity, found.subject], ['critical', entry]);
+      for (const said of [ofFile, ofCommand]) assert.ok(said.includes(`${entry}: ${found.detail}`), `${said}\nlacks: ${found.detail}`);
     });
   }
 });
 
-test('mistakes: the condition that is offered for a tracked becomes sends the step', HANG, async t => {
+test('problems: the condition that is offered for a tracked becomes sends the step', HANG, async t => {
   const p = await shop(t), more = { mail: { kind: 'worker', types: ['order.saved'] } };
   p.write(file({ type: { track: true, becomes: { status: 'paid' } } }));
   const [, condition] = /the condition: (.*)/.exec((await p.exits(2, 'apply')).error) ?? [];
@@ -74,7 +89,7 @@ test('mistakes: the condition that is offered for a tracked becomes sends the st
   await p.apply(file({ type: { track: true, becomes: { status: { not: null } } } }));
 });
 
-test('mistakes: a file is judged by its result', HANG, async t => {
+test('problems: a file is judged by its result', HANG, async t => {
   const p = await shop(t), noDeletes = { operations: ['create', 'update'] };
   p.sql('create table marks (order_id int references orders)'); // it is not published, so a delete lacks its rows
   const compute = { marks: 'select count(*) from marks where order_id = new.id' };
@@ -96,7 +111,7 @@ test('mistakes: a file is judged by its result', HANG, async t => {
   await p.apply(counted());
 });
 
-test('mistakes: a type may come later for an SQL function, and for a file that awaits its tables', HANG, async t => {
+test('problems: a type may come later for an SQL function, and for a file that awaits its tables', HANG, async t => {
   const p = await shop(t), hook = { types: ['invoices.*'] };
   await p.refuses(file({ hook }), /:9: subscription hook: no known event type matches 'invoices.\*'/);
   await p.apply(file({ hook, tables: { 't*.invoices': { schema_scope: true } } }));
@@ -105,7 +120,7 @@ test('mistakes: a type may come later for an SQL function, and for a file that a
   assert.equal(p.sql(`select count(*) from rowbell.doctor() where problem = 'type never arrives'`), '0');
 });
 
-test('mistakes: watch gets what indexes, conditions and objects follow, and loses it with them', HANG, async t => {
+test('problems: watch gets what indexes, conditions and objects follow, and loses it with them', HANG, async t => {
   const p = await shop(t);
   const tables = { orders: { ...TABLES.orders, watch: ['due'] }, lines: { ...TABLES.lines, watch: ['order_id'] } };
   const watched = () => p.sql(`select string_agg(concat(name, watch), ' ' order by name) from rowbell.published`);
@@ -125,17 +140,17 @@ test('mistakes: watch gets what indexes, conditions and objects follow, and lose
   const addIndex = `select rowbell.add_index('mine', '{orders.*}', 'a', '{"target": "postgres", "columns": ["views"]}')`;
   assert.throws(() => p.sql(addIndex), /does not watch views/);
   p.sql(`select rowbell.set_published('orders', '{"watch": ["due", "views"]}'); ${addIndex}`);
-  assert.throws(() => p.sql(`select rowbell.set_published('orders', '{"watch": ["due"]}')`), /does not watch views.*subscription mine/);
+  assert.throws(() => p.sql(`select rowbell.set_published('orders', '{"watch": ["due"]}')`), /subscription mine: table orders does not watch views/);
   await p.apply(file({ tables, type: { track: true, compute: { twice: 'new.total * 2' } } }));
   assert.equal(watched(), 'lines{order_id,sku} orders{due,status,total,views}');
 });
 
-test('mistakes: a table that is made again with its rows keeps its soft delete, unless that is given up', HANG, async t => {
+test('problems: a table that is made again with its rows keeps its soft delete, unless that is given up', HANG, async t => {
   const p = await project(t, 'create table posts (id int primary key, gone bool)', { roles: false });
   const remake = 'drop table posts; create table posts (id int primary key, hidden bool)';
   await p.exits(0, 'publish', 'posts', '--soft-delete', 'gone');
   p.sql(`${remake}; insert into posts values (1, true)`);
-  assert.match((await p.exits(1, 'publish', 'posts')).error, /soft_delete was gone.*table set public.posts --unset soft-delete/);
+  assert.match((await p.exits(2, 'publish', 'posts')).error, /soft_delete was gone.*table set public.posts --unset soft-delete/);
   await p.exits(0, 'table', 'set', 'public.posts', '--unset', 'soft-delete');
 
   await p.exits(0, 'publish', 'posts', '--soft-delete', 'hidden');
@@ -143,7 +158,7 @@ test('mistakes: a table that is made again with its rows keeps its soft delete, 
   await p.exits(0, 'publish', 'posts');
 });
 
-test('mistakes: a pattern may mean the declared types that have the name of a table without a scope', HANG, async t => {
+test('problems: a pattern may mean the declared types that have the name of a table without a scope', HANG, async t => {
   const p = await project(t, `create table repo (id int primary key, owner text);
     create table issue (id int primary key, repo_id int references repo)`);
   const file = (types, asked) => `tables: {repo: {scope: owner}, issue: }\ntypes: {${types}}

@@ -1,8 +1,8 @@
--- Finds why an object type cannot work with its tables, and the line that mends it. builders/type_faults.sql gathers
--- these faults.
+-- Finds why an object type cannot work with its tables, and the line that mends it. builders/broken_types.sql gathers
+-- these problems.
 
 -- Returns why a table's events are no net changes with these columns, or NULL if they are.
-create or replace function rowbell.object_table_fault(publication rowbell.published, columns text[]) returns text
+create or replace function rowbell.object_table_problem(publication rowbell.published, columns text[]) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   lost     constant text := (
@@ -13,10 +13,8 @@ declare
   -- Net changes need the values of at least one column.
   included constant text[] := case
     when lacks <> '{}' then rowbell.published_include(rowbell.published_written(publication), false) || lacks
-    when publication.include is null then publication.key::text[]
-    -- What a command has derived is rolled back with it.
-    when not is_net and current_setting('rowbell.applying', true) = 'command'
-         and (rowbell.published_written(publication)).include is null then publication.key::text[] end;
+    when publication.include is null or not is_net and (rowbell.published_written(publication)).include is null
+      then publication.key::text[] end;
 begin
   return case
     when publication.relation is null and exists (select from rowbell.published p
@@ -48,12 +46,12 @@ begin
 end $$;
 
 -- Words a message about rights, which are those of subscriptions too, for a type.
-create or replace function rowbell.object_problem(message text) returns text
+create or replace function rowbell.worded_for_type(message text) returns text
 language sql immutable
 return replace(replace(message, ', who owns the subscription,', ''), 'the subscription', 'the type');
 
 -- Returns why the events of a root's parent do not show each change of its tenant, or NULL if they do.
-create or replace function rowbell.object_parent_fault(declared rowbell.object_types) returns text
+create or replace function rowbell.object_parent_problem(declared rowbell.object_types) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   node   record;
@@ -64,7 +62,7 @@ begin
     return null;
   end if;
   parent := rowbell.published_named(node.name);
-  return coalesce(rowbell.object_table_fault(parent, '{}'), case
+  return coalesce(rowbell.object_table_problem(parent, '{}'), case
     when (select p.scope is not null from rowbell.published p where p.name = declared.source ->> 'from' limit 1)
       then format('table %s has a scope of its own, so the type takes none', declared.source ->> 'from')
     when parent.soft_delete is not null
@@ -81,8 +79,8 @@ begin
     end);
 end $$;
 
--- Returns the fault if a table has lost a column of its key, its scope or its soft delete, or else NULL.
-create or replace function rowbell.object_address_fault(publication rowbell.published) returns text
+-- Returns the problem if a table has lost a column of its key, its scope or its soft delete, or else NULL.
+create or replace function rowbell.object_address_problem(publication rowbell.published) returns text
 language sql stable
 return (select format('table %s has no column %I, which is its key, scope or soft_delete: '
                       'publish it with the columns that it has now', (publication).relation, c)
@@ -108,13 +106,13 @@ return array(
    where n -> 'id' = (declared).settings -> 'scope_node' or (declared).source ? 'track'
       or rowbell.object_reads_rows(declared));
 
--- Warns that a type cannot work, if there is a fault. It names only a type that the caller may manage.
-create or replace function rowbell.object_warn(caller name, type text, owner name, fault text) returns void
+-- Warns that a type cannot work, if there is a problem. It names only a type that the caller may manage.
+create or replace function rowbell.object_warn(caller name, type text, owner name, problem text) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  if fault is not null then
+  if problem is not null then
     raise warning 'rowbell: % makes no events until this is fixed: %',
-      case when rowbell.may_manage(caller, owner) then 'type ' || type else 'a type of another role' end, fault;
+      case when rowbell.may_manage(caller, owner) then 'type ' || type else 'a type of another role' end, problem;
   end if;
 end $$;
 
@@ -144,15 +142,15 @@ begin atomic
    where t = (declared).source ->> 'from' or rowbell.object_follows_children(declared);
 end;
 
--- Returns what a type's tables can never give it, as rowbell.subscription_flaws does for that worker.
-create or replace function rowbell.object_type_flaws(caller name, declared rowbell.object_types)
-returns table (problem text, detail text, hint text)
+-- Returns what a type's tables can never give it, as rowbell.reader_problems does for that worker.
+create or replace function rowbell.object_reader_problems(caller name, declared rowbell.object_types)
+returns table (rule text, detail text, hint text)
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 begin
-  if declared.source ? 'track' then   -- for it, these are faults
+  if declared.source ? 'track' then   -- for it, these are problems
     return;
   end if;
-  return query select * from rowbell.subscription_flaws(
+  return query select * from rowbell.reader_problems(
     rowbell.object_as_worker(declared, rowbell.published_named(declared.source ->> 'from')),
     array(select rowbell.published_named(t) from rowbell.object_watched_tables(declared) as t), caller);
 end $$;

@@ -1,6 +1,6 @@
--- Finds the flaws of a subscription: what it asks for, and its tables can never give. rowbell.subscription_flaws is
--- the entry. It changes nothing, and neither the subscription nor its tables need be stored. mistakes.sql says when a
--- flaw is refused.
+-- Finds the problems of a subscription: what it asks for, and its tables can never give. rowbell.reader_problems is
+-- the entry. It changes nothing, and neither the subscription nor its tables need be stored. problems/ says when a
+-- problem is refused.
 --
 -- A `detail` does not name the subscription, so that doctor can merge equal ones. Nor does it name a column's type or
 -- labels, because operators see it.
@@ -30,9 +30,9 @@ begin
 end $$;
 
 -- Finds the tables without a scope among those of a subscription that has one. A wide pattern such as * means the
--- tables that the tenant can get, so it is a flaw only if there are none. issue.* may mean only the declared types
+-- tables that the tenant can get, so it is a problem only if there are none. issue.* may mean only the declared types
 -- of that name.
-create or replace function rowbell.scope_flaws(target rowbell.subscriptions, tables rowbell.published[])
+create or replace function rowbell.scope_problems(target rowbell.subscriptions, tables rowbell.published[])
 returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -54,7 +54,7 @@ end $$;
 
 -- Finds the comparisons that suit none of a subscription's tables. One table with another JSON type is enough, unless
 -- the condition may treat that table apart.
-create or replace function rowbell.comparison_flaws(
+create or replace function rowbell.comparison_problems(
   target rowbell.subscriptions, tables rowbell.published[], reader name)
 returns table (detail text, hint text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -62,18 +62,19 @@ begin
   return query
   select format('its condition has %s, but %s', c.written, coalesce(
            'whole arrays and objects cannot be compared ($.changed[*] == '
-             || min(c.name) filter (where c.fault = 'whole') || ' finds a change)',
-           format('table %s never has such a value there', min(p.name) filter (where c.fault is not null)))),
-         (array_agg(c.hint order by p.name) filter (where c.fault is not null))[1]
-    from unnest(tables) p cross join rowbell.comparison_faults(target, p, reader) c
+             || min(c.name) filter (where c.problem = 'whole') || ' finds a change)',
+           format('table %s never has such a value there', min(p.name) filter (where c.problem is not null)))),
+         (array_agg(c.hint order by p.name) filter (where c.problem is not null))[1]
+    from unnest(tables) p cross join rowbell.table_comparison_problems(target, p, reader) c
    where c.of_column or not (select rowbell.gets_domain_events(target))
    group by c.written
-  having bool_and(c.fault is not null) or bool_or(c.fault <> 'value') and target.condition::text !~ '[|][|]|[.]"table"';
+  having bool_and(c.problem is not null)
+      or bool_or(c.problem <> 'value') and target.condition::text !~ '[|][|]|[.]"table"';
 end $$;
 
 -- Finds the comparisons that need an event which the subscription's types leave out, such as $.old of a create. Under
 -- a negation or beside an alternative, these do no harm.
-create or replace function rowbell.operation_flaws(target rowbell.subscriptions, tables rowbell.published[])
+create or replace function rowbell.operation_problems(target rowbell.subscriptions, tables rowbell.published[])
 returns setof text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -157,8 +158,9 @@ begin
      where a.attnum is not null and (a.attnum = any (watched) or rowbell.column_inputs(a) <@ watched) is not true;
 end $$;
 
--- Returns the flaw if there are such columns, or else NULL.
-create or replace function rowbell.watch_flaw(target rowbell.subscriptions, publication rowbell.published) returns text
+-- Returns the problem if there are such columns, or else NULL.
+create or replace function rowbell.watch_problem(target rowbell.subscriptions, publication rowbell.published)
+returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if publication.watch is null or publication.capture <> 'rows' then
@@ -174,7 +176,7 @@ begin
 end $$;
 
 -- Finds what an index accepts and then fails on: a table without a key under a wide pattern, a joined virtual column.
-create or replace function rowbell.index_flaws(target rowbell.subscriptions, tables rowbell.published[])
+create or replace function rowbell.index_table_problems(target rowbell.subscriptions, tables rowbell.published[])
 returns table (detail text, hint text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -184,16 +186,16 @@ begin
    where p.key = '{}' and p.tenant is null and (target.scope is null or p.scope is not null)
      and rowbell.index_covers(target.types, p.name)
   union
-  select fault, 'Make it STORED, or join other columns.'
+  select problem, 'Make it STORED, or join other columns.'
     from rowbell.join_nodes(target.settings) n join unnest(tables) p on p.name = n.name
-   cross join rowbell.table_computes(p, n.columns) as fault where fault is not null;
+   cross join rowbell.table_computes(p, n.columns) as problem where problem is not null;
 end $$;
 
--- Returns the flaws of a subscription. `tables` has the publications that it gets or joins, with their `relation`, and
--- may have others. `problem` is doctor's name for the flaw. `hint` is meant for the role `reader`.
-create or replace function rowbell.subscription_flaws(
+-- Returns the problems of a subscription. `tables` has the publications that it gets or joins, with their `relation`,
+-- and may have others. `rule` is doctor's name for it. `hint` is meant for the role `reader`.
+create or replace function rowbell.reader_problems(
   target rowbell.subscriptions, tables rowbell.published[], reader name default null)
-returns table (problem text, detail text, hint text)
+returns table (rule text, detail text, hint text)
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   visible    constant rowbell.published[] := array(
@@ -202,33 +204,28 @@ declare
     select p from unnest(visible) p where rowbell.subscribed_ops(target, p) <> '{}');
 begin
   return query select 'table has no scope', f, 'Publish the table with a scope, or subscribe to all scopes.'
-                 from rowbell.scope_flaws(target, subscribed) as f;
+                 from rowbell.scope_problems(target, subscribed) as f;
   return query select distinct 'column is not watched', f, 'Add it to the table''s option watch.'
-                 from unnest(visible) p cross join rowbell.watch_flaw(target, p) as f where f is not null;
-  return query select 'index cannot work', f.* from rowbell.index_flaws(target, visible) f where target.kind = 'index';
-  return query select * from rowbell.object_flaws(target, reader);
+                 from unnest(visible) p cross join rowbell.watch_problem(target, p) as f where f is not null;
+  return query select 'index cannot work', f.* from rowbell.index_table_problems(target, visible) f
+                where target.kind = 'index';
+  return query select * from rowbell.subscribed_object_problems(target, reader);
   if target.condition is not null and target.condition_aside is not true then
-    return query select 'condition cannot match', f.* from rowbell.comparison_flaws(target, subscribed, reader) f;
-    return query select 'condition cannot match', f, null from rowbell.operation_flaws(target, subscribed) as f;
+    return query select 'condition cannot match', f.* from rowbell.comparison_problems(target, subscribed, reader) f;
+    return query select 'condition cannot match', f, null from rowbell.operation_problems(target, subscribed) as f;
   end if;
 end $$;
 
--- Returns what the flaws of a subscription depend on, besides its tables, its condition and the name of its scope.
-create or replace function rowbell.flaws_options(target rowbell.subscriptions) returns text
+-- Returns what the problems of a subscription depend on, besides its tables, its condition and the name of its scope.
+create or replace function rowbell.reader_options(target rowbell.subscriptions) returns text
 language sql stable
 return row((target).kind, (target).owner, (target).chosen_by, (target).types, (target).scope is null,
            (target).condition_aside, (target).settings -> 'columns', (target).settings -> 'joined',
            (target).settings -> 'context')::text;
 
--- Returns those options together with the condition, or NULL if the subscription can have no flaws.
-create or replace function rowbell.flaws_basis(target rowbell.subscriptions) returns text
-language sql stable
-return case when (target).kind = 'index' or (target).scope is not null or (target).condition is not null
-            then concat(rowbell.flaws_options(target), (target).condition) end;
-
--- Returns the tables of a stored subscription, for subscription_flaws. Finding a relation is the slow part, so it is
+-- Returns the tables of a stored subscription, for reader_problems. Finding a relation is the slow part, so it is
 -- done only where columns can matter.
-create or replace function rowbell.flaws_tables(target rowbell.subscriptions) returns rowbell.published[]
+create or replace function rowbell.reader_tables(target rowbell.subscriptions) returns rowbell.published[]
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   if target.kind <> 'index' and target.condition is null then
@@ -237,15 +234,4 @@ begin
   return array(select case when (p.include, p.watch) is null and not target.settings ? 'joined' then p
                            else (select t from rowbell.published_tables() t where t.id = p.id) end
                  from rowbell.values_tables(target) p);
-end $$;
-
--- Returns the flaw if a subscription with a scope has patterns that match only alerts which it never gets, or NULL.
-create or replace function rowbell.alerts_flaw(target rowbell.subscriptions) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return (select 'it has a scope, so it never gets ' || left(string_agg(pattern, ', ' order by pattern), 300)
-            from unnest(target.types) as pattern
-           where case when target.scope is not null and pattern ^@ 'rowbell.' then (
-                   select not bool_or(rowbell.watches(target, t.type)) from rowbell.event_types t
-                    where t.webhook and rowbell.type_matches(pattern, t.type)) end);
 end $$;

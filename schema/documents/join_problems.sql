@@ -35,7 +35,7 @@ create or replace function rowbell.join_unusable(
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with sources as materialized (select j.* from rowbell.join_sources(publication, settings) j)
-  select f.fault
+  select f.problem
     from sources j left join rowbell.join_nodes(settings) n on n.id = j.node
     left join unnest(managed) e on e.published_id = (j.source).id
    cross join lateral (select array(
@@ -79,6 +79,6 @@ begin atomic
         from rowbell.join_nodes(settings) m
        where m.parent = j.node and m.field = any (rowbell.table_columns((j.source).relation))
          and coalesce(m.field = any (coalesce(n.columns, rowbell.index_columns(settings))), true)
-       limit 1))) as f (fault)
-   where f.fault is not null order by j.node limit 1;
+       limit 1))) as f (problem)
+   where f.problem is not null order by j.node limit 1;
 end;

@@ -1,4 +1,4 @@
--- The object types that a subscription gets, and its flaws with them. flaws.sql says what a flaw is.
+-- The object types that a subscription gets, and its problems with them. reader_problems.sql says what a problem is.
 
 -- Returns the name of the table whose scope the events of an object type have: its root, or the root's parent.
 create or replace function rowbell.object_scope_table(declared rowbell.object_types) returns text
@@ -72,24 +72,24 @@ end $$;
 
 -- Returns why a comparison is never true for an object type, or NULL if it can be. The arguments are the columns of
 -- rowbell.condition_comparisons. The hint is meant for the role `reader`.
-create or replace function rowbell.object_comparison_fault(
+create or replace function rowbell.object_comparison_problem(
   target rowbell.subscriptions, declared rowbell.object_types, path text, sign text, other text, reader name,
-  out fault text, out hint text)
+  out problem text, out hint text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   field constant text[] := regexp_match(path, '^([$][.]"(?:object|previous)")[.]"([^"]*)"');
   root  rowbell.published := rowbell.published_named(declared.source ->> 'from');
 begin
   if not rowbell.object_has_path(declared, path, target.settings @> '{"context": true}') then
-    fault := 'has no such field';
+    problem := 'has no such field';
     hint := coalesce('Did you mean: ' || rowbell.condition_corrected(target.condition::text, target.types),
                      'A field of the object is written as in $.object.total.');
   elsif path = '$."op"' and sign = '==' and other ^@ '"' then
-    fault := case when not coalesce(declared.source -> 'operations', '["create", "update", "delete"]') @> other::jsonb
+    problem := case when not coalesce(declared.source -> 'operations', '["create", "update", "delete"]') @> other::jsonb
                        and not (other = '"read"' and rowbell.object_has_reads(declared))
                   then 'never has that op' end;
   elsif path ^@ '$."changed"' and sign = '==' and other ^@ '"' then
-    select 'has no such field', '`changed` names the top-level fields of the object.' into fault, hint
+    select 'has no such field', '`changed` names the top-level fields of the object.' into problem, hint
      where not rowbell.object_has_path(declared, '$."object".' || other, false);
   elsif not other ^@ '$' and (path = '$."key"' or declared.settings -> 'fields' ? field[2]) then
     -- The key and the columns of the root look as they do in the root's own events.
@@ -97,16 +97,16 @@ begin
     target.condition := concat_ws(' ', substring(target.condition::text, '^strict'),
                                   regexp_replace(path, '^[$][.]"(object|previous)"', '$."new"'),
                                   sign, other)::jsonpath;
-    select 'never has such a value there', replace(c.hint, '$."new"', coalesce(field[1], '')) into fault, hint
-      from rowbell.comparison_faults(target, root, reader) c
-     where c.fault is not null;
+    select 'never has such a value there', replace(c.hint, '$."new"', coalesce(field[1], '')) into problem, hint
+      from rowbell.table_comparison_problems(target, root, reader) c
+     where c.problem is not null;
   end if;
 end $$;
 
--- Returns the flaws that a subscription has with object types, as rowbell.subscription_flaws does. A comparison may be
+-- Returns the problems that a subscription has with object types, as rowbell.reader_problems does. A comparison may be
 -- meant for its other events: any for a recorded event, and any outside $.object for a row change.
-create or replace function rowbell.object_flaws(target rowbell.subscriptions, reader name)
-returns table (problem text, detail text, hint text)
+create or replace function rowbell.subscribed_object_problems(target rowbell.subscriptions, reader name)
+returns table (rule text, detail text, hint text)
 language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
 declare
   only_rows boolean;   -- its other types are all of tables; NULL if it has none
@@ -128,9 +128,9 @@ begin
    where t.id not in (select o.type_id from rowbell.object_types o) and rowbell.route_wanted(target, t);
   return query
   select 'condition cannot match',
-         format('its condition has %s, but %s', c.written, min('type ' || o.type || ' ' || f.fault)), min(f.hint)
+         format('its condition has %s, but %s', c.written, min('type ' || o.type || ' ' || f.problem)), min(f.hint)
     from rowbell.condition_comparisons(target.condition) c cross join rowbell.subscribed_objects(target) o
-   cross join rowbell.object_comparison_fault(target, o.declared, c.path, c.sign, c.other, reader) f
+   cross join rowbell.object_comparison_problem(target, o.declared, c.path, c.sign, c.other, reader) f
    where only_rows is null or only_rows and c.path ~ '^[$][.]"(object|previous)"'
-   group by c.written having bool_and(f.fault is not null);
+   group by c.written having bool_and(f.problem is not null);
 end $$;

@@ -82,16 +82,14 @@ begin
   end loop;
 end $$;
 
--- Does so when a webhook is stored. A caller that sets rowbell.templates_checked has warned once for many.
-create or replace function rowbell.following_warn_stored() returns trigger
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+-- Does so after a change that can matter.
+create or replace function rowbell.following_warn_changed(was rowbell.subscriptions, stored rowbell.subscriptions)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  perform rowbell.following_warn(format('rowbell.%s_webhook', case tg_op when 'INSERT' then 'add' else 'set' end), new)
-    where (new.types, new.owner, rowbell.follows_types(new), rowbell.gap_settings(new.settings))
-          is distinct from (old.types, old.owner, rowbell.follows_types(old), rowbell.gap_settings(old.settings));
-  return null;
+  perform rowbell.following_warn(
+      format('rowbell.%s_webhook', case when was.id is null then 'add' else 'set' end), stored)
+    where stored.kind in ('webhook', 'pull')
+      and (stored.types, stored.owner, rowbell.follows_types(stored), rowbell.gap_settings(stored.settings))
+          is distinct from (was.types, was.owner, rowbell.follows_types(was), rowbell.gap_settings(was.settings));
 end $$;
-create or replace trigger following_of_subscription after insert or update of types, owner on rowbell.subscriptions
-  for each row when (new.kind in ('webhook', 'pull')
-                     and current_setting('rowbell.templates_checked', true) is distinct from 'true')
-  execute function rowbell.following_warn_stored();

@@ -24,19 +24,19 @@ return coalesce(
 
 -- Returns the reasons why indexes may not read their tables: a row for each missing right, and for each object whose
 -- owner (`untrusted`) is not trusted.
-create or replace function rowbell.index_faults()
-returns table (subscription text, state text, relation regclass, fault text, untrusted name)
+create or replace function rowbell.unread_indexes()
+returns table (subscription text, state text, relation regclass, problem text, untrusted name)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
-  select s.name, s.state, p.relation, f.fault, f.untrusted
+  select s.name, s.state, p.relation, f.problem, f.untrusted
     from rowbell.subscriptions s cross join rowbell.published_tables() p
    cross join lateral (
-     select rowbell.documents_denied(s.owner, p, s.settings) as fault, null::name as untrusted
+     select rowbell.documents_denied(s.owner, p, s.settings) as problem, null::name as untrusted
      union all
      select format('the owner of %s, %s, is not trusted', c.what, c.owner), c.owner
        from (select p.relation union select (j.source).relation from rowbell.join_sources(p, s.settings) j) t
       cross join rowbell.table_risks(t.relation) as c where not c.accepted) f
-   where s.kind = 'index' and f.fault is not null
+   where s.kind = 'index' and f.problem is not null
      and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
                   where t.published_id = p.id and r.subscription_id = s.id and not r.joined
                  offset 0);   -- a join would read the routes of all subscriptions
