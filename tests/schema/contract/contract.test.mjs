@@ -442,7 +442,7 @@ test('object events fit the schema of their columns and joins, and so do samples
   for (const changes of [
     `insert into orders values ${row(1)}, ${row(2)}; insert into lines values ${row(1)}, ${row(2)};
      insert into tags values (1); insert into taggings values (1, 1)`,
-    `insert into lines (id, status) values (3, 'open'); delete from orders where id > 1`,
+    `insert into lines (id, status, tenant) values (3, 'open', 'acme'); delete from orders where id > 1`,
   ]) {
     site.sql(changes);
     await deliverAll(site);
