@@ -15,7 +15,7 @@ end $$;
 create or replace function rowbell.event_cause(seq bigint) returns bigint
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
 begin
-  return (select nullif((v.new[5] ->> 1)::bigint, 0) from rowbell.event_values v
+  return (select nullif((v.new[5] ->> -1)::bigint, 0) from rowbell.event_values v
            where v.event_seq = seq and v.subscription_id = 0 and v.columns is null);
 end $$;
 
@@ -67,10 +67,10 @@ begin
       from candidates c
      cross join lateral (
        -- An event of 0.8.0 has only the time of its change.
-       select coalesce((k.new[5] ->> 1)::bigint = change.seq, rowbell.document_time(k) = change.occurred_at)
+       select coalesce((k.new[5] ->> -1)::bigint = change.seq, rowbell.document_time(k) = change.occurred_at)
                 as is_cause,
-              change.seq between (k.new[5] ->> 0)::bigint and (k.new[5] ->> 1)::bigint as covers,
-              (k.new[5] ->> 1)::bigint as cause
+              change.seq between (k.new[5] ->> 0)::bigint and (k.new[5] ->> -1)::bigint as covers,
+              (k.new[5] ->> -1)::bigint as cause
          from rowbell.event_values k where k.event_seq = c.seq and k.subscription_id = 0 limit 1) v
       left join lateral (
         -- A root's own changes have an event each, unless a tracker has read them together.
