@@ -251,10 +251,10 @@ static void tell_outcome(json_object *list, const char *name, int outcome, const
     for (; done < total && PQstatus(cli->conn) == CONNECTION_OK; done++) {
         PGresult *result = nullptr;
         progress_show("table %d of %d", done + 1, total);
-        bool ok =
-            cli_query(cli, &sql_publish_or_set,
-                      DB_VALUES(PQgetvalue(tables, done, 0), options, tracking_allows_deletes(cli)), &result, &failure) ||
-            cli_refusal(&failure);
+        bool ok = cli_query(cli, &sql_publish_or_set,
+                            DB_VALUES(PQgetvalue(tables, done, 0), options, tracking_allows_deletes(cli)), &result,
+                            &failure) ||
+                  cli_refusal(&failure);
         are_refused = are_refused && (ok || failure.code == ERROR_USAGE);
         progress_clear();
         int outcome = ok ? 0 : OUTCOME_FAILED;
@@ -281,8 +281,8 @@ static void tell_outcome(json_object *list, const char *name, int outcome, const
         return error_set(ret_error, ERROR_CONNECT, "the connection was lost at table %d of %d: run the command again",
                          done, total);
     }
-    return counts[OUTCOME_FAILED] == 0 ||
-           error_set(ret_error, are_refused ? ERROR_USAGE : ERROR_SQL, "%d of %d tables failed", counts[OUTCOME_FAILED], total);
+    return counts[OUTCOME_FAILED] == 0 || error_set(ret_error, are_refused ? ERROR_USAGE : ERROR_SQL,
+                                                    "%d of %d tables failed", counts[OUTCOME_FAILED], total);
 }
 
 [[nodiscard]] static bool publish_many(struct cli *cli, struct error *ret_error) {

@@ -178,7 +178,8 @@ bool run_type_declare(struct cli *cli, struct error *ret_error) {
                    ret_error) &&
          change_source(cli, changes.json, &begun, ret_error) &&
          (!(schema.bytes || example.bytes || begun) ||
-          cli_query(cli, &sql_type_schema, DB_VALUES(name, schema.bytes, example.bytes, checks_body), nullptr, ret_error)) &&
+          cli_query(cli, &sql_type_schema, DB_VALUES(name, schema.bytes, example.bytes, checks_body), nullptr,
+                    ret_error)) &&
          (!body.bytes || cli_query(cli, &sql_type_body, DB_VALUES(name, body.bytes), nullptr, ret_error)) &&
          (!begun || cli_query(cli, &sql_type_source_end, DB_VALUES(PQgetvalue(begun, 0, 0)), nullptr, ret_error)) &&
          cli_script(cli, "commit", ret_error);

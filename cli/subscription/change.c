@@ -340,7 +340,8 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
     }
     PGresult *result = nullptr;
     const char *values[] = {cli->arguments[0], DB_INT(grace_ms), form.length > 0 ? form.bytes : nullptr};
-    ok = ok && (cli_query(cli, &sql_subscription_rotate_secret, 3, values, &result, ret_error) || cli_refusal(ret_error));
+    ok = ok &&
+         (cli_query(cli, &sql_subscription_rotate_secret, 3, values, &result, ret_error) || cli_refusal(ret_error));
     if (ok) {
         key_check_rest(cli, &keys, cli->arguments[0]);
     }

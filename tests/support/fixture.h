@@ -130,8 +130,8 @@ int suite_main(const char *suite_name, void (*add_tests)(Suite *suite));
 
 // Runs statements without the refusal of problems, as tests/support/earlier.mjs does.
 #define AS_EARLIER_RELEASE(statements)                                                                                 \
-    "alter function rowbell.problem_is_new rename to problem_is_new_aside;"                                                \
-    "create function rowbell.problem_is_new(key text, known text[]) returns boolean"                            \
-    "  language sql as 'select false';"                                                               \
-    "grant execute on function rowbell.problem_is_new to public;" statements ";"                                         \
+    "alter function rowbell.problem_is_new rename to problem_is_new_aside;"                                            \
+    "create function rowbell.problem_is_new(key text, known text[]) returns boolean"                                   \
+    "  language sql as 'select false';"                                                                                \
+    "grant execute on function rowbell.problem_is_new to public;" statements ";"                                       \
     "drop function rowbell.problem_is_new; alter function rowbell.problem_is_new_aside rename to problem_is_new;"
