@@ -84,6 +84,7 @@ const formFields = {
     { name: "rate", key: "rate", holds: "rate", label: "Messages per second", example: "no limit" },
     { name: "allow-http", key: "allow_http", holds: "boolean", label: "Allow an http: URL" },
     { name: "topic", key: "topic", holds: "text", label: "Topic", example: "rowbell.{table}" },
+    { name: "key", key: "key", holds: "text", label: "Key", example: "{scope}", hint: "It has the placeholders of a topic. If empty, the key is the subject." },
     { name: "format", key: "format", holds: "text", label: "Format", example: "rowbell (default)", choices: ["rowbell", "cloudevents", "supabase", "hasura", "template", "debezium"] },
     { name: "id-header", key: "id_header", holds: "text", label: "Id header", example: "none" },
     { name: "type-header", key: "type_header", holds: "text", label: "Type header", example: "none" },

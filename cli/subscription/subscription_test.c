@@ -358,7 +358,9 @@ static void publish_event(struct test *test, const PGresult *row) {
     test->began_ns = clock_ns();
     broker_publish(&broker, (struct broker_message *[]){&message}, 1, clock_ms() + BROKER_DEADLINE_MS);
     if (message.result == BROKER_STORED) {
-        step(test, true, "publish", "%s acknowledged it after %.0f ms", message.topic, ms_since(test->began_ns));
+        bool shows_key = test->broker.values.key && message.key;
+        step(test, true, "publish", "%s acknowledged it after %.0f ms%s%s", message.topic, ms_since(test->began_ns),
+             shows_key ? ", with the key " : "", shows_key ? message.key : "");
         inspect_nodes(test, &broker);
     } else if (message.result == BROKER_DROPPED) {
         step(test, true, "publish", "no queue is bound for %s, so it was dropped (--drop-unrouted)", message.topic);

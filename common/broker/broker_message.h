@@ -28,7 +28,7 @@ struct broker_fault {
 struct broker_message {
     const char *id, *topic;
     const char *destination; // the topic without its {key}: such topics mostly fail together
-    const char *key;         // NULL if the event has no subject
+    const char *key;         // NULL if it needs a subject, and the event has none
     const char *value;
     size_t value_length;
     struct broker_header {

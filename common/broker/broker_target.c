@@ -41,17 +41,23 @@ static bool refuse_scheme(struct error *ret_error) {
     return false;
 }
 
-static bool path_is_allowed(const struct broker_url *url) {
-    const char *pattern = broker_table[url->kind].path_pattern;
-    if (!pattern) {
-        return *url->path == '\0';
-    }
+static bool matches(const char *text, const char *pattern) {
     regex_t compiled;
     int failure = regcomp(&compiled, pattern, REG_EXTENDED | REG_NOSUB);
     assert(failure == 0);
-    bool matches = regexec(&compiled, url->path, 0, nullptr, 0) == 0;
+    bool found = regexec(&compiled, text, 0, nullptr, 0) == 0;
     regfree(&compiled);
-    return matches;
+    return found;
+}
+
+static bool path_is_allowed(const struct broker_url *url) {
+    const char *pattern = broker_table[url->kind].path_pattern;
+    return pattern ? matches(url->path, pattern) : *url->path == '\0';
+}
+
+// rowbell.broker_key_problem has the same pattern, and explains it.
+static bool names_subject(const char *key) {
+    return matches(key, "^[^{]*([{]scope[}][^{A-Za-z0-9_%-][^{]*)?[{]aggregate[}]/[{]key[}][^{]*$");
 }
 
 // A host is written as in the URL of a webhook.
@@ -140,6 +146,7 @@ bool broker_target_init(struct broker_target *target, const struct broker_stored
         return false;
     }
     target->counts_replicas = !json_object_object_get(values->json, "wait_replicas");
+    target->shares_keys = values->key && !names_subject(values->key);
     target->topic = values->topic ? values->topic : format_find(values->format)->topic;
     const char *queue = broker_table[target->url.kind].has_queue_urls ? strchr(target->url.path, '/') : nullptr;
     target->topic = queue && queue[1] ? queue + 1 : target->topic;

@@ -40,6 +40,7 @@ struct broker_target {
     struct buffer authorities;          // PEM; empty: the system's
     bool of_operator;                   // as stored
     bool counts_replicas;               // wait_replicas is not set, which differs from 0
+    bool shares_keys;                   // the option key can give two subjects the same key
 };
 
 // What the database has.

@@ -1,6 +1,7 @@
 # The client library and the sources of each row of common/rules/brokers.def.
 broker_drivers = {
-  'kafka': [rdkafka, files('kafka/kafka_driver.c', 'kafka/kafka_fence.c', 'kafka/kafka_producer.c')],
+  'kafka': [rdkafka, files('kafka/kafka_compaction.c', 'kafka/kafka_driver.c', 'kafka/kafka_fence.c',
+                           'kafka/kafka_producer.c')],
   'nats': [nats, files('nats/nats_driver.c')],
   'redis': [hiredis, files('redis/redis_driver.c', 'redis/redis_link.c', 'redis/redis_nodes.c',
                            'redis/redis_replicas.c')],

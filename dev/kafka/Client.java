@@ -16,6 +16,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Future;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -26,6 +28,7 @@ import org.apache.kafka.common.acl.AccessControlEntry;
 import org.apache.kafka.common.acl.AclBinding;
 import org.apache.kafka.common.acl.AclOperation;
 import org.apache.kafka.common.acl.AclPermissionType;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.resource.PatternType;
 import org.apache.kafka.common.resource.ResourcePattern;
 import org.apache.kafka.common.resource.ResourceType;
@@ -65,8 +68,9 @@ public class Client {
         String topic = request.get("topic").asText();
         return switch (request.get("action").asText()) {
             case "create" -> create(topic, request.get("partitions").asInt(), request.get("settings"));
+            case "configure" -> configure(topic, new ConfigEntry(request.get("name").asText(), request.get("value").asText()));
             case "describe" -> describe(topic);
-            case "forbid" -> forbid(topic);
+            case "forbid" -> forbid(topic, AclOperation.valueOf(request.get("operation").asText()));
             case "produce" -> produce(topic, request.get("keys"));
             case "size" -> consumer.endOffsets(partitions(topic)).values().stream().mapToLong(Long::longValue).sum();
             case "read" -> read(topic);
@@ -82,16 +86,22 @@ public class Client {
         return consumer.endOffsets(partitions(topic)).size(); // waits for the leaders
     }
 
+    private Object configure(String topic, ConfigEntry setting) throws Exception {
+        var change = new AlterConfigOp(setting, AlterConfigOp.OpType.SET);
+        admin.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.TOPIC, topic), List.of(change))).all().get();
+        return true;
+    }
+
     private Object describe(String topic) throws Exception {
         return admin.describeTopics(List.of(topic)).allTopicNames().get().get(topic).partitions().stream()
             .map(partition -> Map.of("leader", partition.leader() == null ? -1 : partition.leader().id(), "inSync", partition.isr().size()))
             .toList();
     }
 
-    private Object forbid(String topic) throws Exception {
+    private Object forbid(String topic, AclOperation operation) throws Exception {
         var resource = new ResourcePattern(ResourceType.TOPIC, topic, PatternType.LITERAL);
         var all = new AccessControlEntry("User:*", "*", AclOperation.ALL, AclPermissionType.ALLOW);
-        var except = new AccessControlEntry("User:ANONYMOUS", "*", AclOperation.WRITE, AclPermissionType.DENY);
+        var except = new AccessControlEntry("User:ANONYMOUS", "*", operation, AclPermissionType.DENY);
         admin.createAcls(List.of(new AclBinding(resource, all), new AclBinding(resource, except))).all().get();
         return true;
     }

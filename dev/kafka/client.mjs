@@ -35,11 +35,21 @@ export class KafkaClient {
     }
 
     /**
-     * Lets nobody write to a topic without a login or a certificate. It holds once the topic is created afterwards.
      * @param {string} topic
+     * @param {string} name
+     * @param {string} value
      */
-    async forbid(topic) {
-        await this.#ask('forbid', topic);
+    async configure(topic, name, value) {
+        await this.#ask('configure', topic, { name, value });
+    }
+
+    /**
+     * Denies an operation on a topic to all without a login or a certificate. It holds once the topic is created afterwards.
+     * @param {string} topic
+     * @param {'WRITE' | 'DESCRIBE_CONFIGS'} operation
+     */
+    async forbid(topic, operation = 'WRITE') {
+        await this.#ask('forbid', topic, { operation });
     }
 
     /**

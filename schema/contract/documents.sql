@@ -77,10 +77,11 @@ create or replace function rowbell.asyncapi_document(
 returns json
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  form  constant record := rowbell.format_of(target.settings);
-  topic text := case target.kind when 'broker' then coalesce(target.settings ->> 'topic', form.topic) end;
+  form   constant record := rowbell.format_of(target.settings);
+  broker constant text := rowbell.option_kind(target.kind, target.settings ->> 'url');
+  topic  text := case target.kind when 'broker' then coalesce(target.settings ->> 'topic', form.topic) end;
 begin
-  if rowbell.option_kind(target.kind, target.settings ->> 'url') = 'sqs' then
+  if broker = 'sqs' then
     topic := rowbell.sqs_queue(target.settings ->> 'url', topic);
   end if;
   return json_build_object(
@@ -94,6 +95,9 @@ begin
       'messages', (select json_object_agg(m.key, json_build_object(
           'name', m.value -> 'type', 'description', m.value -> 'description',
           'traits', array[rowbell.document_link('components/messageTraits', 'headers')],
+          'bindings', case when target.settings ? 'key' and broker = 'kafka'
+                           then json_build_object('kafka', json_build_object('key', json_build_object(
+                             'type', 'string', 'description', rowbell.key_description(target.settings)))) end,
           'payload', rowbell.document_link('components/schemas', m.key)))
         from json_each(messages) m)))),
     'operations', json_build_object(

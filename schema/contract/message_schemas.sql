@@ -137,6 +137,11 @@ return (select case when style = 'standard'
           from coalesce(settings ->> 'signature', 'standard') as style,
                coalesce(settings ->> 'signature_digest', 'sha256') as digest);
 
+-- Describes the key that a broker's options choose. Returns NULL if they choose none.
+create or replace function rowbell.key_description(settings jsonb) returns text
+language sql immutable
+return 'The key of the message, from the template ' || (settings ->> 'key');
+
 -- Returns the headers that Rowbell sets for a subscription. Its own headers stay out: they may be credentials.
 create or replace function rowbell.contract_headers(target rowbell.subscriptions)
 returns table (name text, required boolean, description text)
@@ -163,6 +168,8 @@ begin atomic
       ('{fixed_headers}', null, true, true, 'It has the same value in each request.'),
       ('{type_header}', 'type', true, true, 'The type of the event.'),
       (null, 'version', true, true, 'The number of the event in its installation.'),
+      (null, 'key', (target).settings ? 'key' and (target).settings ->> 'url' !~* '^kafka', false,
+       rowbell.key_description((target).settings)),
       (null, 'row-version', (target).settings ? 'include' or rowbell.gets_objects(target), false,
        'It is higher for a later change of the row.'),
       ('{traceparent}', 'traceparent', rowbell.context_members(target) <> '{}', false, 'The trace of the writer.'))

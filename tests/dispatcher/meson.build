@@ -80,7 +80,8 @@ if rdkafka.found() and nats.found() and rabbitmq.found()
     'broker-e2e': {
       'sources': files('broker/rabbitmq_server.c', 'broker/servers.c', 'broker/world.c', 'broker/sqs/server.c',
         'broker/sqs/test_rules.c', 'broker/sqs/test_sqs.c', 'broker/test_access.c', 'broker/test_copies.c',
-        'broker/test_destinations.c', 'broker/test_drivers.c', 'broker/test_faults.c', 'broker/test_messages.c',
+        'broker/test_destinations.c', 'broker/test_drivers.c', 'broker/test_faults.c', 'broker/test_keys.c',
+        'broker/test_messages.c',
         'broker/test_rabbitmq.c', 'broker/test_redis.c', 'broker/test_scopes.c', 'broker/test_settings.c', 'broker/test_waves.c'),
       'links': [brokers], 'shares': 4, 'against': ['rabbitmq', 'sqs'],
     },

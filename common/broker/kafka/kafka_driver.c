@@ -1,5 +1,6 @@
 // kafka_driver: produces a batch and waits for its delivery reports. With `fence`, each attempt is a transaction.
 #include "common/broker/broker_send.h"
+#include "common/broker/kafka/kafka_compaction.h"
 #include "common/broker/kafka/kafka_fence.h"
 #include <string.h>
 #include <sys/param.h>
@@ -207,8 +208,11 @@ static bool settle(struct kafka_producer *producer, struct broker_batch *batch, 
 
 // A tombstone follows its delete only after that is stored, and the job needs both.
 [[nodiscard]] static bool kafka_publish(void *client, struct broker_batch *batch) {
-    struct messages all = {.list = batch->messages, .count = batch->count};
     kafka_producer_begin(client);
+    if (batch->target->shares_keys && !kafka_compaction_check(client, batch)) {
+        return false;
+    }
+    struct messages all = {.list = batch->messages, .count = batch->count};
     bool ok = settle(client, batch, all);
     size_t stored = batch->target->values.tombstones ? gather(all, BROKER_STORED) : 0;
     struct messages deletes = {.list = all.list, .tombstones = true};

@@ -212,6 +212,7 @@ void kafka_producer_free(void *producer) {
     }
     pthread_mutex_destroy(&own->mutex);
     buffer_free(&own->forbidden);
+    json_object_put(own->uncompacted);
     free(own);
 }
 

@@ -18,6 +18,9 @@ struct kafka_producer {
     bool reached; // the cluster has answered once
     int mishaps;  // transactions in a row that were refused for no fault of a message or topic
     uint64_t created_ms;
+    struct json_object
+        *uncompacted; // owned; its keys are the topics that were not compacted at uncompacted_ms or later
+    uint64_t uncompacted_ms;
     // Since kafka_producer_begin. An empty text means that there was none.
     struct broker_fault trouble; // the latest error of a connection
     bool all_down;

@@ -300,8 +300,10 @@ test('a broker is added by its URL, and changed', async () => {
     await open('subscriptions/bus');
     await button('Change').click();
     await input('Topic').fill('app.{type}');
+    await input('Key').fill('tenant:{scope}');
     await confirm('It is changed.');
     await has('main', 'app.{type}');
+    await has('main', 'tenant:{scope}');
     await psql(`select rowbell.remove_subscription('bus')`);
 });
 

@@ -101,6 +101,7 @@ static void add_tests(Suite *suite) {
     messages_tests(suite);
     copies_tests(suite);
     scopes_tests(suite);
+    keys_tests(suite);
     faults_tests(suite);
     destinations_tests(suite);
     waves_tests(suite);

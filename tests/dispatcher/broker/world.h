@@ -41,6 +41,7 @@ TCase *broker_case(Suite *suite, const char *name,
 void messages_tests(Suite *suite);
 void copies_tests(Suite *suite);
 void scopes_tests(Suite *suite);
+void keys_tests(Suite *suite);
 void faults_tests(Suite *suite);
 void destinations_tests(Suite *suite);
 void waves_tests(Suite *suite);

@@ -240,6 +240,14 @@ test('the messages of a broker fit the AsyncAPI document', SLOW, async t => {
   site.sql(`select rowbell.set_broker('bare', '{"topic": null}')`);
   const outbox = await site.json('generate', 'asyncapi', '--subscription', 'bare');
   assert.equal(outbox.channels.events.address, 'outbox.event.{aggregate}');
+
+  site.sql(`select rowbell.set_broker('own', '{"key": "{scope}"}');
+            select rowbell.add_broker('keyed', 'kafka://127.0.0.1:1', '{order.*}', options => '{"key": "{scope}"}', all_scopes => true)`);
+  const [own, keyed] = [await site.json('generate', 'asyncapi', '--subscription', 'own'), await site.json('generate', 'asyncapi', '--subscription', 'keyed')];
+  for (const document of [own, keyed]) readAsyncapi(document);
+  assert.match(own.components.messageTraits.headers.headers.properties.key.description, /template \{scope\}/);
+  assert.match(keyed.channels.events.messages['order.paid'].bindings.kafka.key.description, /template \{scope\}/);
+  assert.equal(keyed.components.messageTraits.headers.headers.properties.key, undefined);
 });
 
 test('the page works, TypeScript checks its worker, and odd names stay text', SLOW, async t => {

@@ -101,6 +101,44 @@ test('a tombstone follows a delete, and compaction then forgets the row', async 
   assert.deepEqual(await history('compacted', 'posts/2'), ['posts.update']);
 });
 
+test('a key that rows share picks the partition, and never enters a topic that may be compacted', async t => {
+  const site = await Site.open(t);
+  await kafka.forbid('tenant.hidden', 'DESCRIBE_CONFIGS');
+  for (const topic of ['tenant.java', 'tenant.order', 'tenant.hidden']) await kafka.create(topic, 7);
+  await kafka.create('tenant.state', 1, { 'cleanup.policy': 'compact,delete' });
+  await site.subscribe('tenants', PLAIN, '--topic', 'tenant.{aggregate}', '--key', '{scope}');
+  const record = (subject, scope) => site.sql(`select rowbell.record('order.paid', $1, scope => $2)`, [subject, scope]);
+  const hasError = pattern => eventually(async () =>
+    assert.match((await site.sql(`select string_agg(distinct error, ';') as all from rowbell.attempts`))[0].all ?? '', pattern));
+  const scopes = ['acme', 'org_7', 'globex'];
+  for (const topic of ['state', 'hidden', 'late']) await record(`${topic}/1`, 'acme');
+  for (const [i, scope] of [...scopes, ...scopes].entries()) await record(`order/${i}`, scope);
+
+  await hasError(/the topic tenant.state is compacted/);
+  await hasError(/cannot read the cleanup.policy of the topic tenant.hidden .*authorization failed/);
+  await hasError(/Kafka has no topic tenant.late/);
+  await eventually(async () => assert.equal(new Set(await idsIn('tenant.order')).size, 6));
+  const partitions = await kafka.produce('tenant.java', scopes);
+  assert.deepEqual(new Set((await kafka.read('tenant.order')).map(message => `${message.key} ${message.partition}`)),
+    new Set(scopes.map((scope, i) => `${scope} ${partitions[i]}`)));
+  assert.deepEqual([await kafka.size('tenant.state'), await kafka.size('tenant.hidden')], [0, 0]);
+
+  await kafka.configure('tenant.order', 'cleanup.policy', 'compact');
+  await kafka.configure('tenant.state', 'cleanup.policy', 'delete');
+  await eventually(async () => {
+    await record('order/0', 'acme');
+    assert.ok((await site.sql(`select from rowbell.attempts where error ~ 'tenant.order is compacted'`)).length);
+  });
+  await eventually(async () => assert.notEqual(await kafka.size('tenant.state'), 0));
+  await assert.rejects(site.rowbell('subscription', 'test', 'tenants', '--allow-egress', '127.0.0.1'),
+    error => /tenant.order is compacted/.test(error.stdout));
+
+  await site.rowbell('subscription', 'set', 'tenants', '--key', '{scope}/{aggregate}/{key}');
+  await kafka.create('tenant.late');
+  await site.settles();
+  assert.ok((await kafka.read('tenant.order')).some(message => message.key === 'acme/order/0'));
+});
+
 test('a missing topic holds the jobs and is named; they flow in order once it exists', async t => {
   const site = await Site.open(t);
   await site.subscribe('orders', PLAIN, '--topic', 'late');
