@@ -220,6 +220,8 @@ services:
       ROWBELL_PROXY: ${ROWBELL_PROXY:-}
       ROWBELL_PROXY_BYPASS: ${ROWBELL_PROXY_BYPASS:-}
       ROWBELL_PROXY_RESOLVES: ${ROWBELL_PROXY_RESOLVES:-}
+      OTEL_EXPORTER_OTLP_ENDPOINT: ${OTEL_EXPORTER_OTLP_ENDPOINT:-}
+      OTEL_EXPORTER_OTLP_HEADERS: ${OTEL_EXPORTER_OTLP_HEADERS:-}
     volumes:
       - secrets-dispatcher:/secrets:ro,nocopy
     networks: [database, redis, egress]

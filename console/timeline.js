@@ -6,7 +6,7 @@ import { code, state, when } from "./format.js";
 /** @typedef {{ at: string, seconds: number | null, total: number, step: string, subscription: string | null,
  *              event: number, open: boolean, detail: string | null }} Step */
 
-const tones = new Map([["attempt", "busy"], ["retry", "bad"]]);
+const tones = new Map([["attempt", "busy"], ["retry", "bad"], ["poisoned", "bad"]]);
 
 /** Unlike an age, it keeps the second unit. @param {number} seconds */
 function length(seconds) {

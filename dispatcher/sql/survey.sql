@@ -6,10 +6,11 @@ with backlog as materialized (select t.*, rowbell.kind_label(t.kind) as lane fro
 queues as materialized (select * from rowbell.own_queues()),
 -- `is true` makes it a lookup in a hash. A join may go over all pairs.
 queued as materialized (select * from backlog b where (b.id in (select q.id from queues q)) is true),
+-- Customers' backlogs take no share of these counts.
 leases as materialized (
-  select j.subscription_id as id, count(*) filter (where j.lease_until > now()) as running,
+  select j.subscription_id as id, count(*) as jobs, count(*) filter (where j.lease_until > now()) as running,
          extract(epoch from now() - min(j.lease_until))::bigint as ended_seconds
-    from rowbell.leased_jobs(array(select b.id from queued b where b.ready > 0), 10000) j group by 1),
+    from rowbell.first_jobs(array(select b.id from queued b where b.ready > 0), fewest => 100) j group by 1),
 -- Only a fetch makes a worker's retries ready, so they must start a worker too.
 retries as materialized (
   select w.subscription_id as id, count(*) as due
@@ -38,7 +39,7 @@ select 'rowbell_backlog_due_jobs', b.lane, null,
 union all
 select g.metric, q.name, g.label, greatest(g.value, 0)
   from queues q left join queued b using (id) left join leases l using (id) left join retries r using (id)
- cross join lateral (select b.ready - coalesce(l.running, 0) + coalesce(r.due, 0),
+ cross join lateral (select greatest(b.ready, l.jobs) - coalesce(l.running, 0) + coalesce(r.due, 0),
                             b.health in ('paused', 'disabled')) as d (jobs, is_stopped)
  cross join lateral (values
    -- The counts have limits, so a queue that has an age has at least one job.

@@ -15,7 +15,9 @@ from . import lost_writes, sessions, tracing
 
 CONTEXT_MOST_BYTES = 2048  # rowbell.context_now ignores a larger one
 GIVEN = "(values ('rowbell.context', %(context)s), ('rowbell.traceparent', %(trace)s)) as given (name, value)"
-SET = f"select set_config(name, value, true) from {GIVEN} where value <> ''"
+# The current span does not replace the trace that an outer block has set.
+SET = f"""select set_config(name, value, true) from {GIVEN} where value <> ''
+  and (name = 'rowbell.context' or %(chosen)s <> '' or coalesce(current_setting(name, true), '') = '')"""
 
 
 def settings_of(values: Mapping[str, object] | None, traceparent: str | None) -> dict[str, str]:
@@ -44,7 +46,7 @@ def context(db: Any, values: Mapping[str, object] | None = None, traceparent: st
     """
     settings, place = settings_of(values, traceparent or tracing.present_traceparent()), _place_of_block()
     with sessions.transaction(db, may_nest=True):
-        sessions.execute(db, SET, **settings)
+        sessions.execute(db, SET, **settings, chosen="yes" if traceparent else "")
         yield
         lost_writes.raise_if_failed(db)
     db = lost_writes.committer(db)
@@ -59,7 +61,7 @@ async def async_context(
     """The same as `context`, for an async connection."""
     settings, place = settings_of(values, traceparent or tracing.present_traceparent()), _place_of_block()
     async with sessions.async_transaction(db, may_nest=True):
-        await sessions.async_execute(db, SET, **settings)
+        await sessions.async_execute(db, SET, **settings, chosen="yes" if traceparent else "")
         yield
         if hasattr(db, "run_sync"):
             await db.run_sync(lost_writes.raise_if_failed)

@@ -22,17 +22,16 @@ begin atomic
 end;
 
 -- INTERNAL for dispatcher.
--- Returns the jobs with a lease, which may have ended, among the first of each subscription: an equal share of `most`,
--- and at least 64.
-create or replace function rowbell.leased_jobs(subscription_ids int[], most int) returns setof rowbell.jobs
+-- Returns the first jobs of each subscription, among which are the running ones: an equal share of 10,000, but at least
+-- `fewest`.
+create or replace function rowbell.first_jobs(subscription_ids int[], fewest int) returns setof rowbell.jobs
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 begin
   return query
   select j.* from unnest(subscription_ids) as s (id) cross join lateral (
     select * from rowbell.jobs k where k.subscription_id = s.id and k.event_seq >= (select rowbell.queue_start(s.id))
-     order by k.event_seq limit greatest(most / greatest(cardinality(subscription_ids), 1), 64)) j
-   where j.lease_until is not null;
+     order by k.event_seq limit greatest(10000 / greatest(cardinality(subscription_ids), 1), fewest)) j;
 end $$;
 
 -- Returns the attempts that began in a period, and those of `running`, which began before it and had not ended then.
@@ -69,11 +68,12 @@ declare
   most_read constant int := 2000;   -- events of one lane; beyond that, each one that is read stands for several
   -- A builder's batch has no lease, and may commit this long after it began.
   until     constant timestamptz := now() - interval '5 s';
-  since     constant timestamptz := (before ->> 'until')::timestamptz;
+  -- After a timeout, a longer period would time out again.
+  since     constant timestamptz := greatest((before ->> 'until')::timestamptz, until - interval '3 min');
 begin
   memory := jsonb_build_object('until', until, 'running', (
     select coalesce(jsonb_agg(jsonb_build_array(j.subscription_id, j.event_seq, j.attempts)), '[]')
-      from (select * from rowbell.leased_jobs(rowbell.subscriptions_with_jobs(), 10000) limit 10000) j));
+      from rowbell.first_jobs(rowbell.subscriptions_with_jobs(), fewest => 2) j where j.lease_until is not null));
   return next;
   return query
   with ended as (
@@ -86,7 +86,7 @@ begin
          order by k.position limit 1000000) g
      where g.appended_at > since and g.appended_at <= until and g.event_seq > 0),   -- its first entry has no event
   by_queue as materialized (
-    select q.*, s.lane, s.is_own,
+    select q.*, s.lane, s.is_own, s.created_at,
            ceil(sum(cardinality(q.seqs)) over (partition by s.lane, s.is_own) / most_read::float8)::int as weight
       from (select a.subscription_id as id, count(*) filter (where a.outcome = 'delivered') as delivered,
                    count(*) filter (where a.outcome = 'failed') as failed,
@@ -94,7 +94,9 @@ begin
                    array_agg(a.ended_at) filter (where counts) as ends
               from ended a, lateral (select a.outcome = 'delivered' and not a.manual) as c (counts)
              group by a.subscription_id) q
-     cross join lateral (select rowbell.kind_label(k.kind) as lane, k.customer is null as is_own
+     cross join lateral (select rowbell.kind_label(k.kind) as lane, k.created_at,
+                                k.customer is null and (k.scope is null or exists (
+                                  select from rowbell.managed m where m.subscription_id = k.id)) as is_own
                            from rowbell.subscriptions k where k.id = q.id limit 1) s),
   delays as materialized (
     select q.lane, q.is_own, sum(q.weight) as deliveries,
@@ -102,12 +104,14 @@ begin
       from by_queue q
      cross join lateral (select * from unnest(q.seqs, q.tries, q.ends) as u (seq, attempt, ended_at)
                           where hashint8extended(u.seq, q.id) % q.weight = 0 offset 0) d
-     -- No application has written the events with which an index or a tracker gives itself work.
      cross join lateral (select rowbell.event_time(v) as written_at from rowbell.events v
-                          where v.seq = d.seq and rowbell.event_kind(v) not in ('repair', 'continuation') limit 1) e
-     -- A worker that postpones a job wants it to be late.
-     where case when q.lane <> 'worker' or d.attempt = 1 then true else not exists (
-             select from rowbell.attempts_of(d.seq) t where t.subscription_id = q.id and t.code = 'postponed') end
+                          where v.seq = d.seq and (v.fanned_out_at < q.created_at) is not true   -- else a replay
+                            -- No application has written these.
+                            and rowbell.event_kind(v) not in ('repair', 'continuation', 'backfill') limit 1) e
+     -- A worker that postpones a job wants it to be late, and a requeue may need several attempts.
+     where case when d.attempt = 1 then true else not exists (
+             select from rowbell.attempts_of(d.seq) t
+              where t.subscription_id = q.id and (t.manual or t.code = 'postponed')) end
      group by 1, 2, 4),
   counted (totals) as materialized (select jsonb_object_agg(q.id, array[q.delivered, q.failed]) from by_queue q)
   select null::jsonb, 'rowbell_queue_attempts_total', q.name, o.name,

@@ -157,6 +157,7 @@ test("a failed job hides no backlog, and a queue's gauges count what a worker co
   await until('the jobs', () => p.sql('select count(*) from rowbell.jobs') === '5');
   fetch(`rowbell.worker_fail(token, 'no such mailbox')`);
   const token = fetch('token');
+  assert.equal(steps(await p.json('job', 'show', 'mail', p.sql('select event_seq from rowbell.jobs where lease_until is not null'))), 'write relay attempt');
   p.sql(`update rowbell.events set occurred_at = occurred_at - interval '2 minutes'`);
   await until('the age', async () => await p.metric('queue_oldest_due_age_seconds{subscription="mail"}') >= 120);
   assert.deepEqual(await Promise.all(['ready', 'running', 'waiting'].map(state => p.metric(jobs(state)))), [3, 1, 1]);
@@ -195,6 +196,33 @@ test("the own delay leaves out customers' endpoints, and no delay counts a repla
   assert.equal(await p.metric('own_delivery_delay_seconds_count{lane="webhook"}'), 0);
   assert.equal(await p.metric('delivery_delay_seconds_count{lane="worker"}'), 1);
   assert.doesNotMatch(await p.scrape(), /theirs/);
+});
+
+test("the own delay counts no old event of a new subscription, no requeue, and no tenant's subscription", HANG, async t => {
+  const p = await openShop(t, 'mail.due: {}', 'mail: {kind: worker, types: [mail.due]}');
+  p.sql(`select rowbell.add_worker('late', '{mail.due}', all_scopes => true), rowbell.add_worker('theirs', '{mail.due}', 'acme'),
+                rowbell.add_worker('requeued', '{mail.due}', all_scopes => true), rowbell.record('mail.due', 'mail/1', '{}', 'acme');
+    select from rowbell.make_jobs();
+    update rowbell.subscriptions set created_at = now() + interval '1 hour' where name = 'late';
+    insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, class, manual)
+      select s.id, (select max(seq) from rowbell.events), a.*
+        from rowbell.subscriptions s, lateral (values (1, now() - interval '1 minute', 'failed', true),
+          (case s.name when 'requeued' then 2 else 1 end, now() - interval '1 minute', 'delivered', false)) as a (attempt, at, class, manual)
+       where s.kind = 'worker' and (s.name = 'requeued' or not a.manual)`);
+  assert.equal(p.sql(`select string_agg(metric || ' ' || n, ', ' order by metric) from (select metric, sum(amount) as n
+    from rowbell.outcomes_since(jsonb_build_object('until', now() - interval '1 hour')) where metric ~ 'delay' group by 1) m`),
+  'rowbell_delivery_delay_seconds 2, rowbell_own_delivery_delay_seconds 1');
+});
+
+test("a queue's gauge counts its backlog, however many others have one", HANG, async t => {
+  const p = await openShop(t, 'mail.due: {}\n  other.due: {}', 'first: {kind: worker, types: [other.due]}\n  mail: {kind: worker, types: [mail.due]}');
+  p.sql(`select rowbell.add_worker('of_' || n, '{other.due}', n::text) from generate_series(1, 100) n;
+    select count(rowbell.record('other.due', null, '{}', (n % 100 + 1)::text)) from generate_series(1, 10000) n;
+    select count(rowbell.record('mail.due', null)) from generate_series(1, 1000)`);
+  p.start();
+  await until('all jobs', () => p.sql('select count(*) from rowbell.jobs') === '21000');
+  await p.reaches('queue_jobs{subscription="first",state="ready"}', 10000);
+  assert.equal(await p.metric('queue_jobs{subscription="mail",state="ready"}'), 1000);
 });
 
 test('above 2,000 deliveries of a lane, a sample stands for all', HANG, async t => {

@@ -73,9 +73,10 @@ steps (track, place, began_at, ended_at, step, subscription, event, detail) as (
     ) as v (place, began_at, ended_at, step, detail)
    where a.place = 1 or a.place > a.tries - 20
   union all
-  -- When a running attempt began is stored only at its end.
+  -- When a running attempt began is stored only at its end, so its step includes the wait before it.
   select s.id, 100000, coalesce(a.ended_at, e.queued_at), null,
-         case when a.class <> 'delivered' then 'retry' else 'queue' end, s.name, e.seq,
+         case when j.state = 'poisoned' then j.state when why.reason in ('sending', 'leased') then 'attempt'
+              when a.class <> 'delivered' then 'retry' else 'queue' end, s.name, e.seq,
          coalesce(case j.state when 'poisoned' then 'the job is poisoned, and waits for an operator' end,
 \ir wait_words.sql
          )

@@ -58,6 +58,20 @@ def test_a_handler_runs_in_a_span_below_the_writer(is_async: bool) -> None:
     assert inner.parent.span_id == done.context.span_id
 
 
+def test_the_current_span_does_not_replace_the_trace_of_an_outer_block() -> None:
+    outer, inner = (f"00-{digit * 32}-b7ad6b7169203331-01" for digit in "12")
+    read = "select current_setting('rowbell.traceparent')"
+    with (
+        psycopg.connect(URL, autocommit=True) as db,
+        tracer.start_as_current_span("request"),
+        rowbell.context(db, None, outer),
+    ):
+        with rowbell.context(db, {"actor": "ann"}):
+            assert db.execute(read).fetchone() == (outer,)
+        with rowbell.context(db, None, inner):
+            assert db.execute(read).fetchone() == (inner,)
+
+
 @pytest.mark.parametrize("prelude", ["pass", "import sys; sys.modules['opentelemetry'] = None"])
 def test_tracing_is_off_without_an_sdk_or_without_the_api(prelude: str) -> None:
     program = f"{prelude}; from rowbell import tracing; print(tracing.is_on(), tracing.present_traceparent())"
