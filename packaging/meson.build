@@ -9,7 +9,7 @@ unit_values = {
   'CONFIG': config_directory,
   'HARDENING': import('fs').read('systemd/hardening.conf').strip(),
 }
-foreach unit : ['console', 'serve']
+foreach unit : ['console', 'release', 'serve']
   configure_file(input: 'systemd' / unit + '.service.in', output: 'rowbell-' + unit + '.service', configuration: unit_values,
     install_dir: unit_directory)
 endforeach

@@ -423,12 +423,17 @@ static size_t transaction_end(json_object *steps, size_t first) {
     return applying->is_on_trial && migrate_on_trial(applying->cli, ret_error);
 }
 
+static bool checks_mark(const struct cli *cli) {
+    return option_given(cli, "check-environment") || variables_has("environment", 0);
+}
+
 [[nodiscard]] static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
     struct applying *applying = arg;
     bool applies = applying->applies;
     json_object *steps = nullptr;
-    cli->checks_mark = applies && (option_given(cli, "check-environment") || variables_has("environment", 0));
-    bool ok = cli_read_urls(cli, ret_error) && (!applies || !option_given(cli, "migrate") || migrate(cli, ret_error)) &&
+    cli->checks_mark = applies && checks_mark(cli);
+    bool migrates = applies && (cli->is_release || option_given(cli, "migrate"));
+    bool ok = cli_read_urls(cli, ret_error) && (!migrates || migrate(cli, ret_error)) &&
               connect_to_schema(applying, ret_error) && environment_check_mark(cli, ret_error) &&
               (!applies || take_turn(cli, ret_error)) &&
               sealing_compare(&applying->sealing, cli, applying->file.document, ret_error) &&
@@ -522,4 +527,30 @@ bool run_apply(struct cli *cli, struct error *ret_error) {
         return error_set(ret_error, ERROR_USAGE, "--%s is an option of --migrate: give both, or neither", flag);
     }
     return run(cli, true, ret_error);
+}
+
+[[nodiscard]] static bool only_migrate(struct cli *cli, void *arg, struct error *ret_error) {
+    cli->checks_mark = checks_mark(cli);
+    bool ok = cli_read_urls(cli, ret_error) && migrate(cli, ret_error);
+    if (ok && cli->json) {
+        output_json(json_object_new_array()); // the changes of the file
+    }
+    return ok;
+}
+
+// It goes on as `apply`, with the same flags. So those that it lacks, such as --prune, are never given.
+bool run_release(struct cli *cli, struct error *ret_error) {
+    bool only_schema = option_given(cli, "schema-only");
+    if (only_schema && option_given(cli, "file")) {
+        return error_set(ret_error, ERROR_USAGE, "--schema-only reads no file: leave out one of the two flags");
+    }
+    cli->command = command_find("apply");
+    cli->is_release = true;
+    cli->leaves_renewal = only_schema;
+    for (int i = 0; i < cli->given_count; i++) {
+        const struct command_option *same = option_find(cli, cli->given[i].option->flag);
+        cli->given[i].option = same ? same : cli->given[i].option;
+    }
+    return only_schema ? databases_run(cli, &(struct database_work){.run = only_migrate, .changes = true}, ret_error)
+                       : run(cli, true, ret_error);
 }

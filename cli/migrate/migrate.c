@@ -78,7 +78,7 @@ struct database {
     PGresult *records_result; // owned; NULL: never migrated
     struct migration_record *records;
     size_t record_count;
-    bool exists, owned_by_role, recorded, has_tables, without_roles, privileges_lost;
+    bool exists, owned_by_role, recorded, has_tables, without_roles, privileges_lost, may_use_roles;
     char *missing_grant; // owned; NULL: this login may become the schema's owner
 };
 
@@ -139,6 +139,7 @@ static void database_close(struct database *database) {
     database->has_tables = db_bool(schema, 0, 3);
     database->without_roles = db_bool(schema, 0, 7);
     database->privileges_lost = db_bool(schema, 0, 8);
+    database->may_use_roles = db_bool(schema, 0, 9);
     if (!PQgetisnull(schema, 0, 6)) {
         database->missing_grant = memory_copy_text(PQgetvalue(schema, 0, 6));
     }
@@ -362,9 +363,10 @@ static void print_summary(const struct cli *cli, const struct migration_plan *pl
     return verify(cli, roles, ret_error) && (!database->recorded || read_records(cli, database, ret_error));
 }
 
-// --no-roles decides only for a new installation.
+// --no-roles, and in a release step the login's rights, decide only for a new installation.
 static bool uses_roles(const struct cli *cli, const struct database *database) {
-    return database->owned_by_role || (!option_given(cli, "no-roles") && !database->without_roles);
+    bool wants_roles = !option_given(cli, "no-roles") && (!cli->is_release || database->may_use_roles);
+    return database->owned_by_role || (wants_roles && !database->without_roles);
 }
 
 [[nodiscard]] static bool uninstall_once(struct cli *cli, struct error *ret_error) {
@@ -419,7 +421,7 @@ static bool uses_roles(const struct cli *cli, const struct database *database) {
     }
     migration_plan_init(&plan, migration_files, migration_files_count, database.records, database.record_count);
     plan.functions_pending |= database.privileges_lost;
-    if (plan.database_version > plan.version && option_given(cli, "allow-newer")) {
+    if (plan.database_version > plan.version && (cli->is_release || option_given(cli, "allow-newer"))) {
         ok = accept_newer(cli, &database, plan.database_version, ret_error);
         goto done;
     }
@@ -437,7 +439,7 @@ static bool uses_roles(const struct cli *cli, const struct database *database) {
     }
     if (ok && !cli->json) {
         print_summary(cli, &plan, changes);
-        if (!roles && !option_given(cli, "no-roles")) {
+        if (!roles && !option_given(cli, "no-roles") && (!cli->is_release || !database.recorded)) {
             puts("this installation does not use Rowbell's roles; docs/setup/roles.md says how to change that");
         }
     }
@@ -534,7 +536,14 @@ static bool is_busy(const struct error *error) {
         return false;
     }
     bool committed = PQtransactionStatus(cli->conn) == PQTRANS_IDLE; // not after a dry run, nor on a newer schema
-    return !committed || run_patiently(cli, renew_tables, "no event is lost", ret_error);
+    bool ok = !committed || run_patiently(cli, renew_tables, "no event is lost", ret_error);
+    // The old processes are refused by now, so a failure here must not hold back the new ones.
+    if (!ok && cli->leaves_renewal) {
+        fprintf(stderr, "rowbell: %s\n", ret_error->text);
+        *ret_error = (struct error){0};
+        return true;
+    }
+    return ok;
 }
 
 bool run_schema_status(struct cli *cli, struct error *ret_error) {

@@ -71,10 +71,8 @@ bool stack_apply(struct stack *stack, const struct cli *cli) {
     struct child *apply = family_add(&stack->family, PROGRAM_CLI, "rowbell apply");
     apply->once = true;
     inheritance_append(PROGRAM_CLI, false, &apply->variables);
-    words_add(&apply->arguments, "apply");
+    words_add(&apply->arguments, "release");
     words_add(&apply->arguments, "--check-environment");
-    words_add(&apply->arguments, "--migrate");
-    words_add(&apply->arguments, "--allow-newer");
     words_add(&apply->arguments, "--file=%s", option_value(cli, "apply"));
     if (option_given(cli, "no-roles")) {
         words_add(&apply->arguments, "--no-roles");

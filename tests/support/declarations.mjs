@@ -64,7 +64,7 @@ export function steps(page, ...assumed) {
   return all.map((step, index) => {
     if (step.language !== 'yaml') return step;
     parts.push(step.printed);
-    const next = all[index + 1], isAppliedNext = next?.language === 'sh' && /\browbell (plan|apply)\b/.test(next.printed);
+    const next = all[index + 1], isAppliedNext = next?.language === 'sh' && /\browbell (plan|apply|release)\b/.test(next.printed);
     return { ...step, input: isAppliedNext ? writing(merged(...parts)) : applying(...parts) };
   });
 }

@@ -48,7 +48,7 @@ test('serve: it has production\'s defaults, and says what is wrong', SLOWER, asy
   app.run('PORT=http rowbell serve', 2, /PORT: "http"/);
   app.run('rowbell serve --no-roles', 2, /option of --apply/);
   app.run('rowbell serve --apply missing.yaml', 2, /--apply "missing.yaml": No such file/);
-  app.run('rowbell serve --apply rowbell.yaml', 1, /--no-roles.*no process was started/s);
+  app.run('PARTNER_SECRET=wrong rowbell serve --apply rowbell.yaml', 2, /secret.*no process was started/s);
   app.install();
   app.run('PORT=0 ROWBELL_AUTH=none rowbell serve', 2, /lets everybody in.*as variables/s);
   app.run('PORT=0 ROWBELL_PORTAL_DATABASE_URL=$DATABASE_URL rowbell serve', 2, /owns the schema.*ROWBELL_PORTAL_DATABASE_URL/s);

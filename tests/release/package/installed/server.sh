@@ -92,6 +92,12 @@ systemctl restart rowbell.target
 systemctl start "${units[@]}"
 [ "$(processes)" != "$before" ]
 
+echo '== the release step runs as a unit'
+echo 'types: {released: {}}' >/etc/rowbell/rowbell.yaml
+systemctl start rowbell-release
+is_true "select rowbell.export() -> 'types' ? 'released'"
+rm /etc/rowbell/rowbell.yaml
+
 echo '== serve runs as one unit'
 systemctl enable --now rowbell-serve
 systemd-analyze security --threshold 15 rowbell-serve | tail -1
