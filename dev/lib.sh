@@ -72,7 +72,6 @@ packages_for() {
     package_lint) printf '%s\n' lintian zsh fish ;;
     package_server) printf '%s\n' systemd systemd-sysv postgresql ;;
     package_boot) printf '%s\n' systemd-container ;;
-    kubernetes) printf '%s\n' kubernetes-client ;;
     promtool) if package_known promtool; then echo promtool; else echo prometheus; fi ;; # Debian 13, 12
     on) printf '%s\n' debootstrap ;;
     postgresql-*) printf '%s\n' "$1" ;;
@@ -107,7 +106,6 @@ package_installed() {
     prometheus | promtool) command -v promtool >/dev/null && return ;;
     maven) command -v mvn >/dev/null && return ;;
     nginx-light) command -v nginx >/dev/null && return ;;
-    kubernetes-client) command -v kubectl >/dev/null && return ;;
     systemd-container) command -v systemd-nspawn >/dev/null && return ;;
     docker.io) command -v dockerd >/dev/null && return ;;
     postgresql) pg_bin_find >/dev/null && return ;;

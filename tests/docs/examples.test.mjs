@@ -22,6 +22,7 @@ const OTHER_PAGES = {
   'jobs.md': 'tests/release/frameworks/paths.test.mjs',
   'live-pages.md': 'tests/release/frameworks/paths.test.mjs',
   'examples/saas/README.md': 'tests/system/examples',
+  'kubernetes.md': 'tests/release/kubernetes',
   'docker.md': 'tests/release/compose/application.test.mjs',
   'backfill.md': 'tests/docs/backfill.test.mjs',
   'erasing.md': 'tests/schema/erasure',

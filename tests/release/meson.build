@@ -22,6 +22,7 @@ test_scripts += {
   'release/browsers/': {'level': 'browser', 'suites': ['browsers', 'named'], 'needs': ['browsers', 'fonts']},
   'release/frameworks/': {'suites': ['frameworks', 'named'], 'needs': ['frameworks', 'python']},
   'release/frameworks/paths.test.mjs': {'level': 'browser', 'needs': ['frameworks', 'python', 'browser']},
+  'release/kubernetes/': {'suites': ['kubernetes', 'named'], 'needs': ['kubernetes']},
   'release/opentelemetry/': {'suites': ['opentelemetry', 'named'], 'needs': ['opentelemetry', 'python']},
   'release/package/': {'suites': ['package']},
   'release/package/compose_files.test.mjs': {'level': 'unit'},

@@ -11,7 +11,7 @@ const LITERALS = {
   'python/pyproject.toml': /^version = "(.*)"/m,
   'gateway/openapi.json': /"version": "(.*)"/,
   'packaging/debian/changelog': /^rowbell \((.*)\)/,
-  'docs/setup/kubernetes.md': /newTag: ([\d.]+)/,
+  'packaging/helm/Chart.yaml': /^version: (.*)\nappVersion: \1$/m,
 };
 
 test('version: each file that needs it as a literal has that of meson.build', () => {

@@ -1,3 +1,0 @@
-# Your overlay replaces this file with your tables and subscriptions (docs/setup/apply.md).
-tables:
-subscriptions:

@@ -1,4 +1,0 @@
-# Optional. Needs the Prometheus Operator.
-apiVersion: kustomize.config.k8s.io/v1alpha1
-kind: Component
-resources: [service-monitor.yaml]
