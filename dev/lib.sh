@@ -210,6 +210,13 @@ python_need() {
     python_bin=$state/django/bin
 }
 
+# go_need: puts Go on the PATH: the machine's, or else conda-forge's. An older one fetches the toolchain that go.mod names.
+go_need() {
+    export PATH=$PATH:/usr/local/go/bin:$state/go/bin
+    command -v go >/dev/null || conda_need go "go-nocgo=$(sed -En 's/^go ([0-9]+\.[0-9]+).*/\1/p' "$root/go/go.mod")" ||
+        die 'this needs Go or micromamba on the PATH' 2
+}
+
 # conda_need NAME PACKAGE: installs a program from conda-forge at .rowbell/NAME, once. Fails if micromamba is missing.
 conda_need() {
     [ ! -d "$state/$1/bin" ] || return 0

@@ -24,7 +24,7 @@ test_scripts = {}
 test_programs = {}
 # Tests of one priority start in this order, so the folders whose tests take or wait longest come first.
 foreach folder : ['common', 'system', 'release', 'schema', 'cli', 'dispatcher', 'portal', 'docs', 'gateway', 'relay', 'python',
-                  'client', 'fuzz', 'support']
+                  'go', 'client', 'fuzz', 'support']
   subdir(folder)
 endforeach
 

@@ -11,6 +11,8 @@ import sys
 import threading
 from contextlib import asynccontextmanager, suppress
 
+import psycopg
+
 import rowbell
 
 options = json.loads(sys.argv[1])
@@ -168,6 +170,18 @@ def handler(name):
     return handle if is_async else handle_plainly
 
 
+def run_in_test():
+    with psycopg.connect(options["url"]) as db:
+        for event in options["inTest"]:
+            db.execute("select rowbell.record('mail', %s, %s::jsonb, 't')", [event["subject"], json.dumps(event["data"])])
+            try:
+                say(tested=[job.subject for job in worker.run_jobs(db)])
+            except Exception as error:
+                say(tested=str(error))
+        say(tested=[email for email, in db.execute("select email from greetings")])
+        db.rollback()
+
+
 def obey():
     for line in open(0, "rb", buffering=0):
         opened.set() if line == b"open\n" else worker.stop(int(line) / 1000)
@@ -180,5 +194,7 @@ worker = rowbell.Worker(
     **{name: options[name] for name in ("concurrency", "prefetch") if name in options},
     **{name: options[name + "Ms"] / 1000 for name in ("lease", "timeout", "poll") if name + "Ms" in options},
 )
+if "inTest" in options:
+    sys.exit(run_in_test())
 threading.Thread(target=obey, daemon=True).start()
 worker.run(options["url"], direct_url=options.get("directUrl"))

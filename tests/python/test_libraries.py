@@ -2,7 +2,6 @@
 import asyncio
 import json
 import os
-import socket
 import threading
 import time
 from contextlib import asynccontextmanager, contextmanager, suppress
@@ -18,7 +17,7 @@ from django.conf import settings
 
 import rowbell
 import rowbell.django
-from rowbell import connections, sessions
+from rowbell import sessions
 
 URL = os.environ["DATABASE_URL"]
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
@@ -284,19 +283,6 @@ def test_no_handler_counts_as_done_without_running_and_any_error_is_stored():
     with running(rowbell.Worker("w", {"mail": lambda job: list(ways)[int(job.subject)](job)}, on_error=lambda *_: 1 / 0), URL):
         until(lambda: len(column(ATTEMPTS)) == len(ways))
     assert column("select error from rowbell.attempts order by event_seq") == list(ways.values())
-
-
-def test_a_silent_connection_is_given_up(monkeypatch):
-    own = connections.OwnConnection(URL, is_direct=False)
-    own.open()
-    silent, peer = socket.socketpair()
-    for handle in own.db, own.socket:
-        os.dup2(silent.fileno(), handle.fileno())
-    monkeypatch.setattr(connections, "ANSWER_SECONDS", 0)
-    threading.Thread(target=lambda: (peer.recv(1), own.cut_if_silent())).start()
-    with pytest.raises(TimeoutError, match="did not answer"):
-        own.complete([])
-    own.close()
 
 
 @pytest.mark.parametrize("message, arguments, options", [

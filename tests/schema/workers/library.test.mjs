@@ -1,6 +1,5 @@
-// What only the worker in Node has. scenarios.test.mjs has the rules of both workers.
+// What only the worker in Node has. scenarios.test.mjs has the rules of all workers.
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import pg from 'pg';
@@ -26,15 +25,6 @@ function work(q, handlers, options = {}, poolOptions = {}, { Pool } = pg) {
   return { ...worker, pool, errors };
 }
 
-/** A handler that waits until the test lets it go, or it is aborted. */
-function gate() {
-  const jobs = [];
-  let open;
-  const opened = new Promise(resolve => (open = resolve));
-  const handler = job => (jobs.push(job), Promise.race([opened, once(job.signal, 'abort')]));
-  return { jobs, open, handler, reached: count => until(`${count} handlers have started`, () => jobs.length >= count) };
-}
-
 const greet = job => job.transaction(client => client.query('insert into greetings values ($1)', [job.subject]));
 
 test('library: integers are exact, whatever parsers the pool has', { ...HANG, ...LONG }, async t => {
@@ -48,30 +38,20 @@ test('library: integers are exact, whatever parsers the pool has', { ...HANG, ..
     text: '"9007199254740993\\', '9007199254740993': 1 });
 });
 
-test('library: runJobs runs handlers and their consequences inside a transaction of the test', { ...HANG, ...LONG }, async t => {
+test('library: runJobs works under autocommit, and a handler cannot keep its client', { ...HANG, ...LONG }, async t => {
   const q = await queue(t), db = new pg.Client(q.url);
   await db.connect();
   q.atEnd(() => db.end());
-  const record = (subject, type = 'mail') => db.query(`select rowbell.record($1, $2, '{}', 't')`, [type, subject]);
-  const ways = {
-    chain: () => record('caused', 'other'),
-    later: job => job.transaction(() => Promise.reject(new Postpone(HOUR_MS))),
-    broken: job => job.transaction(client => client.query(`insert into greetings values ('half'); select 1 / 0`)),
-  };
-  const run = async () => (await runJobs(db, 'w', { mail: job => ways[job.subject](job), other: greet })).map(job => job.subject);
-  await record('committed', 'other');
-  await db.query('begin');
-  for (const subject of ['chain', 'later']) await record(subject);
-  assert.deepEqual(await run(), ['chain', 'later', 'caused']);
-  await record('broken');
-  await assert.rejects(run(), { code: '22012' });
-  assert.deepEqual((await db.query('select email from greetings')).rows, [{ email: 'caused' }]);
-  assert.deepEqual(Object.values((await db.query(ATTEMPTS)).rows[0]), ['delivered postponed delivered failed']);
-  await db.query('rollback');
-  assert.deepEqual([await q.value(GREETINGS), await q.value(JOBS)], [0, null]);
-  assert.deepEqual([await run(), await q.value(GREETINGS)], [['committed'], 1]);
-  await assert.rejects(runJobs(db, 'w', { other: greet }, { database: 'shop' }), /this database is/);
-  await assert.rejects(runJobs(new pg.Pool(), 'w', { other: greet }), /not a pool/);
+  const record = () => db.query(`select rowbell.record('mail', 'a', '{}', 't')`);
+  await record();
+  assert.deepEqual([(await runJobs(db, 'w', { mail: greet })).length, await q.value(GREETINGS)], [1, 1]);
+  await record();
+  let kept;
+  await assert.rejects(runJobs(db, 'w', { mail: job => job.transaction(client => (kept = client).query({ text: 'commit' })) }), /is refused/);
+  await assert.rejects(kept.query('select'), /job.transaction/);
+  assert.match((await new Promise(resolve => kept.query('select', resolve))).message, /job.transaction/);
+  await assert.rejects(runJobs(db, 'w', { mail: greet }, { database: 'shop' }), /this database is/);
+  await assert.rejects(runJobs(new pg.Pool(), 'w', { mail: greet }), /not a pool/);
 });
 
 test('library: whatever a handler throws is stored, and decides what happens to the job', { ...HANG, ...LONG }, async t => {
@@ -118,20 +98,6 @@ test('library: a transaction that the handler does not await still decides, and 
   await q.untilIs(ATTEMPTS, 'delivered');
   await stop();
   assert.deepEqual([await q.value(GREETINGS), errors, pool.listenerCount('error')], [1, [], 0]);
-});
-
-test('library: handlers that hold the whole pool do not stop fetches or extensions', { ...HANG, ...LONG }, async t => {
-  for (const max of [1, 2]) {
-    const q = await queue(t);
-    await q.add(numbers(40));
-    const { open, handler, reached } = gate();
-    const { errors } = work(q, { mail: job => job.transaction(() => handler(job)) }, { concurrency: 5, prefetch: 10, leaseMs: 6000 }, { max });
-    await reached(max);
-    await q.untilIs(`select count(*)::int from rowbell.jobs where lease_until > to_timestamp(lease_token / 1e6) + '7 s'`, 15);
-    open();
-    await q.untilIs(ATTEMPTS, Array(40).fill('delivered').join(' '));
-    assert.deepEqual(errors, []);
-  }
 });
 
 test('library: its own connection gets the password and the hooks of the pool', { ...HANG, ...LONG }, async t => {
@@ -203,22 +169,6 @@ test('library: a handler that blocks beyond its timeout finishes nothing, and a 
     await pool.query('select');
     await stop();
   }
-});
-
-test('library: runJobs refuses what a worker does: a commit, a deferred violation, and a query after the rollback', { ...HANG, ...LONG }, async t => {
-  const q = await queue(t), db = new pg.Client(q.url);
-  await db.connect();
-  q.atEnd(() => db.end());
-  await db.query('begin; create table once (n int unique deferrable initially deferred)');
-  for (const [text, error] of [['commit', /is refused/], ['rollback', /rolled back/], ['insert into once values (1), (1)', /duplicate key/]]) {
-    await db.query(`select rowbell.record('mail', 'a', '{}', 't')`);
-    let kept;
-    await assert.rejects(runJobs(db, 'w', { mail: job => job.transaction(client => (kept = client).query({ text })) }), error);
-    await assert.rejects(kept.query('select'), /job.transaction/);
-    assert.match((await new Promise(resolve => kept.query('select', resolve))).message, /job.transaction/);
-  }
-  assert.equal((await db.query('select from once')).rowCount, 0);
-  assert.equal(await q.value(`select to_regclass('once')`), null);
 });
 
 test('library: it finds the statements that end a transaction', () => {

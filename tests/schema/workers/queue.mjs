@@ -1,7 +1,8 @@
 // A database with the worker subscription `w` to the types `mail` and `other`, on a private server.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import pg from 'pg';
 import { freePort, psql, root, until, world } from '../../support/world.mjs';
@@ -81,4 +82,45 @@ export function serverStop({ superuserUrl }) {
   const shell = script => execFileSync('bash', ['-euc', `. dev/lib.sh; ${script}`, 'bash', data], { cwd: root, stdio: 'ignore' });
   shell('as_postgres "$(pg_bin_find)/pg_ctl" -D "$1" -m immediate -w stop');
   return () => shell('as_postgres "$(pg_bin_find)/pg_ctl" -D "$1" -l "$1/server.log" -w restart');
+}
+
+/** A URL that leads to the server, until `switchTo` names another. The earlier connections then stay open and silent. */
+export async function switchboard({ url, atEnd }) {
+  const sockets = [];
+  let target = new URL(url);
+  const server = createServer(client => {
+    const upstream = connect(Number(target.port), target.hostname);
+    for (const socket of [client, upstream]) sockets.push(socket.on('error', () => {}));
+    client.pipe(upstream).pipe(client);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  atEnd(() => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  const switchTo = other => {
+    target = new URL(other);
+    for (const socket of sockets) socket.unpipe();
+  };
+  return { url: Object.assign(new URL(url), { port: server.address().port }).href, switchTo };
+}
+
+/** Makes a standby of the server, and promotes it. Returns the database's URL there. */
+export async function standbyPromote({ url, superuserUrl, start, atEnd }) {
+  const port = await freePort(), folder = mkdtempSync(`${tmpdir()}/rowbell-standby-`);
+  chmodSync(folder, 0o777);
+  const shell = async script => {
+    const child = start('bash', ['-euc', `. dev/lib.sh; bin=$(pg_bin_find); ${script}`, 'bash', `${folder}/data`, superuserUrl], { cwd: root });
+    if (await child.ended !== 0) throw new Error(child.output);
+  };
+  // The primary's settings are on its command line.
+  const settings = readFileSync(`${psql(superuserUrl, 'show data_directory')}/postmaster.opts`, 'utf8').trim().replace(/^\S+ "-D" "[^"]*"/, '');
+  await shell(`as_postgres "$bin/pg_basebackup" -d "$2" -D "$1" -R -c fast --no-sync --no-manifest
+    as_postgres "$bin/pg_ctl" -D "$1" -l "$1/standby.log" -w -o '${settings} -c port=${port}' start || { cat "$1/standby.log"; false; }`);
+  atEnd(() => {
+    execFileSync('bash', ['-euc', '. dev/lib.sh; as_postgres "$(pg_bin_find)/pg_ctl" -D "$1/data" -m immediate -w stop', 'bash', folder], { cwd: root, stdio: 'ignore' });
+    rmSync(folder, { recursive: true });
+  });
+  await shell('as_postgres "$bin/pg_ctl" -D "$1" -w promote');
+  return Object.assign(new URL(url), { port }).href;
 }

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import pg from 'pg';
-import { PermanentError, Postpone, startWorker } from '../../../client/worker.js';
+import { PermanentError, Postpone, runJobs, startWorker } from '../../../client/worker.js';
 
-const { url, types, dieAt, logs, binary, ...options } = JSON.parse(process.argv[2]);
+const { url, types, dieAt, logs, binary, poolSize, inTest, ...options } = JSON.parse(process.argv[2]);
 const say = event => writeSync(1, `${JSON.stringify(event)}\n`);
 let open;
 const opened = new Promise(resolve => (open = resolve));
@@ -74,8 +74,22 @@ const handler = name => job => {
   return ways[job.subject.split(' ')[0]]?.(job);
 };
 const onError = logs ? undefined : error => say({ error: error.message });
-const pool = new pg.Pool({ connectionString: url, binary });
-const worker = startWorker(pool, 'w', Object.fromEntries(types.map(type => [type, handler(type)])), { ...options, onError });
+const pool = new pg.Pool({ connectionString: url, binary, max: poolSize });
+const handlers = Object.fromEntries(types.map(type => [type, handler(type)]));
+
+if (inTest) {
+  const db = await pool.connect();
+  await db.query('begin');
+  for (const { subject, data } of inTest) {
+    await db.query(`select rowbell.record('mail', $1, $2, 't')`, [subject, JSON.stringify(data)]);
+    say({ tested: await runJobs(db, 'w', handlers).then(jobs => jobs.map(job => job.subject), error => error.message) });
+  }
+  say({ tested: (await db.query('select email from greetings')).rows.map(row => row.email) });
+  await db.query('rollback');
+  process.exit(0);
+}
+
+const worker = startWorker(pool, 'w', handlers, { ...options, onError });
 createInterface(process.stdin).on('line', line => (line === 'open' ? open() : worker.stop({ graceMs: Number(line) }).catch(() => {})));
 await worker.done;
 process.exit(0);

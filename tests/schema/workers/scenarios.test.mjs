@@ -1,20 +1,30 @@
-// The rules of a worker library. They run against that of Node, and as a test of tests/python against Python's.
+// The rules of a worker library. They run against that of Node, and as tests of tests/python and tests/go against the others.
 //
 // Each language has a program scenario_worker, which takes the worker's options as JSON. Its handler does what the first word
 // of a job's subject says. It prints what happens as lines of JSON. A line `open` on its input lets the handlers go that
-// hold, and a number stops it with that grace.
+// hold, and a number stops it with that grace. With the option `inTest`, it records each of these events in one open
+// transaction instead, and runs the jobs as an application's test does. It says their subjects or the error, and at last the greetings.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import pg from 'pg';
-import { root, until } from '../../support/world.mjs';
+import { psql, root, until } from '../../support/world.mjs';
 import { LONG } from '../../support/long.mjs';
-import { ATTEMPTS, ERRORS, HANG, JOBS, PYTHON, numbers, poolerStart, pythonEnv, queue, serverStop } from './queue.mjs';
+import { ATTEMPTS, ERRORS, HANG, JOBS, PYTHON, numbers, poolerStart, pythonEnv, queue, serverStop, standbyPromote, switchboard } from './queue.mjs';
 
-const isPython = process.env.ROWBELL_TEST_WORKER === 'python';
-const PROGRAM = isPython ? [PYTHON, `${root}tests/python/scenario_worker.py`] : [process.execPath, `${root}tests/schema/workers/scenario_worker.mjs`];
-const STYLES = isPython ? [{}, { async: true }] : [{}]; // of handlers
+const LANGUAGE = process.env.ROWBELL_TEST_WORKER ?? 'node';
+const isGo = LANGUAGE === 'go';
+const PROGRAM = {
+  node: [process.execPath, `${root}tests/schema/workers/scenario_worker.mjs`],
+  python: [PYTHON, `${root}tests/python/scenario_worker.py`],
+  go: [process.env.ROWBELL_TEST_GO_WORKER],
+}[LANGUAGE];
+const STYLES = LANGUAGE === 'python' ? [{}, { async: true }] : [{}]; // of handlers
+// What differs in messages: a method's name, an error that is not valid Unicode, and the stored name of an error's class.
+const TRANSACTION = isGo ? 'job.Transaction' : 'job.transaction';
+const BROKEN_TEXT = isGo ? 'no\0\ufffd' : 'no\0\ud800';
+const [ERROR, PERMANENT] = isGo ? ['', ''] : ['\\w*Error: ', 'PermanentError: '];
 
 const SLOW = { ...HANG, ...LONG };
 const HOUR_MS = 3_600_000;
@@ -38,8 +48,8 @@ const countFetches = q => q.rows(`do $$ begin create sequence fetches; grant usa
 
 function work(q, options = {}) {
   const given = JSON.stringify({ url: q.url, types: ['mail'], ...options });
-  const child = q.start(PROGRAM[0], [PROGRAM[1], given], { stdio: 'pipe', env: pythonEnv(q) });
-  const seen = { job: [], held: [], aborted: [], error: [] };
+  const child = q.start(PROGRAM[0], [...PROGRAM.slice(1), given], { stdio: 'pipe', env: pythonEnv(q) });
+  const seen = { job: [], held: [], aborted: [], error: [], tested: [] };
   createInterface(child.stdout).on('line', line => {
     const [[kind, value]] = Object.entries(JSON.parse(line));
     seen[kind].push(value);
@@ -67,10 +77,10 @@ test('scenario: a handler gets the event of its type, and its ending decides wha
   const [id, time, json] = await q.rows(`select rowbell.event_id(occurred_at, seq), occurred_at, data::text from rowbell.events where subject = 'a'`);
   assert.deepEqual(worker.job[0], { id, type: 'mail', subject: 'a', scope: 't', timestamp: time.getTime(), attempt: 1, json, handler: 'mail' });
   assert.deepEqual([worker.job[5].type, worker.job[5].handler], ['other', '*']);
-  assert.match((await q.rows(ERRORS)).join('|'), /^\w*Error: no\?\?\|not yet\|PermanentError: never$/);
+  assert.match((await q.rows(ERRORS)).join('|'), new RegExp(`^${ERROR}no\\?\\?\\|not yet\\|${PERMANENT}never$`));
   assert.deepEqual([await q.value(JOBS), await q.value(GREETINGS)], ['waiting 1, waiting 1, poisoned 1', 1]);
   assert.deepEqual(await q.rows(`select uncounted from rowbell.jobs_waiting where run_at > now() + '167 h'`), [1]);
-  assert.deepEqual(worker.error, ['no\0\ud800', 'never'], 'all but the postponement');
+  assert.deepEqual(worker.error, [BROKEN_TEXT, 'never'], 'all but the postponement');
 });
 
 test('scenario: hints are followed at once while they bring jobs, and otherwise 50 times a second', SLOW, async t => {
@@ -132,7 +142,7 @@ test('scenario: a transaction commits with its job, or not at all', SLOW, async 
     await worker.stop();
     assert.deepEqual(await q.rows('select email from greetings'), ['repeated', 'late_error', 'twice']);
     assert.match(worker.error[0], /is stale/);
-    assert.deepEqual(worker.error.slice(-3), ['no\0\ud800', 'rowbell: job.transaction completes the job, so it can be used only once',
+    assert.deepEqual(worker.error.slice(-3), [BROKEN_TEXT, `rowbell: ${TRANSACTION} completes the job, so it can be used only once`,
       'rowbell: no handler for type other; add one, or one for "*"']);
   }
 });
@@ -152,6 +162,37 @@ test('scenario: concurrency and prefetch bound what is leased, leases are extend
   assert.deepEqual([worker.held.sort(), worker.aborted, worker.error], [['hold 1', 'hold 2'], [], []]);
   assert.equal(await q.value(ATTEMPTS), 'delivered delivered');
   assert.equal(await q.value(JOBS), Array(7).fill('ready 0').join(', '));
+});
+
+test('scenario: handlers that hold the whole pool do not stop fetches or extensions', SLOW, async t => {
+  await Promise.all([1, 2].map(async poolSize => {
+    const q = await queue(t);
+    await q.add(subjects('greet_hold', 40));
+    const worker = work(q, { poolSize, concurrency: 5, prefetch: 10, leaseMs: LEASE_MS });
+    await worker.holds(poolSize);
+    await q.untilIs(`select count(*)::int from rowbell.jobs where lease_until > to_timestamp(lease_token / 1e6) + '39 s'`, 15);
+    worker.tell('open');
+    await q.untilIs(ATTEMPTS, Array(40).fill('delivered').join(' '));
+    assert.deepEqual(worker.error, []);
+  }));
+});
+
+test('scenario: a test runs jobs and their consequences inside its transaction, and is refused what a worker is', SLOW, async t => {
+  const q = await queue(t);
+  await q.rows(`create table once (n int unique deferrable initially deferred)`);
+  await q.rows(`select rowbell.record('mail', 'greet committed', '{}', 't')`);
+  const sending = statement => ({ subject: 'greet_sql', data: [statement] });
+  const worker = work(q, { inTest: [
+    sending(`select rowbell.record('mail', 'greet caused', '{}', 't')`),
+    ...['postpone', 'permanent', 'greet_fail'].map(subject => ({ subject, data: {} })),
+    ...['commit', 'rollback', 'insert into once values (1), (1)'].map(sending),
+  ] });
+  assert.equal(await worker.ended, 0, worker.child.output);
+  const [caused, postponed, permanent, failed, commit, rollback, deferred, greetings] = worker.tested;
+  assert.deepEqual([caused, postponed, permanent, failed], [['greet_sql', 'greet caused'], ['postpone'], 'never', BROKEN_TEXT]);
+  assert.match([commit, rollback, deferred].join('|'), /^[^|]*is refused[^|]*\|[^|]*rolled back\|[^|]*duplicate key/);
+  assert.deepEqual(greetings, ['greet_sql', 'greet caused']);
+  assert.deepEqual([await q.value(GREETINGS), await q.value(JOBS), await q.value(ATTEMPTS)], [0, null, null]);
 });
 
 test('scenario: after the grace, a stop aborts handlers, and their early return completes nothing', SLOW, async t => {
@@ -231,7 +272,7 @@ test('scenario: if hung handlers pile up or block the event loop, the process en
     assert.match(worker.child.output, /blocks the event loop/);
     assert.match(await q.value(JOBS), /, ready 0$/);
   };
-  await Promise.all([...STYLES.map(pileUp), block(STYLES.at(-1))]);
+  await Promise.all([...STYLES.map(pileUp), isGo || block(STYLES.at(-1))]); // Go has no event loop
 });
 
 test('scenario: a handler cannot end its transaction, or write after trying to', SLOW, async t => {
@@ -242,7 +283,7 @@ test('scenario: a handler cannot end its transaction, or write after trying to',
     }
     work(q, style);
     await q.untilIs(ATTEMPTS, 'failed failed failed delivered');
-    assert.match((await q.rows(ERRORS)).join('|'), /^([^|]*a commit inside job.transaction is refused[^|]*\|){2}[^|]*rolled back$/);
+    assert.match((await q.rows(ERRORS)).join('|'), /^([^|]*a commit inside job.[tT]ransaction is refused[^|]*\|){2}[^|]*rolled back$/);
     assert.equal(await q.value(GREETINGS), 2);
   }
 });
@@ -250,7 +291,7 @@ test('scenario: a handler cannot end its transaction, or write after trying to',
 test('scenario: it takes a URL of SQLAlchemy, and neither prints nor stores a password', SLOW, async t => {
   const q = await queue(t), { host } = new URL(q.url);
   await q.add(['quote'], JSON.stringify(`postgres://u:a@/Hidden@${host}/d password='a Hidden' ?sslpassword=Hidden&kept`));
-  const worker = work(q, { url: q.url.replace(/^\w+/, 'postgresql+asyncpg'), logs: true });
+  const worker = work(q, { url: isGo ? q.url : q.url.replace(/^\w+/, 'postgresql+asyncpg'), logs: true });
   let log = '';
   worker.child.stderr.on('data', bytes => (log += bytes));
   await q.untilIs(ATTEMPTS, 'failed');
@@ -259,9 +300,9 @@ test('scenario: it takes a URL of SQLAlchemy, and neither prints nor stores a pa
 
   for (const url of [`postgres://127.0.0.1:Hidden/x@${host}/d`, `postgres://127.0.0.1:${host.split(':')[1]}/Hidden@${host}/d`,
     `postgres://u:Hidden@[${host}/d`, `jdbc:postgresql://u:Hidden@${host}/d`, `postgres://u:Hidden%ff@${host}/d`]) {
-    const refused = work(q, { url, logs: true });
+    const refused = work(q, { [isGo ? 'directUrl' : 'url']: url, logs: true }); // in Go, the application reads the pool's URL
     assert.equal(await refused.ended, 1);
-    assert.match(refused.child.output, /rowbell worker w:.*the URL of the database is invalid/s);
+    assert.match(refused.child.output, isGo ? /DirectURL is invalid/ : /rowbell worker w:.*the URL of the database is invalid/s);
     assert.doesNotMatch(refused.child.output, /Hidden/);
   }
 });
@@ -306,6 +347,22 @@ test('scenario: a notification wakes it, also after its sessions were killed and
   }
   await q.untilIs(ATTEMPTS, 'delivered delivered delivered'); // the result has waited
   await deliver(3);
+});
+
+test('scenario: in a failover it gives up the silent primary, and stores its results on the promoted standby', SLOW, async t => {
+  const q = await queue(t), { url, switchTo } = await switchboard(q);
+  await q.add(['hold']);
+  const worker = work(q, { url, pollMs: HOUR_MS, leaseMs: HOUR_MS });
+  await worker.holds(1);
+  const promoted = await standbyPromote(q);
+  switchTo(promoted);
+  worker.tell('open');
+  await until('the result is stored', () => psql(promoted, ATTEMPTS) === 'delivered');
+  psql(promoted, `select rowbell.record('mail', 'greet', '{}', 't')`);
+  assert.equal(await q.start('rowbell-relay', ['--once', '--database-url', promoted]).ended, 0);
+  await until('the next job is done', () => psql(promoted, ATTEMPTS) === 'delivered delivered');
+  await worker.stop();
+  assert.deepEqual([worker.error.length, worker.job.length, await q.value(ATTEMPTS)], [1, 2, null], worker.error.join());
 });
 
 test('scenario: behind a transaction pooler it polls and leaves the sessions as they were; a directUrl brings notifications back', SLOW, async t => {
@@ -440,7 +497,7 @@ test('scenario: it neither prints nor stores the headers of a request', SLOW, as
   await q.untilIs(ATTEMPTS, 'failed');
   await worker.stop();
   for (const text of [worker.child.output.replace(/^\{"job".*/m, ''), await q.value(ERRORS)]) {
-    assert.ok(text.includes('kept') && (isPython || text.includes('nested')) && !text.includes('Hidden'), text);
+    assert.ok(text.includes('kept') && (LANGUAGE !== 'node' || text.includes('nested')) && !text.includes('Hidden'), text);
   }
 });
 
