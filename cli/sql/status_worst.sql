@@ -12,7 +12,6 @@ select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url
           from rowbell.backlog_rows(100000, with_idle => true) k
          where rowbell.is_listed(k.kind, k.health, k.poisoned, k.oldest_due_seconds)
          order by of_customer, undelivered desc, k.name limit @row_limit::int) b
- cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.settings ->> 'url' as url,
-                            coalesce(k.stopped_at, k.left_at) as stopped_at
+ cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.stopped_at, k.settings ->> 'url' as url
                        from rowbell.subscription_health k where k.id = b.id limit 1) h
  order by b.of_customer, b.undelivered desc, b.name;

@@ -143,7 +143,8 @@ begin
       entries.subscriptions := null;
     end if;
     perform rowbell.command_check_include(
-      was, rowbell.plan_written(relation, rowbell.command_table_entry(was, changes)), entries) where changes ? 'include';
+      was, rowbell.plan_written(relation, rowbell.command_table_entry(was, changes)), entries)
+      where changes ? 'include';
   end if;
   planned := rowbell.command_derived(caller, was, rowbell.command_table_entry(was, changes), '{}');
   if planned.derived <> '{}' or rowbell.published_derived(was) <> '{}' then

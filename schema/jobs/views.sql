@@ -44,7 +44,7 @@ create or replace view rowbell.subscription_health as
                  from unnest(rowbell.secret_settings()) key where s.settings ? key) as settings,
          s.customer,
          coalesce((select x.expired from rowbell.expiries x where x.subscription_id = s.id), 0) as jobs_expired,
-         s.stopped_at
+         coalesce(s.stopped_at, s.left_at) as stopped_at
     from rowbell.subscriptions s left join rowbell.subscription_state st on st.subscription_id = s.id
    -- If few subscriptions have such jobs, the planner counts a state by reading all of its jobs, for each subscription.
    -- One probe spares the others that. The array and the order force the primary key.

@@ -1,4 +1,4 @@
--- The rules for a subscription (problems.sql).
+-- The rules for a subscription (all_problems.sql).
 
 -- Returns the problems in a subscription's patterns, and in the names that its condition uses.
 create or replace function rowbell.naming_problems(target rowbell.subscriptions)

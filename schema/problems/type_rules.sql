@@ -1,4 +1,4 @@
--- The rules for an object type (problems.sql).
+-- The rules for an object type (all_problems.sql).
 
 -- Returns the problem if a tracked type's `becomes` waits for a state that can pass between two reads, or else NULL.
 create or replace function rowbell.track_step_problem(source jsonb) returns text

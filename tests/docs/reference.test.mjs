@@ -44,6 +44,8 @@ test('common/rules/findings.def has the findings that the checks return', () => 
     .filter(text => /returns (setof rowbell.finding|table \(problem text,)/.test(text));
   const found = captures([...checks, read('cli/sql/doctor_schema.sql')].join('\n'), firstColumn)
     .flatMap(column => captures(column, /'([^']+)'/g));
+  const rules = sources(['schema'], /\.sql$/).split(/^create /m).filter(text => text.includes('returns table (rule text,'));
+  found.push(...captures(rules.join('\n'), /(?:select(?: distinct)?|then|else) '([a-z]+(?: [a-z]+){2,})'/g));
   found.push(...captures(sources(['cli'], /\.sql$/), /'critical'(?: as severity)?, '([^']+)'/g));
   assert.deepEqual(new Set(found), new Set(captures(read('common/rules/findings.def'), /^FINDING\("([^"]+)"/gm)));
 });

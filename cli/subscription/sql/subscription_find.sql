@@ -22,8 +22,7 @@ select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url
                 or rowbell.is_listed(k.kind, k.health, k.poisoned, k.oldest_due_seconds))
            and (@after::text is null or k.name > @after)
          order by k.name offset 0) b
- cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.settings ->> 'url' as url,
-                            coalesce(k.stopped_at, k.left_at) as stopped_at
+ cross join lateral (select k.state, k.types, k.scope, k.owner, k.customer, k.stopped_at, k.settings ->> 'url' as url
                        from rowbell.subscription_health k where k.id = b.id limit 1) h
  where (@customer::text is null or h.customer = @customer)
    and (not @all_customers::boolean or h.customer is not null)
