@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Empty handlers in rowbell/worker, beside graphile-worker, pg-boss and River (if there is Go), in batches and as single jobs.
-# [--jobs N] per run in batches (100000), and a twentieth of that as single jobs; [--rounds N] (3); [--only node|python|fair].
+# [--jobs N] per run in batches (100000), and a twentieth of that as single jobs; [--rounds N] (3); [--only node|go|python|fair].
 #
 # One process empties a prepared, analyzed backlog. The rate is from its first handler to its last; all jobs must then be complete.
 # Batches: Rowbell (concurrency 24, prefetch 2,000) and pg-boss hold four batches of 500. River is set as in `river bench` (2,000 workers).
@@ -9,10 +9,11 @@
 # statement; graphile-worker can do that only for completions, and does. The row "sql" makes one call of worker_next for each job.
 # worker_fair: the batches with jobs of 1,000 tenants, with the option fair against without (must: 0.6, aim: 0.9).
 # worker_fair_ordered: the same with fair and ordered, against the slower of the two alone (must: 0.8).
+# Go: the package, with the settings of Node, beside River. It is skipped without Go.
 # Python: the package beside Procrastinate from PyPI, as single jobs (queues.py).
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-jobs=100000 rounds=3 parts=(node python fair)
+jobs=100000 rounds=3 parts=(node go python fair)
 while [ $# -gt 0 ]; do
     case $1 in
     --jobs) jobs=$2 ;;
@@ -30,14 +31,18 @@ if has_part python; then
     python=$state/procrastinate/bin/python
 fi
 if has_part node || has_part fair; then bench_npm; fi
+if has_part go; then
+    packages_need node
+    node=$(node_find)
+fi
 peers=(graphile pgboss)
-if ! has_part node; then
+if ! has_part node && ! has_part go; then
     peers=()
 elif go=$(PATH=$PATH:/usr/local/go/bin command -v go); then
     (cd "$root/bench/river" && "$go" build -buildvcs=false -o "$state/bench-river" .) || die 'cannot build bench/river'
     peers+=(river)
 else
-    echo 'River is skipped: go is not installed'
+    echo 'River and the package for Go are skipped: go is not installed'
 fi
 bench_start
 sql "create role app login password 'app' in role rowbell_app; grant execute on function rowbell.all_scopes to app; set role app;
@@ -47,6 +52,8 @@ sql "create role app login password 'app' in role rowbell_app; grant execute on 
 queue() {
     if [ "$1" = river ]; then
         "$state/bench-river" "$2" "$3" --jobs "$count" --batch "$batch"
+    elif [ "$1" = go ]; then
+        "$state/bench-river" rowbell "$3" --jobs "$count" --batch "$batch"
     elif [[ $1 = python* || $1 = procrastinate ]]; then
         PYTHONPATH=$root/python "$python" -B "$root/bench/queues.py" "$@" "$count"
     else
@@ -99,6 +106,18 @@ compare() {
     done
 }
 
+# compare_go SUFFIX
+compare_go() {
+    ours 'rowbell, Go' go null
+    our_rate=$rate
+    peer river
+    divide "$our_rate" "$rate" >>"$run/worker_go_vs_river$1"
+}
+round_go() {
+    [ -n "${go:-}" ] || return 0
+    batch=500 count=$jobs compare_go _batched
+    batch=1 count=$((jobs / 20)) compare_go ''
+}
 round_python() {
     local plain async
     batch=1 count=$((jobs / 20))

@@ -1,5 +1,5 @@
-// River, for two benchmarks.
-// worker.sh: river fill|run DATABASE_URL --jobs N --batch N. It prints what queues.mjs prints.
+// River, for two benchmarks, and Rowbell's package for Go beside it.
+// worker.sh: river fill|run|rowbell DATABASE_URL --jobs N --batch N. It prints what queues.mjs prints.
 // quiet.sh: river migrate|report DATABASE_URL --port N. It reports each job as quiet/worker.mjs does.
 package main
 
@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -20,6 +21,8 @@ import (
 	"github.com/riverqueue/river"
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 	"github.com/riverqueue/river/rivermigrate"
+
+	"rowbell"
 )
 
 type task struct {
@@ -76,15 +79,15 @@ func fill(ctx context.Context, pool *pgxpool.Pool, jobs int) {
 	must(pool.Exec(ctx, "vacuum analyze"))
 }
 
-func run(ctx context.Context, pool *pgxpool.Pool, jobs, batch int) {
+// measure starts a worker whose handlers call handle, stops it after the last job, and prints its figures.
+func measure(jobs int, start func(handle func()) (stop func())) {
 	var done atomic.Int64
 	type moment struct {
 		at  time.Time
 		cpu float64
 	}
 	first, last := make(chan moment, 1), make(chan time.Time, 1)
-	workers := river.NewWorkers()
-	river.AddWorker(workers, river.WorkFunc(func(context.Context, *river.Job[task]) error {
+	stop := start(func() {
 		count := done.Add(1)
 		if count == 1 {
 			first <- moment{time.Now(), cpuSeconds()}
@@ -92,6 +95,35 @@ func run(ctx context.Context, pool *pgxpool.Pool, jobs, batch int) {
 		if count == int64(jobs) {
 			last <- time.Now()
 		}
+	})
+	begin, end := <-first, <-last
+	stop() // stores the last completions
+	fmt.Printf("%.0f %.2f %.3f\n", float64(jobs)/end.Sub(begin.at).Seconds(), cpuSeconds(), cpuSeconds()-begin.cpu)
+}
+
+func startRowbell(ctx context.Context, pool *pgxpool.Pool, batch int, handle func()) (stop func()) {
+	options := rowbell.Options{Concurrency: 24, Prefetch: 4 * batch} // as in Node
+	if batch == 1 {
+		options = rowbell.Options{Concurrency: 4}
+	}
+	worker := rowbell.NewWorker(pool, "task", options)
+	worker.Handle("task", func(context.Context, *rowbell.Job[task]) error {
+		handle()
+		return nil
+	})
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { check(worker.Run(ctx)) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func startRiver(ctx context.Context, pool *pgxpool.Pool, batch int, handle func()) (stop func()) {
+	workers := river.NewWorkers()
+	river.AddWorker(workers, river.WorkFunc(func(context.Context, *river.Job[task]) error {
+		handle()
 		return nil
 	}))
 
@@ -101,9 +133,7 @@ func run(ctx context.Context, pool *pgxpool.Pool, jobs, batch int) {
 		maxWorkers, cooldown, poll = 4, river.FetchCooldownMin, river.FetchPollIntervalMin
 	}
 	client := start(ctx, pool, workers, river.QueueConfig{MaxWorkers: maxWorkers, FetchCooldown: cooldown, FetchPollInterval: poll})
-	begin, end := <-first, <-last
-	check(client.Stop(ctx)) // flushes batched completions
-	fmt.Printf("%.0f %.2f %.3f\n", float64(jobs)/end.Sub(begin.at).Seconds(), cpuSeconds(), cpuSeconds()-begin.cpu)
+	return func() { check(client.Stop(ctx)) }
 }
 
 // report works until a signal ends the process. quiet/README.md explains its settings.
@@ -118,7 +148,7 @@ func report(ctx context.Context, pool *pgxpool.Pool, port int) {
 }
 
 func main() {
-	const usage = "usage: river fill|run|migrate|report DATABASE_URL [--jobs N] [--batch N] [--port N]"
+	const usage = "usage: river fill|run|rowbell|migrate|report DATABASE_URL [--jobs N] [--batch N] [--port N]"
 	flags := flag.NewFlagSet("river", flag.ExitOnError)
 	jobs, batch := flags.Int("jobs", 100000, "how many jobs"), flags.Int("batch", 500, "1 for single jobs")
 	port := flags.Int("port", 0, "where to report each job")
@@ -135,7 +165,9 @@ func main() {
 	case "fill":
 		fill(ctx, pool, *jobs)
 	case "run":
-		run(ctx, pool, *jobs, *batch)
+		measure(*jobs, func(handle func()) func() { return startRiver(ctx, pool, *batch, handle) })
+	case "rowbell":
+		measure(*jobs, func(handle func()) func() { return startRowbell(ctx, pool, *batch, handle) })
 	case "migrate":
 		migrate(ctx, pool)
 	case "report":
