@@ -27,6 +27,9 @@ const (
 	othersHintWait = time.Second            // the same for other subscriptions; ours may be new, with another id
 	usualMisses    = 2                      // empty fetches after a job: with its result, and for a late hint
 	gatherMost     = 10 * time.Millisecond  // see isGathering
+	withholdMost   = 10 * time.Millisecond  // see withhold
+	withholdPause  = time.Second            // after it may have kept a fetch short
+	listenDelay    = 50 * time.Millisecond  // see serve
 	abortWait      = 5 * time.Second        // how long a stop waits for aborted handlers
 	abandonWait    = 250 * time.Millisecond // a handler that ends this soon after its abort keeps its connection
 	abandonedSpare = 10                     // the worker stalls at Concurrency and this many abandoned handlers
@@ -66,6 +69,9 @@ type loop struct {
 	suspect      *task          // it may have crashed earlier workers, so nothing is fetched beside it
 	stalledSince time.Time
 	results      results
+	withheld     []string // done, but left for a later round
+	withholdEnd  time.Time
+	withholdFrom time.Time
 
 	ownRound       *round
 	borrowedRounds int
@@ -157,7 +163,14 @@ func (l *loop) serve(own *ownConnection) {
 			return
 		case r := <-l.ownRounds:
 			r.runOn(l.alive, own)
+			hasMore := r.hasMore
 			l.post(func() { l.endRound(r) })
+			if hasMore { // a hint would say nothing new, and to interrupt the wait for one delays the next round
+				select {
+				case <-r.idle.Done():
+				case <-time.After(listenDelay):
+				}
+			}
 			if err := own.listen(r.idle); err != nil {
 				l.post(func() {
 					l.report("connection lost", err, nil)
@@ -203,7 +216,8 @@ func (l *loop) step(now time.Time) (wakeAt time.Time, isOver bool) {
 	l.startHandlers(now)
 
 	if l.ownRound == nil && isDue(l.retryAt) {
-		hasWork := !l.results.isEmpty() || l.freePlaces() > 0 && isDue(l.fetchAt)
+		hasWork := !l.results.isEmpty() || l.freePlaces() > 0 && isDue(l.fetchAt) ||
+			len(l.withheld) > 0 && isDue(l.withholdEnd)
 		if l.extendWanted || hasWork && (!l.isGathering() || isDue(l.gatherEnd)) {
 			l.startRound(now, false)
 		}
@@ -296,6 +310,7 @@ func (l *loop) forget(t *task) {
 	t.fetch.unfinished--
 	if t == l.suspect {
 		l.suspect = nil
+		l.withholdEnd = time.Time{} // the next job may crash the process, and one more lost attempt may poison this one
 	}
 }
 
@@ -412,6 +427,7 @@ func (l *loop) startRound(now time.Time, isBorrowed bool) {
 		l.asked += r.most
 		l.fetchedAt, l.fetchAt = now, now.Add(l.options.Poll)
 	}
+	l.withhold(r, now)
 	if isBorrowed {
 		l.borrowedRounds++
 		l.rounds.Go(func() {
@@ -427,6 +443,17 @@ func (l *loop) startRound(now time.Time, isBorrowed bool) {
 	r.idle, l.interrupt = context.WithCancel(l.alive)
 	l.ownRound = r
 	l.ownRounds <- r
+}
+
+// withhold lets the completions of several rounds share a statement, in a backlog of short jobs. Without Prefetch a
+// round is small, and its completions would cost nearly as much as its fetch.
+func (l *loop) withhold(r *round, now time.Time) {
+	if l.options.Prefetch == 0 && l.backlog && r.most > 0 && now.Before(l.withholdEnd) && now.After(l.withholdFrom) {
+		l.withheld, r.done = append(l.withheld, r.done...), nil
+		return
+	}
+	r.done, l.withheld = append(r.done, l.withheld...), nil
+	l.withholdEnd = now.Add(withholdMost)
 }
 
 func (l *loop) endRound(r *round) {
@@ -453,6 +480,9 @@ func (l *loop) endRound(r *round) {
 	l.retryWait = retryFirst
 	if r.most > 0 {
 		l.takeBatch(r, leaseEnd)
+		if !l.backlog && len(l.withheld) > 0 { // with ordered or max_in_flight, other jobs may wait for those
+			l.fetchAt, l.withholdFrom = time.Time{}, now.Add(withholdPause)
+		}
 		l.gatherEnd = now.Add(min(now.Sub(r.sentAt), gatherMost))
 	}
 }
@@ -510,7 +540,7 @@ func (l *loop) isBusy(now time.Time) bool {
 			return true
 		}
 	}
-	return len(l.running) > 0 || !l.results.isEmpty() || l.ownRound != nil || l.borrowedRounds > 0
+	return len(l.running)+len(l.withheld) > 0 || !l.results.isEmpty() || l.ownRound != nil || l.borrowedRounds > 0
 }
 
 func (l *loop) stop(grace time.Duration) {
