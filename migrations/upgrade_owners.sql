@@ -48,12 +48,12 @@ begin
   end loop;
 
   -- A paused index reads nothing, so it can wait for its decision.
-  for item in select * from rowbell.index_faults() f where f.untrusted is not null or not unowned order by f.subscription, f.fault loop
+  for item in select * from rowbell.unread_indexes() f where f.untrusted is not null or not unowned order by f.subscription, f.problem loop
     if item.untrusted = any (trusted) then
       to_trust := to_trust || item.untrusted;
       continue;
     end if;
-    raise warning 'index %: %', item.subscription, item.fault;
+    raise warning 'index %: %', item.subscription, item.problem;
     if item.state = 'active' then
       unread := true;
       untrusted := untrusted || item.untrusted;

@@ -82,7 +82,7 @@ types:
     compute: {assignee: "${ASSIGNEE}"}
 `;
   const { apply } = p;
-  const findings = () => p.sql("select string_agg(detail, ' ') from rowbell.doctor_tracking()");
+  const findings = () => p.sql("select string_agg(detail, ' ') from (select * from rowbell.doctor_tracking() union all select * from rowbell.doctor_problems()) f");
   assert.doesNotMatch((await apply(file.replace('users: {}', 'users: {watch: [name]}'))).error, /no event/);
   assert.equal(p.sql("select string_agg(name || include::text, ' ' order by name) from rowbell.published"), 'notes{issue_id} users{name}');
   assert.equal(findings(), '');

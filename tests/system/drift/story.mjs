@@ -173,7 +173,7 @@ export class Story {
     if ((await this.world.read('select from rowbell.doctor_publications() union all select from rowbell.doctor_writes()')).length === 0) return [];
     // The index covers unwatched columns and tables without a key on purpose.
     return this.world.read(`select * from rowbell.doctor() where problem not in ('no process', 'backlog')
-      and (problem, subject) not in (select problem, 'subscription ' || name from rowbell.doctor_flaws()
+      and (problem, subject) not in (select problem, 'subscription ' || name from rowbell.doctor_problems()
         where problem not in ('values are not read', 'column is not included'))`);
   }
 
