@@ -52,21 +52,27 @@ return '{"url": "endpoint URL", "batch_size": "batch size", "headers": "headers"
 
 -- Says why the URL in the member `key` was refused. If its form is right, it would take credentials to another server.
 create or replace function rowbell.url_sentence(key text, was jsonb, changes jsonb) returns text
-language sql stable
-return case
-  when key = 'oauth_token_url' and changes ->> key ~ '^[^/]*//[^/?]*@'
-    then 'The token URL has a user name or password. Enter them as the client ID and the client secret.'
-  when changes ? key and rowbell.url_problem(changes ->> key) is not null
-    then format('The %s is not valid: %s.', rowbell.member_label(key), rowbell.url_problem(changes ->> key))
-  when key = 'url' and was -> 'headers' <> '{}' and not changes ? 'headers'
-    then 'The new URL leads to another server, and your headers may hold credentials. Enter the headers again, or '
-         'remove them.'
-  when was ? 'oauth_client_secret' and not changes ? 'oauth_client_secret'
-   and changes -> 'oauth_token_url' is distinct from 'null' then case key
-    when 'url' then 'The new URL leads to another server, which would get your tokens. Enter the client secret again.'
-    else 'The token URL has changed. Enter the client secret again, to confirm that it may be sent there.' end
-  when was ? 'client_key'
-    then 'This endpoint has a client certificate, so only our support can point it to another server.' end;
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  headers      constant text := rowbell.headers_redirected(was, changes);
+  keeps_secret constant boolean := was ? 'oauth_client_secret' and not changes ? 'oauth_client_secret'
+                                   and changes -> 'oauth_token_url' is distinct from 'null';
+begin
+  return case
+    when key = 'oauth_token_url' and changes ->> key ~ '^[^/]*//[^/?]*@'
+      then 'The token URL has a user name or password. Enter them as the client ID and the client secret.'
+    when changes ? key and rowbell.url_problem(changes ->> key) is not null
+      then format('The %s is not valid: %s.', rowbell.member_label(key), rowbell.url_problem(changes ->> key))
+    when key = 'url' and headers is not null
+      then format('The new URL leads to another server, and your headers may hold credentials. Enter the headers '
+                  'again, or remove them: %s.%s', headers,
+                  case when keeps_secret then ' Also enter the client secret again.' end)
+    when keeps_secret then case key
+      when 'url' then 'The new URL leads to another server, which would get your tokens. Enter the client secret again.'
+      else 'The token URL has changed. Enter the client secret again, to confirm that it may be sent there.' end
+    when was ? 'client_key'
+      then 'This endpoint has a client certificate, so only our support can point it to another server.' end;
+end $$;
 
 -- Says why rowbell.subscription_checked has refused changes of the settings `was`. `blamed` has the options that its
 -- error names (rowbell.option_refuse). Returns NULL if the page has no words of its own for the error.
@@ -75,7 +81,9 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   key    constant text := blamed[1];
   label  constant text := rowbell.member_label(key);
-  wanted constant jsonb := jsonb_strip_nulls(coalesce(was, '{}') || changes);
+  -- The stored headers have passed the checks, so only those that are added can be to blame.
+  wanted constant jsonb := jsonb_strip_nulls(coalesce(was, '{}') || changes)
+                           || jsonb_strip_nulls(jsonb_build_object('headers', changes -> 'add_headers'));
 begin
   return case
     when blamed in ('{url}', '{oauth_token_url}') then rowbell.url_sentence(key, was, changes)

@@ -60,15 +60,26 @@ return case
   when rowbell.url_origin(settings ->> 'url') is distinct from rowbell.url_origin(new_settings ->> 'url')
     then 'the URL leads to another host' end;
 
+-- Returns the names of the stored headers that changes would take to another host, or NULL. A header does not count if
+-- the changes give it again or remove it.
+create or replace function rowbell.headers_redirected(settings jsonb, changes jsonb) returns text
+language sql immutable set search_path = pg_catalog, pg_temp
+return (select string_agg(stored, ', ' order by stored) from jsonb_object_keys(settings -> 'headers') as stored
+         where changes ? 'url' and not changes ? 'headers'
+           and rowbell.url_origin(settings ->> 'url') is distinct from rowbell.url_origin(changes ->> 'url')
+           and lower(stored) not in (select lower(jsonb_object_keys(nullif(changes -> 'add_headers', 'null')))
+                                     union all
+                                     select lower(unnest(rowbell.call_texts(changes, 'remove_headers')))));
+
 -- Returns a problem if a change would send a webhook's stored credentials to another host, otherwise NULL. A role that may change the
 -- URL is not always allowed to know the credentials.
 create or replace function rowbell.redirect_problem(settings jsonb, new_settings jsonb, changes jsonb) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
-return case
-  when coalesce(settings -> 'headers', '{}') <> '{}' and not changes ? 'headers'
-       and rowbell.url_origin(settings ->> 'url') is distinct from rowbell.url_origin(new_settings ->> 'url') then
-    'the URL leads to another host, which would be sent the headers, and they may be credentials: give headers again, or null'
-  else rowbell.destination_change(settings, new_settings) || (
+return coalesce(
+  'the URL leads to another host, which would be sent stored headers, and they may be credentials: give headers again, '
+  'or remove them: '
+    || rowbell.headers_redirected(settings, changes || jsonb_build_object('url', new_settings -> 'url')),
+  rowbell.destination_change(settings, new_settings) || (
     select min(format(', for which the stored credentials are not used: give %s again, or remove %s',
                       key, rowbell.option_parts() ->> key))
-      from unnest(rowbell.secret_settings()) key where settings ? key and new_settings ? key and not changes ? key) end;
+      from unnest(rowbell.secret_settings()) key where settings ? key and new_settings ? key and not changes ? key));
